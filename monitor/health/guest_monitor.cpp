@@ -185,7 +185,7 @@ void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progres
   result.text = brief(progress.last_lines);
   if (!progress.outcome.ok() || !progress.finished) {
     result.kind = Checks::Result::Kind::unanswered;
-    result.text = "the guest does not answer: " + progress.outcome.text;
+    result.text = "the guest is not responding: " + progress.outcome.text;
     probe_due_ = executor_.now();
   } else if (progress.exit_code == 0) {
     result.kind = Checks::Result::Kind::passed;
@@ -193,9 +193,9 @@ void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progres
     result.kind = Checks::Result::Kind::failed;
     if (was_killed(progress)) {
       result.text =
-          "killed, as at its time limit" + (result.text.empty() ? "" : ": " + result.text);
+          "killed, probably by its timeout" + (result.text.empty() ? "" : ": " + result.text);
     } else if (result.text.empty()) {
-      result.text = "exit status " + std::to_string(progress.exit_code) + ", nothing printed";
+      result.text = "exit status " + std::to_string(progress.exit_code) + ", no output";
     }
   }
   const auto told = [this, &role] {
@@ -263,7 +263,7 @@ void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestP
       },
       [self = shared_from_this(), asking = std::move(asking),
        done = std::move(done)](std::optional<Started> started) mutable {
-        if (!started) return done(no_answer("the guest did not take the command in time"));
+        if (!started) return done(no_answer("the guest did not accept the command in time"));
         if (!started->outcome.ok()) return done(failed(started->outcome));
         asking.handle = std::move(started->handle);
         self->poll(std::move(asking), std::move(done));
@@ -274,7 +274,7 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
   const Duration pause = asking.pause;
   executor_.after(pause, [self = shared_from_this(), asking = std::move(asking),
                           done = std::move(done)]() mutable {
-    if (self->stopped_) return done(no_answer("the domain is gone"));
+    if (self->stopped_) return done(no_answer("the VM no longer exists"));
     const GuestHandle handle = asking.handle;
     offload<GuestProgress>(
         self->executor_, guest_strand(self->name_), call_deadline,
@@ -282,7 +282,7 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
           return channel.command_progress(name, handle);
         },
         [self, asking, done](std::optional<GuestProgress> progress) mutable {
-          if (!progress) return done(no_answer("the guest stopped answering"));
+          if (!progress) return done(no_answer("the guest stopped responding"));
           const Time now = self->executor_.now();
           if (progress->finished) {
             self->learn(asking.log, now - asking.started, asking.first);
@@ -290,7 +290,7 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
           }
           if (!progress->outcome.ok()) return done(std::move(*progress));
           if (now >= asking.give_up) {
-            return done(no_answer("the command did not end in time, nor could the guest end it"));
+            return done(no_answer("the command timed out, and the guest could not kill it"));
           }
           // The end is seen at most a quarter late.
           asking.pause = std::clamp((now - asking.started) / 4, poll_first, poll_slowest);

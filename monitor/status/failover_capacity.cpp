@@ -222,9 +222,9 @@ Reason Rehearsal::told(const std::vector<HostView*>& hosts, const std::vector<Te
   if (homeless.size() > named_max) names += ", ...";
   for (const HostView* host : hosts) lost += (lost.empty() ? "" : " and ") + host->name;
   std::string text =
-      "no room for the loss of " + lost + ": " + std::to_string(homeless.size()) +
-      (homeless.size() == 1 ? " instance (" : " instances (") + names +
-      ") would not fit elsewhere; " +
+      "insufficient failover capacity for the loss of " + lost + ": " +
+      std::to_string(homeless.size()) + (homeless.size() == 1 ? " instance (" : " instances (") +
+      names + ") could not be restarted elsewhere; " +
       (only_room ? (homeless.size() == 1 ? "it needs " : "they need ") + memory_in_words(memory) +
                        " of memory and " + std::to_string(cpus) + (cpus == 1 ? " CPU" : " CPUs")
                  : brief(reason.text));

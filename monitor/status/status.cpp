@@ -18,6 +18,9 @@
 namespace cierzo {
 namespace {
 
+// A boot or a first health check that takes no longer than this needs no explanation.
+constexpr Duration explain_after = std::chrono::seconds(10);
+
 class Reporter {
  public:
   Reporter(const ClusterState& cluster, const Plan& plan)
@@ -87,17 +90,35 @@ class Reporter {
       } else if (copy->run == RunState::paused) {
         row.state = InstanceState::paused;
       }
-      row.reason = planned_for(name);
+      row.reason = planned_for(row);
       if (row.reason.empty())
         row.reason = {ReasonCode::scale_in, reconciler::surplus_reason(desired, idle)};
       status.instances.push_back(std::move(row));
     }
   }
 
-  // What the plan says of it: why it waits, or what is done.
-  [[nodiscard]] Reason planned_for(const InstanceName& name) const {
+  // True when the reason of a waiting instance would only repeat its state in other words.
+  [[nodiscard]] bool repeats_state(const InstanceStatus& status, ReasonCode code) const {
+    if (code == ReasonCode::guest_booting && status.state == InstanceState::booting) {
+      return cluster_.now - index_.may_run(status.name)->since <= explain_after;
+    }
+    if (code != ReasonCode::action_in_progress) return false;
+    const InFlight* command = index_.in_flight(status.name);
+    if (!command) return false;
+    // The reason then also explains why the command does not end.
+    if (!index_.host(command->action.on)->hypervisor_answers) return false;
+    return status.state == InstanceState::starting ||
+           (status.state == InstanceState::stopping && index_.in_flight<StopVm>(status.name) &&
+            command->action.on == status.host);
+  }
+
+  // Returns why the plan makes the instance wait, or the reason of its action. A reason that would
+  // repeat the state has a code but no text.
+  [[nodiscard]] Reason planned_for(const InstanceStatus& status) const {
+    const InstanceName& name = status.name;
     if (const auto blocked = blocked_.find(name.value); blocked != blocked_.end()) {
-      return blocked->second->reason;
+      const Reason& reason = blocked->second->reason;
+      return repeats_state(status, reason.code) ? Reason{reason.code} : reason;
     }
     const auto planned = planned_.find(name.value);
     if (planned == planned_.end()) return {};
@@ -123,7 +144,8 @@ class Reporter {
       status.host = copies.arrivals.front()->host;
       status.state = InstanceState::paused;
     } else {
-      status.state = copies.unknown.empty() ? state_of_absent(copies) : InstanceState::unknown;
+      status.state =
+          copies.unknown.empty() ? state_of_absent(desired, copies) : InstanceState::unknown;
     }
     const Action* stop = index_.in_flight<StopVm>(instance.name);
     if (const Action* start = index_.in_flight<StartVm>(instance.name)) {
@@ -132,13 +154,13 @@ class Reporter {
     } else if (stop && copy && stop->on == copy->host) {  // Not the stop of a duplicate.
       status.state = InstanceState::stopping;
     }
-    status.reason = reason_of(desired, which, copy);
+    status.reason = reason_of(desired, which, copy, planned_for(status));
     if (status.state == InstanceState::absent && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {
       const HostView* host = copies.lost ? copies.lost : find_unreported_host(cluster_);
       if (host) {
         status.reason = {ReasonCode::host_unreachable,
-                         "waits for " + host->name + ", which may still have its disk"};
+                         "waiting for " + host->name + ", which may still have its disk"};
       }
     }
     if (copy && !restart_reason(cluster_, desired, instance, *copy).empty())
@@ -159,13 +181,14 @@ class Reporter {
             : nullptr;
     if (joiner) {
       status.state = InstanceState::configuring;
-      append(status.reason, {ReasonCode::waiting_for_dependency,
-                             "waits for " + joiner->name.value + " to take it in"});
+      append(status.reason,
+             {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
     return status;
   }
 
-  static InstanceState state_of_absent(const Copies& copies) {
+  static InstanceState state_of_absent(const DesiredResource& desired, const Copies& copies) {
+    if (desired.resource->ensure == Ensure::stopped) return InstanceState::stopped;
     const auto failed = [](const Observed* seen) {
       return seen->start.count >= failures_before_failed;
     };
@@ -227,9 +250,9 @@ class Reporter {
     return passing && !unknown ? Health::passing : Health::unknown;
   }
 
-  Reason reason_of(const DesiredResource& desired, std::size_t which, const Observed* copy) {
+  Reason reason_of(const DesiredResource& desired, std::size_t which, const Observed* copy,
+                   Reason reason) {
     const Instance& instance = desired.instances[which];
-    Reason reason = planned_for(instance.name);
     if (!copy) return reason;
     const auto add = [&](ReasonCode code, std::string text) {
       append(reason, {code, std::move(text)});
@@ -249,8 +272,8 @@ class Reporter {
         (stop && stop->grace == Duration::zero() && copy->run == RunState::running);
     const auto leaves = leaving_.find(instance.name.value);
     if (leaves != leaving_.end() && leaves->second->state == Leaving::State::blocked) {
-      add(leaves->second->code, "stays on " + index_.host_name(copy->host) +
-                                    ", which is drained: " + leaves->second->reason);
+      add(leaves->second->code, "cannot be evacuated from " + index_.host_name(copy->host) + ": " +
+                                    leaves->second->reason);
     }
     const auto add_failure = [&](const std::string& what, const Failure& failure) {
       if (failure.count == 0 || std::exchange(failure_described, false)) return false;
@@ -261,22 +284,23 @@ class Reporter {
     // What failed and has come about all the same, by the guest's own doing, is no news.
     const DesiredDigests& wanted = desired.wanted[which];
     if (copy->network_digest != wanted.network_digest) {
-      add_failure("setting its guest's address", copy->configure);
+      add_failure("guest network setup", copy->configure);
     }
     for (std::size_t i = 0; i < instance.roles.size(); ++i) {
       const RoleName& name = instance.roles[i];
       const RoleObserved& seen = role_of(*copy, name);
       const bool well = is_started(*desired.type->role(name), *copy, wanted.start_digests[i]) &&
                         seen.health != Health::failing;
-      if (well && reason.empty() && is_check_overdue(*desired.type->role(name), *copy)) {
+      if (well && reason.code == ReasonCode::none &&
+          is_check_overdue(*desired.type->role(name), *copy)) {
         add(ReasonCode::health_check_pending,
             "the health check of " + name.value + " has not passed yet" +
                 (seen.error.empty() ? "" : ": " + brief(seen.error)));
       }
       if (well) continue;
-      if (!add_failure("start of " + name.value, seen.start) && seen.health == Health::failing &&
-          !std::exchange(check_described, false)) {
-        add(ReasonCode::health_check_failed, check_of(name) + " fails: " + brief(seen.error));
+      if (!add_failure("start script of " + name.value, seen.start) &&
+          seen.health == Health::failing && !std::exchange(check_described, false)) {
+        add(ReasonCode::health_check_failed, check_of(name) + " is failing: " + brief(seen.error));
       }
     }
     const std::string differs = spec_difference(copy->spec_digest, instance.spec_digest);
@@ -284,23 +308,24 @@ class Reporter {
     const bool restarts_now = work && ends_service(*work) && !manual && leaves == leaving_.end();
     if (!differs.empty() && !restarts_now) {
       add(ReasonCode::outdated,
-          "outdated: " + differs + (manual ? " (takes a stop and a start)" : ""));
+          "outdated: " + differs + (manual ? " (stop and start the resource to apply)" : ""));
     }
     if (const HostView* host = index_.host(copy->host); host && !pool_rank(instance, *host)) {
-      add(ReasonCode::outdated, "runs outside its pool until it is stopped or replaced");
+      add(ReasonCode::outdated,
+          "its host is no longer in its pool; it moves when it is rebalanced or replaced");
     }
     if (const std::string why = neighbours_.against(instance, copy->host); !why.empty()) {
       add(ReasonCode::affinity_violated,
-          index_.host_name(copy->host) + " " + why + ": agentctl rebalance");
+          index_.host_name(copy->host) + " " + why + ". To fix it, run: agentctl rebalance");
     }
-    if (copy->new_disk) add(ReasonCode::new_disk, "fresh disk");
+    if (copy->new_disk && instance.stateful)
+      add(ReasonCode::new_disk, "started on a new, empty disk");
     return reason;
   }
 
-  // A first health check normally passes within seconds, which needs no explanation.
   [[nodiscard]] bool is_check_overdue(const RoleType& role, const Observed& vm) const {
     return role.check && vm.guest_answers && role_of(vm, role.name).health == Health::unknown &&
-           cluster_.now - vm.since > std::chrono::seconds(10);
+           cluster_.now - vm.since > explain_after;
   }
 
   // Of the whole: `failed` where nothing serves and something is wrong, `degraded` where the rest
@@ -308,7 +333,7 @@ class Reporter {
   ResourceState state_of(const Type& type, const ResourceStatus& status) const {
     if (status.ensure != Ensure::running) {
       const bool down = std::ranges::all_of(status.instances, [](const InstanceStatus& i) {
-        return i.state == InstanceState::absent;
+        return i.state == InstanceState::absent || i.state == InstanceState::stopped;
       });
       return down ? ResourceState::stopped : ResourceState::converging;
     }

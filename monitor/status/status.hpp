@@ -21,6 +21,7 @@ enum class InstanceState {
   draining,
   paused,
   stopping,
+  stopped,  // Its resource is stopped, and it has no VM.
   failed,
   unknown
 };
@@ -31,7 +32,7 @@ enum class ResourceState { running, converging, degraded, stopped, failed };
 // The enumerators' names in their order. They are also the words in JSON and in metrics.
 inline constexpr std::array instance_state_names = {"absent",  "starting", "booting", "configuring",
                                                     "running", "draining", "paused",  "stopping",
-                                                    "failed",  "unknown"};
+                                                    "stopped", "failed",   "unknown"};
 inline constexpr std::array resource_state_names = {"running", "converging", "degraded", "stopped",
                                                     "failed"};
 inline constexpr std::array health_names = {"unknown", "passing", "failing", "flapping"};

@@ -9,7 +9,7 @@ namespace {
 // specialization with all of these members, or this file does not compile:
 //
 //   loads_host  see loads_host()
-//   progress    see progress_of()
+//   progress()  see progress_of()
 //   verb()      see action_name()
 //   label()     the sentence of to_string(); it never has a script's inputs, which hold secrets
 //   key()       see ActionKey::detail
@@ -24,10 +24,12 @@ struct WithoutKey {
 template <>
 struct ActionTraits<StartVm> {
   static constexpr bool loads_host = true;
-  static constexpr std::string_view progress = "its start";
+  static std::string progress(const StartVm&, const std::string& host) {
+    return "starting on " + host;
+  }
   static std::string verb(const StartVm&) { return "start"; }
   static std::string label(const StartVm& start, const std::string& vm, const std::string& host) {
-    return "start " + vm + (start.new_disk ? " with a fresh disk on " : " on ") + host;
+    return "start " + vm + (start.new_disk ? " with a new disk on " : " on ") + host;
   }
   static std::string key(const StartVm& start) { return start.instance.spec_digest; }
 };
@@ -35,32 +37,38 @@ struct ActionTraits<StartVm> {
 template <>
 struct ActionTraits<StopVm> : WithoutKey {
   static constexpr bool loads_host = true;
-  static constexpr std::string_view progress = "its stop";
+  static std::string progress(const StopVm&, const std::string& host) {
+    return "stopping the VM on " + host;
+  }
   static std::string verb(const StopVm&) { return "stop"; }
   static std::string label(const StopVm& stop, const std::string& vm, const std::string& host) {
     const std::string what = (stop.grace == Duration::zero() ? "destroy " : "stop ") + vm;
     if (!stop.remove_disk) return what + " on " + host;
     const bool erases = stop.disposal == Disposal::erase;
-    return what + (erases ? " with its disk on " : " and retain its disk on ") + host;
+    return what + (erases ? " and delete its disk on " : " and retain its disk on ") + host;
   }
 };
 
 template <>
 struct ActionTraits<RemoveDisk> : WithoutKey {
   static constexpr bool loads_host = true;
-  static constexpr std::string_view progress = "removing its disk";
+  static std::string progress(const RemoveDisk&, const std::string& host) {
+    return "removing its disk on " + host;
+  }
   static std::string verb(const RemoveDisk&) { return "remove-disk"; }
   static std::string label(const RemoveDisk& remove, const std::string& vm,
                            const std::string& host) {
     const bool erases = remove.disposal == Disposal::erase;
-    return (erases ? "remove the disk of " : "retain the disk of ") + vm + " on " + host;
+    return (erases ? "delete the disk of " : "retain the disk of ") + vm + " on " + host;
   }
 };
 
 template <>
 struct ActionTraits<RestoreDisk> {
   static constexpr bool loads_host = true;
-  static constexpr std::string_view progress = "restoring its disk";
+  static std::string progress(const RestoreDisk&, const std::string& host) {
+    return "restoring its disk on " + host;
+  }
   static std::string verb(const RestoreDisk&) { return "restore-disk"; }
   static std::string label(const RestoreDisk& restore, const std::string& vm,
                            const std::string& host) {
@@ -72,7 +80,7 @@ struct ActionTraits<RestoreDisk> {
 template <>
 struct ActionTraits<ResetVm> : WithoutKey {
   static constexpr bool loads_host = true;
-  static constexpr std::string_view progress = "its reset";
+  static std::string progress(const ResetVm&, const std::string&) { return "resetting the VM"; }
   static std::string verb(const ResetVm&) { return "reset"; }
   static std::string label(const ResetVm&, const std::string& vm, const std::string& host) {
     return "reset " + vm + " on " + host;
@@ -82,7 +90,9 @@ struct ActionTraits<ResetVm> : WithoutKey {
 template <>
 struct ActionTraits<Resume> : WithoutKey {
   static constexpr bool loads_host = true;
-  static constexpr std::string_view progress = "its resume";
+  static std::string progress(const Resume&, const std::string& host) {
+    return "resuming on " + host;
+  }
   static std::string verb(const Resume&) { return "resume"; }
   static std::string label(const Resume&, const std::string& vm, const std::string& host) {
     return "resume " + vm + " on " + host;
@@ -92,7 +102,9 @@ struct ActionTraits<Resume> : WithoutKey {
 template <>
 struct ActionTraits<Configure> : WithoutKey {
   static constexpr bool loads_host = false;
-  static constexpr std::string_view progress = "configuring it";
+  static std::string progress(const Configure&, const std::string&) {
+    return "setting up the guest's network";
+  }
   static std::string verb(const Configure&) { return "configure"; }
   static std::string label(const Configure&, const std::string& vm, const std::string& host) {
     return "configure " + vm + " on " + host;
@@ -102,23 +114,29 @@ struct ActionTraits<Configure> : WithoutKey {
 template <>
 struct ActionTraits<SetHealthChecks> : WithoutKey {
   static constexpr bool loads_host = false;
-  static constexpr std::string_view progress = "setting up its checks";
+  static std::string progress(const SetHealthChecks&, const std::string&) {
+    return "setting up health checks";
+  }
   static std::string verb(const SetHealthChecks&) { return "set-health-checks"; }
   static std::string label(const SetHealthChecks&, const std::string& vm, const std::string& host) {
-    return "check " + vm + " on " + host;
+    return "set health checks of " + vm + " on " + host;
   }
 };
 
 template <>
 struct ActionTraits<RunScript> {
   static constexpr bool loads_host = false;
-  static constexpr std::string_view progress = "a script in it";
+  static std::string progress(const RunScript& run, const std::string&) {
+    const std::string& member = run.member.name.value;
+    return "running the " + std::string(to_string(run.kind)) + " script " +
+           (member.empty() ? "of " + run.role.value : "for " + member);
+  }
   static std::string verb(const RunScript& run) {
     return std::string(to_string(run.kind)) + (run.member.name.value.empty() ? "-role" : "");
   }
   static std::string label(const RunScript& run, const std::string& vm, const std::string& host) {
     const std::string& member = run.member.name.value;
-    return "run " + std::string(to_string(run.kind)) + " of " +
+    return "run " + std::string(to_string(run.kind)) + " script of " +
            (member.empty() ? run.role.value : run.member.role.value + " for " + member) + " in " +
            vm + " on " + host;
   }
@@ -133,18 +151,22 @@ struct ActionTraits<RunScript> {
 template <>
 struct ActionTraits<ForgetFailures> : WithoutKey {
   static constexpr bool loads_host = false;
-  static constexpr std::string_view progress = "its reset";
-  static std::string verb(const ForgetFailures&) { return "forget-failures"; }
+  static std::string progress(const ForgetFailures&, const std::string&) {
+    return "clearing its failure counts";
+  }
+  static std::string verb(const ForgetFailures&) { return "clear-failures"; }
   static std::string label(const ForgetFailures& forget, const std::string& vm,
                            const std::string& host) {
-    return "forget failures of " + forget.role.value + " in " + vm + " on " + host;
+    return "clear failure counts of " + forget.role.value + " in " + vm + " on " + host;
   }
 };
 
 template <>
 struct ActionTraits<CopyImage> {
   static constexpr bool loads_host = false;
-  static constexpr std::string_view progress = "copying its image";
+  static std::string progress(const CopyImage&, const std::string& host) {
+    return "copying its image to " + host;
+  }
   static std::string verb(const CopyImage&) { return "copy-image"; }
   static std::string label(const CopyImage& copy, const std::string&, const std::string& host) {
     return "copy " + copy.image + " to " + host + " from " + copy.from_name;
@@ -155,7 +177,9 @@ struct ActionTraits<CopyImage> {
 template <>
 struct ActionTraits<MigrateVm> : WithoutKey {
   static constexpr bool loads_host = true;
-  static constexpr std::string_view progress = "its migration";
+  static std::string progress(const MigrateVm& migrate, const std::string&) {
+    return "migrating to " + migrate.to_name;
+  }
   static std::string verb(const MigrateVm&) { return "migrate"; }
   static std::string label(const MigrateVm& migrate, const std::string& vm,
                            const std::string& host) {
@@ -185,8 +209,9 @@ bool loads_host(const ActionSpec& work) {
   return std::visit([]<class Kind>(const Kind&) { return ActionTraits<Kind>::loads_host; }, work);
 }
 
-std::string_view progress_of(const ActionSpec& work) {
-  return std::visit([]<class Kind>(const Kind&) { return ActionTraits<Kind>::progress; }, work);
+std::string progress_of(const ActionSpec& work, const std::string& host) {
+  return std::visit(
+      [&]<class Kind>(const Kind& one) { return ActionTraits<Kind>::progress(one, host); }, work);
 }
 
 std::string action_name(const ActionSpec& work) {

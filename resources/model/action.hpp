@@ -156,8 +156,8 @@ struct ActionKey {
 // "start myweb-server-1 on node2: host node1 lost". `host` is the name of action.on.
 [[nodiscard]] std::string to_string(const Action& action, const std::string& host);
 
-// Names the action as the subject of "... is under way": "its start", "removing its disk".
-[[nodiscard]] std::string_view progress_of(const ActionSpec& work);
+// Describes the action while it is in flight: "starting on node1". `host` performs it.
+[[nodiscard]] std::string progress_of(const ActionSpec& work, const std::string& host);
 
 // Returns the action's stable name for JSON and metrics: start, stop, start-role, ...
 [[nodiscard]] std::string action_name(const ActionSpec& work);

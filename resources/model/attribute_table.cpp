@@ -62,8 +62,8 @@ ValueError parse_resource_name(Resource& to, const std::string& text) {
 
 ValueError parse_vm_mem(VmSettings& to, const std::string& text) {
   const auto kib = parse_memory_kib(text);
-  if (!kib) return "must be memory such as 1048576 (KiB), 160 MiB or 1 GiB";
-  if (*kib < 16 * 1024) return "must be at least 16 MiB; a number without a unit counts KiB";
+  if (!kib) return "must be a memory size such as 1048576 (KiB), 160 MiB or 1 GiB";
+  if (*kib < 16 * 1024) return "must be at least 16 MiB; a number without a unit means KiB";
   to.memory_kib = *kib;
   return {};
 }

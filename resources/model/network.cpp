@@ -77,8 +77,8 @@ std::string address_error(const ClusterAddresses& cluster, std::string_view addr
 }
 
 std::string no_network(const std::string& address) {
-  return "no network of this host holds " + address +
-         "; add it to `networks:` of its configuration";
+  return "no network of this host contains " + address +
+         "; add one to `networks` in its agentd.yaml";
 }
 
 GuestNetwork guest_network(const NetworkConfig& network) {

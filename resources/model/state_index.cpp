@@ -10,19 +10,25 @@ constexpr std::size_t npos = ObservedByName::npos;
 
 std::string wait_for_fencing(const HostView& lost, OnIsolation on_isolation) {
   return on_isolation == OnIsolation::ignore
-             ? "host " + lost.name + " is lost without proof that it is off, and this VM runs on " +
-                   "when isolated; bring the host back, or say that it is really down " +
-                   "(agentctl confirm-lost " + lost.name + ")"
-             : "host " + lost.name + " is lost but may not have let go of its shared disk yet";
+             ? "host " + lost.name +
+                   " is lost but not fenced, and this VM may still run there (on_isolation: "
+                   "ignore). If the host is powered off, run: agentctl confirm-lost " +
+                   lost.name
+             : "host " + lost.name + " is lost; waiting for it to release the shared disk";
 }
 
 std::string under_repair(const HostView& host) {
-  return "host " + host.name + " is in maintenance, and lost: what it ran is not replaced before " +
-         "that ends";
+  return "host " + host.name +
+         " is lost, but failover is suspended while it is in maintenance. To fail over, run: "
+         "agentctl maintenance off " +
+         host.name;
 }
 
 std::string held_with(const char* what, const HostView& host) {
-  return "host " + host.name + " is held with " + what + ", and will bring it back";
+  return std::string(what) + " is on " + host.name +
+         ", whose agent is stopped. Start agentd there, or if the host is powered off, run: "
+         "agentctl confirm-lost " +
+         host.name;
 }
 
 // Also of disks: one of unknown age comes after those that say it, and one on which nothing ever
@@ -49,17 +55,19 @@ bool is_unfenced(const HostView& lost, OnIsolation on_isolation, bool shares_sto
 
 std::string why_unreachable(const HostView& host) {
   if (host.fencing_due != Time{}) {
-    return "host " + host.name + " is silent and its guard did not run: only proof tells that it " +
-           "is down (agentctl confirm-lost " + host.name + ")";
+    return "host " + host.name +
+           " is unreachable and cannot self-fence, because its guard was not running. If the host "
+           "is powered off, run: agentctl confirm-lost " +
+           host.name;
   }
   if (host.unjoined) {
     return "host " + host.name + " has not joined the recovered cluster (see agentctl hosts)";
   }
   if (host.state == HostState::unreachable)
-    return "host " + host.name + " is suspect, not yet lost";
+    return "host " + host.name + " is unreachable but not yet lost";
   const std::string why = host.hypervisor_error.empty() ? "" : ": " + host.hypervisor_error;
   if (!host.hypervisor_answers || !why.empty()) {
-    return "the hypervisor of host " + host.name + " does not answer" + why;
+    return "the hypervisor of host " + host.name + " is not responding" + why;
   }
   return "host " + host.name + " has not reported yet";
 }
@@ -218,7 +226,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     // Its disk counts like a VM: started elsewhere meanwhile it would get a blank one, and this one
     // would be removed as stale when the host is back.
     if (seen.presence != Presence::absent) {
-      copies.unknown = held_with("it", *on);
+      copies.unknown = held_with("the VM", *on);
     } else if (seen.overlay && storage_traits(instance.disk).managed) {
       copies.unknown = held_with("its disk", *on);
     }
@@ -230,7 +238,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     copies.suspect = copies.suspect || (on->state == HostState::unreachable &&
                                         on->fencing_due == Time{} && !on->unjoined);
   } else if (seen.presence == Presence::unknown) {
-    copies.unknown = "host " + on->name + " does not know whether it runs";
+    copies.unknown = "host " + on->name + " cannot determine whether the VM is running";
   } else {
     copies.tried.push_back(&seen);
     if (seen.arrival != Arrival::no)
@@ -243,13 +251,15 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
 }
 
 void StateIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) const {
-  if (!silent_.empty()) copies.unknown = why_unreachable(*silent_.front()) + ": it may run there";
+  if (!silent_.empty())
+    copies.unknown =
+        "the VM may be on " + silent_.front()->name + ": " + why_unreachable(*silent_.front());
   for (const HostView* silent : silent_) {
     if (silent->fencing_due != Time{}) copies.unfenced = silent;
   }
   if (const auto held = held_.find(instance.name.value); held != held_.end()) {
     const HostView& host = *held->second;
-    copies.unknown = host.state == HostState::lost ? under_repair(host) : held_with("it", host);
+    copies.unknown = host.state == HostState::lost ? under_repair(host) : held_with("the VM", host);
   }
   for (const HostView* lost : silent_lost_) {
     if (!copies.lost) copies.lost = lost;

@@ -18,7 +18,7 @@ int lowest_priority_of(const ClusterState& cluster) {
 }
 
 std::string describe_failure(const std::string& what, const Failure& failure, Duration delay) {
-  return what + " failed " + times(failure.count) + ", next try in " + format_duration(delay) +
+  return what + " failed " + times(failure.count) + ", retrying in " + format_duration(delay) +
          ": " + brief(failure.error);
 }
 
@@ -66,12 +66,13 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   FreeCapacity* capacity = ledger().of(on);
   if (!capacity || !StateIndex::answers(*capacity->host)) {
     return wait(instance, ReasonCode::host_unreachable,
-                "host " + index.host_name(on) + " does not answer");
+                "host " + index.host_name(on) + " is not responding");
   }
   const HostView& host = *capacity->host;
   if (loads_host(work) && capacity->actions >= actions_per_host_max) {
     return wait(instance, ReasonCode::concurrency_limit,
-                host.name + " has " + std::to_string(capacity->actions) + " commands under way");
+                "queued: " + host.name + " already has " + std::to_string(capacity->actions) +
+                    " actions in progress");
   }
   // Maintenance must not keep the VMs paused that an isolated host has self-fenced.
   const auto* resume = std::get_if<Resume>(&work);
@@ -79,7 +80,8 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   if (!exempt && (cluster.maintenance || host.maintenance)) {
     const std::string what = cluster.maintenance ? "the cluster" : "host " + host.name;
     return wait(instance, ReasonCode::maintenance,
-                what + " is in maintenance: nothing is done there");
+                what + " is in maintenance. To end it, run: agentctl maintenance off" +
+                    (cluster.maintenance ? "" : " " + host.name));
   }
   if (const auto& failures = cluster.action_failures; !failures.empty()) {
     const auto failure = failures.find(action_key(instance, on, work));
@@ -94,8 +96,9 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   if (const auto* start = std::get_if<StartVm>(&work)) {
     if (cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
       return wait(instance, ReasonCode::concurrency_limit,
-                  std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
-                      " starting already, and recovery.max_concurrent_starts allows " +
+                  "queued: " + std::to_string(starting_) +
+                      (starting_ == 1 ? " VM is" : " VMs are") +
+                      " already starting, and recovery.max_concurrent_starts is " +
                       std::to_string(cluster.starts_max));
     }
     ++starting_;
@@ -140,8 +143,8 @@ std::string Context::describe_progress(const Action& action) const {
   const HostView* on = index.host(action.on);
   // A host cannot see that a command has ended until its hypervisor answers. (rule 17)
   const bool is_stuck = on && on->state == HostState::online && !on->hypervisor_answers;
-  return std::string(progress_of(action.work)) + " on " + index.host_name(action.on) +
-         " is under way" + (is_stuck ? "; " + why_unreachable(*on) : "");
+  return progress_of(action.work, index.host_name(action.on)) +
+         (is_stuck ? "; " + why_unreachable(*on) : "");
 }
 
 }  // namespace cierzo::reconciler

@@ -77,9 +77,9 @@ class Context {
   void requeue(Time at);
   // Requeues for the end of the failure's backoff. Returns false when it is not backing off.
   bool requeue_retry(const Failure& failure);
-  // Describes the backoff of a failure: "WHAT failed 2 times, next try in 8 s: ERROR".
+  // Describes the backoff of a failure: "WHAT failed 2 times, retrying in 8 s: ERROR".
   [[nodiscard]] std::string describe_retry(const std::string& what, const Failure& failure) const;
-  // Describes a command in flight: "its start on node1 is under way".
+  // Describes a command in flight: "starting on node1".
   [[nodiscard]] std::string describe_progress(const Action& action) const;
 
  private:

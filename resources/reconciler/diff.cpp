@@ -72,11 +72,11 @@ class Details {
     if (old != now) {
       std::string text =
           role + ": " + many(old.size(), "address") + " -> " + std::to_string(now.size());
-      if (!come.empty()) text += ", new: " + listed(come);
-      if (!gone.empty()) text += ", gone: " + listed(gone);
+      if (!come.empty()) text += ", added: " + listed(come);
+      if (!gone.empty()) text += ", removed: " + listed(gone);
       lines.push_back(text);
     } else if (before != after && images(before) == images(after)) {
-      lines.push_back(role + ": its machines in another order, or with one another's images");
+      lines.push_back(role + ": the order of addresses or their images changed");
     }
     if (!before.empty() && !after.empty()) {
       compare(role + ": image", listed(images(before)), listed(images(after)));
@@ -172,7 +172,7 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
   details.compare_all(before.attributes, after.attributes, false);
   details.compare_all(before.secrets, after.secrets, true);
   if (before.type_digest != after.type_digest) {
-    details.lines.push_back("its type or its scripts: changed");
+    details.lines.push_back("type or scripts: changed");
   }
   return std::move(details.lines);
 }
@@ -196,8 +196,9 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
   const bool shared = !storage_traits(before.resource->disk).managed;
   if (after.resource->ensure == Ensure::absent) {
     const std::string all = many(before.instances.size(), "VM");
-    to.effects.push_back(shared ? all + " stopped; shared disks stay"
-                                : all + " stopped, and removed with their disks for good");
+    to.effects.push_back(shared
+                             ? all + " will be stopped; shared disks are not deleted"
+                             : all + " will be stopped and permanently deleted, including disks");
     to.removes_disks = !shared && !before.instances.empty();
     return;
   }
@@ -214,20 +215,21 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
   }
   const bool stops = after.resource->ensure == Ensure::stopped;
   const bool manual = after.resource->update == Update::manual;
-  const std::string how = stops    ? "when they are started"
-                          : manual ? "when they are stopped and started (update: manual)"
+  const std::string how = stops    ? "at their next start"
+                          : manual ? "at their next stop and start (update: manual)"
                                    : "one at a time";
   if (!gone.empty()) {
-    to.effects.push_back((shared ? "removed: " : "removed, their disks retained: ") + listed(gone));
+    to.effects.push_back(
+        (shared ? "VMs to remove: " : "VMs to remove, with their disks retained: ") + listed(gone));
   }
   if (!anew.empty())
-    to.effects.push_back("started anew on their disks, " + how + ": " + listed(anew));
+    to.effects.push_back("VMs to restart on their current disks, " + how + ": " + listed(anew));
   if (!fresh.empty()) {
-    to.effects.push_back("started anew on fresh disks, " + how +
-                         ", the former retained: " + listed(fresh));
+    to.effects.push_back("VMs to restart on new disks (the old disks are retained), " + how + ": " +
+                         listed(fresh));
   }
   if (begins_to_renew(before, after) && !stops)
-    to.effects.push_back("what is outdated already is started anew, too, one at a time");
+    to.effects.push_back("VMs that are already outdated will also be restarted, one at a time");
 }
 
 // True when an instance that is declared again would get its old disk back, but not its old image.

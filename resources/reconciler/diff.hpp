@@ -12,7 +12,7 @@ struct Difference {
   // "memory: 1 GiB -> 2 GiB"; of secrets only that they change. Empty: nothing that a person
   // has declared differs.
   std::vector<std::string> details;
-  std::vector<std::string> effects;  // On VMs: "removed, their disks retained: web-server-3"
+  std::vector<std::string> effects;  // On VMs: "VMs to remove: web-server-3"
   bool removes_disks = false;        // Among the effects.
 };
 

@@ -28,7 +28,7 @@ Found find_wanted(const ClusterState& cluster, const InstanceName& name) {
           nullptr,
           nullptr,
           {Verdict::refused, name.value + " is scaled in",
-           "scale its role out first: agentctl scale " + desired.resource->name.value + " ROLE=N"}};
+           "scale out its role first: agentctl scale " + desired.resource->name.value + " ROLE=N"}};
     }
     for (const Instance& instance : desired.instances) {
       if (instance.name == name) return {&desired, &instance};
@@ -39,7 +39,7 @@ Found find_wanted(const ClusterState& cluster, const InstanceName& name) {
   return {nullptr,
           nullptr,
           {Verdict::unknown_name, "no manifest declares an instance " + name.value,
-           near ? "did you mean '" + *near + "'?" : "see the instances: agentctl status"}};
+           near ? "did you mean '" + *near + "'?" : "list the instances: agentctl status"}};
 }
 
 // True when no host where the instance could start has the storage that it has written to.
@@ -82,12 +82,14 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
   const bool is_stale_vm =
       vm && vm->run == RunState::paused && awaited && awaited->host != vm->host;
   if ((vm && !is_stale_vm) || index.in_flight(name)) {
-    return {Verdict::refused, name.value + " is running or starting, and waits for no disk",
+    return {Verdict::refused,
+            name.value + " is running or starting, so it is not waiting for a disk",
             "nothing was changed; see its state: agentctl describe " + name.value};
   }
   if (!copies.unknown.empty()) {
     return {Verdict::refused, name.value + " may still be running: " + copies.unknown,
-            "wait until its host is lost, or if the host is off: agentctl confirm-lost HOST"};
+            "wait until its host is lost, or if the host is powered off, run: agentctl "
+            "confirm-lost HOST"};
   }
   // A guard only pauses such a VM, which then still has its external disks open. (rule 14)
   if (const HostView* lost = awaited ? index.host(awaited->host) : nullptr;
@@ -96,26 +98,28 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
     return {Verdict::refused,
             "a paused VM on " + lost->name + " may still have " +
                 instance.external_disks.front().source + " open",
-            "power the host off, then first: agentctl confirm-lost " + lost->name};
+            "power off the host, then run: agentctl confirm-lost " + lost->name};
   }
   if (!awaited && lacks_storage(cluster, instance, record, copies)) {
     const std::string sources =
         manifests::join(record.storage, ", ", &StorageIdentities::value_type::first);
     record.storage.clear();
     return {Verdict::changed,
-            name.value + " gives up the storage that it has written to, and continues on " +
-                "whatever its next host has at " + sources,
+            name.value +
+                " abandons the storage that it has written to, and will use whatever its next host "
+                "has at " +
+                sources,
             {},
             record};
   }
   const bool has_data = has_local_data(instance) && record.local && !record.abandoned;
-  if (!awaited && !has_data) return {Verdict::unchanged, name.value + " waits for no disk"};
+  if (!awaited && !has_data) return {Verdict::unchanged, name.value + " is not waiting for a disk"};
   const HostId host = awaited ? awaited->host : record.host;
   // Only the newest disk is given up. An older one may still hold most of the data.
   if (host != record.next_host || record.host == HostId{}) record.abandoned = true;
   record.next_host = {};
   return {Verdict::changed,
-          name.value + " gives up its disk on " + index.host_name(host) + " and continues with " +
+          name.value + " abandons its disk on " + index.host_name(host) + " and continues with " +
               describe_fallback(index, record, copies),
           {},
           record};
@@ -132,7 +136,7 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   });
   if (host == cluster.hosts.end()) {
     return {Verdict::unknown_name, name.value + " has no retained disk " + id,
-            "see its disks: agentctl disk list " + name.value};
+            "list its disks: agentctl disk list " + name.value};
   }
   const RetainedDisk& disk = *find_retained(&*host, id);
   const std::string subject = "disk " + id + " of " + name.value;
@@ -141,10 +145,12 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
     return {Verdict::refused, on_host + "is offline", "bring the host back, then try again"};
   }
   if (host->drain != HostDrain::no) {
-    return {Verdict::refused, on_host + "is drained", "first: agentctl undrain " + host->name};
+    return {Verdict::refused, on_host + "is drained",
+            "undrain it first: agentctl undrain " + host->name};
   }
   if (host->maintenance || cluster.maintenance) {
-    return {Verdict::refused, on_host + "is in maintenance", "first: agentctl maintenance off"};
+    return {Verdict::refused, on_host + "is in maintenance",
+            "end the maintenance first: agentctl maintenance off"};
   }
   if (!pool_rank(instance, *host)) {
     return {Verdict::refused, on_host + "is not in the instance's pool",
@@ -174,15 +180,15 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   DiskRecord record = rooms.records().of(instance);
   if (!record.restore.empty() && record.restore != id) {
     return {Verdict::refused, "disk " + record.restore + " of " + name.value + " is being restored",
-            "wait until that has ended: agentctl disk list " + name.value};
+            "wait for that restore to finish; see: agentctl disk list " + name.value};
   }
   record.instance = name;
   record.resource = instance.resource;
   record.restore = id;
   record.restore_host = host->id;
   return {Verdict::changed,
-          name.value + " is shut down and continues with disk " + id + " on " + host->name +
-              "; its current disk is retained in turn",
+          name.value + " will be shut down and restarted with disk " + id + " on " + host->name +
+              "; its current disk will be retained",
           {},
           record};
 }

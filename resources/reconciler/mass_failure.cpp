@@ -9,9 +9,10 @@ std::string reason_of(const MassFailure& brake, const std::vector<std::string>& 
   std::string listed;
   for (std::size_t i = 0; i < names.size() && i < names_shown_max; ++i) listed += " " + names[i];
   if (names.size() > names_shown_max) listed += " ...";
-  return "brake: " + std::to_string(brake.gone) + " of " + std::to_string(brake.known) +
-         " hosts lost or suspect; agentctl confirm-lost" + listed + " if " +
-         (names.size() == 1 ? "it is" : "they are") + " really down";
+  return "mass-failure protection has suspended failover: " + std::to_string(brake.gone) + " of " +
+         std::to_string(brake.known) + " hosts are lost or unreachable. If " +
+         (names.size() == 1 ? "the host is" : "they are") +
+         " powered off, run: agentctl confirm-lost" + listed;
 }
 
 }  // namespace

@@ -31,7 +31,9 @@ namespace cierzo {
 }
 
 // Names a role's health check in a reason.
-[[nodiscard]] inline std::string check_of(const RoleName& role) { return "check of " + role.value; }
+[[nodiscard]] inline std::string check_of(const RoleName& role) {
+  return "health check of " + role.value;
+}
 
 // Returns what the host reports about a role of the VM, or an empty value.
 [[nodiscard]] const RoleObserved& role_of(const Observed& vm, const RoleName& role);

@@ -69,8 +69,8 @@ class Balance {
       const std::string why = rooms_.neighbours().against(*tenant.instance, tenant.on);
       const std::string host = index_.host_name(tenant.on);
       if (why.empty()) continue;
-      lines.push_back(tenant.instance->name.value + " on " + host + " breaks a rule: " + host +
-                      " " + why);
+      lines.push_back(tenant.instance->name.value + " on " + host + " is misplaced: " + host + " " +
+                      why);
     }
     return lines;
   }
@@ -139,11 +139,11 @@ class Balance {
       case Aim::spread: {
         const int here = siblings_[{tenant.instance->resource, tenant.role()}][tenant.on];
         return here < 2 ? ""
-                        : from.host->name + " runs " + std::to_string(here) + " of " +
-                              tenant.role().value;
+                        : from.host->name + " runs " + std::to_string(here) + " " +
+                              tenant.role().value + " instances";
       }
       case Aim::pool:
-        return rank.value_or(0) == 0 ? "" : "its pool has " + from.host->name + " later";
+        return rank.value_or(0) == 0 ? "" : "its pool prefers another host to " + from.host->name;
       case Aim::fullness:
         return fullness(from) < uneven
                    ? ""
@@ -226,8 +226,10 @@ class Balance {
     const HostId there = to.host->id;
     const PlacementRequest live{.instance = tenant.instance, .live_from = tenant.live_from};
     const bool runs_on = tenant.live_from && refusal(live, rooms_, to).empty();
-    if (aim == Aim::spread) why += ", " + to.host->name + " " + std::to_string(siblings[there]);
-    if (aim == Aim::fullness) why += ", " + to.host->name + " " + percent(fullness(to));
+    if (aim == Aim::spread)
+      why += ", " + to.host->name + " runs " + std::to_string(siblings[there]);
+    if (aim == Aim::fullness)
+      why += ", " + to.host->name + " is " + percent(fullness(to)) + " full";
     moves_.push_back({{tenant.instance->name, tenant.copy, tenant.on, there},
                       std::move(why),
                       !storage_traits(tenant.instance->disk).survives_host_loss && !runs_on,

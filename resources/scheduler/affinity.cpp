@@ -104,7 +104,7 @@ std::string Affinity::against(const Instance& instance, HostId on) const {
     if (other.name == instance.name) continue;
     if (shuns(*own->second, instance, other) ||
         shuns(*concerned_.at(other.resource.value), other, instance)) {
-      return "runs " + other.name.value + ", from which it is kept apart";
+      return "runs " + other.name.value + ", which violates anti-affinity";
     }
   }
   for (const RoleName& role : instance.roles) {
@@ -115,7 +115,7 @@ std::string Affinity::against(const Instance& instance, HostId on) const {
         return other.resource == instance.resource && has_role(other, needed);
       };
       if (!has_role(instance, needed) && std::ranges::none_of(there, has_it)) {
-        return "runs no " + needed.value + ", with which it is to be";
+        return "runs no " + needed.value + " instance, which affinity requires";
       }
     }
   }

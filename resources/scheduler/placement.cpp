@@ -24,21 +24,21 @@ std::string state_problem(const HostView& host) {
     case HostState::lost:
       return "is lost";
     case HostState::unreachable:
-      return "is suspect";
+      return "is unreachable";
     case HostState::stopped:
-      return "is held";
+      return "has a stopped agent";
     case HostState::online:
       break;
   }
   if (!host.inventory_known) return "has not reported yet";
-  if (!host.hypervisor_answers) return "has a hypervisor that does not answer";
-  if (!host.guard_error.empty()) return "is not guarded: " + host.guard_error;
+  if (!host.hypervisor_answers) return "has an unresponsive hypervisor";
+  if (!host.guard_error.empty()) return "cannot self-fence: " + host.guard_error;
   return {};
 }
 
 // What runs there may be started again there; nothing else is.
 std::string closed(const HostView& host, const PlacementRequest* wish = nullptr) {
-  if (wish && wish->leaves == host.id) return "is the one that it leaves";
+  if (wish && wish->leaves == host.id) return "is its current host";
   if (host.drain != HostDrain::no) return "is drained";
   return host.maintenance ? "is in maintenance" : "";
 }
@@ -53,7 +53,7 @@ bool has_answered(const HostView& host, const std::string& image) {
 Reason image_problem(const HostView& host, const std::string& image) {
   if (host.images.contains(image)) return {};
   if (!has_answered(host, image)) {
-    return {ReasonCode::waiting_for_report, "has not said yet whether it has " + image};
+    return {ReasonCode::waiting_for_report, "has not yet reported whether it has " + image};
   }
   return {image.starts_with('/') ? ReasonCode::image_path_missing : ReasonCode::image_missing,
           "has no image " + image};
@@ -64,7 +64,7 @@ std::string network_problem(const HostView& host, const Instance& instance) {
   if (host.networks.empty() || std::ranges::any_of(host.networks, holds)) {
     return {};
   }
-  return "has no network that holds " + instance.address;
+  return "has no network that contains " + instance.address;
 }
 
 Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
@@ -73,16 +73,18 @@ Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool
   if (memory < instance.memory_kib) {
     // What it keeps for itself is told where it makes the difference.
     return {ReasonCode::insufficient_capacity,
-            "has " + mebibytes(memory) + " of memory free, not " + mebibytes(instance.memory_kib) +
+            "has " + mebibytes(memory) + " of free memory but needs " +
+                mebibytes(instance.memory_kib) +
                 (room.memory_returning_kib < memory_kept + instance.memory_kib
                      ? ""
-                     : ", and keeps " + mebibytes(room.host->capacity.memory_reserved_kib) +
-                           " for itself")};
+                     : " (another " + mebibytes(room.host->capacity.memory_reserved_kib) +
+                           " is reserved for the host)")};
   }
   const int cpus = std::max(room.cpus_free - (beside_kept ? room.cpus_kept : 0), 0);
   if (cpus < instance.vcpus) {
-    return {ReasonCode::insufficient_capacity,
-            "has " + std::to_string(cpus) + " CPUs free, not " + std::to_string(instance.vcpus)};
+    return {
+        ReasonCode::insufficient_capacity,
+        "has " + std::to_string(cpus) + " free vCPUs but needs " + std::to_string(instance.vcpus)};
   }
   return {};
 }
@@ -110,7 +112,7 @@ Preference preference(const PlacementRequest& wish, const FreeCapacity& room, st
 std::string live_problem(const PlacementRequest& wish, const HostView& host) {
   if (!wish.live_from || host.migrates) return {};
   const std::string& why = host.migration_problem;
-  return "takes no VM that runs" + (why.empty() ? "" : ": " + why);
+  return "does not accept live migrations" + (why.empty() ? "" : ": " + why);
 }
 
 // What comes is less than the whole disk: the rest is in the image.
@@ -124,7 +126,7 @@ std::string other_image(const PlacementRequest& wish, const HostView& host) {
   if (!known) return "is not known to have the same " + instance.image;
   return digest_of(here->second) == digest_of(there->second)
              ? ""
-             : "has another " + instance.image + " than " + wish.live_from->name;
+             : "has a different " + instance.image + " than " + wish.live_from->name;
 }
 
 // One sentence that names every host and what it lacks.
@@ -143,8 +145,8 @@ class Refusals {
     return lacks_image && lacks_capacity_ ? ReasonCode::insufficient_capacity : code_;
   }
   [[nodiscard]] std::string text() const {
-    if (count_ == 0) return "no host can take it: the cluster has none";
-    std::string text = "no host can take it: " + text_;
+    if (count_ == 0) return "no eligible host: the cluster has no hosts";
+    std::string text = "no eligible host: " + text_;
     if (count_ > reasons_max) text += "; and " + std::to_string(count_ - reasons_max) + " more";
     return text;
   }
@@ -340,7 +342,7 @@ std::string image_difference(const std::vector<HostView>& hosts, const std::stri
     }
   }
   if (others.empty()) return {};
-  return image + " on " + others + " is another than on " + first->name;
+  return image + " on " + others + " differs from the one on " + first->name;
 }
 
 const Failure* failed_start(const std::vector<const Observed*>& tried, HostId host) {
@@ -377,8 +379,7 @@ Placement place(const PlacementRequest& wish, const CapacityLedger& rooms) {
   Refusals refusals;
   for (const std::string& name : instance.pool) {
     if (is_of_cluster(name, rooms)) continue;
-    refusals.add(name,
-                 {ReasonCode::unknown_pool_host, "is in its pool but no host of this cluster"});
+    refusals.add(name, {ReasonCode::unknown_pool_host, "is in its pool but not in the cluster"});
   }
   const auto key_of = [&](const FreeCapacity& room, std::size_t rank) -> std::optional<Preference> {
     const Reason why = refusal(wish, rooms, room);

@@ -129,11 +129,12 @@ void Reservations::grant(const Claim& claim) {
 std::string Reservations::describe() const {
   if (!homes_.empty()) {
     const auto& [name, home] = *homes_.begin();
-    return "; " + index_.host_name(home.first) + " keeps room for " + name.value +
-           ", which was there";
+    return "; capacity on " + index_.host_name(home.first) + " is reserved for the restart of " +
+           name.value;
   }
   if (!last_granted_) return {};
-  return "; room is kept for " + last_granted_->name.value + ", which has priority";
+  return "; capacity is reserved for " + last_granted_->name.value +
+         ", which has a higher priority";
 }
 
 }  // namespace cierzo

@@ -43,7 +43,7 @@ std::string show_instance(const api::InstanceRow& instance, const Style& style) 
       line("state",
            painted(state_cell(instance.state()), style.color) + prefixed(": ", instance.reason()),
            style);
-  out += line("health", painted(state_cell(instance.health()), style.color), style);
+  out += line("health", painted(health_cell(instance), style.color), style);
   out += line("roles", join(instance.roles(), ", "), style);
   out += line("address", instance.address(), style);
   return out + line("host", instance.host().empty() ? "none" : instance.host(), style);
@@ -56,7 +56,7 @@ std::string show_instances(const api::ResourceRow& resource, const Style& style)
                     {one.address()},
                     {one.host().empty() ? "-" : one.host()},
                     state_cell(one.state()),
-                    state_cell(one.health())});
+                    health_cell(one)});
   }
   if (rows.empty()) return {};
   return "\n" + resource.type() + " " + resource.name() + "\n" +

@@ -72,10 +72,20 @@ Cell state_cell(api::ResourceState::Value state) {
 
 Cell state_cell(api::InstanceState::Value state) {
   using State = api::InstanceState;
-  return {api::word(state), state == State::running  ? Paint::good
-                            : state == State::absent ? Paint::faint
-                            : state == State::failed ? Paint::bad
-                                                     : Paint::busy};
+  return {api::word(state), state == State::running                             ? Paint::good
+                            : state == State::absent || state == State::stopped ? Paint::faint
+                            : state == State::failed                            ? Paint::bad
+                                                                                : Paint::busy};
+}
+
+Cell health_cell(const api::InstanceRow& instance) {
+  if (instance.state() == api::InstanceState::stopped) return {"-", Paint::faint};
+  return state_cell(instance.health());
+}
+
+bool is_down(const api::InstanceRow& instance) {
+  return instance.state() == api::InstanceState::absent ||
+         instance.state() == api::InstanceState::stopped;
 }
 
 Cell state_cell(api::InstanceHealth::Value health) {

@@ -36,6 +36,10 @@ struct Style {
 [[nodiscard]] Cell state_cell(api::ResourceState::Value state);
 [[nodiscard]] Cell state_cell(api::InstanceState::Value state);
 [[nodiscard]] Cell state_cell(api::InstanceHealth::Value health);
+// Returns the instance's health, or "-" if it is stopped.
+[[nodiscard]] Cell health_cell(const api::InstanceRow& instance);
+// True when the instance is known to have no VM.
+[[nodiscard]] bool is_down(const api::InstanceRow& instance);
 
 // Returns the reason of an instance, or an empty string if it would only repeat the state.
 [[nodiscard]] std::string notable_reason(const api::InstanceRow& instance);

@@ -105,7 +105,7 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const St
                     {instance.address()},
                     {instance.host().empty() ? "-" : instance.host()},
                     state_cell(instance.state()),
-                    state_cell(instance.health())});
+                    health_cell(instance)});
     // The reason of a problem is already shown above.
     if (instance.reason().empty() || has_problem(instance, resource)) continue;
     std::string remark =

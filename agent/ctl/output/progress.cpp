@@ -17,7 +17,7 @@ bool has_reached(const api::ResourceRow& resource, Ensure goal) {
 bool there(const api::InstanceRow& instance, Ensure goal) {
   // A deleted instance may still wait for a host to report that its disk is gone.
   if (goal == Ensure::absent && !instance.reason().empty()) return false;
-  if (goal != Ensure::running) return instance.state() == api::InstanceState::absent;
+  if (goal != Ensure::running) return is_down(instance);
   return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
 }
 

@@ -17,9 +17,9 @@ bool has_failures(const RoleObserved& seen) { return seen.start.count != 0 || se
 
 Decision block_on_breaker(Context& ctx, const Subject& s, const CircuitBreaker& breaker) {
   return ctx.block(s.name, ReasonCode::circuit_breaker_open,
-                   "the breaker of " + breaker.role.value + " is open: " + breaker.reason +
-                       "; nothing more is tried before agentctl retry " +
-                       s.instance.resource.value + "/" + s.name.value);
+                   "the circuit breaker of " + breaker.role.value + " is open: " + breaker.reason +
+                       ". Fix the cause, then run: agentctl retry " + s.instance.resource.value +
+                       "/" + s.name.value);
 }
 
 }  // namespace
@@ -80,9 +80,10 @@ Decision forget_failures(Context& ctx, const Subject& s) {
     if (!has_failures(role_of(*s.vm, role))) continue;
     const auto found = ctx.cluster.breakers.find({s.name, role});
     if (found == ctx.cluster.breakers.end() || find_open_breaker(ctx, s, i)) continue;
-    return ctx.emit(
-        s.name, s.vm->host, ForgetFailures{s.vm->incarnation, role},
-        found->second.reset ? "its breaker was reset" : "its breaker was that of an earlier try");
+    return ctx.emit(s.name, s.vm->host, ForgetFailures{s.vm->incarnation, role},
+                    found->second.reset
+                        ? "a retry was requested"
+                        : "its circuit breaker belongs to an earlier VM or configuration");
   }
   return Decision::pass();
 }
@@ -95,7 +96,7 @@ Decision await_breaker_removal(Context& ctx, const Subject& s, std::size_t i) {
   const bool started = is_started(s.role(i), *s.vm, s.wanted.start_digests[i]);
   if (has_failures(seen) || (started && seen.health != Health::failing)) return Decision::pass();
   return ctx.wait(s.name, ReasonCode::action_in_progress,
-                  "the breaker of " + role.value + " is being closed");
+                  "the circuit breaker of " + role.value + " is being closed");
 }
 
 Decision report_open_breaker(Context& ctx, const Subject& s) {

@@ -28,19 +28,19 @@ Decision await_disk(Context& ctx, const Subject& s) {
   if (!disk) return Decision::pass();
   if (disk->retained) {
     return ctx.emit(s.name, disk->host, RestoreDisk{disk->retained->id, {}},
-                    "the instance is stateful, and its data is on that disk");
+                    "the instance is stateful, and that disk has its data");
   }
   return ctx.block(
       s.name, ReasonCode::disk_unavailable,
       disk->where +
-          "; it is stateful and waits for that disk. Bring it back, or give up the data: " +
+          "; the instance is stateful and needs that disk. Bring it back, or give up the data: " +
           abandon_command(s.name));
 }
 
 Decision restore_disk(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
   if (record.restore.empty()) return Decision::pass();
-  const std::string why = "an administrator restores disk " + record.restore;
+  const std::string why = "restore of disk " + record.restore + " was requested";
   const HostView& host = *ctx.index.host(record.restore_host);
   if (!StateIndex::answers(host) || !s.copies.unknown.empty()) {
     if (s.vm) return Decision::pass();  // It serves until the restore can be finished.
@@ -51,7 +51,7 @@ Decision restore_disk(Context& ctx, const Subject& s) {
   if (!s.vm) return ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
   if (s.vm->run == RunState::running) return take_down(ctx, s, why);
   if (s.vm->run == RunState::stopping) {
-    return ctx.wait(s.name, ReasonCode::action_in_progress, "is stopping; " + why);
+    return ctx.wait(s.name, ReasonCode::action_in_progress, why);
   }
   return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false}, why);
 }

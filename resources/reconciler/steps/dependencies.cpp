@@ -49,7 +49,7 @@ Decision Dependencies::await(const Subject& s, const RoleType& role) {
     if (!which) continue;
     return ctx_.wait(
         s.name, ReasonCode::waiting_for_dependency,
-        "waits for " + before.value + " (" + s.desired.instances[*which].name.value + ")");
+        "waiting for " + before.value + " (" + s.desired.instances[*which].name.value + ")");
   }
   return Decision::pass();
 }

@@ -62,22 +62,22 @@ std::string evacuation_reason(const Context& ctx, const Subject& s, const Observ
   const auto& move = ctx.cluster.move;
   const bool is_moved = move && move->instance == s.name && move->from == there.host &&
                         (there.presence != Presence::present || there.incarnation == move->copy);
-  return is_moved ? "the cluster is balanced" : "";
+  return is_moved ? "rebalancing" : "";
 }
 
 std::string why_disk_binds(const Context& ctx, const Subject& s, const Observed& there) {
   if (storage_traits(there.disk).survives_host_loss) return {};
-  if (s.instance.stateful) return "its disk is there alone and must not be lost";
+  if (s.instance.stateful) return "it is stateful and has a local disk";
   const HostView* home = ctx.index.host(there.host);
   const bool keeps = home != nullptr && home->drain == HostDrain::keep_disks;
-  return keeps ? "its disk is there alone, and disks are to be kept" : "";
+  return keeps ? "it has a local disk, and the host was drained with --keep-disks" : "";
 }
 
 std::string why_unsafe_to_move(const Context& ctx, const Subject& s) {
   if (!s.copies.unknown.empty()) return s.copies.unknown;
   // The older disk could be mistaken for the newer one, or the VM could restart on it.
-  if (!s.copies.disks.empty()) return "waits until an older disk of it is removed";
-  return ctx.mass_failure.too_many ? "too many hosts are away" : "";
+  if (!s.copies.disks.empty()) return "waiting for the removal of its older disk";
+  return ctx.mass_failure.too_many ? "too many hosts are lost or unreachable" : "";
 }
 
 bool must_leave_disk_behind(Context& ctx, const Subject& s, const Observed& disk) {
@@ -130,9 +130,9 @@ const Leaving* find_waiting_evacuation(const Context& ctx, const Subject& s) {
 Decision report_evacuation(Context& ctx, const Subject& s) {
   const Leaving* leaving = find_waiting_evacuation(ctx, s);
   if (!leaving) return Decision::pass();
-  return ctx.wait(s.name, ReasonCode::evacuation,
-                  "is to leave " + ctx.index.host_name(leaving->host) +
-                      ", which is drained: " + leaving->reason);
+  return ctx.wait(
+      s.name, ReasonCode::evacuation,
+      "evacuation from " + ctx.index.host_name(leaving->host) + " is pending: " + leaving->reason);
 }
 
 bool is_move_over(const Context& ctx) {
@@ -158,13 +158,13 @@ Decision Evacuation::evacuate(const Subject& s) {
   Decision decision = Decision::pass();
   if (!leaving.reason.empty()) {
     if (!live.obstacle.empty())
-      leaving.reason += ", and it cannot move while it runs: " + live.obstacle;
+      leaving.reason += ", and live migration is not possible: " + live.obstacle;
   } else if (!ctx_.reservations.has_destination(s.name)) {
     decision = prepare_restart(s, leaving);
   }
   if (leaving.reason.empty()) {
     leaving.state = Leaving::State::in_progress;
-    if (!live.obstacle.empty()) leaving.reason = "it cannot move while it runs: " + live.obstacle;
+    if (!live.obstacle.empty()) leaving.reason = "live migration is not possible: " + live.obstacle;
     decision = take_down(ctx_, s, why);  // The disk stays until the next VM serves.
   }
   ctx_.plan.leaving.push_back(std::move(leaving));
@@ -183,13 +183,13 @@ Decision Evacuation::prepare_restart(const Subject& s, Leaving& leaving) {
     return images_.send_ahead(s, request, leaving);
   }
   if (keeps_failing(s, there)) {
-    leaving.reason = "starting it on " + there.host->name + " failed: " + brief(there.reason.text) +
-                     "; mend that and restart agentd there, or wait: it is tried again a day "
-                     "after the last time";
+    leaving.reason =
+        "start on " + there.host->name + " failed: " + brief(there.reason.text) +
+        ". Fix the cause and restart agentd there; otherwise it is retried after a day";
   } else if (there.not_before.value_or(Time{}) > ctx_.cluster.now) {
     ctx_.requeue(*there.not_before);
     leaving.state = Leaving::State::waiting;
-    leaving.reason = "starting it on " + there.host->name + " failed: " + brief(there.reason.text);
+    leaving.reason = "start on " + there.host->name + " failed: " + brief(there.reason.text);
   } else if (leaving.reason = await_turn(s); !leaving.reason.empty()) {
     leaving.state = Leaving::State::waiting;
   } else {
@@ -210,17 +210,19 @@ std::string Evacuation::await_turn(const Subject& s) {
     if (fails || find_open_breaker(ctx_, s, i)) serving = false;
   }
   if (serving) {
-    if (moving_) return "waits until " + moving_->value + " has moved";
+    if (moving_) return "waiting for " + moving_->value + " to move";
     const auto& updated = update_.choose_turn(s.resource).whose;
     if (updated && *updated != s.which) {
-      return "waits until " + s.desired.instances[*updated].name.value + " is started anew";
+      return "waiting for " + s.desired.instances[*updated].name.value + " to restart";
     }
     if (const InstanceName* other = find_other_unready(s))
-      return "waits until " + other->value + " serves";
+      return "waiting for " + other->value + " to become ready";
   }
   const int starts_max = ctx_.cluster.starts_max;
   const int limit = starts_max > 0 ? std::min(moves_max, starts_max) : moves_max;
-  return evacuating_ < limit ? "" : "waits for others that move: " + std::to_string(evacuating_);
+  return evacuating_ < limit
+             ? ""
+             : "waiting for other evacuations (" + std::to_string(evacuating_) + " in progress)";
 }
 
 const InstanceName* Evacuation::find_other_unready(const Subject& s) {

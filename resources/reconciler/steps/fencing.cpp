@@ -39,10 +39,11 @@ Decision stop_duplicate(Context& ctx, const Subject& s) {
   const std::string host = ctx.index.host_name(s.vm->host);
   if (older.incarnation == s.vm->incarnation) {
     return ctx.block(s.name, ReasonCode::duplicate_vm,
-                     "runs on " + host + " and on " + ctx.index.host_name(older.host) +
-                         " with the same incarnation: stop one by hand");
+                     "duplicate VMs on " + host + " and " + ctx.index.host_name(older.host) +
+                         " have the same incarnation. Stop one of them with: virsh destroy " +
+                         s.name.value);
   }
-  return stop_superseded(ctx, s, older, "was replaced: a newer copy is on " + host);
+  return stop_superseded(ctx, s, older, "superseded by a newer VM on " + host);
 }
 
 Decision stop_superseded(Context& ctx, const Subject& s, const Observed& vm, std::string reason) {

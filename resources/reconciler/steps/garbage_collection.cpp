@@ -38,7 +38,7 @@ Decision remove_garbage(Context& ctx, const Observed& seen) {
   const auto [surplus, resource] = find_surplus(ctx.cluster, seen.name);
   const bool is_vm = seen.presence == Presence::present;
   const bool is_arrival = seen.arrival != Arrival::no;  // It has never run on this host.
-  std::string why = "nothing declares it any more";
+  std::string why = "no longer declared";
   Disposal disposal = is_arrival ? Disposal::erase : Disposal::retain;
   const Instance* reader = nullptr;
   if (surplus) why = surplus_reason(ctx.cluster.desired[resource], *surplus);
@@ -88,15 +88,14 @@ void collect_garbage(Context& ctx) {
 namespace cierzo {
 
 std::string why_kept(const Kept& kept) {
-  const std::string text = "is not declared since the cluster was recovered, and is kept";
+  const std::string text = "is not declared in the recovered cluster, and is kept";
   if (kept.resource.value.empty()) {
-    return text +
-           ": nothing says whose disk it is; apply the manifest of its resource, or remove " +
-           kept.instance.value + ".qcow2 there by hand";
+    return text + ". The disk's resource is unknown: apply its manifest, or delete " +
+           kept.instance.value + ".qcow2 on that host";
   }
   const std::string& name = kept.resource.value;
-  return text + ", a VM paused: apply the manifest of " + name +
-         " and it runs on, or remove it (agentctl delete " + name + ")";
+  return text + " (a VM stays paused). Apply the manifest of " + name +
+         " to use it again, or remove it: agentctl delete " + name;
 }
 
 }  // namespace cierzo

@@ -53,7 +53,7 @@ const ImageDistribution::Sources& ImageDistribution::sources(const std::string& 
     if (content == host.contents.end()) {
       from.unread = true;
       if (from.problem.empty())
-        from.problem = host.name + " has not read " + image + " yet, so it is not copied";
+        from.problem = host.name + " has not read " + image + " yet, so it cannot be copied";
     } else if (!content->second.problem.empty()) {
       from.problem = image + " cannot be copied from " + host.name + ": " + content->second.problem;
     } else {
@@ -92,13 +92,14 @@ std::optional<ImageDistribution::Delay> ImageDistribution::check_transfer(const 
     return Delay{true, ctx_.describe_retry("copying " + image + " to " + to.name, copy->failure)};
   }
   if (const auto other = transfers().receiving.find(to.id); other != transfers().receiving.end()) {
-    return Delay{true, to.name + " has to get " + image + ", after " + other->second};
+    return Delay{true,
+                 "copying " + image + " to " + to.name + " is queued behind " + other->second};
   }
   const HostView& host = least_busy(from);
   const int sent = transfers().sending[host.id];
   if (sent < sent_by_host_max) return std::nullopt;
-  return Delay{true, to.name + " has to get " + image + ", and " + host.name + " sends " +
-                         std::to_string(sent) + " images already"};
+  return Delay{true, "copying " + image + " to " + to.name + " is queued: " + host.name +
+                         " is already sending " + std::to_string(sent) + " images"};
 }
 
 Decision ImageDistribution::transfer(const Subject& s, const HostView& to, std::string reason) {
@@ -135,7 +136,7 @@ Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementReq
       why += (why.empty() ? "" : "; ") + host->name + " " + lacks;
       if (why.size() > brief_line_bytes) break;
     }
-    decision = transfer(s, *to, "no host that has it can take " + s.name.value + ": " + why);
+    decision = transfer(s, *to, "no host with the image can run " + s.name.value + ": " + why);
   }
   if (is_receiving(to->id, image)) ctx_.ledger().take(to->id, s.instance);
   return decision;
@@ -149,9 +150,10 @@ Decision ImageDistribution::send_ahead(const Subject& s, const PlacementRequest&
   if (delay && !delay->waiting) return Decision::pass();
   leaving.state = Leaving::State::waiting;
   leaving.code = ReasonCode::image_transfer;
-  leaving.reason = delay ? delay->why : s.instance.image + " is copied to " + to->name;
+  leaving.reason = delay ? delay->why : s.instance.image + " is being copied to " + to->name;
   if (delay) return Decision::pass();
-  return transfer(s, *to, s.name.value + " is to leave " + ctx_.index.host_name(leaving.host));
+  return transfer(
+      s, *to, "needed to evacuate " + s.name.value + " from " + ctx_.index.host_name(leaving.host));
 }
 
 Decision ImageDistribution::spread(const Subject& s) {
@@ -183,9 +185,8 @@ Decision ImageDistribution::spread(const Subject& s) {
   }
   const HostView& source = *sources(image).hosts.front();
   if (!best || transfers().sending[source.id] >= sent_by_host_max) return Decision::pass();
-  return transfer(
-      s, *best,
-      "only " + source.name + " has it, and what runs by it must be able to start elsewhere");
+  return transfer(s, *best,
+                  "only " + source.name + " has the image, and failover needs it on a second host");
 }
 
 }  // namespace cierzo::reconciler

@@ -23,15 +23,15 @@ std::optional<std::string> migration_obstacle(const Context& ctx, const Subject&
   const Observed& vm = *s.vm;
   const HostView& home = *ctx.index.host(vm.host);
   if (!home.migrates && home.migration_problem.empty()) return "";
-  if (!home.migrates) return home.name + " cannot do that: " + home.migration_problem;
+  if (!home.migrates) return home.name + " does not support it: " + home.migration_problem;
   if (is_taken_down(vm)) return "its services are being stopped";
   const std::string differs = spec_difference(vm.spec_digest, s.instance.spec_digest);
-  if (!differs.empty()) return "it runs by other settings than are declared: " + differs;
-  if (s.instance.ssh != Ssh{}) return "its guest knows its host, by channel: ssh";
+  if (!differs.empty()) return "the VM is outdated: " + differs;
+  if (s.instance.ssh != Ssh{}) return "the VM uses channel: ssh, which ties it to its host";
   // A VM that has no other way to leave is retried forever, with a growing backoff.
   const Failure& failure = vm.leave.failure;
   if (failure.count >= migrations_max && why_disk_binds(ctx, s, vm).empty()) {
-    return "that failed " + times(failure.count) + ": " + brief(failure.error);
+    return "it failed " + times(failure.count) + ": " + brief(failure.error);
   }
   return std::nullopt;
 }
@@ -54,7 +54,7 @@ std::string pending_report(const Context& ctx, const Subject& s, const HostView&
     }
     if (unread.empty() && may_copy_image(s.instance) && host.images.contains(image) &&
         !host.contents.contains(image)) {
-      unread = host.name + " has yet to read " + image;
+      unread = host.name + " has not read " + image + " yet";
     }
   }
   return has_target || s.instance.external_disks.empty() ? unread : "";
@@ -71,7 +71,7 @@ Decision await_arrival(Context& ctx, const Subject& s) {
   if (!to || to->state == HostState::lost || until <= ctx.cluster.now) return Decision::pass();
   ctx.requeue(until);
   return ctx.wait(s.name, ReasonCode::live_migration,
-                  "has left for " + to->name + ", which has yet to report it");
+                  "migrated to " + to->name + ", which has not reported it yet");
 }
 
 }  // namespace
@@ -96,7 +96,7 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   if (!copies.unknown.empty()) {
     if (s.vm) return Decision::pass();  // The instance is maintained where it runs.
     return ctx.wait(s.name, ReasonCode::host_unreachable,
-                    "has come to " + ctx.index.host_name(arrival.host) + "; " + copies.unknown);
+                    "migrated to " + ctx.index.host_name(arrival.host) + "; " + copies.unknown);
   }
   const bool disk_is_copy = storage_traits(arrival.disk).copied_on_migration;
   const auto discard = [&](const std::string& why) {
@@ -110,30 +110,32 @@ Decision finish_migration(Context& ctx, const Subject& s) {
     return run_vm(ctx, s, arrival.host, Resume{arrival.incarnation, {}, arrival.paused_under}, why,
                   true);
   };
-  if (s.vm) return discard("its migration has failed: it is on " + ctx.index.host_name(s.vm->host));
+  if (s.vm)
+    return discard("live migration failed; the VM is still on " + ctx.index.host_name(s.vm->host));
   const bool has_left = copies.left && copies.left->leave.copy == arrival.incarnation;
   const bool confirmed = has_left && copies.left->leave.to == arrival.host;
   // The result of an earlier attempt has the same incarnation, but lacks everything written since.
   const HostView* went_to =
       has_left && !confirmed ? ctx.index.host(copies.left->leave.to) : nullptr;
   if (went_to && went_to->state != HostState::lost) {
-    return discard("its migration has failed: it has left for " + went_to->name + " since");
+    return discard("left over from a failed live migration; the VM has since moved to " +
+                   went_to->name);
   }
   const bool whole = arrival.arrival == Arrival::whole;
   if (confirmed) {
-    if (whole) return resume("has come from " + ctx.index.host_name(copies.left->host));
+    if (whole) return resume("live-migrated from " + ctx.index.host_name(copies.left->host));
     // The destination's report is older than the source's.
     if (const Decision decision = await_arrival(ctx, s)) return decision;
   }
   // Without confirmation the source may have let the VM run on, so the arrival may be older than a
   // shared disk or the source's disk. If no such disk exists, the arrival is the newest state.
   if (!whole || !disk_is_copy || !copies.disks.empty())
-    return discard("nobody says that it has come whole");
+    return discard("the live migration was not confirmed as complete");
   if (ctx.mass_failure.on && copies.lost_unconfirmed) {
     return ctx.block(s.name, ReasonCode::mass_failure, ctx.mass_failure.reason);
   }
   if (const Decision decision = await_disk(ctx, s)) return decision;
-  return resume("has come whole, and nothing else is left of it");
+  return resume("the live migration is complete, and no other VM or disk of the instance remains");
 }
 
 std::map<HostId, InstanceName>& LiveMigration::migrating() {
@@ -155,11 +157,11 @@ std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
   if (std::string why = why_unsafe_to_move(ctx_, s); !why.empty()) return why;
   const Leave& last = s.vm->leave;
   if (ctx_.requeue_retry(last.failure)) {
-    return ctx_.describe_retry("migrating it to " + ctx_.index.host_name(last.to), last.failure);
+    return ctx_.describe_retry("live migration to " + ctx_.index.host_name(last.to), last.failure);
   }
   for (const HostId host : {s.vm->host, to.id}) {
     const auto busy = migrating().find(host);
-    if (busy != migrating().end()) return "waits until " + busy->second.value + " has migrated";
+    if (busy != migrating().end()) return "waiting for the live migration of " + busy->second.value;
   }
   return {};
 }
@@ -180,7 +182,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
   } else if (leaving.reason = await_turn(s, *there.host); leaving.reason.empty()) {
     const HostView& to = *there.host;
     leaving.state = Leaving::State::in_progress;
-    leaving.reason = "while it runs, to " + to.name;
+    leaving.reason = "live migration to " + to.name;
     ctx_.ledger().take(to.id, s.instance);
     migrating().emplace(vm.host, s.name);
     migrating().emplace(to.id, s.name);

@@ -62,12 +62,12 @@ Decision join_members(Context& ctx, const Subject& s, const RoleName& on, const 
     const Instance& one = s.desired.instances[which];
     const Joined* known = find_joined(*s.vm, on, one.name, role.name);
     if (known && ctx.requeue_retry(known->failure)) continue;
-    std::string reason = one.name.value + " has come";
+    std::string reason = one.name.value + " has started";
     if (known && known->failure.count > 0) {
-      reason = "its last join failed: " + brief(known->failure.error);
+      reason = "the last join script failed: " + brief(known->failure.error);
     } else if (known) {
-      reason = known->digest.empty() ? "not told in this boot of its guest"
-                                     : one.name.value + " has come anew";
+      reason = known->digest.empty() ? "the join script has not run since the guest booted"
+                                     : one.name.value + " was restarted or reconfigured";
     }
     const Member member{one.name, role.name, one.address, position_in(one, role.name)};
     return ctx.emit(s.name, s.vm->host,
@@ -122,8 +122,8 @@ Decision run_leave(Context& ctx, const Subject& s) {
                     make_member_hook(s.desired, s.instance, joined.on, ScriptKind::leave, member,
                                      s.vm->incarnation, "-"),
                     joined.failure.count > 0
-                        ? "its last leave failed: " + brief(joined.failure.error)
-                        : member.name.value + " is not wanted any more");
+                        ? "the last leave script failed: " + brief(joined.failure.error)
+                        : member.name.value + " is being removed");
   }
   return Decision::pass();
 }
@@ -143,8 +143,8 @@ Decision report_member_backoff(Context& ctx, const Subject& s) {
   for (const Joined& joined : s.vm->joined) {
     if (joined.failure.count == 0) continue;
     const Member& member = joined.member;
-    const std::string what = std::string(is_wanted(s.desired, member) ? "join" : "leave") + " of " +
-                             member.role.value + " for " + member.name.value;
+    const std::string what = std::string(is_wanted(s.desired, member) ? "join" : "leave") +
+                             " script of " + member.role.value + " for " + member.name.value;
     if (const Decision decision = ctx.back_off(s.name, what, joined.failure)) return decision;
   }
   return Decision::pass();
@@ -159,8 +159,8 @@ Decision report_pending_join(Context& ctx, const Subject& s) {
       for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
         if (!owed_join(ctx, s, edge.on, role, which)) continue;
         return ctx.wait(s.name, ReasonCode::health_check_pending,
-                        "takes " + s.desired.instances[which].name.value +
-                            " in once its check of " + edge.on.value + " has passed");
+                        "waiting for the first " + check_of(edge.on) + " before " +
+                            s.desired.instances[which].name.value + " can join");
       }
     }
   }

@@ -62,8 +62,9 @@ Decision report_missing_outputs(Context& ctx, const Subject& s) {
   for (const RoleName& name : s.instance.roles) {
     for (const auto& [key, secret] : s.desired.type->role(name)->outputs) {
       if (role_of(*s.vm, name).outputs.contains(key)) continue;
-      return ctx.wait(s.name, ReasonCode::start_failed,
-                      "start of " + name.value + " has worked, but has not said its output " + key);
+      return ctx.wait(
+          s.name, ReasonCode::start_failed,
+          "the start script of " + name.value + " succeeded but did not publish its output " + key);
     }
   }
   return Decision::pass();

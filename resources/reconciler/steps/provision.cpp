@@ -13,7 +13,7 @@ constexpr Duration install_timeout = std::chrono::minutes(10);
 
 // Health checks get the same inputs as `start`. If those have changed, `start` runs next.
 std::string health_check_reason(const Subject& s) {
-  if (s.vm->checks_digest.empty()) return "nothing checks it yet";
+  if (s.vm->checks_digest.empty()) return "none are set yet";
   bool started = true;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
     const std::string& before = role_of(*s.vm, s.instance.roles[i]).configured_digest;
@@ -22,15 +22,16 @@ std::string health_check_reason(const Subject& s) {
     started = started && !before.empty();
   }
   // The inputs of the last check are not known for a role that has not started.
-  return started ? "how it is checked has changed" : "what is checked has changed";
+  return started ? "the health check settings changed"
+                 : "the health checks or their inputs changed";
 }
 
 std::string role_start_reason(const RoleObserved& seen, const std::string& inputs) {
-  if (seen.start.count > 0) return "its last start failed: " + brief(seen.start.error);
-  if (!seen.stopped_digest.empty()) return "was stopped";
-  if (seen.draining != Draining::no) return "was drained, and is wanted again";
+  if (seen.start.count > 0) return "the last start script failed: " + brief(seen.start.error);
+  if (!seen.stopped_digest.empty()) return "the role was stopped";
+  if (seen.draining != Draining::no) return "the role was drained and is needed again";
   if (!seen.configured_digest.empty()) return changed_inputs(seen.configured_digest, inputs);
-  return "not started in this boot of its guest";
+  return "not started since the guest booted";
 }
 
 Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, std::size_t i) {
@@ -39,10 +40,12 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
   if (is_started(role, *s.vm, inputs)) return Decision::pass();
   const RoleObserved& seen = role_of(*s.vm, role.name);
   if (seen.start.count >= role.max_attempts) {
-    return trip_breaker(ctx, s, i,
-                        "start failed " + times(seen.start.count) + ": " + brief(seen.start.error));
+    return trip_breaker(
+        ctx, s, i,
+        "start script failed " + times(seen.start.count) + ": " + brief(seen.start.error));
   }
-  if (const Decision decision = ctx.back_off(s.name, "start of " + role.name.value, seen.start))
+  if (const Decision decision =
+          ctx.back_off(s.name, "start script of " + role.name.value, seen.start))
     return decision;
   if (const Decision decision = dependencies.await(s, role)) return decision;
   return ctx.emit(
@@ -65,33 +68,34 @@ Decision await_guest(Context& ctx, const Subject& s) {
       "virsh console " + s.name.value + " on " + ctx.index.host_name(vm.host);
   const bool by_ssh = !s.instance.ssh.user.empty();
   if (!vm.network_digest.empty()) {
-    return ctx.wait(s.name, ReasonCode::guest_unresponsive,
-                    (by_ssh ? "its sshd" : "its guest agent") +
-                        std::string(" has not answered for ") + format_duration(silence) +
-                        ": its services may be well, so nothing is done; if it hangs, look with " +
-                        console + " and end it with virsh reset");
+    return ctx.wait(
+        s.name, ReasonCode::guest_unresponsive,
+        (by_ssh ? "its sshd" : "its guest agent") + std::string(" has not responded for ") +
+            format_duration(silence) +
+            "; the VM is left running because its services may be healthy. Inspect it with " +
+            console + ", and if it hangs, use virsh reset");
   }
   if (silence < timeout) {
     ctx.requeue(vm.since + timeout);
     return ctx.wait(s.name, ReasonCode::guest_booting,
-                    "its guest is booting, for " + format_duration(silence));
+                    "waiting for the guest to boot (" + format_duration(silence) + " so far)");
   }
   return ctx.block(s.name, ReasonCode::guest_unresponsive,
-                   "its guest has not answered for " + format_duration(silence) +
-                       ": does it boot, and " +
-                       (by_ssh ? "does its sshd listen at " + s.instance.address
-                               : std::string("is the QEMU guest agent in its image")) +
-                       "? Look with " + console);
+                   "the guest has not responded for " + format_duration(silence) +
+                       ". Check that it boots and that " +
+                       (by_ssh ? "sshd listens on " + s.instance.address
+                               : std::string("its image has the QEMU guest agent")) +
+                       ": " + console);
 }
 
 Decision configure_network(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   if (vm.network_digest == s.wanted.network_digest) return Decision::pass();
-  if (const Decision decision = ctx.back_off(s.name, "setting its guest's address", vm.configure))
+  if (const Decision decision = ctx.back_off(s.name, "guest network setup", vm.configure))
     return decision;
   return ctx.emit(
       s.name, vm.host, make_configure(s.desired, s.which, vm.incarnation),
-      vm.network_digest.empty() ? "its guest has booted" : "the resource's members changed");
+      vm.network_digest.empty() ? "the guest has booted" : "the resource's members changed");
 }
 
 Decision set_health_checks(Context& ctx, const Subject& s) {

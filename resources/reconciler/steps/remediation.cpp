@@ -21,31 +21,31 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   const std::string failing = check_of(role.name) + " failed " + times(seen.failures) +
                               (detail.empty() ? "" : ": " + detail);
   const std::string restarted = failing + "; restarted " + times(seen.restarts);
-  const char* const on_new_disk = vm.new_disk ? ", also on a fresh disk" : "";
+  const char* const on_new_disk = vm.new_disk ? ", also on a new disk" : "";
   const bool restarts_left = role.start && seen.restarts < restarts_max;
   if (!restarts_left && vm.resets < resets_max) {
     return ctx.emit(s.name, vm.host, ResetVm{vm.incarnation},
-                    role.start ? restarted + " in vain" : failing);
+                    role.start ? restarted + " without success" : failing);
   }
   // A VM is replaced only once, or it would lose one disk after another. The old disk stays for
   // now, which shows the next plan the host to avoid.
   if (!restarts_left && may_be_replaced(s.instance) && !vm.new_disk) {
     return ctx.emit(s.name, vm.host, StopVm{vm.incarnation, Duration::zero(), false},
-                    failing + "; restarted and reset in vain, will be replaced");
+                    failing + "; the restart policy is exhausted, so the VM is replaced");
   }
   if (!role.start) {
     return ctx.block(s.name, ReasonCode::health_check_failed,
-                     failing + "; it has no start to be run again");
+                     failing + "; the role has no start script to restart it with");
   }
   if (!restarts_left && seen.restarts >= role.max_attempts) {
-    return trip_breaker(ctx, s, i, restarted + " in vain" + on_new_disk);
+    return trip_breaker(ctx, s, i, restarted + " without success" + on_new_disk);
   }
   const Time next = seen.last_restart + backoff(seen.restarts);
   if (seen.restarts > 0 && next > ctx.cluster.now) {
     ctx.requeue(next);
     return ctx.wait(s.name, ReasonCode::health_check_failed,
-                    restarted + " already" + (vm.resets > 0 ? " and reset" : "") + on_new_disk +
-                        ", next try in " + format_duration(next - ctx.cluster.now));
+                    restarted + (vm.resets > 0 ? " and reset" : "") + on_new_disk +
+                        ", retrying in " + format_duration(next - ctx.cluster.now));
   }
   RunScript again =
       make_run_script(s.desired, s.instance, role.name, ScriptKind::start, vm.incarnation);
@@ -70,9 +70,9 @@ Decision report_flapping(Context& ctx, const Subject& s) {
     if (seen.health != Health::flapping) continue;
     const std::string detail = brief(seen.error);
     return ctx.block(s.name, ReasonCode::health_check_flapping,
-                     check_of(role) + " flaps: it passes and fails in turn" +
+                     check_of(role) + " is flapping" +
                          (seen.restarts > 0 ? "; restarted " + times(seen.restarts) : "") +
-                         (detail.empty() ? "" : "; it last failed with: " + detail));
+                         (detail.empty() ? "" : "; last error: " + detail));
   }
   return Decision::pass();
 }

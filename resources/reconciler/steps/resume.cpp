@@ -9,13 +9,12 @@ Decision resume_vm(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   // A host lease resumes nothing. A resume is decided like a start, so nothing may be unknown.
   if (!s.copies.unknown.empty()) {
-    return ctx.wait(s.name, ReasonCode::host_unreachable, "is paused; " + s.copies.unknown);
+    return ctx.wait(s.name, ReasonCode::host_unreachable, "cannot resume yet: " + s.copies.unknown);
   }
   const auto& disks = s.copies.disks;
   if (!disks.empty() && disks.front()->incarnation > vm.incarnation) {
     return stop_superseded(
-        ctx, s, vm,
-        "was replaced: its newer disk is on " + ctx.index.host_name(disks.front()->host));
+        ctx, s, vm, "superseded by a newer disk on " + ctx.index.host_name(disks.front()->host));
   }
   // The VM on the recorded host has the newest data. A VM anywhere else may have been superseded.
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
@@ -24,21 +23,22 @@ Decision resume_vm(Context& ctx, const Subject& s) {
   }
   if (const Decision decision = back_off_resume(ctx, vm)) return decision;
   return run_vm(ctx, s, vm.host, Resume{vm.incarnation, {}, vm.paused_under},
-                "is paused and was not replaced");
+                "the VM is paused and was not replaced");
 }
 
 Decision back_off_resume(Context& ctx, const Observed& vm) {
   if (vm.resume.count < 2) return Decision::pass();
-  return ctx.back_off(vm.name, "letting it go on", vm.resume);
+  return ctx.back_off(vm.name, "resume", vm.resume);
 }
 
 Decision remove_halted_vm(Context& ctx, const Subject& s) {
   if (s.vm->run == RunState::stopping) {
-    return ctx.wait(s.name, ReasonCode::action_in_progress, "is stopping; will be started again");
+    return ctx.wait(s.name, ReasonCode::action_in_progress,
+                    "the VM will be restarted after its shutdown");
   }
   return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false},
-                  s.vm->run == RunState::crashed ? "has crashed; its disk is kept"
-                                                 : "is shut off; its disk is kept");
+                  s.vm->run == RunState::crashed ? "the VM has crashed; its disk is kept"
+                                                 : "the VM is shut off; its disk is kept");
 }
 
 }  // namespace cierzo::reconciler

@@ -10,7 +10,7 @@
 namespace cierzo::reconciler {
 namespace {
 
-constexpr const char* rollback_advice = "; if it does not get well, go back: agentctl rollback ";
+constexpr const char* rollback_advice = ". If it does not recover, run: agentctl rollback ";
 
 std::string update_reason(const Context& ctx, const Subject& s) {
   return restart_reason(ctx.cluster, s.desired, s.instance, *s.vm);
@@ -68,15 +68,15 @@ std::string await_health(Context& ctx, const Subject& s) {
     // A new instance has never served, and may be waiting for the capacity that the update frees.
     const bool is_new =
         s.copies.disks.empty() && s.copies.tried.empty() && !s.copies.lost && !command;
-    return is_new ? "" : "is not there yet";
+    return is_new ? "" : "not started yet";
   }
   const Observed& vm = *s.vm;
-  if (vm.run != RunState::running) return "does not run";
+  if (vm.run != RunState::running) return "not running";
   // The host may not have reported yet what a command has begun, such as an evacuation.
-  if (command && ends_service(command->action.work)) return "is being stopped";
+  if (command && ends_service(command->action.work)) return "stopping";
   if (needs_guest(s.desired, s.instance)) {
-    if (!vm.guest_answers) return "its guest does not answer";
-    if (vm.network_digest != s.wanted.network_digest) return "is being configured";
+    if (!vm.guest_answers) return "its guest is not responding";
+    if (vm.network_digest != s.wanted.network_digest) return "configuring";
   }
   Time healthy_since = vm.since;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
@@ -88,18 +88,18 @@ std::string await_health(Context& ctx, const Subject& s) {
     }
     if (!role.check) continue;
     if (seen.health != Health::passing) {
-      return check_of(role.name) + " does not pass" +
+      return check_of(role.name) + " is not passing" +
              (seen.error.empty() ? "" : ": " + brief(seen.error));
     }
     healthy_since = std::max(healthy_since, seen.passing_since);
   }
   // A member does no work until it has joined again.
   if (const Instance* joiner = find_pending_joiner(ctx.index, s.desired, s.resource, s.which, vm)) {
-    return joiner->name.value + " has not taken it in";
+    return "has not joined " + joiner->name.value + " yet";
   }
   if (healthy_since + healthy_before_next <= ctx.cluster.now) return {};
   ctx.requeue(healthy_since + healthy_before_next);
-  return "has only just become well";
+  return "healthy for less than " + format_duration(healthy_before_next);
 }
 
 }  // namespace
@@ -123,16 +123,18 @@ const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
       return turn;
     }
     if (!s.copies.unknown.empty()) {  // Once stopped, it could not be started again.
-      if (turn.waits_for.empty()) turn.waits_for = "all is known (" + s.copies.unknown + ")";
+      if (turn.waits_for.empty())
+        turn.waits_for = "the state of " + s.name.value + " (" + s.copies.unknown + ")";
     } else if (!s.copies.disks.empty() && !is_broken(*s.vm)) {  // It could restart on that disk.
       if (turn.waits_for.empty())
-        turn.waits_for = "the older disk of " + s.name.value + " is removed";
+        turn.waits_for = "the removal of the older disk of " + s.name.value;
     } else if (restart_obstacle(ctx_, s).empty()) {
       if (!first) first = which;
       if (!broken && is_broken(*s.vm)) broken = which;
     }
   }
-  if (turn.waits_for.empty() && ctx_.mass_failure.on) turn.waits_for = "the brake";
+  if (turn.waits_for.empty() && ctx_.mass_failure.on)
+    turn.waits_for = "the end of mass-failure protection";
   if (turn.waits_for.empty()) turn.whose = broken ? broken : first;
   return turn;
 }
@@ -150,7 +152,7 @@ Decision RollingUpdate::fetch_new_image(const Subject& s) {
   }
   const HostView& home = *ctx_.index.host(s.vm->host);
   if (images_.check_transfer(s.instance.image, home)) return Decision::pass();  // See report().
-  return images_.transfer(s, home, s.name.value + " is to be started anew by it");
+  return images_.transfer(s, home, "needed for the rolling update of " + s.name.value);
 }
 
 Decision RollingUpdate::report(const Subject& s) {
@@ -160,16 +162,16 @@ Decision RollingUpdate::report(const Subject& s) {
     const Turn& turn = choose_turn(s.resource);
     const std::string& before =
         turn.whose ? s.desired.instances[*turn.whose].name.value : turn.waits_for;
-    return ctx_.wait(s.name, ReasonCode::rolling_update, "will be started anew after " + before);
+    return ctx_.wait(s.name, ReasonCode::rolling_update, "rolling update is waiting for " + before);
   }
   const HostView& home = *ctx_.index.host(s.vm->host);
   std::optional<ImageDistribution::Delay> delay;
   if (lacks_only_image(ctx_, s)) delay = images_.check_transfer(s.instance.image, home);
   if (delay && !delay->why.empty()) why = delay->why;
   if (delay ? delay->waiting : home.maintenance) {
-    return ctx_.wait(s.name, ReasonCode::rolling_update, "waits to be started anew: " + why);
+    return ctx_.wait(s.name, ReasonCode::rolling_update, "rolling update is delayed: " + why);
   }
-  return ctx_.block(s.name, ReasonCode::update_blocked, "cannot be started anew: " + why);
+  return ctx_.block(s.name, ReasonCode::update_blocked, "rolling update is blocked: " + why);
 }
 
 }  // namespace cierzo::reconciler

@@ -90,16 +90,17 @@ Decision resume_to_drain(Context& ctx, std::size_t resource, const Instance& sur
   if (membership.may_have_left || was_replaced(copies, vm)) return Decision::pass();
   ctx.requeue(*until);
   if (!copies.unknown.empty()) {
-    return ctx.wait(surplus.name, ReasonCode::host_unreachable, "is paused; " + copies.unknown);
+    return ctx.wait(surplus.name, ReasonCode::host_unreachable,
+                    "cannot resume yet: " + copies.unknown);
   }
   if (membership.awaited) {
     return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency,
-                    "is paused; goes on with its work if " + membership.awaited->name.value +
-                        " has not let it go");
+                    "will resume draining once " + membership.awaited->name.value +
+                        " confirms that it is still a member");
   }
   if (const Decision decision = back_off_resume(ctx, vm)) return decision;
   return ctx.emit(surplus.name, vm.host, Resume{vm.incarnation, {}, vm.paused_under},
-                  "is paused, and may have work left");
+                  "the VM is paused and may have unfinished work");
 }
 
 // Waits for a reader that is about to be restarted without the instance, such as a load balancer
@@ -128,7 +129,8 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
       const Observed* vm = reader.vm;
       const std::string& inputs = reader.wanted.start_digests[i];
       if (vm && is_started(role, *vm, inputs)) continue;
-      const std::string waits = "waits for " + reader.name.value + " to be started without it";
+      const std::string waits =
+          "waiting for " + reader.name.value + " to be reconfigured without it";
       if (!vm && !reader.copies.unknown.empty() && may_wait) {
         return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency,
                         waits + "; " + reader.copies.unknown);
@@ -162,8 +164,9 @@ Decision await_leave(Context& ctx, std::size_t resource, const Instance& surplus
       const bool hopeless = known.failure.count >= stops_max || vm->configure.count > 0;
       if (known.member.name != surplus.name || hopeless || !can_run_leave(desired, *vm, known.on))
         continue;
-      return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency,
-                      "waits for " + desired.instances[which].name.value + " to let it go");
+      return ctx.wait(
+          surplus.name, ReasonCode::waiting_for_dependency,
+          "waiting for " + desired.instances[which].name.value + " to run the leave script");
     }
   }
   return Decision::pass();
@@ -189,10 +192,10 @@ Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, c
 std::string surplus_reason(const DesiredResource& desired, const Instance& surplus) {
   for (const auto& [role, slots] : desired.resource->leaving) {
     for (const Slot& slot : slots) {
-      if (slot.address == surplus.address) return "its manifest does not have it any more";
+      if (slot.address == surplus.address) return "removed from the manifest";
     }
   }
-  return "its role is scaled down";
+  return "its role was scaled in";
 }
 
 const Instance* find_data_reader(const Context& ctx, std::size_t resource,
@@ -212,11 +215,11 @@ const Instance* find_data_reader(const Context& ctx, std::size_t resource,
 }
 
 Decision keep_data(Context& ctx, const Instance& surplus, const Instance& reader) {
-  return ctx.block(
-      surplus.name, ReasonCode::data_in_use,
-      "holds data, and " + reader.name.value +
-          " has not started without it: ask for it again, or give its disk up by agentctl stop " +
-          reader.resource.value);
+  return ctx.block(surplus.name, ReasonCode::data_in_use,
+                   "it is stateful, and " + reader.name.value +
+                       " has not started without it. Declare or scale it out again, or release its "
+                       "disk: agentctl stop " +
+                       reader.resource.value);
 }
 
 bool may_still_drain(const Context& ctx, const DesiredResource& desired, const InstanceName& name) {

@@ -110,9 +110,9 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   Reason why = cannot_take(capacity, s.instance);
   const Instance* claimant = ctx.reservations.claimant_before(*s.desired.type, s.instance);
   if (claimant && why.empty() && !cannot_take(capacity, s.instance, true).empty()) {
-    return ctx.wait(
-        s.name, ReasonCode::capacity_reserved,
-        "what is free on " + host + " is kept for " + claimant->name.value + ", which comes first");
+    return ctx.wait(s.name, ReasonCode::capacity_reserved,
+                    "the free capacity on " + host + " is reserved for " + claimant->name.value +
+                        ", which must start first");
   }
   if (why.empty()) why = ctx.ledger().storage_problem(s.instance, *capacity.host);
   if (!pool_rank(s.instance, *capacity.host))
@@ -122,13 +122,13 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
                      "its disk is on " + host + ", which " + why.text +
                          ctx.reservations.describe() + storage_advice(s.name, why));
   }
-  if (const Decision decision = ctx.back_off(s.name, "starting it on " + host, disk.start))
+  if (const Decision decision = ctx.back_off(s.name, "start on " + host, disk.start))
     return decision;
   const Observed& newest = *s.copies.disks.front();
-  std::string reason = "not running; its disk is there";
+  std::string reason = "not running; this host has its disk";
   if (&newest != &disk) {
-    reason = "nothing starts on its disk on " + ctx.index.host_name(newest.host) +
-             "; an older one is there";
+    reason = "its disk on " + ctx.index.host_name(newest.host) +
+             " is unusable; falling back to an older disk";
   } else if (disk.start.count > 0) {
     reason = "the last start failed: " + brief(disk.start.error);
   }
@@ -147,7 +147,7 @@ Decision await_image_reports(Context& ctx, const Subject& s) {
   const std::string more = std::to_string(names.size() - 1);
   return ctx.wait(s.name, ReasonCode::waiting_for_report,
                   names.front() + (names.size() > 1 ? " and " + more + " more have" : " has") +
-                      " not answered yet about " + s.instance.image);
+                      " not yet reported on image " + s.instance.image);
 }
 
 // Returns why the instance's former VM or disk is replaced; empty when nothing is replaced.
@@ -156,13 +156,14 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
   if (old_disk) {
     if (std::string why = evacuation_reason(ctx, s, *old_disk); !why.empty()) return why;
     return is_exhausted(*old_disk)
-               ? "replaced: neither restarts nor a reset made it healthy"
-               : "replaced: it does not start on its disk: " + brief(old_disk->start.error);
+               ? "replaced because restarts and a reset did not make it healthy"
+               : "replaced because it does not start on its disk: " + brief(old_disk->start.error);
   }
   // A stateful instance gets here with a lost host only if it has never had a disk.
   if (!s.copies.lost || has_local_data(s.instance)) return {};
   const std::string host = "host " + s.copies.lost->name;
-  return s.copies.lost_seen ? host + " lost" : "not on any host that answers; " + host + " is lost";
+  return s.copies.lost_seen ? host + " lost"
+                            : "not found on any online host, and " + host + " is lost";
 }
 
 // Returns the reason of a start that replaces nothing. `failure` is the chosen host's, or nullptr.
@@ -171,8 +172,7 @@ std::string first_start_reason(const Context& ctx, const Subject& s, const Failu
   std::string reason = "declared";
   for (const Observed* seen : s.copies.tried) {
     if (seen->start.count < starts_before_other_host) continue;
-    reason = "starting it on " + ctx.index.host_name(seen->host) +
-             " failed: " + brief(seen->start.error);
+    reason = "start on " + ctx.index.host_name(seen->host) + " failed: " + brief(seen->start.error);
   }
   return reason;
 }
@@ -190,8 +190,9 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
     request.beside_kept = false;
     placement = place(request, ctx.ledger());
     if (placement.host) {
-      return ctx.wait(s.name, ReasonCode::capacity_reserved,
-                      "what is free is kept for " + claimant->name.value + ", which comes first");
+      return ctx.wait(
+          s.name, ReasonCode::capacity_reserved,
+          "the free capacity is reserved for " + claimant->name.value + ", which must start first");
     }
   }
   if (!placement.host) {
@@ -203,7 +204,7 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   const HostView& host = *placement.host;
   const Failure* failure = failed_start(s.copies.tried, host.id);
   if (failure) {
-    if (const Decision decision = ctx.back_off(s.name, "starting it on " + host.name, *failure))
+    if (const Decision decision = ctx.back_off(s.name, "start on " + host.name, *failure))
       return decision;
   }
   std::string reason = replacement_reason(ctx, s, old_disk);
@@ -227,18 +228,19 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
     return ctx.wait(
         s.name, ReasonCode::boot_grace_period,
         "host " + late->name +
-            " has not been heard since the cluster was down, and may have its disk: " + "waits " +
+            " has not returned from the full-cluster outage and may have its disk; waiting up to " +
             format_duration(until - ctx.cluster.now) +
-            " for it to boot (if it will not: agentctl confirm-lost " + late->name + ")");
+            " for it to boot. If it stays down, run: agentctl confirm-lost " + late->name);
   }
   const Observed& disk = choose_disk(ctx, s);
   // The other disk is removed once the VM serves. If it may have data, an administrator decides.
   const Observed* rival = find_rival_disk(s.copies.disks);
   if (rival && !may_be_replaced(s.instance)) {
     return ctx.block(s.name, ReasonCode::disk_conflict,
-                     "it has a disk on " + ctx.index.host_name(disk.host) + " and on " +
+                     "it has disks on " + ctx.index.host_name(disk.host) + " and " +
                          ctx.index.host_name(rival->host) +
-                         ", and nothing says which is newer: remove one by hand");
+                         ", and which is newer is unknown. Remove the outdated " + s.name.value +
+                         ".qcow2 by hand");
   }
   ctx.reservations.release_destination(s.instance);
   if (must_leave_disk_behind(ctx, s, disk) || must_give_up(ctx, s, disk)) {
@@ -261,7 +263,7 @@ Decision await_host(Context& ctx, const Subject& s) {
       ctx.reservations.claim({host->id, &s.instance, false}, false);
     }
   }
-  return ctx.wait(s.name, ReasonCode::host_unreachable, s.copies.unknown + ": unknown, not absent");
+  return ctx.wait(s.name, ReasonCode::host_unreachable, s.copies.unknown);
 }
 
 Decision start_vm(Context& ctx, ImageDistribution& images, const Subject& s) {

@@ -27,15 +27,16 @@ Decision stop_role(Context& ctx, const DesiredResource& desired, const Instance&
                    const Observed& vm, const RoleName& role, const std::string& why,
                    const Instance* dependent) {
   const Failure& failure = role_of(vm, role).stop;
-  if (const Decision decision = ctx.back_off(instance.name, "stop of " + role.value, failure))
+  if (const Decision decision =
+          ctx.back_off(instance.name, "stop script of " + role.value, failure))
     return decision;
   if (dependent) {
     return ctx.wait(instance.name, ReasonCode::waiting_for_dependency,
-                    "waits for " + dependent->name.value + " to stop");
+                    "waiting for " + dependent->name.value + " to stop");
   }
   return ctx.emit(instance.name, vm.host,
                   make_run_script(desired, instance, role, ScriptKind::stop, vm.incarnation),
-                  failure.count > 0 ? "its last stop failed: " + brief(failure.error) : why);
+                  failure.count > 0 ? "the last stop script failed: " + brief(failure.error) : why);
 }
 
 }  // namespace
@@ -59,21 +60,22 @@ Decision drain_roles(Context& ctx, const DesiredResource& desired, const Instanc
     const auto until = drain_deadline(role, vm, now);
     if (!until || *until <= now) continue;
     ctx.requeue(*until);
-    const std::string left = "; it is stopped at the latest in " + format_duration(*until - now);
+    const std::string left = "; drain deadline in " + format_duration(*until - now);
     if (!vm.guest_answers) {
       return ctx.wait(instance.name, ReasonCode::draining,
-                      "is to be drained, but its guest agent has not answered for " +
+                      "cannot drain: its guest has not responded for " +
                           format_duration(now - vm.since) + left);
     }
     const Failure& busy = role_of(vm, *name).drain;
     const Time next = busy.last + role.drain->every;
     if (busy.count > 0 && next > now) {
       ctx.requeue(next);
-      return ctx.wait(instance.name, ReasonCode::draining, "drains: " + brief(busy.error) + left);
+      return ctx.wait(instance.name, ReasonCode::draining,
+                      "still busy: " + brief(busy.error) + left);
     }
     return ctx.emit(instance.name, vm.host,
                     make_run_script(desired, instance, *name, ScriptKind::drain, vm.incarnation),
-                    busy.count > 0 ? "it has not drained yet: " + brief(busy.error) : why);
+                    busy.count > 0 ? "still busy: " + brief(busy.error) : why);
   }
   return Decision::pass();
 }
@@ -93,25 +95,25 @@ Decision take_down(Context& ctx, const Subject& s, const std::string& why) {
 
 Decision Shutdown::stop(const Subject& s) {
   const bool absent = s.desired.resource->ensure == Ensure::absent;
-  const char* const why = absent ? "its resource is absent" : "its resource is stopped";
+  const char* const why = absent ? "its resource is being deleted" : "its resource is stopped";
   if (!s.vm) {
     if (!s.copies.unknown.empty()) {
       return ctx_.wait(s.name, ReasonCode::host_unreachable,
-                       s.copies.unknown + ": unknown, not stopped");
+                       "cannot confirm the stop: " + s.copies.unknown);
     }
     if (!absent || s.copies.disks.empty()) return Decision::pass();
     return ctx_.emit(s.name, s.copies.disks.front()->host, RemoveDisk{Disposal::erase}, why);
   }
   const Observed& vm = *s.vm;
   if (vm.run == RunState::stopping)
-    return ctx_.wait(s.name, ReasonCode::action_in_progress, "is stopping");
+    return ctx_.wait(s.name, ReasonCode::action_in_progress, "shutting down");
   if (const RoleType* role = next_role_to_stop(s.desired, s.instance, vm)) {
     return stop_role(ctx_, s.desired, s.instance, vm, role->name, why,
                      find_running_dependent(s, role->name));
   }
   if (dependencies_.depth(s.desired, s.instance) < deepest_vm(s)) {
     return ctx_.wait(s.name, ReasonCode::waiting_for_dependency,
-                     "waits for the VMs that depend on it to stop");
+                     "waiting for dependent VMs to stop");
   }
   const Duration grace = vm.run == RunState::running ? stop_grace : Duration::zero();
   const bool remove_disk = absent && storage_traits(vm.disk).managed;

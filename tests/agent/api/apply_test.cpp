@@ -62,7 +62,8 @@ TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
   for (const char* image : {"a", "b"}) apply(with(image));
   const api::ChangeRow row = plan(with("c")).changes().at(0);
   EXPECT_FALSE(row.removes_disks());
-  EXPECT_NE(row.effects().at(0).find("the former retained: cluster-app-1"), std::string::npos);
+  EXPECT_NE(row.effects().at(0).find("(the old disks are retained), one at a time: cluster-app-1"),
+            std::string::npos);
 }
 
 TEST_F(ChangeTest, PlanAndApplyReportTheSameChanges) {
@@ -81,7 +82,8 @@ TEST_F(ChangeTest, PlanAndApplyReportTheSameChanges) {
       test::texts(row.details()),
       (std::vector<std::string>{"app: 1 address -> 2, new: 10.0.0.12", "vm_mem: 1 GiB -> 2 GiB"}));
   EXPECT_EQ(test::texts(row.effects()),
-            std::vector<std::string>{"started anew on their disks, one at a time: cluster-app-1"});
+            std::vector<std::string>{
+                "VMs to restart on their current disks, one at a time: cluster-app-1"});
   EXPECT_EQ(test::texts(view<api::ApplyAnswer>(apply(request)).changes().at(0).details()),
             test::texts(row.details()));
 }

@@ -510,7 +510,8 @@ TEST_F(RouterTest, WarnsOfMissingFailoverCapacity) {
     leader_->report(report);
   }
   const std::string warning =
-      "no room for the loss of node1: 1 instance (shop-app-1) would not fit elsewhere; it needs "
+      "insufficient failover capacity for the loss of node1: 1 instance (shop-app-1) could not be "
+      "restarted elsewhere; it needs "
       "1 GiB of memory and 1 CPU";
   const auto status = ask("GET", "/v1/status");
   EXPECT_EQ(
@@ -534,8 +535,8 @@ TEST_F(RouterTest, ShowsMassFailureProtection) {
     ASSERT_TRUE(status);
     const auto view = std::get<api::StatusView>(api::from_json<api::StatusView>(status->body));
     EXPECT_EQ(view.mass_failure(),
-              "brake: 2 of 3 hosts lost or suspect; agentctl confirm-lost node2 node3 if they are "
-              "really down");
+              "mass-failure protection has suspended failover: 2 of 3 hosts are lost or "
+              "unreachable. If they are powered off, run: agentctl confirm-lost node2 node3");
   }
 }
 

@@ -305,7 +305,9 @@ TEST_F(LeaderTest, PullsTheBrakeAndSaysSoOnce) {
       return text.find(what) != std::string::npos;
     });
   };
-  EXPECT_EQ(told("2 of 3 hosts lost or suspect; agentctl confirm-lost node2 node3"), 1);
+  EXPECT_EQ(told("2 of 3 hosts are lost or unreachable. If they are powered off, run: agentctl "
+                 "confirm-lost node2 node3"),
+            1);
   EXPECT_FALSE(leader_->mass_failure().reason.empty());
   EXPECT_EQ(told("protection has ended"), 0);
   hosts_[1].state = HostState::online;

@@ -74,9 +74,10 @@ TEST(VmsOfARole, AreReachedAsTheySay) {
              "image`, because the guest must get its address without the guest agent"}));
   EXPECT_EQ(read("", ", user_data: /data").said,
             (Lines{"m.yaml:2:36: web.a.balancer.user_data: requires `network: cloud-init`"}));
-  EXPECT_EQ(read("", ", vm_mem: much").said,
-            (Lines{"m.yaml:2:44: web.a.balancer.vm_mem: must be memory such as 1048576 (KiB), 160 "
-                   "MiB or 1 GiB, got 'much'"}));
+  EXPECT_EQ(
+      read("", ", vm_mem: much").said,
+      (Lines{"m.yaml:2:44: web.a.balancer.vm_mem: must be a memory size such as 1048576 (KiB), 160 "
+             "MiB or 1 GiB, got 'much'"}));
 }
 
 // It is the machines' own affair: no script is run again for it.
@@ -117,7 +118,8 @@ TEST(VmsOfARole, OfOneMachineWithSeveralRolesTheLastOneSaysIt) {
       "m.yaml");
   ASSERT_EQ(read.said.size(), 2U) << "the other one: that it is one machine";
   EXPECT_EQ(read.said[1],
-            "m.yaml:3:1: warning: generic.a.back.vm_mem: 10.0.0.1 has a different value in the role front; using the "
+            "m.yaml:3:1: warning: generic.a.back.vm_mem: 10.0.0.1 has a different value in the "
+            "role front; using the "
             "value of back");
   EXPECT_EQ(instance(read, "front").memory_kib, 3U * 1024 * 1024);
   EXPECT_EQ(instance(read, "other").memory_kib, 1024U * 1024);

@@ -42,7 +42,7 @@ TEST(Seed, AcceptsEveryUserDataFormat) {
 
 TEST(Seed, AMissingNetworkIsReported) {
   EXPECT_EQ(no_network("10.9.0.1"),
-            "no network of this host holds 10.9.0.1; add it to `networks:` of its configuration");
+            "no network of this host contains 10.9.0.1; add one to `networks` in its agentd.yaml");
 }
 
 Instance server() {

@@ -402,7 +402,7 @@ TEST(Resource, AllErrorsAreReportedAtOnce) {
              "(accepted: running, stopped, absent)",
              "w.yaml:4:5: web.w.database: at most 1 address, got 2",
              "w.yaml:6:5: web.w.balacer: unknown attribute; did you mean 'balancer'?",
-             "w.yaml:7:13: web.w.vm_mem: must be memory such as 1048576 (KiB), 160 MiB or 1 "
+             "w.yaml:7:13: web.w.vm_mem: must be a memory size such as 1048576 (KiB), 160 MiB or 1 "
              "GiB, got '3 gigs'",
              "w.yaml:8:14: web.w.vm_ncpu: must be from 1 to 512, got 0",
              "w.yaml:9:16: web.w.pool: duplicate host 'n1'",

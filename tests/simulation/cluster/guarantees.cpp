@@ -119,7 +119,7 @@ void Promises::ordered(const Command& command) {
   if (start == nullptr) return;
   ordered_ = std::max(ordered_, start->incarnation);
   // (resources/reconciler/steps/start.cpp)
-  if (command.action.reason.find("an older one is there") != std::string::npos)
+  if (command.action.reason.find("falling back to an older disk") != std::string::npos)
     on_older_.insert(start->incarnation);
 }
 

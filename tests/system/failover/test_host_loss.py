@@ -89,7 +89,7 @@ def test_failover_waits_for_the_fencing_status_that_each_vm_requires(cluster):
         assert "common-box-1" not in qemu_pids(), "the old VM could still write to the shared disk"
         assert host_row(cluster, "node4")["fencing_status"] == "lease_expired"
         reason = instances(cluster, "common")["common-box-1"]["reason"]
-        assert "may not have let go of its shared disk yet" in reason
+        assert "waiting for it to release the shared disk" in reason
         # A VM with a shared disk fails over once the guard must have killed the old VM.
         cluster.wait_until(lambda: "common-box-1" in qemu_pids(), 30, "common-box-1 fails over")
         # The last lease renewal was up to one heartbeat before the cut.
@@ -159,14 +159,17 @@ def test_mass_failure_protection_blocks_failover_until_the_hosts_are_confirmed_l
         cluster.wait_until(lambda: cluster.status()["mass_failure"], 30,
                            "mass-failure protection is active")
         view = cluster.status()
-        assert view["mass_failure"] == ("brake: 2 of 4 hosts lost or suspect; agentctl confirm-lost node3 "
-                                        "node4 if they are really down")
+        assert view["mass_failure"] == (
+            "mass-failure protection has suspended failover: 2 of 4 hosts are lost or unreachable. "
+            "If they are powered off, run: agentctl confirm-lost node3 node4")
         cluster.wait_until(lambda: all(host_row(cluster, name)["state"] == "lost"
                                        for name in ("node3", "node4")), 20, "both hosts are lost")
         for name in ("many-node-1", "many-node-2"):
             assert instances(cluster, "many")[name]["reason"] == view["mass_failure"]
-        assert cluster.agentctl(cluster.leader(), "status").startswith("brake: 2 of 4 hosts")
-        assert cluster.agentctl(cluster.leader(), "hosts").startswith("brake: 2 of 4 hosts")
+        assert cluster.agentctl(cluster.leader(), "status").startswith(
+            "mass-failure protection has suspended failover: 2 of 4 hosts")
+        assert cluster.agentctl(cluster.leader(), "hosts").startswith(
+            "mass-failure protection has suspended failover: 2 of 4 hosts")
         # A new leader must reach the same decision.
         cluster.restart_agent(cluster.leader())
         cluster.wait_until(lambda: cluster.status().get("mass_failure"), 30,

@@ -38,7 +38,9 @@ def test_a_rebooted_host_returns_without_vms_and_is_used_again(running):
     wait_for_state(running, "tiers", "running")
     elsewhere = qemu_pids()
     for name in ran:
-        assert "fresh disk" in instances(running, "tiers")[name]["reason"]
+        assert any(event["message"].startswith(f"start {name} with a new disk on ")
+                   for event in running.events(running.leader()))
+        assert "disk" not in instances(running, "tiers")[name]["reason"], "it is stateless"
     with VmWatcher() as watch:
         running.boot(victim)
         wait_until_online(running)

@@ -108,7 +108,7 @@ def test_a_host_without_a_guard_gets_no_new_vms_and_its_agent_pauses_the_others(
     file = write(running, "new.yaml", manifest("bare", "new", {"node": "10.77.21.9"},
                                                pool=[victim.name]))
     running.agentctl(running.leader(), "--types", TYPES, "apply", "--no-wait", file)
-    running.wait_until(lambda: "is not guarded" in instances(running,
+    running.wait_until(lambda: "cannot self-fence" in instances(running,
                                                              "new")["new-node-1"]["reason"],
                        TIMEOUT, "status explains why the new VM is not placed")
     # The host lease expires, and the agent pauses the VMs in place of the guard.

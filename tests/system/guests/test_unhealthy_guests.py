@@ -173,22 +173,22 @@ def test_healthy_guests_start_despite_the_unhealthy_ones(cluster):
 
 def test_a_guest_without_a_guest_agent_is_reported(cluster):
     row = cluster.wait_for_row("agentless", {"state": "booting",
-                                             "reason": "booting, for .* s|has not answered for"})
+                                             "reason": "waiting for the guest to boot|has not responded for"})
     assert row["health"] == "unknown"
 
 
 def test_a_failing_start_script_is_reported_with_status_output_and_next_retry(cluster):
     cluster.wait_for_row("failing", {
         "state": "failed",
-        "reason": r"start of failing failed \d times, next try in \d+ s: exit status 7: "
+        "reason": r"start script of failing failed \d times, retrying in \d+ s: exit status 7: "
                                      "cannot open the till$"})
 
 
 def test_a_hanging_start_script_is_killed_with_its_children(cluster):
     cluster.wait_for_row("hanging", {
         "state": "failed",
-        "reason": r"start of hanging failed \d times, next try in \d+ s: killed \(time "
-                                     r"limit 3 s\): waits for the till$"})
+        "reason": r"start script of hanging failed \d times, retrying in \d+ s: killed \(time "
+                  r"limit 3 s\): waits for the till$"})
     hanging = cluster.inside("hanging")
     cluster.wait_until(lambda: hanging.shell("grep -ls 432[1] /proc/[0-9]*/cmdline")[1] == ""
                        or None, 30,
@@ -207,7 +207,7 @@ def test_a_hanging_health_check_counts_as_failed(cluster):
 
 def test_a_flapping_health_check_is_reported_and_restarts_nothing(cluster):
     cluster.wait_for_row("flapping", {"state": "running", "health": "flapping",
-                                      "reason": "check of flapping flaps.*the till is closed now and then"})
+                                      "reason": "check of flapping is flapping.*the till is closed now and then"})
     flapping = cluster.inside("flapping")
     checks = int(flapping.lines("/data/n")[0])
     tries, event_count = flapping.lines("/data/tries"), len(events_of(cluster, "flapping"))
@@ -264,10 +264,10 @@ def test_a_guest_with_a_full_or_read_only_run_directory_is_reported_and_recovers
     assert healthy.shell("mount -t tmpfs -o size=16k full /run; mkdir -p /run/cierzo/log;"
                          "dd if=/dev/zero of=/run/data 2>/dev/null; true")[0] == 0
     cluster.wait_for_row("healthy-3",
-                         {"reason": "setting its guest's address failed .*No space left on device"})
+                         {"reason": "guest network setup failed .*No space left on device"})
     assert healthy.shell("mount -o remount,ro /run")[0] == 0
     cluster.wait_for_row("healthy-3",
-                         {"state": "failed", "reason": "next try in .*Read-only file system"})
+                         {"state": "failed", "reason": "retrying in .*Read-only file system"})
     assert healthy.shell("umount /run")[0] == 0
     cluster.wait_for_row("healthy-3", {"state": "running", "health": "passing", "reason": "^$"})
 
@@ -282,7 +282,7 @@ def test_hung_guest_agents_are_reported_and_delay_no_other_guest(cluster):
         cluster.inside(name).agent("guest-exec", path="/bin/sh",
                                    arg=["-c", "(sleep 0.3; kill -STOP $(pidof qemu-ga)) &"])
     for name in unresponsive:
-        cluster.wait_for_row(name, {"reason": "has not answered for"}, 60)
+        cluster.wait_for_row(name, {"reason": "has not responded for"}, 60)
     assert cluster.rows()["chatty"]["state"] == "unknown"
     begin = healthy.times("/data/checks")[-1]
     cluster.wait_until(lambda: healthy.times("/data/checks")[-1] >= begin + 12, 90,

@@ -69,14 +69,14 @@ def test_each_missing_prerequisite_is_reported_and_other_resources_converge(lack
     for host in ("node1", "node2", "node3"):
         assert f"{host} has no image {NOWHERE}" in reason(lacking, "noimage")
         assert f"{host} has no image {ABSOLUTE}" in reason(lacking, "nowhere")
-    assert "node9 is in its pool but no host of this cluster" in reason(lacking, "nohost")
+    assert "node9 is in its pool but not in the cluster" in reason(lacking, "nohost")
     assert "node1 has" in reason(lacking, "nomemory")
-    assert "of memory free, not 1024 MiB" in reason(lacking, "nomemory")
+    assert "of free memory but needs 1024 MiB" in reason(lacking, "nomemory")
     for name in ("noimage", "nohost", "nomemory", "nowhere"):
         row = resource(lacking, name)
         assert row["state"] == "failed"
         assert row["instances"][0]["state"] == "absent"
-        assert reason(lacking, name).startswith("no host can take it: ")
+        assert reason(lacking, name).startswith("no eligible host: ")
 
 
 def test_an_image_that_is_copied_into_place_is_used(lacking):
@@ -114,7 +114,7 @@ def test_a_host_without_libvirtd_is_reported_and_used_when_it_returns(lacking):
     lacking.wait_until(lambda: "hypervisor is not responding" in lacking.agentctl(leader, "hosts"),
                        30, "status reports the libvirtd failure")
     apply(lacking, leader, bare("late", "10.77.6.41", pool=["node3"]), "--no-wait")
-    lacking.wait_until(lambda: "node3 has a hypervisor that does not answer"
+    lacking.wait_until(lambda: "node3 has an unresponsive hypervisor"
                        in reason(lacking, "late"), 10, "status explains why the VM is not placed")
     apply(lacking, leader, bare("elsewhere", "10.77.6.42", pool=["node1"]))
     assert {name: qemu_pids()[name] for name in before} == before

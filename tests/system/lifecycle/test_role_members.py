@@ -105,7 +105,7 @@ def test_a_drained_node_leaves_and_then_stops(cluster):
     # The console log is deleted with the VM, so the order comes from the leader's events.
     messages = [event["message"] for event in cluster.events(cluster.leader())
                 if "farm-node-2" in event["message"]]
-    steps = ["run leave of node for farm-node-2", "run stop of node in farm-node-2",
+    steps = ["run leave script of node for farm-node-2", "run stop script of node in farm-node-2",
              "stop farm-node-2"]
     assert [step for line in messages for step in steps if line.startswith(step)] == steps
     cluster.wait_until(lambda: row(cluster, "farm-node-2") is None, 30,

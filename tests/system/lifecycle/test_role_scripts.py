@@ -125,7 +125,7 @@ def test_retry_closes_the_circuit_breaker(cluster):
     assert failing.shell("touch /data/key")[0] == 0
     assert "reset" in cluster.agentctl(cluster.host(1), "retry", "shop/shop-faulty-1")
     wait_to_run(cluster, "shop-faulty-1")
-    assert row(cluster, "shop-faulty-1")["reason"] in ("", "fresh disk")
+    assert row(cluster, "shop-faulty-1")["reason"] == ""
     assert len(read(failing, "/data/tries")) == TRIES + 1
 
 

@@ -98,7 +98,7 @@ def test_a_killed_vm_restarts_on_the_same_disk(web):
     web.wait_until(lambda: qemu_pids().get("myweb-database-1", died) != died, 60,
                    "the database VM is restarted")
     running(web)
-    assert "fresh disk" not in instances(web)["myweb-database-1"]["reason"]
+    assert "empty disk" not in instances(web)["myweb-database-1"]["reason"]
     others = {name: pid for name, pid in before.items() if name != "myweb-database-1"}
     assert {name: pid for name, pid in qemu_pids().items() if name in others} == others
     served(web)

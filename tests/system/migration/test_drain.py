@@ -76,7 +76,7 @@ def test_an_undrained_host_runs_its_stateful_vm_on_the_old_disk(running):
     running.agentctl(running.host(2), "start", "safe", seconds=60)
     wait_for_state(running, "safe", "running")
     row = instances(running, "safe")["safe-store-1"]
-    assert row["host"] == "node1" and "fresh disk" not in row["reason"]
+    assert row["host"] == "node1" and "empty disk" not in row["reason"]
 
 
 def test_rebalance_migrates_a_vm_back(running):

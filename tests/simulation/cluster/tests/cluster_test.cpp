@@ -121,7 +121,8 @@ TEST_F(Clusters, a_host_without_a_guard_runs_nothing) {
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
     EXPECT_TRUE(cluster.hypervisor(HostId{host}).vms().empty());
   }
-  EXPECT_NE(cluster.open_plan().find("is not guarded"), std::string::npos) << cluster.open_plan();
+  EXPECT_NE(cluster.open_plan().find("cannot self-fence"), std::string::npos)
+      << cluster.open_plan();
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
     cluster.befall(fault::StartGuard{HostId{host}});
   }

@@ -143,14 +143,14 @@ TEST_F(Loss, more_than_half_are_replaced_only_when_confirmed) {
   lose({n3, n4, n5});
   cluster.run_for(60s);
   EXPECT_EQ(domains(n1) + domains(n2), before);
-  EXPECT_NE(brake().find("3 of 5 hosts lost or suspect"), std::string::npos) << brake();
+  EXPECT_NE(brake().find("3 of 5 hosts are lost or unreachable"), std::string::npos) << brake();
   // The next leader comes to the same answer.
   const HostId first = cluster.leader().value_or(n1);
   cluster.befall(fault::KillAgent{first});
   cluster.befall(fault::StartAgent{first});
   cluster.run_for(60s);
   EXPECT_EQ(domains(n1) + domains(n2), before);
-  EXPECT_NE(brake().find("3 of 5 hosts lost or suspect"), std::string::npos) << brake();
+  EXPECT_NE(brake().find("3 of 5 hosts are lost or unreachable"), std::string::npos) << brake();
   EXPECT_EQ(confirm({"node3", "node1"}).status, 409) << "node1 is alive";
   const auto done = confirm({"node3", "node4", "node5"});
   EXPECT_EQ(done.status, 200) << done.body;
@@ -166,7 +166,8 @@ TEST_F(Loss, a_word_about_one_host_does_not_release_the_others) {
   const std::size_t before = domains(n1) + domains(n2);
   ASSERT_EQ(confirm({"node3"}).status, 200);
   cluster.run_for(60s);
-  EXPECT_NE(brake().find("3 of 5 hosts lost or suspect; agentctl confirm-lost node4 node5"),
+  EXPECT_NE(brake().find("3 of 5 hosts are lost or unreachable. If they are powered off, run: "
+                         "agentctl confirm-lost node4 node5"),
             std::string::npos)
       << brake();
   // Only what ran on node3 has moved.
