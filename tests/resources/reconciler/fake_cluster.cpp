@@ -107,7 +107,7 @@ type: talk
 roles:
   source: {count: 1, start: go, outputs: {port: {}, token: {secret: true}}}
   listener: {count: 1.., after: [source], subscribe: [source], start: go}
-  neighbour: {count: 0.., after: [source], start: go, outputs: {port: {}}}
+  bystander: {count: 0.., after: [source], start: go, outputs: {port: {}}}
 )"},
                                  {"go", "start"}});
   return type;

@@ -22,7 +22,7 @@ std::shared_ptr<const Type> frail_type();
 std::shared_ptr<const Type> farm_type();
 // A board without any script of its own; it is told of its guests.
 std::shared_ptr<const Type> bell_type();
-// A source that says a port and a token; a listener that reads them, a neighbour that does not.
+// A source that says a port and a token; a listener that reads them, a bystander that does not.
 std::shared_ptr<const Type> talk_type();
 // One role, `vm`, without any script.
 std::shared_ptr<const Type> plain_type();

@@ -41,7 +41,7 @@ class Story {
     if (verb == "resource") return declare(command);
     if (verb == "delete")
       cluster_.forget(command.words.at(0));
-    else if (verb == "garble")
+    else if (verb == "corrupt")
       garble(command.words.at(0));
     else if (verb == "recover")
       recover();
@@ -59,7 +59,7 @@ class Story {
       arrive();
     else if (verb == "status")
       return print_status();
-    else if (verb == "reserve")
+    else if (verb == "failover-capacity")
       return reserve();
     else if (verb == "rebalance")
       return rebalance();
@@ -67,11 +67,11 @@ class Story {
       return move();
     else if (verb == "set")
       set_host(command);
-    else if (verb == "blackout")
+    else if (verb == "outage")
       black_out(command);
     else if (verb == "limit")
       set_limits(command);
-    else if (verb == "copy")
+    else if (verb == "vm")
       set_copy(command);
     else if (verb == "reboot")
       reboot(command);
@@ -79,7 +79,7 @@ class Story {
       cluster_.erase(command.words.at(0), command.option("on"));
     else if (verb == "break")
       set_broken(command, true);
-    else if (verb == "mend")
+    else if (verb == "fix")
       set_broken(command, false);
     else if (verb == "retry")
       return reset(command);
@@ -89,9 +89,9 @@ class Story {
       return cluster_.scale(command.words.at(0), {command.options.begin(), command.options.end()});
     else if (verb == "retype")  // retype RESOURCE start=TEXT | check=TEXT: that script of its type
       cluster_.retype(command.words.at(0), {command.options.begin(), command.options.end()});
-    else if (verb == "forget-counts")  // As an agent that is restarted does.
+    else if (verb == "restart-agent")  // As an agent that is restarted does.
       cluster_.forget_counts(command.words.at(0), command.option("on"));
-    else if (verb == "says") {  // says INSTANCE ROLE KEY=VALUE ...: its start does, from now on
+    else if (verb == "outputs") {  // says INSTANCE ROLE KEY=VALUE ...: its start does, from now on
       cluster_.says[{{command.words.at(0)}, {command.words.at(1)}}] = {command.options.begin(),
                                                                        command.options.end()};
     } else if (verb == "await")
@@ -222,22 +222,22 @@ class Story {
       text += to_string(action, cluster_.host_name(action.on)) + "\n";
     }
     for (const CircuitBreaker& breaker : plan.opened) {
-      text += (breaker.reset ? "reset" : "open") + std::string(" the breaker of ") +
+      text += (breaker.reset ? "reset" : "open") + std::string(" the circuit breaker of ") +
               breaker.role.value + " in " + breaker.instance.value + "\n";
     }
     for (const CircuitBreakerKey& key : plan.closed) {
-      text += "close the breaker of " + key.second.value + " in " + key.first.value + "\n";
+      text += "close the circuit breaker of " + key.second.value + " in " + key.first.value + "\n";
     }
     for (const RoleOutputs& said : plan.new_outputs) {
-      text += "keep what " + said.key.second.value + " in " + said.key.first.value + " says:";
+      text += "store the outputs of " + said.key.second.value + " in " + said.key.first.value + ":";
       for (const auto& [key, value] : said.outputs) text += " " + key + "=" + value;
       text += "\n";
     }
     for (const RoleKey& key : plan.obsolete_outputs) {
-      text += "forget what " + key.second.value + " in " + key.first.value + " said\n";
+      text += "delete the outputs of " + key.second.value + " in " + key.first.value + "\n";
     }
     if (!with_blocked) return text;
-    if (!plan.mass_failure.empty()) text += "told: " + plan.mass_failure + "\n";
+    if (!plan.mass_failure.empty()) text += "warning: " + plan.mass_failure + "\n";
     for (const Blocked& blocked : plan.blocked) {
       text += (blocked.waiting ? "wait " : "blocked ") + blocked.instance.value + ": " +
               blocked.reason.text + "\n";
@@ -250,19 +250,19 @@ class Story {
               (one.loses_disk && !stays ? ", to lose its disk" : "") + ": " + one.reason + "\n";
     }
     for (const HostId host : plan.hosts_to_fence) {
-      text += "prove the loss of " + cluster_.host_name(host) + "\n";
+      text += "fence " + cluster_.host_name(host) + "\n";
     }
     if (plan.requeue_at) {
       const auto wait =
           std::chrono::duration_cast<std::chrono::seconds>(*plan.requeue_at - cluster_.now);
-      text += "look again in " + std::to_string(wait.count()) + "s\n";
+      text += "requeue in " + std::to_string(wait.count()) + "s\n";
     }
     return text.empty() ? "nothing to do\n" : text;
   }
 
   std::string reserve() {
     const std::string lacking = missing_failover_capacity(cluster_.cluster()).text;
-    return (lacking.empty() ? "nothing to warn of" : lacking) + "\n";
+    return (lacking.empty() ? "no warning" : lacking) + "\n";
   }
 
   std::string rebalance() {
@@ -270,7 +270,7 @@ class Story {
     for (const std::string& broken : affinity_violations(cluster_.cluster())) text += broken + "\n";
     for (const RebalanceMove& one : cierzo::rebalance(cluster_.cluster())) {
       text += one.move.instance.value + " from " + cluster_.host_name(one.move.from) + " to " +
-              cluster_.host_name(one.move.to) + (one.loses_disk ? ", on a fresh disk: " : ": ") +
+              cluster_.host_name(one.move.to) + (one.loses_disk ? ", on a new disk: " : ": ") +
               one.reason + "\n";
     }
     return text.empty() ? "nothing to move\n" : text;
@@ -338,13 +338,13 @@ class Story {
                                                      {"lost", HostState::lost},
                                                      {"stopped", HostState::stopped}};
     const std::map<std::string, FencingStatus> fencing_statuses = {
-        {"permit", FencingStatus::lease_expired},
-        {"disks", FencingStatus::disks_released},
-        {"proven", FencingStatus::proven}};
+        {"lease-expired", FencingStatus::lease_expired},
+        {"disks-released", FencingStatus::disks_released},
+        {"fenced", FencingStatus::proven}};
     for (const auto& [name, value] : c.options) {
       if (name == "state")
         host.state = states.at(value);
-      else if (name == "proof")
+      else if (name == "fencing")
         host.fencing_status = fencing_statuses.at(value);
       else if (name == "confirmed")  // by an administrator, which proves everything
         host.confirmed_lost = set_fenced(host, value == "yes");
@@ -362,7 +362,7 @@ class Story {
         host.migrates = (host.migration_problem = value == "yes" ? "" : value).empty();
       else if (name == "memory")  // MiB, for its VMs: what runs there may have more by now
         host.capacity.memory_total_kib = host.capacity.memory_free_kib = std::stoull(value) * 1024;
-      else if (name == "kept")  // MiB, for the host itself
+      else if (name == "reserved")  // MiB, for the host itself
         host.capacity.memory_reserved_kib = std::stoull(value) * 1024;
       else if (name == "inventory")
         host.inventory_known = value == "yes";
@@ -374,7 +374,7 @@ class Story {
         set_image(host, name, value);
       else if (name == "hypervisor")
         host.hypervisor_answers = value == "yes";
-      else if (name == "holds") {
+      else if (name == "had") {
         host.instances_at_stop.clear();
         for (const std::string& one : split(value))
           host.instances_at_stop.insert(InstanceName{one});
@@ -422,9 +422,9 @@ class Story {
 
   // limit brake=SHARE starts=N reserve=HOSTS copies=slow: of images; they take time
   void set_limits(const Command& c) {
-    cluster_.mass_failure_share = std::stod(c.option("brake", "0.5"));
+    cluster_.mass_failure_share = std::stod(c.option("mass-failure", "0.5"));
     cluster_.starts_max = std::stoi(c.option("starts", "0"));
-    const std::string hosts = c.option("reserve");
+    const std::string hosts = c.option("failover-capacity");
     cluster_.reserve = hosts.empty() ? std::nullopt : std::optional(std::stoi(hosts));
     cluster_.copies_take_time = c.option("copies") == "slow";
   }
@@ -454,7 +454,7 @@ class Story {
       } else if (name == "disk") {  // unused: nothing ever ran on it; unknown: it says nothing
         copy.disk_unused = value == "unused";
         copy.incarnation = {};
-      } else if (name == "worn") {  // Neither restarts nor a reset made that role well there.
+      } else if (name == "exhausted") {  // Neither restarts nor a reset made that role well there.
         copy.resets = resets_max;
         copy.roles[RoleName{value}].restarts = restarts_max;
       } else if (name == "unchecked") {  // No check of that role has ended since its start.
@@ -463,7 +463,7 @@ class Story {
         copy.guest_answers = value == "yes";
         copy.since = cluster_.now;
       } else if (name == "refuses") {  // Who answers lets nobody in.
-        copy.guest_error = value == "yes" ? "ssh to 10.0.0.10: root is not let in" : "";
+        copy.guest_error = value == "yes" ? "ssh to 10.0.0.10: permission denied for root" : "";
       } else if (name == "unconfigured") {  // So often in vain; the guest may know better.
         copy.configure = {std::stoi(value), cluster_.now, "exit status 1: no space left"};
       } else if (name.starts_with("load.")) {  // load.ROLE=N
