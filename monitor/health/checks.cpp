@@ -136,7 +136,7 @@ void Checks::judge(Monitored& attended, const Result& result, Time now) {
     attended.error.clear();
     if (now - *attended.passing_since >= settled_after(attended.restarts)) attended.restarts = 0;
   } else if (attended.failures >= attended.check.failures) {
-    // A role that was never seen passing is still starting: it fails by the same threshold.
+    // The threshold also applies to a role that has never passed.
     attended.health = Health::failing;
   } else if (attended.health == Health::flapping) {
     attended.health = Health::unknown;
@@ -154,7 +154,8 @@ void Checks::describe(std::map<RoleName, RoleObserved>& roles) const {
   for (const auto& [role, attended] : roles_) {
     RoleObserved& observed = roles[role];
     observed.health = attended.health;
-    observed.failures = attended.flapping ? 0 : attended.failures;  // No news with every result.
+    // A changing count would cause a new report for every result.
+    observed.failures = attended.flapping ? 0 : attended.failures;
     observed.restarts = attended.restarts;
     observed.error = attended.error;
     observed.passing_since = attended.passing_since.value_or(Time{});

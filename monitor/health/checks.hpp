@@ -1,5 +1,4 @@
-// When which health check is due, and what its results mean. Pure: the worker runs the checks and
-// says how they ended.
+// Schedules health checks and evaluates their results. Pure: the worker runs them.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -13,41 +12,40 @@
 
 namespace cierzo {
 
-// Of a role's last `results_kept` results, taken one after another: this many changes between pass
-// and fail make it flapping, and that ends when `results_alike` in a row are the same.
+// A role is flapping after `changes_max` changes between pass and fail in its last `results_kept`
+// results. It stops flapping after `results_alike` equal results in a row.
 inline constexpr int results_kept = 20, changes_max = 8, results_alike = 10;
 
 // A service that its guest starts has this long to pass its first check before failures count.
 inline constexpr Duration startup_grace = std::chrono::minutes(2);
 
-// The checks of one instance. Consecutive failures up to the threshold make a role failing, one
-// success makes it passing again; a guest that does not answer says nothing about its services
-// (rule 18: unknown is not down). The restarts of a role are forgotten when it has passed for
-// settled_after() (resources/model/restart_policy.hpp), not at the first success.
+// The health checks of one instance. A role is failing after a threshold of consecutive failures,
+// and passing after one success. An unresponsive guest makes it unknown, not failing (rule 18). Its
+// restart count is cleared once it has passed for settled_after() (restart_policy.hpp).
 class Checks {
  public:
   struct Result {
     enum class Kind { passed, failed, unanswered } kind = Kind::unanswered;
-    std::string text;  // Last lines of what it printed.
+    std::string text;  // The last lines of its output.
   };
 
-  // Replaces what is attended; a role that stays keeps its history. The first run is due at once.
+  // Replaces the checks. A role that remains keeps its history. All checks are due at once.
   void set_checks(const SetHealthChecks& attend, Time now);
-  // The guest was restarted or is gone: nothing is known of its services.
+  // Clears the results, because the guest has restarted or is gone.
   void forget(Time now);
-  // `start` was run: the check is due at once, and its history begins anew.
+  // Notes that `start` has run. The role's health is unknown, and its check is due at once.
   void started(const RoleName& role, bool because_failing, Time now);
 
-  // An operator wants it tried again: what was counted against the role is forgotten, not whether
-  // it is failing.
+  // Clears the role's restart count for a retry. Its health does not change.
   void forget_restarts(const RoleName& role);
 
-  // The roles to be checked now: of those `configured` in this boot of the guest, since a service
-  // that was never started cannot fail. Each is under way until finished() is called for it.
+  // Returns the checks that are due, and marks them as in progress until finished(). Only roles
+  // that are `configured` in this boot are checked, because a service that never started cannot
+  // fail.
   [[nodiscard]] std::vector<RoleCheck> take_due(const std::set<RoleName>& configured, Time now);
   [[nodiscard]] std::optional<Time> next_due(const std::set<RoleName>& configured) const;
   void finished(const RoleName& role, const Result& result, Time now);
-  // What came of it says nothing: the guest was changed meanwhile. It is due again at once.
+  // Discards a check during which the guest was changed. It is due again at once.
   void overtaken(const RoleName& role, Time now);
 
   // The roles that have no `start`. They count as configured whenever their guest runs.
@@ -56,9 +54,9 @@ class Checks {
   [[nodiscard]] const std::string& digest() const { return digest_; }
   [[nodiscard]] bool has_checks() const { return !roles_.empty(); }
 
-  // Fills in health, failures, restarts and error of the roles attended.
+  // Fills in the health, failures, restarts and error of the checked roles.
   void describe(std::map<RoleName, RoleObserved>& roles) const;
-  // Has every role passed for long enough that what was done for it may be forgotten?
+  // True when all roles have been healthy for long enough to clear their restart counts.
   [[nodiscard]] bool all_settled(Time now) const;
 
  private:
@@ -80,7 +78,7 @@ class Checks {
     Results results{};
     std::optional<Time> passing_since{};
     Time grace_until{};   // The end of startup_grace; zero once the check has passed.
-    std::string error{};  // Of the last failure, while it is failing or flapping.
+    std::string error{};  // The last error while the role is failing or flapping.
   };
   static void judge(Monitored& attended, const Result& result, Time now);
 

@@ -12,19 +12,19 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration ping_every =
-    250ms;  // While a guest boots: it decides how soon it is configured.
-constexpr Duration ping_every_slow = 2s;  // After `slow_ping_after` of silence.
+    250ms;  // During a boot. It determines how soon the guest is configured.
+constexpr Duration ping_every_slow = 2s;  // After `slow_ping_after` without a response.
 constexpr Duration slow_ping_after = 60s;
 constexpr Duration slow_ping = 500ms;
-// Where the guest lets nobody in: its sshd writes down each try, and may lock out who tries often.
+// The interval after a refused login. sshd logs each attempt, and may lock out frequent ones.
 constexpr Duration ping_every_refused = 10s;
-// Notices a guest that rebooted from the inside where no event of its agent told it. Where services
-// are checked, a check that is not answered is followed by a probe at once: so it can be seldom.
+// A probe detects a reboot that no event of the guest agent announced. With health checks it can be
+// rarer, because an unanswered check triggers a probe.
 constexpr Duration probe_every = 5s, probe_every_checked = 15s;
-constexpr Duration call_deadline = 8s;  // Of one call to the guest agent.
+constexpr Duration call_deadline = 8s;  // For one call to the guest agent.
 constexpr Duration probe_timeout = 10s;
 constexpr Duration poll_first = 40ms, poll_slowest = 500ms;
-constexpr Duration poll_grace = 10s;  // Beyond a command's own timeout, which the guest keeps.
+constexpr Duration poll_grace = 10s;  // Added to the timeout that the guest enforces.
 
 GuestProgress failed(Outcome outcome) {
   GuestProgress progress;
@@ -43,7 +43,7 @@ GuestCommand command_of(const RoleCheck& check, std::string script, const char* 
   return command;
 }
 
-// But for how long it has been up.
+// Compares everything except the uptime.
 bool same_facts(const ProbeResult& one, const ProbeResult& other) {
   const auto facts = [](const ProbeResult& of) {
     return std::tie(of.network_digest, of.configured, of.outputs, of.stopped, of.drained,
@@ -81,12 +81,12 @@ void GuestMonitor::turn_after(Duration delay) {
                   }));
 }
 
-// One step of: answer -> tell what you know -> checks, for ever.
+// Performs the next step of the cycle: ping, probe, health checks.
 void GuestMonitor::turn() {
   if (stopped_ || asking_) return;
   const Time now = executor_.now();
   if (!answers_) return ping();
-  if (commands_ > 0) return;  // The end of the last one makes the next turn.
+  if (commands_ > 0) return;  // The last command to end schedules the next turn.
   if (probe_due_ <= now) return probe();
   for (const RoleCheck& check : checks_.take_due(configured_roles(), now)) run_check(check);
   for (const RoleCheck& one : metrics_.take_due(configured_roles(), now)) run_metrics(one);
@@ -97,8 +97,8 @@ void GuestMonitor::turn() {
   turn_after(std::max<Duration>(next - now, 20ms));
 }
 
-// A guest without an agent is known at once to libvirt, one that hangs only after seconds. It is
-// asked ever more rarely the longer it lets wait, and where it holds up only its like.
+// A ping fails at once without a guest agent, but takes seconds if the guest hangs. A hanging guest
+// is pinged less often, and on a strand where it delays only other hanging guests.
 void GuestMonitor::ping() {
   asking_ = true;
   const Time asked = executor_.now();
@@ -217,14 +217,14 @@ void GuestMonitor::run_metrics(const RoleCheck& metrics) {
                 }));
 }
 
-// One that fails says nothing: how busy the role is, is not known then.
+// A failed metrics script makes the load unknown.
 void GuestMonitor::take_metrics(const RoleName& role, const GuestProgress& progress) {
   metrics_.finished(role, {Checks::Result::Kind::passed, {}}, executor_.now());
   const bool ended = progress.outcome.ok() && progress.finished && progress.exit_code == 0;
   const std::optional<int> load = ended ? read_load(progress.last_lines) : std::nullopt;
   const auto before = loads_;
   loads_.erase(role);
-  // One that was drained or stopped meanwhile does not serve any more.
+  // A role that was drained or stopped meanwhile has no load.
   if (load && configured_roles().contains(role)) loads_[role] = *load;
   if (loads_ != before) changed_();
 }
@@ -292,7 +292,7 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
           if (now >= asking.give_up) {
             return done(no_answer("the command timed out, and the guest could not kill it"));
           }
-          // The end is seen at most a quarter late.
+          // The command's end is noticed at most 25 % late.
           asking.pause = std::clamp((now - asking.started) / 4, poll_first, poll_slowest);
           asking.first = false;
           self->poll(std::move(asking), std::move(done));
@@ -300,8 +300,8 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
   });
 }
 
-// What had ended by the first question is asked after a little sooner next time, so that the
-// question follows the end and not the other way round.
+// Adapts the delay of the first poll. If the command had already ended, the next poll comes a
+// little earlier, so that the delay can also shrink.
 void GuestMonitor::learn(const std::string& log, Duration took, bool at_first_question) {
   const Duration guess = at_first_question ? took * 9 / 10 : took;
   usual_[log] = std::clamp(guess, poll_first, poll_slowest);
@@ -367,7 +367,7 @@ void GuestMonitor::was_reset() {
   ++changes_;
   knowledge_ = ProbeResult{};
   answered(false);
-  answers_since_ = executor_.now();  // Also where it did not answer before.
+  answers_since_ = executor_.now();  // Also if the guest was already unresponsive.
   turn_after(ping_every);
 }
 

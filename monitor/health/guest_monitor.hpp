@@ -1,5 +1,5 @@
-// Follows the guest of one running domain: does it answer, what does it know of itself, are its
-// services healthy. Main loop only; blocking calls go through the executor.
+// Monitors the guest of one running VM: whether it responds, its configuration, and the health of
+// its services. Main loop only; blocking calls go through the executor.
 #pragma once
 #include <functional>
 #include <map>
@@ -17,41 +17,39 @@ namespace cierzo {
 
 class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
  public:
-  // `changed` is called when anything that a report would say has changed.
+  // `changed` is called when any reported value changes.
   GuestMonitor(Executor& executor, GuestChannel& channel, InstanceName name,
                std::function<void()> changed);
 
   void start() { turn(); }
-  void stop() {
-    stopped_ = true;
-  }  // The domain is gone: whatever is still under way says nothing any more.
+  void stop() { stopped_ = true; }  // The VM is gone. Pending results are discarded.
 
-  // The guest was seen to connect or to go: look now instead of at the next turn.
+  // Probes the guest at once, because its agent has connected or disconnected.
   void probe_now();
 
-  // Runs a command in the guest to its end. Checks wait meanwhile, so that a service that is being
-  // started is not found dead. Not ok: the guest did not answer.
+  // Runs a command in the guest to its end. Health checks wait meanwhile, so that a starting
+  // service is not found dead. A failed outcome means that the guest did not respond.
   void run(GuestCommand command, std::function<void(GuestProgress)> done);
 
-  // The same for a person: nothing waits for it, and what it does is not counted.
+  // Runs an administrator's command, which does not delay or invalidate health checks.
   void ask(GuestCommand command, std::function<void(GuestProgress)> done) {
     start_command(std::move(command), std::move(done));
   }
 
   void set_checks(const SetHealthChecks& attend);
 
-  // What commands did to the guest, known without asking it.
+  // These record the effects of commands, so that no probe is needed.
   void configured(const std::string& network_digest);
   void role_started(const RoleName& role, const std::string& digest, bool ok);
   void role_stopped(const RoleName& role, const std::string& digest);
-  void refresh_outputs();  // A start may have said something: at once, not with the next probe.
+  void refresh_outputs();  // Probes at once for the outputs of a `start`.
   void role_drained(const RoleName& role, bool done);
-  void member_script_ended(const RunScript& run, bool ok);  // join or leave
+  void member_script_ended(const RunScript& run, bool ok);  // For `join` and `leave`.
   void was_reset();
   void forget_restarts(const RoleName& role) { checks_.forget_restarts(role); }
 
   [[nodiscard]] bool answers() const { return answers_; }
-  // Since when it answers, or does not.
+  // Returns when answers() last changed.
   [[nodiscard]] Time answers_since() const { return answers_since_; }
   [[nodiscard]] bool role_failing(const RoleName& role) const;
   // Fills in what is known of the guest, its roles and their checks.
@@ -72,14 +70,14 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void run_metrics(const RoleCheck& metrics);
   void take_metrics(const RoleName& role, const GuestProgress& progress);
   void forget_results();
-  // A command under way, and when to ask after it next.
+  // A running command and its polling schedule.
   struct Asking {
     GuestHandle handle;
     Time give_up{};
     Time started{};
-    Duration pause{};   // Before the next question.
-    bool first = true;  // The next question is the first.
-    std::string log;    // Of the command: what runs again and again is known by it.
+    Duration pause{};   // The delay of the next poll.
+    bool first = true;  // The next poll is the first.
+    std::string log;    // The command's log name, which identifies repeated commands.
   };
   void start_command(GuestCommand command, std::function<void(GuestProgress)> done);
   void poll(Asking asking, std::function<void(GuestProgress)> done);
@@ -92,22 +90,22 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   InstanceName name_;
   std::function<void()> changed_;
   Checks checks_;
-  Checks metrics_;  // When which is due; what they say is in `loads_`.
+  Checks metrics_;  // Only schedules the metrics scripts. Their results are in `loads_`.
   std::map<RoleName, int> loads_;
   ProbeResult knowledge_;
-  Time known_at_{};  // When it was so long up as it says.
+  Time known_at_{};  // When `knowledge_` and its uptime were read.
   bool answers_ = false;
   bool stopped_ = false;
-  bool asking_ = false;  // A ping or probe is under way.
-  std::string error_;    // Why the guest lets nobody in. (Observed::guest_error)
-  bool slow_ = false;    // The last ping waited for an answer: others must not wait for the next.
-  int commands_ = 0;     // Commands under way for the worker: checks wait.
-  // Counts what changed the guest: a probe or check that began before is late news.
+  bool asking_ = false;  // A ping or probe is in progress.
+  std::string error_;    // Why the guest refuses the login. (Observed::guest_error)
+  bool slow_ = false;    // The last ping was slow, so the next must not delay other guests.
+  int commands_ = 0;     // The worker's running commands, for which health checks wait.
+  // Counts changes of the guest. A probe or check that began before the latest one is discarded.
   unsigned changes_ = 0;
   Time answers_since_{}, probe_due_{};
   unsigned turns_ = 0;  // Numbers the timers, so that only the newest one counts.
-  // How long probes and checks took lately: asking after one before it can have ended is a waste,
-  // many times a minute in every guest.
+  // The recent durations of probes and checks. They avoid polling a command before it can have
+  // ended.
   std::map<std::string, Duration> usual_;
 };
 

@@ -18,7 +18,7 @@ void Inventory::take(const Report& report, Time now) {
   Known known{report, report_digest(report)};
   for (ImageCopy& copy : known.report.copies) age_to_time(copy.failure, now);
   for (Observed& seen : known.report.instances) {
-    seen.host = report.host;  // What a host says is about itself, whatever it wrote.
+    seen.host = report.host;  // A host can report only on itself.
     seen.since = now - seen.since;
     age_to_time(seen.start, now);
     age_to_time(seen.configure, now);
@@ -68,12 +68,12 @@ std::vector<Observed> Inventory::observed(const std::vector<HostFacts>& hosts,
   };
   for (const HostFacts& host : hosts) {
     const Report* report = of(host.id);
-    std::set<InstanceName> listed;  // Of a held host.
+    std::set<InstanceName> listed;  // Only for a stopped host.
     if (report != nullptr) {
       const bool certain = host.state == HostState::online && report->hypervisor_answers;
       for (const Observed& reported : report->instances) {
         Observed& seen = add(reported);
-        // Unknown is not down: what was there before may still be. (rule 18)
+        // Unknown is not absent: the VM may still run. (rule 18)
         if (!certain && seen.presence == Presence::present) seen.presence = Presence::unknown;
         if (host.state == HostState::stopped) listed.insert(seen.name);
       }

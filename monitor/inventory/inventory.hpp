@@ -1,5 +1,5 @@
-// What the leader knows of all hosts: their last reports, merged. It knows nothing at the start of
-// a term, and says *unknown* for what it has not heard. (rules 15, 18)
+// The leader's collection of the hosts' last reports. It is empty at the start of a term, and
+// everything that has not been reported is unknown. (rules 15, 18)
 #pragma once
 #include <map>
 #include <optional>
@@ -14,37 +14,36 @@ namespace cierzo {
 
 class Inventory {
  public:
-  // A report replaces all that was known of its host. `now`: the receiver's clock, read after
-  // receipt. One that is no inventory (not `surveyed`) says only why there is none yet.
+  // Replaces the host's last report. `now` is the leader's clock, read after receipt. A report that
+  // is not `surveyed` contributes only its error.
   void take(const Report& report, Time now);
 
-  // A host that was lost is back: what it said before does not count any more, whatever it is.
+  // Discards the report of a lost host that has returned.
   void forget(HostId host);
 
   [[nodiscard]] const Report* of(HostId host) const;
 
-  // Why the hypervisor of that host does not answer, as the host said last; empty: it answers, or
-  // the host has said nothing.
+  // Returns why the host's hypervisor does not respond; empty if it does or there is no report.
   [[nodiscard]] PollError poll_error(HostId host) const;
 
-  // The digest of the last report of that host; empty: none in this term.
+  // Returns the digest of the host's last report; empty if there is none in this term.
   [[nodiscard]] std::string digest(HostId host) const;
 
-  // What plan() sees. An instance of a host that is not alive, or whose hypervisor does not answer,
-  // is unknown; that of a lost host too, since what it last reported decides what its loss proves
-  // (rule 14); what a held host ran is listed from the catalog where it has not reported.
-  // `room`: an earlier answer that is not needed any more; what it has allocated is used again.
+  // Returns the input of plan(). VMs are unknown if their host is not online or its hypervisor does
+  // not respond. A lost host's VMs stay listed, because their settings decide on fencing (rule 14).
+  // The catalog supplies the instances of a stopped host. `recycled` is an earlier result whose
+  // memory is reused.
   [[nodiscard]] std::vector<Observed> observed(const std::vector<HostFacts>& hosts,
                                                std::vector<Observed> room = {}) const;
   [[nodiscard]] std::vector<HostView> views(const std::vector<HostFacts>& hosts) const;
 
  private:
   struct Known {
-    Report report;  // Its times are turned into the receiver's.
+    Report report;  // Its ages are converted to the leader's clock.
     std::string digest;
   };
   std::map<HostId, Known> known_;
-  std::map<HostId, PollError> not_surveyed_;  // Hosts that have no inventory yet, and why.
+  std::map<HostId, PollError> not_surveyed_;  // The errors of hosts without an inventory.
 };
 
 }  // namespace cierzo

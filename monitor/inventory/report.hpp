@@ -1,5 +1,5 @@
-// What a host says about itself: everything the leader may believe about it. A report is whole, so
-// a lost one costs nothing but time, and a host that does not list an instance does not have it.
+// A host's report to the leader. Each report is complete, so a lost one only costs time, and a host
+// does not have an instance that it does not list.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -13,9 +13,8 @@
 
 namespace cierzo {
 
-// A command that the host accepted and has not finished. Reported without texts and inputs of
-// scripts: what matters to a new leader is that something is under way, and what it reserves. (rule
-// 17)
+// A command that the host has accepted and not finished. Scripts and their inputs are omitted,
+// because a new leader needs only to know what is in flight and what it reserves. (rule 17)
 struct Unfinished {
   Stamp id;
   Action action;
@@ -31,38 +30,40 @@ struct Report {
   HostId host;
   std::string boot;  // /proc/sys/kernel/random/boot_id
   std::string
-      state_id;  // Random, made with the state directory: another one is another machine. (rule 17)
-  std::string process;  // Random for each start of the agent: a later start ends `held`. (rule 14)
-  // Rises with every report that this process sends: one that was overtaken on its way says what
-  // was, and may not even list what a command has started since.
+      // Random, and created with the state directory. A new one means a new host. (rule 17)
+      state_id;
+  // Random for each run of the agent. A new run ends the state `stopped`. (rule 14)
+  std::string process;
+  // Increases with every report of this run. A delayed report must be ignored, because it may lack
+  // a VM that a command has started since.
   std::uint64_t number = 0;
-  Term term;  // The highest that the host has seen. (rules 16, 17: inventories carry their term)
-  std::uint64_t lease_epoch =
-      0;           // In which unbroken stretch of permits it was said; 0: in none. (rule 17)
+  Term term;                      // The highest term that the host has seen. (rules 16, 17)
+  std::uint64_t lease_epoch = 0;  // The lease epoch in which the report was made, or 0. (rule 17)
   Stamp executed;  // High-water mark: commands up to here were accepted or will never be. (rule 17)
   std::vector<Unfinished> unfinished;
-  // False: the hypervisor has not answered once since this agent started, so this is no inventory:
-  // what it does not list may run all the same. (rule 18)
+  // False until the hypervisor has responded once in this run. Unlisted VMs may then be running.
+  // (rule 18)
   bool surveyed = true;
   bool hypervisor_answers =
-      false;  // False: `instances` is what was known before, and nothing of it is certain.
-  std::string hypervisor_error;  // Why it does not answer, for people.
+      false;                     // If false, `instances` is the last known state and is uncertain.
+  std::string hypervisor_error;  // For messages.
   // That error is the storage driver's. The digest omits this, because it changes with the text.
   bool disks_unreadable = false;
-  std::string guard_error;  // Why no live guard looks after its VMs; empty: one does.
-  // The digest omits the kept and the returning memory. They change only when the agent restarts,
-  // or together with the instances.
+  std::string guard_error;  // Why the host has no working guard; usually empty.
+  // The digest omits the reserved and the returning memory. They change only when the agent
+  // restarts, or together with the instances.
   HostCapacity capacity;
   std::map<std::string, std::string>
-      images;  // Those of the folder by name and path, those asked for by path.
-  std::vector<std::string> images_asked;  // Absolute paths that a leader wanted to know of; sorted.
-  std::map<std::string, ImageContent> contents;  // Of the folder's, as far as they have been read.
+      images;  // The image directory by name and by path, and the requested paths that exist.
+  // The absolute paths that a leader has asked about, sorted.
+  std::vector<std::string> images_asked;
+  std::map<std::string, ImageContent> contents;  // For the images that have been read.
   std::vector<ImageCopy> copies;                 // By image.
   std::vector<std::string> networks;
-  bool migrates = false;          // VMs can leave it, and come to it, while they run;
-  std::string migration_problem;  // if not, why, for people.
+  bool migrates = false;          // The host supports live migration.
+  std::string migration_problem;  // Optionally, why it does not.
   std::vector<Observed>
-      instances;  // By name. Their times are ages at sending: a clock does not leave its host.
+      instances;  // Sorted by name. All times are ages, because clocks differ between hosts.
   StorageIdentities storage;           // For the external disks that a leader has asked about.
   std::vector<RetainedDisk> retained;  // The oldest first.
   std::string software;                // The version of the agent, for display: "0.1.0".

@@ -68,7 +68,7 @@ void Exposition::histogram(std::string_view name, std::string_view help, const H
   line("_count", {}, static_cast<double>(seen.count));
 }
 
-// From /proc/self/stat, whose second field is in brackets and may hold anything. (proc(5))
+// Reads /proc/self/stat, whose second field is in parentheses and may contain anything. (proc(5))
 void Exposition::process() {
   std::ifstream file("/proc/self/stat");
   std::string text;

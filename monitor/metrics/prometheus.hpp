@@ -15,14 +15,15 @@ class Exposition {
  public:
   using Labels = std::vector<std::pair<std::string_view, std::string>>;
 
-  // Begins a family: its samples follow. `type`: gauge or counter. `name` without "cierzo_".
+  // Begins a metric family, whose samples follow. `type` is "gauge" or "counter". `name` gets the
+  // prefix "cierzo_".
   void family(std::string_view name, std::string_view type, std::string_view help);
   void sample(double value, const Labels& labels = {});
-  // A family of one sample.
+  // These write a complete family.
   void gauge(std::string_view name, std::string_view help, double value);
   void counter(std::string_view name, std::string_view help, std::uint64_t value);
   void histogram(std::string_view name, std::string_view help, const Histogram& seen);
-  // Those that every exporter has of its process, under the names that all of them use.
+  // Writes the standard process metrics.
   void process();
 
   [[nodiscard]] const std::string& text() const { return text_; }
@@ -34,11 +35,11 @@ class Exposition {
   std::string text_, name_;
 };
 
-// Instances by type, role and state, and resources by state: one line for each kind, however many
-// there are of it.
+// Writes the instances by type, role and state, and the resources by state. The number of series
+// does not grow with the number of instances.
 void add_resources(Exposition& out, const std::vector<ResourceStatus>& status);
 
-// What a leader has counted.
+// Writes the leader's counters.
 void add_leader(Exposition& out, const MetricsRegistry& meter);
 
 }  // namespace cierzo

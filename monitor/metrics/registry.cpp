@@ -42,7 +42,7 @@ void MetricsRegistry::begin_term() {
   unsettled_.clear();
 }
 
-// How long each resource takes from its first step away from what is declared until it is so again.
+// Measures how long each resource takes to return to its desired state.
 void MetricsRegistry::seen(Time now, std::vector<ResourceStatus> status) {
   std::set<ResourceName> names;
   for (const ResourceStatus& resource : status) {

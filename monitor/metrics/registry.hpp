@@ -1,6 +1,5 @@
-// What an agent counts and measures of itself and, while it leads, of the cluster: the figures
-// behind /metrics. Plain numbers; counting costs nothing that grows with the cluster. Main loop
-// only.
+// The counters and measurements behind /metrics, for this agent and, while it leads, for the
+// cluster. Updating them does not get slower as the cluster grows. Main loop only.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -11,7 +10,7 @@
 
 namespace cierzo {
 
-// How often a value was at most each bound, in seconds.
+// Counts durations in seconds, in buckets with the given upper bounds.
 struct Histogram {
   explicit Histogram(std::vector<double> at_most)
       : bounds(std::move(at_most)), counts(bounds.size()) {}
@@ -23,7 +22,7 @@ struct Histogram {
   double sum = 0;
 };
 
-// The lowest value of the last one to two minutes, so that who looks seldom sees the bad moment.
+// The lowest value of the last one to two minutes, so that an infrequent scrape still sees a dip.
 class Lowest {
  public:
   void add(Time now, double value);
@@ -37,14 +36,14 @@ class Lowest {
 
 class MetricsRegistry {
  public:
-  // Of this host
+  // These describe this host.
   std::uint64_t leader_changes = 0;
   std::uint64_t elections_won = 0;
   Histogram loop_delay{{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1}};
-  Lowest host_lease_remaining;  // s
+  Lowest host_lease_remaining;  // In seconds.
 
-  // Of the cluster, as its leader: counters go on where this host led before.
-  std::map<std::string, std::uint64_t> actions, failures, refusals;  // By verb.
+  // These describe the cluster while this host leads. The counters continue across its terms.
+  std::map<std::string, std::uint64_t> actions, failures, refusals;  // By action name.
   std::uint64_t restarts = 0, resets = 0, replacements = 0;
   std::uint64_t breakers_opened = 0;
   std::uint64_t hosts_lost = 0;
@@ -52,14 +51,14 @@ class MetricsRegistry {
 
   void issued(const Action& action, const std::string& verb);
   void seen(Time now, std::vector<ResourceStatus> status);
-  void begin_term();  // What an earlier term has seen says nothing now.
+  void begin_term();  // Discards the status of an earlier term.
 
-  // As of the last plan.
+  // Returns the status at the last plan.
   [[nodiscard]] const std::vector<ResourceStatus>& status() const { return status_; }
 
  private:
   std::vector<ResourceStatus> status_;
-  std::map<ResourceName, Time> unsettled_;  // Since when they are not as declared.
+  std::map<ResourceName, Time> unsettled_;  // When each left its desired state.
 };
 
 }  // namespace cierzo

@@ -11,11 +11,11 @@
 namespace cierzo {
 namespace {
 
-// From as many hosts on a cluster is expected to go on without one of them. Two can only by leaving
-// half of all they have unused: who wants that says so.
+// From this size on, a cluster is expected to survive the loss of a host. Two hosts would have to
+// stay half empty, so they must ask for it.
 constexpr std::size_t hosts_with_reserve = 3;
 constexpr std::size_t named_max = 3;
-// Hosts looked at for an instance, in all: some 50 ms at most.
+// Limits the host evaluations to about 50 ms in total.
 constexpr std::size_t looks_max = 200'000;
 
 struct Tenant {
@@ -31,9 +31,9 @@ class Rehearsal {
         rooms_(cluster, index_),
         siblings_(cluster.desired.size()) {}
 
-  // Everything to where it is, or will be. False: so much is missing that it takes too long to say.
+  // Places every instance where it is or will be. Returns false if that would take too long.
   bool settle();
-  // The first loss of so many hosts for which there is no room.
+  // Describes the first loss of `number` hosts for which the capacity is insufficient.
   Reason first_without_capacity(std::size_t number);
 
  private:
@@ -50,9 +50,10 @@ class Rehearsal {
 
   ClusterState& cluster_;
   StateIndex index_;
-  CapacityLedger rooms_;  // Looks at cluster_.hosts: a host that is made lost there takes nothing.
-  std::vector<std::map<RoleName, OnHosts>> siblings_;  // Of each resource.
-  std::map<HostId, std::vector<Tenant>> tenants_;      // By priority, those that would move.
+  CapacityLedger rooms_;  // It refers to cluster_.hosts, so marking a host as lost excludes it.
+  std::vector<std::map<RoleName, OnHosts>> siblings_;  // By resource.
+  // The instances that would fail over, by priority.
+  std::map<HostId, std::vector<Tenant>> tenants_;
   std::size_t looks_ = 0;
 };
 
@@ -60,8 +61,8 @@ void Rehearsal::put(const Tenant& tenant, HostId on, int count) {
   for (const RoleName& role : tenant.instance->roles) siblings_[tenant.resource][role][on] += count;
 }
 
-// Do its pool and the rules of its role leave any host that is not lost? If not, its manifest wants
-// it to wait for those that are.
+// True when the pool and the affinity rules allow a remaining host. Otherwise the manifest intends
+// the instance to wait for its host.
 bool Rehearsal::has_choice(const Instance& instance) const {
   bool any_left = false;
   for (const HostView& host : cluster_.hosts) {
@@ -74,7 +75,7 @@ bool Rehearsal::has_choice(const Instance& instance) const {
   return !any_left && instance.pool.empty();
 }
 
-// Is there a host left that its image can be copied from?
+// True when a remaining host can send the instance's image.
 bool Rehearsal::is_sent(const Instance& instance) const {
   return may_copy_image(instance) && std::ranges::any_of(cluster_.hosts, [&](const HostView& host) {
            const auto content = host.contents.find(instance.image);
@@ -128,7 +129,7 @@ bool Rehearsal::settle() {
   if (missing.size() * cluster_.hosts.size() > looks_max) return false;
   for (const Tenant& tenant : missing) {
     const HostView* host = find(tenant).host;
-    if (!host) continue;  // It is told of already.
+    if (!host) continue;  // The instance's own status reports that.
     rooms_.take(host->id, *tenant.instance);
     put(tenant, host->id, 1);
     if (fails_over(*tenant.instance)) tenants_[host->id].push_back(tenant);
@@ -146,8 +147,8 @@ Reason Rehearsal::first_without_capacity(std::size_t number) {
     fullest.emplace_back(memory, &host);
   }
   std::ranges::stable_sort(fullest, std::greater{}, [](const auto& one) { return one.first; });
-  // Together with the fullest ones each of the others once: of one host that is every loss there
-  // can be, of several the worst ones.
+  // Each host is tried together with the fullest ones. That covers all single losses, and the worst
+  // multiple ones.
   const std::size_t always = std::min(number, fullest.size()) - (fullest.empty() ? 0 : 1);
   std::vector<HostView*> lost;
   for (std::size_t i = 0; i < always; ++i) lost.push_back(fullest[i].second);
@@ -173,7 +174,7 @@ Reason Rehearsal::lose(const std::vector<HostView*>& hosts) {
   std::vector<std::pair<Tenant, HostId>> moved;
   Reason reason;
   for (const Tenant& tenant : moving) {
-    // Until every host has said whether it has the image nothing is known of this one.
+    // Nothing can be said until all hosts have reported on the image.
     if (!has_choice(*tenant.instance) || !awaited(*tenant.instance, rooms_).empty()) continue;
     const Placement placement = find(tenant);
     if (placement.host) {
@@ -207,7 +208,7 @@ Reason Rehearsal::told(const std::vector<HostView*>& hosts, const std::vector<Te
   std::string names, lost;
   std::uint64_t memory = 0;
   int cpus = 0;
-  bool only_room = true;  // They lack nothing else.
+  bool only_room = true;  // They lack only capacity.
   for (std::size_t i = 0; i < homeless.size(); ++i) {
     const Instance& instance = *homeless[i].instance;
     if (i < named_max) names += (names.empty() ? "" : ", ") + instance.name.value;
@@ -238,7 +239,7 @@ Reason missing_failover_capacity(ClusterState cluster) {
   const int number = cluster.failover_hosts.value_or(usual);
   if (number <= 0 || assess_mass_failure(cluster.hosts, cluster.mass_failure_share).on) return {};
   for (HostView& host : cluster.hosts) {
-    // A silence that may end in a moment takes no room away; what runs there is not known.
+    // A briefly unreachable host keeps its capacity. A host without a report prevents the check.
     if (host.state == HostState::unreachable && host.inventory_known)
       host.state = HostState::online;
     if (host.state == HostState::online && !host.inventory_known) return {};

@@ -1,9 +1,8 @@
-// Could the other hosts take what runs on those that are lost next? Pure.
+// Checks whether the remaining hosts could run the VMs of a lost one (N+1). Pure.
 //
-// The losses are rehearsed with the planner's own placement (placement.hpp): memory, processors,
-// pools, images and networks count, and priorities, as they would that day. Work for a person who
-// asks, not for every plan: the fullest hosts come first, and of a large cluster only these are
-// tried.
+// The losses are simulated with the planner's own placement (placement.hpp), so memory, vCPUs,
+// pools, images, networks and priorities all count. The check runs on request, not for every plan.
+// It begins with the fullest hosts, and tries only those in a large cluster.
 #pragma once
 
 #include "resources/model/cluster_state.hpp"
@@ -11,16 +10,12 @@
 
 namespace cierzo {
 
-// "no room for the loss of node2: 3 instances (web-server-1, ...) would not fit elsewhere; they
-// need 3 GiB of memory and 3 CPUs". Empty: there is room for the loss of any
-// ClusterState::failover_hosts hosts, or it cannot be told now: hosts have yet to report, or the
-// brake holds.
+// Describes the instances that would not fit after the loss of ClusterState::failover_hosts hosts.
+// The result is empty if all fit, if hosts have yet to report, or during a mass failure. Its code
+// is insufficient_capacity, or the placement failure if more than capacity is missing.
 //
-// The code is insufficient_capacity, or the placement failure if they lack more than capacity.
-//
-// Takes what is desired as done: what does not run yet has its room already. Not counted is what
-// would wait for its host to return, or may run nowhere else by its pool or a rule of its role. The
-// world is used up.
+// Desired instances that do not run yet count as placed. Instances do not count if they would wait
+// for their host, or if their pool or affinity allows no other host.
 [[nodiscard]] Reason missing_failover_capacity(ClusterState cluster);
 
 }  // namespace cierzo

@@ -61,7 +61,7 @@ class Reporter {
     return scale;
   }
 
-  // By the type's order of roles, then by position.
+  // Orders the instances by the type's order of roles, then by position.
   static std::vector<std::size_t> in_order(const DesiredResource& desired) {
     std::vector<std::size_t> order;
     std::vector<std::pair<const RoleType*, int>> keys;
@@ -73,8 +73,7 @@ class Reporter {
     return order;
   }
 
-  // What is scaled down and still there. It is not what the resource is made of, so its state does
-  // not depend on it.
+  // Adds the surplus instances that still have a VM. They do not affect the resource's state.
   void add_scale_in(const DesiredResource& desired, ResourceStatus& status) {
     if (desired.resource->ensure != Ensure::running) return;
     for (const auto& [name, idle] : desired.surplus) {
@@ -136,7 +135,7 @@ class Reporter {
       const auto leaves = leaving_.find(instance.name.value);
       const bool goes = leaves != leaving_.end() &&
                         leaves->second->state == Leaving::State::in_progress &&
-                        !leaves->second->live;  // That one serves on.
+                        !leaves->second->live;  // A live-migrated VM keeps serving.
       status.state = goes ? InstanceState::draining : state_of(desired, which, *copy);
       status.health = status.state == InstanceState::unknown ? Health::unknown
                                                              : health_of(desired, instance, *copy);
@@ -220,13 +219,13 @@ class Reporter {
       return InstanceState::draining;
     bool started = copy.network_digest == wanted.network_digest;
     if (!started && copy.configure.count >= failures_before_failed) return InstanceState::failed;
-    // Where nobody waits for the guest, that it has booted at last makes nothing less ready.
+    // A VM without scripts is ready whether or not its guest is configured.
     if (!needs_guest(desired, instance)) return InstanceState::running;
     for (std::size_t i = 0; i < instance.roles.size(); ++i) {
       const RoleType& role = *desired.type->role(instance.roles[i]);
       if (is_started(role, copy, wanted.start_digests[i])) continue;
       started = false;
-      // Also where the host has forgotten what it counted.
+      // The circuit breaker counts even if the host has lost its failure counts.
       if (open_breaker(cluster_, instance.name, role.name, copy, wanted.start_digests[i])) {
         return InstanceState::failed;
       }
@@ -281,7 +280,7 @@ class Reporter {
           what + " failed " + times(failure.count) + ": " + brief(failure.error));
       return true;
     };
-    // What failed and has come about all the same, by the guest's own doing, is no news.
+    // A failure is not reported if the guest has reached the desired state anyway.
     const DesiredDigests& wanted = desired.wanted[which];
     if (copy->network_digest != wanted.network_digest) {
       add_failure("guest network setup", copy->configure);
@@ -328,8 +327,7 @@ class Reporter {
            cluster_.now - vm.since > explain_after;
   }
 
-  // Of the whole: `failed` where nothing serves and something is wrong, `degraded` where the rest
-  // serves.
+  // Returns `failed` if something is wrong and no instance serves, and `degraded` if others serve.
   ResourceState state_of(const Type& type, const ResourceStatus& status) const {
     if (status.ensure != Ensure::running) {
       const bool down = std::ranges::all_of(status.instances, [](const InstanceStatus& i) {
@@ -375,7 +373,7 @@ class Reporter {
     return first;
   }
 
-  // Does it run with checks that have not passed yet?
+  // True when the instance has a health check that has not passed yet.
   static bool to_be_checked(const Type& type, const InstanceStatus& instance) {
     return instance.health == Health::unknown &&
            std::ranges::any_of(instance.roles, [&](const RoleName& role) {
@@ -389,7 +387,7 @@ class Reporter {
   std::unordered_map<std::string_view, const Blocked*> blocked_;
   std::unordered_map<std::string_view, const Action*> planned_;
   std::unordered_map<std::string_view, const Leaving*> leaving_;
-  std::unordered_set<std::string_view> outdated_;  // instances that are to be started anew
+  std::unordered_set<std::string_view> outdated_;  // The instances that await a rolling update.
 };
 
 }  // namespace

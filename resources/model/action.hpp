@@ -1,5 +1,5 @@
-// What the leader can ask of a host. Plain values: the plan makes them, the leader numbers and
-// sends them, the worker on the host performs them through the provider.
+// The actions that the leader sends to hosts. The planner creates them, the leader numbers them,
+// and a host's worker performs them.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -14,19 +14,18 @@
 
 namespace cierzo {
 
-// Create the domain and let it run. On an existing overlay of the instance unless `new_disk`.
+// Creates and starts the VM. It reuses the instance's disk on that host unless `new_disk` is set.
 struct StartVm {
   Instance instance;
   Incarnation incarnation;
   bool new_disk = false;
-  // In place of what a lost host ran, or of a disk that is given up. For people: it is not sent.
+  // The start is a failover or replaces a disk. Only for metrics; it is not sent to the host.
   bool replaces = false;
   bool existing_disk = false;  // The start fails rather than create the instance's first disk here.
 };
 
-// ACPI shutdown, then destroy when `grace` has passed (0: destroy at once); verified gone. Only the
-// copy with this incarnation: of two copies the wrong one is meant, and nothing else. Stopping what
-// is absent is success.
+// Shuts down the VM with this incarnation by ACPI, destroys it after `grace` (0: at once), and
+// verifies that it is gone. Stopping an absent VM succeeds.
 struct StopVm {
   Incarnation incarnation;
   Duration grace{};
@@ -50,26 +49,26 @@ struct ResetVm {
   Incarnation incarnation;
 };
 
-// Let a paused copy run again, under a new incarnation. (rule 16: a permit resumes nothing)
+// Resumes a paused VM under a new incarnation. A new host lease resumes nothing. (rule 16)
 struct Resume {
   Incarnation paused, incarnation;
-  // Of the pause that is to end, as the host reported it: its guard refuses any other, since the
-  // copy may have been replaced in the later one. 0: not its guard has paused it. (rule 13)
+  // The self-fencing pause to end, as the host reported it; 0 if the guard did not pause the VM.
+  // The guard refuses to end a later pause, during which the VM may have been replaced. (rule 13)
   std::uint64_t generation = 0;
 };
 
-// Give the guest its address, host name and /etc/hosts, through the guest agent, or what is left of
-// these to do (NetworkBy). Idempotent.
+// Sets the guest's address, host name and /etc/hosts, as far as NetworkBy leaves that to the host.
+// Idempotent.
 struct Configure {
   Incarnation incarnation;
   std::string address;  // The host adds prefix, gateway and DNS from the network that holds it.
-  std::string mac;      // Of the interface that gets it.
+  std::string mac;      // Identifies the interface that gets the address.
   std::string hostname, hosts_file;
-  std::string digest;  // Of all of these; the guest keeps it until it reboots.
+  std::string digest;  // Covers all settings. The guest keeps it until it reboots.
   NetworkBy network = NetworkBy::agent;
 };
 
-// drain: asks for the end of the work in this guest. join, leave: tell it of another machine.
+// `drain` asks the guest to finish its work. `join` and `leave` add and remove another instance.
 enum class ScriptKind { start, stop, drain, join, leave };
 [[nodiscard]] std::string_view to_string(ScriptKind kind);
 
@@ -77,15 +76,15 @@ struct RunScript {
   Incarnation incarnation;
   RoleName role;
   ScriptKind kind = ScriptKind::start;
-  std::string text;  // Of the script: hosts need no types of their own.
+  std::string text;  // The script itself, so that hosts need no types.
   ScriptInput input;
   Duration timeout{};
-  Member member{};       // Of join and leave only: whom it is about.
-  bool repairs = false;  // It runs again since its check fails. For people: it is not sent.
+  Member member{};       // The instance that joins or leaves.
+  bool repairs = false;  // It restarts an unhealthy role. It is not sent to the host.
 };
 
-// From now on the host checks these roles of the instance, and reports what it sees. Replaces what
-// was attended.
+// A health check or metrics script that the host runs periodically. SetHealthChecks replaces all of
+// them for a VM.
 struct RoleCheck {
   RoleName role;
   std::string text;
@@ -98,33 +97,32 @@ struct SetHealthChecks {
   Incarnation incarnation;
   std::vector<RoleCheck> checks;
   std::string digest;
-  std::vector<RoleCheck> metrics{};  // Run likewise: what they print is how busy the role is.
+  std::vector<RoleCheck> metrics{};  // These print the load of a role.
 };
 
-// The host forgets what it has counted against this role of the instance: failed starts, restarts,
-// and, where no other role was restarted, resets of the VM. The ladder begins at its foot, and
-// without a wait.
+// Clears the host's counts of a role's failed starts and restarts, and of the VM's resets unless
+// another role was restarted. The restart policy then begins again, without a backoff.
 struct ForgetFailures {
   Incarnation incarnation;
   RoleName role;
 };
 
-// The host gets an image from another one, for the instance. Done as soon as it has begun: how far
-// it has come is in what the host reports.
+// Makes the host fetch an image from another host. The action ends when the transfer has begun, and
+// the host's reports show the progress.
 struct CopyImage {
   std::string image;
   HostId from;
-  std::string from_name;  // For people.
-  ImageContent content;   // What it has to be in the end, whatever `from` sends.
+  std::string from_name;  // For messages.
+  ImageContent content;   // The expected content, which the host verifies.
 };
 
-// The domain moves to another host while it runs, with what is on its disk. There it stays paused
-// until it is resumed; what it leaves behind is its disk. (rule 24)
+// Live-migrates the VM and its local disk to another host, where it stays paused until it is
+// resumed. The old disk remains on the source. (rule 24)
 struct MigrateVm {
-  Instance instance;  // As it runs.
+  Instance instance;  // The settings of the running VM.
   Incarnation incarnation;
   HostId to;
-  std::string to_name;  // For people.
+  std::string to_name;  // For messages.
 };
 
 // Each alternative has its ActionTraits in action.cpp.
@@ -140,7 +138,7 @@ struct Action {
   InstanceName instance;
   HostId on;
   ActionSpec work;
-  std::string reason;  // "host node1 lost", "declared", "check of server failed 3 times: ..."
+  std::string reason;  // For example "declared" or "host node1 lost".
 };
 
 // Identifies the repeats of one action, for its backoff.

@@ -1,4 +1,4 @@
-// What of a host its VMs may have. Pure.
+// The memory and the CPUs that a host offers to VMs. Pure.
 #pragma once
 
 #include <algorithm>
@@ -7,12 +7,12 @@
 
 namespace cierzo {
 
-// As the host's configuration has it; what is not given depends on the machine.
+// The configured capacity. Missing values are derived from the hardware.
 struct Capacity {
-  std::optional<std::uint64_t> memory_kib;           // In all; then nothing is kept beside it.
-  std::optional<int> cpus;                           // Virtual ones, in all.
-  std::optional<std::uint64_t> reserved_memory_kib;  // Kept for the host itself.
-  int reserved_cpus = 0;                             // Likewise, of its own processors.
+  std::optional<std::uint64_t> memory_kib;           // Total for VMs. If set, none is reserved.
+  std::optional<int> cpus;                           // Total vCPUs for VMs.
+  std::optional<std::uint64_t> reserved_memory_kib;  // Memory reserved for the host itself.
+  int reserved_cpus = 0;                             // Physical CPUs reserved for the host itself.
 };
 
 // The memory and the virtual CPUs of a host. They travel unchanged from its report to the planner.
@@ -26,12 +26,12 @@ struct HostCapacity {
   int cpus_free = 0;  // Negative only after the configured capacity was lowered.
 };
 
-// VMs idle most of the time, and share processors as they cannot share memory. With one each, two
-// cores would take two VMs, and those of a lost host would find no place beside them.
+// CPUs are overcommitted because VMs are mostly idle. Otherwise two cores would run only two VMs
+// and have no capacity for a failover.
 inline constexpr int vcpus_per_cpu = 8;
 
-// Kernel, libvirtd, what QEMU needs beside each VM's memory: 512 MiB, or a twentieth where that is
-// more; of a host with less than 2 GiB a quarter, so that it can run VMs at all.
+// Returns the memory to reserve for the kernel, libvirtd and QEMU's overhead: 512 MiB or 5 %,
+// whichever is more. A host with less than 2 GiB reserves 25 %, so that it can still run VMs.
 [[nodiscard]] constexpr std::uint64_t memory_kept_by_default(std::uint64_t machine_kib) {
   constexpr std::uint64_t usual = 512 * 1024;
   return std::max(std::min(usual, machine_kib / 4), machine_kib / 20);

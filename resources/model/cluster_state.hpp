@@ -1,5 +1,4 @@
-// Everything that plan() looks at: what should exist, what is known to exist, and where things can
-// be.
+// The input of plan(): the desired resources, the observed VMs and the hosts.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -17,140 +16,141 @@
 
 namespace cierzo {
 
-// Unknown is not absent (rule 18): nothing is started or destroyed because of it.
+// Unknown is not absent: nothing is started or destroyed because a VM is unknown. (rule 18)
 enum class Presence { absent, present, unknown };
 enum class RunState { running, paused, stopping, shut_off, crashed };
-// flapping: its check passes and fails in turn; no single result of it is believed.
+// `flapping` means that the health check alternates, so that single results are ignored.
 enum class Health { unknown, passing, failing, flapping };
 
-// A copy that comes from another host while it runs there (rule 24). coming: less than all of it is
-// here, and never will be where its domain is gone. whole: it is here, paused, and was never let
-// run.
+// The state of a live migration's destination VM (rule 24). `coming`: it is incomplete, and stays
+// so if the VM is gone. `whole`: it is complete and paused, and has never run here.
 enum class Arrival { no, coming, whole };
 
-// Something that was tried on a host and did not work. Counted by the host since the last success.
+// The consecutive failures of one operation on a host.
 struct Failure {
   int count = 0;
-  Time last{};  // On the clock of whoever holds the value: hosts send ages, the leader turns them
-                // into its time.
+  Time last{};  // Hosts send an age, which the leader converts to its own clock.
   std::string error;
   bool operator==(const Failure&) const = default;
 };
 
-// Does the work in a guest end? Since its last `start`, in this boot of the guest.
+// The progress of a role's drain since its last `start`, in this boot of the guest.
 enum class Draining { no, asked, done };
 
 struct RoleObserved {
-  std::string configured_digest;  // Inputs of the last successful `start` in this boot of the
-                                  // guest; empty: none.
+  // The inputs of the last successful `start` in this boot of the guest; empty if there was none.
+  std::string configured_digest;
   Health health = Health::unknown;
-  int failures = 0;     // Consecutive failed checks.
-  int restarts = 0;     // Runs of `start` because of failing checks since it was last well for a
-                        // while (restart_policy.hpp): the ladder's rung.
-  Time last_restart{};  // When the last of these ran, on the leader's clock; 0 before the first.
-  std::string error;    // Last lines of the check that failed.
-  Failure start;        // Of the `start` script.
-  Failure stop;         // Of the `stop` script.
+  int failures = 0;  // Consecutive failed checks.
+  // Restarts since the role was last healthy for long enough (restart_policy.hpp).
+  int restarts = 0;
+  Time last_restart{};  // On the leader's clock; 0 before the first restart.
+  std::string error;    // The last lines of the failed health check.
+  Failure start;
+  Failure stop;
   Draining draining = Draining::no;
-  Time drain_since{};          // When it was first asked, on the leader's clock.
-  Failure drain;               // Of the `drain` script: that the work has not ended yet.
-  std::string stopped_digest;  // Not empty: `stop` succeeded since the last `start`.
-  Outputs outputs;             // Of the last `start` that worked in this boot.
-  // Since when its check has passed every time, on the leader's clock, where `health` is passing.
+  Time drain_since{};          // When the drain began, on the leader's clock.
+  Failure drain;               // Counts the `drain` runs that found unfinished work.
+  std::string stopped_digest;  // Set if `stop` has succeeded since the last `start`.
+  Outputs outputs;             // From the last successful `start` in this boot.
+  // The start of the current run of passing health checks, on the leader's clock.
   Time passing_since{};
-  // How busy it is, as its `metrics` has last said in this boot; none: that is not known.
+  // The load that `metrics` last printed in this boot; none if it is unknown.
   std::optional<int> load;
 };
 
-// Another machine that a role of this guest was told of by `join`, as the guest has it on its disk:
-// until it is told by `leave` that it is gone.
+// A member that a role of this guest has added with `join` and not yet removed with `leave`. The
+// guest stores the list on its disk.
 struct Joined {
   RoleName on;  // The role of this guest.
   Member member;
-  std::string digest;  // Of the inputs of the last join that worked in this boot; empty: of none.
-  Failure failure;     // Of join or leave, since one worked.
+  std::string digest;  // The inputs of the last successful `join` in this boot, or empty.
+  Failure failure;     // Failures of `join` or `leave`.
   bool operator==(const Joined&) const = default;
 };
 
-// Of a VM that moves to another host while it runs, as the host says that it leaves. (rule 24)
+// An outgoing live migration, as its source host reports it. (rule 24)
 struct Leave {
-  // under_way: it still runs here. left: it arrived whole and is gone here, which is said only
-  // where it is sure; what is here of it is at most its disk of that moment.
+  // `in_progress`: the VM still runs here. `left`: the VM has certainly arrived complete, and at
+  // most its old disk remains here.
   enum class State { none, under_way, left };
   State state = State::none;
-  HostId to;         // Of the last try.
-  Incarnation copy;  // Of what has left.
+  HostId to;         // The destination of the last attempt.
+  Incarnation copy;  // The VM that has left.
   std::uint64_t bytes = 0, done = 0;
-  Failure failure;  // Of trying it, since it was started here.
+  Failure failure;  // Failed attempts since the VM was started here.
   bool operator==(const Leave&) const = default;
 };
 
-// Which copy an instance's disk on a host had last: of two disks it tells the newer. It stands
-// beside the disk, written before that copy could write to it.
+// Identifies the last VM that used a disk, which shows the newer of two disks. It is stored beside
+// the disk before that VM can write.
 struct DiskUse {
-  Incarnation last;     // None: nothing says, or nothing has run on it yet.
-  bool unused = false;  // The latter.
+  Incarnation last;     // Zero if it is unknown or the disk is unused.
+  bool unused = false;  // No VM has run on the disk.
   bool operator==(const DiskUse&) const = default;
 };
 
-// What one host says about one instance. There can be two of an instance: an old copy on a host
-// that came back.
+// One host's report on one instance. Several hosts can report the same instance, such as a returned
+// host with an old VM.
 struct Observed {
   InstanceName name;
   HostId host;
   ResourceName resource;
   Presence presence = Presence::unknown;
   RunState run = RunState::running;
-  std::uint64_t paused_under = 0;  // The pause in which its host's guard holds it; 0: in none.
-  bool overlay = false;            // A disk of it is on that host (also where it is absent).
-  bool new_disk = false;           // It was started on a new disk.
-  bool guest_answers = false;      // The guest agent, or sshd, answered lately.
-  bool disk_unused = false;        // DiskUse::unused, of one without a domain.
-  std::string guest_error;         // Why nobody is let in who answers; empty: not for that.
-  Incarnation incarnation;         // Without a domain: DiskUse::last.
+  std::uint64_t paused_under = 0;  // The number of the self-fencing pause, or 0.
+  bool overlay = false;        // The host has a local disk of the instance, with or without a VM.
+  bool new_disk = false;       // It was started on a new disk.
+  bool guest_answers = false;  // The guest agent or sshd has responded recently.
+  bool disk_unused = false;    // DiskUse::unused, if there is no VM.
+  std::string guest_error;     // Why the guest refuses the login; usually empty.
+  Incarnation incarnation;     // DiskUse::last, if there is no VM.
   std::string spec_digest;
-  std::string network_digest;  // Of the Configure that was applied in this boot of the guest;
-                               // empty: none.
-  std::string checks_digest;   // Of what is attended; empty: nothing.
+  // The Configure that was applied in this boot of the guest, or empty.
+  std::string network_digest;
+  std::string checks_digest;  // The current SetHealthChecks, or empty.
   std::map<RoleName, RoleObserved> roles;
-  std::vector<Joined> joined;                     // By `on` and member.
-  std::set<RoleName> role_names;                  // As the domain's metadata has them.
-  OnIsolation on_isolation = OnIsolation::pause;  // Likewise: what the host last reported is what
-  Disk disk = Disk::local;                        // counts, not what is declared now. (rule 14)
-  bool external_disks = false;                    // fails_over_with_external_disks()
-  Failure start;                                  // Of starting the domain on that host.
-  Failure configure;                              // Of setting its guest's address.
-  Failure resume;  // Of letting it go on, since it ran for a while: its disk fails, or it cannot.
-  int resets = 0;  // Since every role was last well for a while.
-  // Not `no`: it came from elsewhere and was never let run here. Of an absent one: what is left of
-  // that has to go, and is no disk. (rule 24)
+  std::vector<Joined> joined;  // Sorted by `on` and member.
+  // The next four come from the VM's metadata. Fencing uses them, not what is declared now. (rule
+  // 14)
+  std::set<RoleName> role_names;
+  OnIsolation on_isolation = OnIsolation::pause;
+  Disk disk = Disk::local;
+  bool external_disks = false;  // fails_over_with_external_disks()
+  Failure start;                // Failures to start the VM on this host.
+  Failure configure;            // Failures of the guest's network setup.
+  Failure resume;               // Failed resumes, and disk errors that paused the VM again soon.
+  int resets = 0;               // VM resets since all roles were last healthy for long enough.
+  // Set if the VM is the destination of a live migration and has never run here. If the VM is
+  // absent, its remains must be removed and do not count as a disk. (rule 24)
   Arrival arrival = Arrival::no;
   Leave leave;
   Time since{};  // When `run` or `guest_answers` last changed, on the leader's clock.
 };
 
-// An image that is on its way to the host that says so, or has not got there.
+// An image transfer to the reporting host, which is in progress or has failed.
 struct ImageCopy {
   std::string image;
   HostId from;
   std::uint64_t bytes = 0, done = 0;
   bool under_way = false;
-  Failure failure;  // Of copying it, since that worked.
+  Failure failure;
   bool operator==(const ImageCopy&) const = default;
 };
 
 enum class HostState { online, unreachable, lost, stopped };
 
-// What a lost host certainly runs no more. (rule 14)
+// Which VMs of a lost host have certainly stopped. (rule 14)
 enum class FencingStatus {
-  lease_expired,   // VMs on their own disk: its guard has paused them.
-  disks_released,  // Also those on shared disks: they are killed by now.
-  proven,  // Everything, `on_isolation: ignore` included: a fence program, a new boot id or an
-           // administrator's confirm-lost says so.
+  lease_expired,   // VMs with local disks, which the guard has paused.
+  disks_released,  // Also VMs with shared disks, which the guard has killed.
+  // All VMs, even with `on_isolation: ignore`. A fence program, a new boot ID or `agentctl
+  // confirm-lost` has established that.
+  proven,
 };
 
-// An administrator wants the host empty: nothing new is placed there, and what can leave is moved
-// away (evacuation.cpp). keep_disks: only what loses no disk by it.
+// A drained host gets no new VMs, and its VMs are evacuated (evacuation.cpp). `keep_disks`
+// evacuates only those that keep their disk.
 enum class HostDrain { no, keep_disks, all };
 
 // A host as the election and the catalog see it.
@@ -158,77 +158,77 @@ struct HostFacts {
   HostId id;
   std::string name, address;
   HostState state = HostState::unreachable;
-  // Of a held host: what ran on it, or had its disk there, when it was stopped. Of one that was
-  // lost in maintenance: when that began.
+  // The instances that had a VM or disk on the host when its agent stopped. For a host that was
+  // lost in maintenance, those that it had when the maintenance began.
   std::set<InstanceName> instances_at_stop;
-  FencingStatus fencing_status = FencingStatus::lease_expired;  // Where the state is lost.
-  // When time alone makes that disks_released; 0: never.
+  FencingStatus fencing_status = FencingStatus::lease_expired;  // Only for a lost host.
+  // When the status becomes `disks_released` by timeout; 0 means never.
   Time disks_released_at{};
-  // Where the state is suspect: its guard did not run when it was heard last, so time never makes
-  // it lost. From then on proof is wanted. 0: it is not so. (rules 13, 14)
+  // When an unreachable host must be fenced, because its guard was down at its last heartbeat and
+  // it cannot become lost by timeout. It is 0 for other hosts. (rules 13, 14)
   Time fencing_due{};
-  bool confirmed_lost = false;  // By an administrator, and not heard since: the brake lets it go.
-  // It was confirmed while the brake was on: as one of many, it counts until no other is away.
+  // An administrator confirmed the loss, so mass-failure protection allows the failover.
+  bool confirmed_lost = false;
+  // The loss was confirmed during a mass failure. It counts until no other host is away.
   bool in_mass_failure = false;
-  bool returning = false;  // It answers, but the proof of its loss is not yet taken back.
-  bool added = false;      // It was never heard since it became a member: nothing can be there.
-  bool unjoined = false;   // Not heard since the cluster was recovered: suspect, however long.
+  bool returning = false;  // It responds, but its fencing record is not deleted yet.
+  bool added = false;      // It has not been seen since it became a member, so it has no VMs.
+  bool unjoined = false;   // Not seen since the cluster's recovery. It stays unreachable.
 };
 
 // A host together with its last report.
 struct HostView : HostFacts {
-  // It has reported under this leader: what it does not report it does not have.
+  // The host has reported to this leader, so it has no VM or disk that is not listed.
   bool inventory_known = false;
   bool hypervisor_answers = true;
-  std::string hypervisor_error;  // Why it does not, for people.
-  // Why no live guard looks after its VMs; empty: one does. Without one it gets no permit.
+  std::string hypervisor_error;  // For messages.
+  // Why the host has no working guard, without which it gets no host lease; usually empty.
   std::string guard_error;
   HostCapacity capacity;
   std::map<std::string, std::string> images;  // Name or path -> digest.
-  // Absolute paths it was asked about, sorted: of these it has what `images` lists, and no other.
+  // The sorted absolute paths that the host was asked about. It has those that `images` lists.
   std::vector<std::string> images_asked;
   HostDrain drain = HostDrain::no;
-  bool maintenance = false;  // An administrator works on it: it is watched, and nothing is done.
-  // Of those in its images' folder, by name, as far as it has read them.
+  bool maintenance = false;  // The host is monitored, but gets no actions.
+  // The contents of the images in the image directory, as far as the host has read them.
   std::map<std::string, ImageContent> contents;
   std::vector<ImageCopy> copies;      // By image.
-  std::vector<std::string> networks;  // CIDRs, "10.77.0.0/16"; empty: any address will do.
-  // VMs can leave it, and come to it, while they run; if not, why, where it says so.
+  std::vector<std::string> networks;  // CIDRs such as "10.77.0.0/16". Empty allows any address.
+  // Whether the host supports live migration, and optionally why it does not.
   bool migrates = false;
   std::string migration_problem;
   StorageIdentities storage;           // For the external disks that the leader has asked about.
   std::vector<RetainedDisk> retained;  // Its retention area.
 };
 
-// A command that was sent and not yet seen executed: it counts as executed until proven otherwise.
-// (rule 17)
+// A command that was sent and is not known to have finished. It counts as executed. (rule 17)
 struct InFlight {
   Action action;
   Stamp id;
 };
 
-// Nothing that was tried for a role of this copy, with these inputs, has made it well: it is left
-// alone until an operator resets it, or another copy or other inputs give a reason to try again.
-// Kept in the catalog, since hosts forget what they counted when their agents are restarted.
+// Stops the repairs of a role that none of them has made healthy. It applies until an administrator
+// retries the role, or its VM or inputs change. It is in the catalog because a restarted agent
+// loses its failure counts.
 struct CircuitBreaker {
   InstanceName instance;
   RoleName role;
   Incarnation incarnation;
   std::string inputs;  // The digest of the inputs of its `start`.
-  std::string reason;  // What failed, how often; for people.
-  // An operator wants it tried again: the host is told to forget its failures, then this goes.
+  std::string reason;  // What has failed and how often.
+  // A retry was requested. The breaker is deleted once the host has cleared its failure counts.
   bool reset = false;
   bool operator==(const CircuitBreaker&) const = default;
 };
 using CircuitBreakerKey = RoleKey;
 
-// What an instance is compared with. Made once, by make_desired (desired.hpp): plans are made far
-// more often than resources change.
+// The digests that an instance's VM is compared with. make_desired() computes them once, because
+// plans are far more frequent than changes.
 struct DesiredDigests {
-  std::string network_digest;              // Of its Configure.
-  std::string checks_digest;               // Of its SetHealthChecks; empty: nothing is attended.
-  std::vector<std::string> start_digests;  // Of the inputs of each role, beside Instance::roles.
-  // Of what `join` of a role says to another, without the copy: by (its role, the other).
+  std::string network_digest;              // The digest of its Configure.
+  std::string checks_digest;               // The digest of its SetHealthChecks, or empty.
+  std::vector<std::string> start_digests;  // The inputs of each role, parallel to Instance::roles.
+  // The inputs of `join` without the incarnation, by the member's role and the role that runs it.
   std::map<std::pair<RoleName, RoleName>, std::string> join_digests;
 };
 
@@ -236,24 +236,23 @@ struct DesiredDigests {
 struct DesiredResource {
   std::shared_ptr<const Resource> resource;
   std::shared_ptr<const Type> type;
-  std::vector<Instance> instances;     // expand(*resource, *type), kept.
-  std::vector<DesiredDigests> wanted;  // Beside `instances`.
-  // Declared, but beyond what its roles are scaled to, or declared before: what runs of these has
-  // to go.
+  std::vector<Instance> instances;     // The cached result of expand().
+  std::vector<DesiredDigests> wanted;  // Parallel to `instances`.
+  // The instances that were scaled in or removed from the manifest. Their VMs must be stopped.
   std::map<InstanceName, Instance> surplus;
-  std::string hosts_file;              // hosts_file(), of the idle ones too.
-  std::map<RoleKey, Outputs> outputs;  // As the catalog has them: what scripts are given.
+  std::string hosts_file;              // The guests' /etc/hosts, including surplus instances.
+  std::map<RoleKey, Outputs> outputs;  // From the catalog. Scripts get them as inputs.
 };
 
-// The cluster was made anew from one host's catalog, which may have missed what was declared last.
+// Set if the cluster was recovered from one host's catalog, which may lack the latest changes.
 // (rule 22)
 struct Recovered {
-  Term first_term;                 // Whatever is of an older one was made in the former cluster.
-  std::set<ResourceName> settled;  // Of these somebody has said since what they are to be.
+  Term first_term;                 // VMs of older terms predate the recovery.
+  std::set<ResourceName> settled;  // The resources applied or deleted since the recovery.
 };
 
-// One VM that is to leave a host which is not drained: the cluster is balanced (rebalance.hpp).
-// Only that copy of it: where it has to come back to its host, it stays there.
+// A move of one VM for rebalancing (rebalance.hpp). It applies only to this incarnation, so a VM
+// that has to return to its host stays there.
 struct Move {
   InstanceName instance;
   Incarnation copy;
@@ -261,40 +260,39 @@ struct Move {
   bool operator==(const Move&) const = default;
 };
 
-// The cluster had no majority, as after a power cut of all hosts. These have not been heard since,
-// and may still be booting with the disks that they had.
+// An outage in which the cluster lost quorum, such as a power cut. The missing hosts have not been
+// seen since, and may still be booting.
 struct FullOutage {
   std::set<HostId> missing;
-  std::set<ResourceName> declared;  // Then: of others they have nothing.
-  Time until{};                     // On the leader's clock: they are waited for so long.
+  std::set<ResourceName> declared;  // The resources that existed at the time of the outage.
+  Time until{};                     // The end of the boot grace period, on the leader's clock.
 };
 
 struct ClusterState {
   std::vector<DesiredResource> desired;  // Ordered by name.
-  // Declared, but not understood by this version: what of them runs or has a disk stays as it is.
+  // Declared resources that this version cannot read. Their VMs and disks are left alone.
   std::set<ResourceName> unreadable;
   std::map<CircuitBreakerKey, CircuitBreaker> breakers;
-  std::map<InstanceName, DiskRecord> disk_records;  // As the catalog has them.
+  std::map<InstanceName, DiskRecord> disk_records;  // From the catalog.
   std::map<ActionKey, Failure> action_failures;     // Counted by this leader (backoff.hpp).
-  std::optional<Recovered> recovered;               // None: the cluster never was.
+  std::optional<Recovered> recovered;               // None if the cluster was never recovered.
   std::vector<Observed> observed;
   std::vector<HostView> hosts;  // Every host of the cluster, by id.
   std::vector<InFlight> in_flight;
-  // Absolute images that hosts were asked about only lately: until then, or until every host that
-  // could take it has answered, nothing is placed by such an image. The first to answer would get
-  // more than its share.
+  // Recently requested image paths, and until when placement waits for all hosts to report on them.
+  // The first host to report would otherwise get more than its share of VMs.
   std::map<std::string, Time> images_awaited;
   // The sources of external disks, and until when placement waits for every host to report on them.
   std::map<std::string, Time> storage_awaited;
   double mass_failure_share =
-      0.5;             // Of the hosts: with more of them away nothing is replaced. (rule 19)
-  int starts_max = 0;  // VMs of the cluster that may be starting or booting at once; 0: any.
-  // Hosts whose loss the others are to have room for (failover_capacity.hpp); none: as large a
-  // cluster wants.
+      0.5;             // Failover is suspended if a larger share of the hosts is away. (rule 19)
+  int starts_max = 0;  // The limit of VMs that start or boot at once; 0 means no limit.
+  // The number of host losses that the failover capacity must cover (failover_capacity.hpp). None
+  // selects the default for the cluster's size.
   std::optional<int> failover_hosts;
   std::optional<Move> move;
   std::optional<FullOutage> outage;
-  bool maintenance = false;  // Of the whole cluster: as HostView::maintenance of every host.
+  bool maintenance = false;  // The whole cluster is in maintenance.
   Time now{};                // The leader's clock.
 };
 

@@ -65,7 +65,7 @@ struct DiskSpace {
   std::uint64_t total = 0, free = 0;
 };
 
-// The catalog's record of where an instance has written data. It lets a leader that has never heard
+// The catalog's record of where an instance has written data. It lets a leader without a report
 // from a host distinguish a new instance from one whose disk is on that host. Only stateful
 // instances, instances with external disks and instances with a pending restore have one.
 struct DiskRecord {

@@ -1,4 +1,4 @@
-// What an image consists of, as hosts tell one another: its content, not where it lies. Pure.
+// Images, and the description of their content that hosts exchange. Pure.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -23,23 +23,23 @@ enum class ImagePart { disk, kernel, initrd };
 struct ImageFile {
   ImagePart part = ImagePart::disk;
   std::uint64_t bytes = 0;
-  std::string sha256;  // Of its content: what sha256sum prints.
+  std::string sha256;  // As sha256sum prints it.
   bool operator==(const ImageFile&) const = default;
 };
 
 struct ImageContent {
-  // The disk; then, where a sidecar boots it directly, its kernel and initial RAM disk.
+  // The disk, followed by the kernel and the initrd if the image is booted directly.
   std::vector<ImageFile> files;
-  std::string cmdline;     // Of that kernel.
-  std::uint32_t mode = 0;  // Who may read the disk's file: 0644.
-  std::string problem;     // Why it cannot be copied to another host; empty: it can.
+  std::string cmdline;     // The kernel's command line.
+  std::uint32_t mode = 0;  // The permissions of the disk file, such as 0644.
+  std::string problem;     // Why the image cannot be copied; empty if it can.
   bool operator==(const ImageContent&) const = default;
 };
 
-// Of all files, as one run of bytes: how they travel.
+// Returns the total size of the files, which are transferred as one stream.
 [[nodiscard]] std::uint64_t bytes_of(const ImageContent& content);
 
-// Of all that a VM gets to see: where it is the same, the image is.
+// Returns a digest of everything that a VM sees. Equal digests mean equal images.
 [[nodiscard]] std::string digest_of(const ImageContent& content);
 
 [[nodiscard]] std::string format_bytes(std::uint64_t bytes);                  // "1.2 GiB"

@@ -1,4 +1,4 @@
-// A desired VM, by value. Resources expand into these; everything below knows only these.
+// A desired VM. Resources expand into instances, and hosts know only instances.
 #pragma once
 #include <map>
 #include <string>
@@ -13,7 +13,7 @@ namespace cierzo {
 
 // Its settings are those of the resource, with the overrides of its roles applied.
 struct Instance : VmSettings {
-  InstanceName name;  // `<resource>-<first role>-<position>`; the domain's and the guest's name.
+  InstanceName name;  // `<resource>-<first role>-<position>`; also the VM's and the guest's name.
   ResourceName resource;
   // In the order of the type; the first names the instance. Never empty.
   std::vector<RoleName> roles;
@@ -32,36 +32,36 @@ struct Instance : VmSettings {
          !instance.external_disks.empty();
 }
 
-// An instance in one of its roles, as others are told of it.
+// An instance in one of its roles, as `join` and `leave` see it.
 struct Member {
   InstanceName name;
   RoleName role;
   std::string address;
   int index = 0;  // Its position in that role.
-  // Whatever its address is now.
+  // Ignores the address, which can change.
   [[nodiscard]] bool same_as(const Member& other) const {
     return name == other.name && role == other.role;
   }
   auto operator<=>(const Member&) const = default;
 };
 
-// What `start` of a role has said about itself, by key: a port, an address, a token. Others are
-// started with it.
+// The values that a role's `start` has published, such as a port or a token. They are inputs of
+// other roles.
 using Outputs = std::map<std::string, std::string>;
 using RoleKey = std::pair<InstanceName, RoleName>;
 struct RoleOutputs {
   ResourceName resource;
-  RoleKey key;  // Whose `start` has said it.
+  RoleKey key;  // The instance and role that published them.
   Outputs outputs;
 };
 
-// A script's input: what the guest is told about the resource as environment variables and as JSON.
-// (CIERZO_RESOURCE, _NAME, _ROLE, _INDEX, _ADDRESS, _ADDRESSES_<ROLE>, _NAMES_<ROLE>,
-// _ATTRIBUTE_<NAME>, _OUTPUT_<ROLE>_<KEY>: of the first of the role that has said it)
+// A script's input: the description of the resource, as environment variables and as JSON. The
+// variables are CIERZO_RESOURCE, _NAME, _ROLE, _INDEX, _ADDRESS, _ADDRESSES_<ROLE>, _NAMES_<ROLE>,
+// _ATTRIBUTE_<NAME>, and _OUTPUT_<ROLE>_<KEY> from the first instance that has published it.
 struct ScriptInput {
   std::map<std::string, std::string> environment;
-  std::string json;    // Written to /run/cierzo/resource.json in the guest.
-  std::string digest;  // Of the script's text, the attributes and what the role `subscribe`: start
-                       // runs again on change.
+  std::string json;  // Written to /run/cierzo/resource.json in the guest.
+  // Covers the script, the attributes and the subscribed roles. `start` runs again when it changes.
+  std::string digest;
 };
 }  // namespace cierzo

@@ -8,7 +8,7 @@
 namespace cierzo {
 namespace {
 
-// A decimal number up to `most`, all of the text, without a leading zero.
+// Parses the whole text as a decimal number up to `most`, without a leading zero.
 std::optional<std::uint32_t> read_number(std::string_view text, std::uint32_t most) {
   if (text.empty() || (text.size() > 1 && text.front() == '0')) return std::nullopt;
   std::uint32_t value = 0;
@@ -68,7 +68,7 @@ std::string address_error(const ClusterAddresses& cluster, std::string_view addr
   if (network->gateway == address) return "is the gateway of the network " + network->name;
   const auto cidr = read_cidr(network->cidr);
   const auto value = parse_ipv4(address);
-  if (!cidr || !value || cidr->prefix > 30) return {};  // A /31 or /32 has neither of these.
+  if (!cidr || !value || cidr->prefix > 30) return {};  // These have no reserved addresses.
   if (*value == cidr->address) return "is the address of the network " + network->name + " itself";
   if (*value == (cidr->address | ~mask_of(cidr->prefix))) {
     return "is the broadcast address of the network " + network->name;

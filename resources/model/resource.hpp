@@ -1,5 +1,4 @@
-// A distributed resource as it is stored in the catalog: a whole infrastructure treated as one
-// thing.
+// A distributed resource as the catalog stores it.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -19,29 +18,28 @@ namespace cierzo {
 
 enum class Ensure { running, stopped, absent };
 enum class OnIsolation { pause, ignore };
-// What becomes of VMs that run with another image, memory, number of processors or template than is
-// declared now. rolling: they are started anew, one at a time (rolling_update.cpp). manual: left as
-// they are until they are stopped and started.
+// How outdated VMs get new settings, such as another image or memory size. `rolling` restarts them
+// one at a time (rolling_update.cpp). `manual` waits until they are stopped and started.
 enum class Update { rolling, manual };
 
-// Who gives a guest its address and name: the host, through the guest agent; the image's
-// cloud-init, from a seed that the host makes (nocloud_seed.hpp); or nobody, the image has its own.
+// The source of a guest's address and name: the host through the guest agent, cloud-init with a
+// seed from the host (nocloud_seed.hpp), or the image's own configuration.
 enum class NetworkBy { agent, cloud_init, image };
 
-// What the image's cloud-init is given besides address and name. (NetworkBy::cloud_init)
+// The settings for cloud-init, besides the address and the name. (NetworkBy::cloud_init)
 struct CloudInit {
-  // Of any form that cloud-init takes, as it was written. May hold secrets: never in logs, status,
-  // events, plans or process arguments.
+  // Passed on unchanged. It may contain secrets, so it never appears in logs, status, events, plans
+  // or process arguments.
   std::string user_data;
-  std::vector<std::string> ssh_keys;  // Public ones, for the image's own user; lines of OpenSSH.
+  std::vector<std::string> ssh_keys;  // Public OpenSSH keys for the image's default user.
   bool operator==(const CloudInit&) const = default;
 };
 
-// The guest channel: how hosts run commands in the guests. By the QEMU guest agent, or by ssh.
+// The settings of the SSH channel, which can replace the QEMU guest agent.
 struct Ssh {
-  std::string user;  // Root, or one who may become root by sudo. Empty: by the guest agent.
-  // Private, as ssh-keygen writes it; empty: each host's own, which the seed of cloud-init lets in.
-  // Never in logs, status, events, plans, process arguments or guests.
+  std::string user;  // Root or a user with sudo. Empty selects the guest agent.
+  // A private key. If it is empty, each host uses its own key, which the cloud-init seed
+  // authorizes. It never appears in logs, status, events, plans, process arguments or guests.
   std::string key;
   bool operator==(const Ssh&) const = default;
 };
@@ -49,19 +47,18 @@ struct Ssh {
 // One declared VM of a role. Positions count from 1, as declared, so names, MACs and placement do
 // not shift when a role scales.
 struct Slot {
-  std::string address;  // IPv4, dotted; canonical.
-  std::string image;    // An absolute path, or the name of a file in the host's `images:` folder.
+  std::string address;  // A canonical IPv4 address.
+  std::string image;    // An absolute path, or a file name in the host's image directory.
   int position = 1;
   auto operator<=>(const Slot&) const = default;
 };
 
-// Who may share a host with the machines of a role (affinity.hpp). Without any rule they are
-// spread over the hosts as well as it goes.
+// The affinity rules of a role (affinity.hpp). Without rules, its VMs are spread where possible.
 struct RoleRules {
-  bool one_per_host = false;  // No two of the role on one host.
+  bool one_per_host = false;  // The role's own VMs never share a host.
   std::set<std::string>
-      anti_affinity;            // On no host with one of these: ROLE, RESOURCE, RESOURCE.ROLE.
-  std::set<RoleName> affinity;  // Only on hosts with one of each of these roles.
+      anti_affinity;  // Avoid hosts that run any of these: ROLE, RESOURCE or RESOURCE.ROLE.
+  std::set<RoleName> affinity;  // Use only hosts that run all of these roles.
   bool operator==(const RoleRules&) const = default;
 };
 
@@ -84,47 +81,45 @@ struct Resource : VmSettings {
   ResourceName name;
   std::string type, type_digest;
   Ensure ensure = Ensure::running;
-  std::map<RoleName, std::vector<Slot>> slots;  // Files that the manifest names are read already.
-  std::map<RoleName, int> count;                // How many of the slots are wanted; absent: all.
-  // The same, as an operator has asked for since (agentctl scale): goes before `count`. Never from
-  // a manifest; scaling.hpp says what becomes of it when one is applied.
+  std::map<RoleName, std::vector<Slot>> slots;  // With address files already resolved.
+  std::map<RoleName, int> count;                // The number of slots in use. The default is all.
+  // The counts from `agentctl scale`, which override `count`. scaling.hpp defines how applying a
+  // manifest affects them.
   std::map<RoleName, int> scaled;
-  // Which addresses of a role are left out first where it has more than are wanted: those that were
-  // scaled away. Without any it is the last ones.
+  // The addresses that scale-in has chosen. They are left out first; by default the last ones are.
   std::map<RoleName, std::set<std::string>> spared;
-  // What an earlier manifest declared and this one does not: what runs of it drains and is let go
-  // like what is scaled away; then the leader takes it out of here (scaling.hpp).
+  // The slots that were removed from the manifest. Their VMs drain like surplus ones, and the
+  // leader then deletes the entries (scaling.hpp).
   std::map<RoleName, std::vector<Slot>> leaving;
-  std::string first_mac;  // Empty: derived from each address.
+  std::string first_mac;  // Empty derives each MAC from the VM's address.
   Update update = Update::rolling;
-  std::map<RoleName, RoleRules> rules;  // Only of roles that have any.
-  int priority = 0;  // Of its instances where room is short: the higher is placed first.
-  // Counts the changes that people have made of it, since it is in the catalog
-  // (agent/cluster/revisions.hpp).
+  std::map<RoleName, RoleRules> rules;  // Only for roles that have rules.
+  int priority = 0;                     // A higher priority is placed first.
+  // The number of changes by administrators (agent/cluster/revisions.hpp).
   std::uint32_t revision = 0;
-  std::map<std::string, std::string> attributes;  // Of the type, with defaults filled in, as text.
+  // The type's attributes as text, including defaults.
+  std::map<std::string, std::string> attributes;
   std::map<std::string, std::string>
       secrets;  // Never in logs, status, events, plans or process arguments.
   bool operator==(const Resource&) const = default;
 };
 
-// How many of a role's slots are wanted: as scaled, else as declared, else all.
+// Returns the number of a role's slots in use: the scaled count, else the declared count, else all.
 [[nodiscard]] int wanted_count(const Resource& resource, const RoleName& role);
 
-// The positions of those that are wanted: the first ones that are not spared, and where these are
-// too few the first ones of the others.
+// Returns the positions in use. The first slots are preferred, and spared slots come last.
 [[nodiscard]] std::set<int> wanted_positions(const Resource& resource, const RoleName& role);
 
-// Reads a file that a manifest names (addresses, images, a template), where the manifest is
-// applied. None: it cannot be read, with the reason in `error`.
+// Reads a file that a manifest names, on the host where it is applied. Returns none and sets
+// `error` on failure.
 using FileReader =
     std::function<std::optional<std::string>(const std::string& path, std::string& error)>;
 
-// Where a manifest writes what may clash with other resources, as messages show it
-// ("web.yaml:5:20"). What did not come from a manifest has none.
+// The manifest positions ("web.yaml:5:20") of values that can conflict with other resources. They
+// are empty if the resource did not come from a manifest.
 struct Places {
   std::string title, first_mac;
-  std::map<std::string, std::string> addresses;  // by address
+  std::map<std::string, std::string> addresses;  // By address.
 };
 
 }  // namespace cierzo

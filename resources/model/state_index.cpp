@@ -31,8 +31,8 @@ std::string held_with(const char* what, const HostView& host) {
          host.name;
 }
 
-// Also of disks: one of unknown age comes after those that say it, and one on which nothing ever
-// ran is the last.
+// Orders VMs and disks by age. A disk of unknown age follows those of known age, and an unused disk
+// comes last.
 bool newer(const Observed* a, const Observed* b) {
   if (a->disk_unused != b->disk_unused) return b->disk_unused;
   if (a->incarnation != b->incarnation) return a->incarnation > b->incarnation;
@@ -97,7 +97,7 @@ ObservedByName::ObservedByName(const std::vector<Observed>& observed)
   }
 }
 
-// The name's slot, or the empty one where it belongs.
+// Returns the name's slot, or the empty slot where it belongs.
 std::size_t ObservedByName::find(std::string_view name, std::size_t hash) const {
   const std::size_t mask = slots_.size() - 1;
   std::size_t at = hash & mask;
@@ -139,7 +139,7 @@ StateIndex::StateIndex(const ClusterState& cluster)
   }
   for (const InFlight& command : cluster.in_flight) {
     const HostView* on = host(command.action.on);
-    // An image on its way to some host is no reason to leave what runs on another one alone.
+    // An image transfer to one host must not block the instance's VM on another.
     if (!on || std::holds_alternative<CopyImage>(command.action.work)) continue;
     if (on->state == HostState::lost) {
       const auto* start = std::get_if<StartVm>(&command.action.work);
@@ -204,8 +204,8 @@ bool StateIndex::answers(const HostView& host) {
 
 void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies& copies) const {
   const HostView* on = host(seen.host);
-  if (!on) return;  // no host of the cluster any more: an administrator has removed it
-  // What has left does not come back: it counts whatever became of that host since.
+  if (!on) return;  // The host was removed from the cluster.
+  // A completed live migration counts whatever has happened to its source since.
   const bool left = seen.presence == Presence::absent && seen.leave.state == Leave::State::left;
   if (left && (!copies.left || copies.left->leave.copy < seen.leave.copy)) copies.left = &seen;
   if (on->state == HostState::lost) {
@@ -223,15 +223,15 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     copies.lost_unconfirmed = copies.lost_unconfirmed || !on->confirmed_lost;
     if (on->maintenance) copies.unknown = under_repair(*on);
   } else if (on->state == HostState::stopped) {
-    // Its disk counts like a VM: started elsewhere meanwhile it would get a blank one, and this one
-    // would be removed as stale when the host is back.
+    // A disk counts like a VM. A start elsewhere would use an empty disk, and this one would be
+    // removed as stale when the host returns.
     if (seen.presence != Presence::absent) {
       copies.unknown = held_with("the VM", *on);
     } else if (seen.overlay && storage_traits(instance.disk).managed) {
       copies.unknown = held_with("its disk", *on);
     }
   } else if (!answers(*on)) {
-    // That it was there once is no copy; a start that it has not answered is in flight.
+    // An entry without a VM or disk is irrelevant. An unanswered start is a command in flight.
     if (seen.presence == Presence::absent && !seen.overlay && seen.arrival == Arrival::no) return;
     copies.unknown = why_unreachable(*on);
     if (on->fencing_due != Time{}) copies.unfenced = on;
@@ -280,17 +280,17 @@ Copies StateIndex::copies(const Instance& idle) const {
   return copies_from(by_name_.first(idle.name.value), idle);
 }
 
-// `first`: the first Observed of its name, or npos.
+// `first` is the index of the instance's first Observed, or npos.
 Copies StateIndex::copies_from(std::size_t first, const Instance& instance) const {
   Copies copies;
   look_at_silent_hosts(instance, copies);
   if (first == npos) return copies;
-  if (by_name_.next(first) == npos) {  // nearly always
+  if (by_name_.next(first) == npos) {  // The common case.
     add_copy(cluster_.observed[first], instance, copies);
     copies.newest_is_live = !copies.live.empty();
     return copies;
   }
-  // Of several the order in which hosts were heard must not matter.
+  // The result must not depend on the order in which the hosts have reported.
   const std::vector<const Observed*> all = observed(instance.name);
   for (const Observed* seen : all) add_copy(*seen, instance, copies);
   std::ranges::sort(copies.live, newer);
@@ -301,7 +301,7 @@ Copies StateIndex::copies_from(std::size_t first, const Instance& instance) cons
     const HostView* on = host(seen->host);
     const bool unseen = on && on->state != HostState::lost && seen->presence != Presence::absent &&
                         (!answers(*on) || seen->presence == Presence::unknown);
-    // One that has yet to arrive from where this one runs was never let run. (rule 24)
+    // The destination of a live migration has the same incarnation, but has never run. (rule 24)
     const bool is_other = seen->arrival == Arrival::no;
     const Incarnation& live = copies.live.front()->incarnation;
     return unseen && (seen->incarnation > live || (is_other && seen->incarnation == live));

@@ -1,6 +1,5 @@
-// The world arranged for planning: by instance and by host, with the one question answered on which
-// everything hangs: may a copy of this instance exist somewhere that we do not see? (rules 14, 15,
-// 18)
+// Indexes the cluster state by instance and by host. Above all, it determines whether a VM of an
+// instance may exist where the leader cannot see it. (rules 14, 15, 18)
 #pragma once
 
 #include <cstdint>
@@ -13,42 +12,41 @@
 
 namespace cierzo {
 
-// All that is known of one instance's copies.
+// All VMs and disks of one instance.
 struct Copies {
-  std::vector<const Observed*> live;  // Seen on a host that answers, newest incarnation first.
-  std::vector<const Observed*>
-      disks;  // No domain, but its disk, on a host that answers; newest first.
-  // Came while it ran elsewhere, and was never let run there: neither live nor a disk; on a host
-  // that answers. Whole ones first. (rule 24)
+  std::vector<const Observed*> live;   // VMs on responsive hosts, newest first.
+  std::vector<const Observed*> disks;  // Disks without a VM on responsive hosts, newest first.
+  // Destinations of live migrations on responsive hosts, complete ones first. They have never run,
+  // and count neither as a VM nor as a disk. (rule 24)
   std::vector<const Observed*> arrivals;
-  const Observed* left = nullptr;      // What says that a copy has left while it ran; the newest.
-  std::vector<const Observed*> tried;  // Everything such hosts say: failed starts are in it.
-  const HostView* lost = nullptr;  // A lost host that ran it, or may have; nothing runs there now.
-  bool lost_seen = false;          // It was seen there: no guess.
-  bool lost_unconfirmed = false;   // One of those lost hosts was not confirmed by anybody.
-  bool suspect = false;  // It may run on a host that has just fallen silent: that ends soon.
-  // The host whose loss would have to be proved first, where that is what it waits for: a lost one,
-  // or a silent one without a guard.
+  const Observed* left = nullptr;      // The source of the newest completed live migration.
+  std::vector<const Observed*> tried;  // All entries of responsive hosts, with failed starts.
+  const HostView* lost = nullptr;      // A lost host that had the instance, or may have had it.
+  bool lost_seen = false;              // That host has reported the instance.
+  bool lost_unconfirmed = false;       // The loss of one such host is not confirmed.
+  bool suspect = false;  // It may run on an unreachable host, which will soon be online or lost.
+  // The host that must be fenced before the instance can start: a lost one, or an unreachable one
+  // without a guard.
   const HostView* unfenced = nullptr;
-  std::string unknown;          // Why it may run where we cannot see it; empty: it does not.
-  bool newest_is_live = false;  // live.front() is newer than every copy that is unknown.
-  Incarnation lost_newest;      // Of what was seen on lost hosts.
+  std::string unknown;          // Why it may run where the leader cannot see it; usually empty.
+  bool newest_is_live = false;  // live.front() is newer than every unknown VM.
+  Incarnation lost_newest;      // The newest incarnation that a lost host has reported.
 
   [[nodiscard]] const Observed* right() const { return newest_is_live ? live.front() : nullptr; }
 };
 
-// Which is the first Observed of a name. One array without pointers: what a plan for a large
-// cluster waits for is memory.
+// Finds the Observed entries by instance name. It is a flat hash table, because memory access
+// dominates the planning time of a large cluster.
 class ObservedByName {
  public:
   explicit ObservedByName(const std::vector<Observed>& observed);
 
   static constexpr std::size_t npos = static_cast<std::size_t>(-1);
-  // The first of that name; npos: there is none.
+  // Returns the index of the first entry with that name, or npos.
   [[nodiscard]] std::size_t first(std::string_view name) const;
-  // The one of the same name after it; npos: it is the last.
+  // Returns the index of the next entry with the same name, or npos.
   [[nodiscard]] std::size_t next(std::size_t seen) const { return next_[seen]; }
-  // Calls with the first one of every name.
+  // Calls `call` with the first index of every name.
   template <class Call>
   void for_each(Call call) const {
     for (const Slot& slot : slots_) {
@@ -72,27 +70,28 @@ class ObservedByName {
 [[nodiscard]] bool may_run_on(const HostView& lost, const Observed& vm);
 [[nodiscard]] bool may_run_on(const HostView& lost, const Instance& instance);
 
-// For people: why a host that is neither lost nor held does not answer (StateIndex::answers).
+// Explains why StateIndex::answers() is false for a host that is neither lost nor stopped.
 [[nodiscard]] std::string why_unreachable(const HostView& host);
 
-// Pointers into the world, which must outlive it.
+// It points into the cluster state, which must outlive it.
 class StateIndex {
  public:
   explicit StateIndex(const ClusterState& cluster);
 
-  // Of world.desired[resource].instances[which].
+  // Returns the VMs and disks of cluster.desired[resource].instances[which].
   [[nodiscard]] Copies copies(std::size_t resource, std::size_t which) const;
-  // The same by its name, which takes longer: for one that is not wanted any more.
+  // Looks them up by name, which is slower but works for surplus instances.
   [[nodiscard]] Copies copies(const Instance& idle) const;
-  // What is seen of instances that nothing declares, by name. Of one name VMs before disks, and the
-  // oldest first: it is gone before that which shows that it was replaced.
+  // Returns the entries of undeclared instances, by name. VMs precede disks, and the oldest is
+  // first, so that it is removed before the evidence that it was replaced.
   [[nodiscard]] std::vector<const Observed*> undeclared() const;
-  // A copy of that name that runs or may run on a host that is not lost, whether it is declared or
-  // not; nullptr: there is none.
+  // Returns a VM of that name that runs or may run on a host that is not lost, or nullptr. The
+  // instance need not be declared.
   [[nodiscard]] const Observed* may_run(const InstanceName& name) const;
   // Everything that the cluster's hosts have reported about the instance, ordered by host.
   [[nodiscard]] std::vector<const Observed*> observed(const InstanceName& name) const;
-  // The command that blocks others for this instance, or nullptr. One on a lost host does not.
+  // Returns the command that blocks further ones for the instance, or nullptr. A command to a lost
+  // host blocks only if it is a start whose VM may be running.
   [[nodiscard]] const InFlight* in_flight(const InstanceName& name) const;
   // That command's action if it is of this kind, or nullptr.
   template <class Kind>
@@ -102,11 +101,10 @@ class StateIndex {
                                                                          : nullptr;
   }
   [[nodiscard]] const HostView* host(HostId id) const;
-  [[nodiscard]] std::string host_name(
-      HostId id) const;  // "host 7" where it is not one of the cluster
+  [[nodiscard]] std::string host_name(HostId id) const;  // "host 7" for an unknown ID.
 
-  // Alive, its hypervisor answers and it has reported: what it does not report is not there, and it
-  // can be given commands.
+  // True when the host is online, has reported, and its hypervisor responds. Its report is then
+  // complete, and it can get commands.
   [[nodiscard]] static bool answers(const HostView& host);
 
  private:
@@ -117,16 +115,17 @@ class StateIndex {
   const ClusterState& cluster_;
   std::unordered_map<std::uint32_t, const HostView*> hosts_;
   ObservedByName by_name_;
-  std::vector<bool> declared_;         // of the first ones
-  std::vector<std::size_t> first_of_;  // the first Observed of every desired instance, or npos,
-  std::vector<std::size_t> offsets_;   // those of each desired resource from here
+  std::vector<bool> declared_;         // Indexed by the first Observed of a name.
+  std::vector<std::size_t> first_of_;  // The first Observed of each desired instance, or npos.
+  std::vector<std::size_t> offsets_;   // Where each resource begins in `first_of_`.
   std::unordered_map<std::string_view, const InFlight*> in_flight_;
   std::unordered_map<std::string_view, const HostView*> held_;
-  std::vector<const HostView*> silent_;  // not lost, not held, and never heard under this leader
-  std::vector<const HostView*> silent_lost_;  // lost, and never heard under this leader
+  // Hosts without a report that are neither lost nor stopped.
+  std::vector<const HostView*> silent_;
+  std::vector<const HostView*> silent_lost_;  // Lost hosts without a report.
 };
 
-// The host's place in the instance's pool, by name or address; none: it is not in it.
+// Returns the host's position in the instance's pool, or none if it is not in the pool.
 [[nodiscard]] std::optional<std::size_t> pool_rank(const Instance& instance, const HostView& host);
 
 }  // namespace cierzo

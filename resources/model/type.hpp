@@ -1,6 +1,5 @@
-// A type of distributed resource. Types are data: a folder with `type.yaml` and the scripts it
-// names. Nothing in C++ knows what a web site or a TORQUE cluster is. (RESOURCES.md, "Types are
-// data")
+// A type of distributed resource. A type is data: a directory with `type.yaml` and the scripts that
+// it names. (docs/design/RESOURCES.md, "Types are data")
 #pragma once
 #include <cstdint>
 #include <map>
@@ -18,50 +17,51 @@ enum class AttributeKind { string, integer, boolean, strings };
 
 struct AttributeType {
   AttributeKind kind = AttributeKind::string;
-  std::optional<std::int64_t> least, most;  // Of an integer; none: any.
-  std::vector<std::string> choices;         // Of a string; empty: any.
+  std::optional<std::int64_t> least, most;  // Optional bounds of an integer.
+  std::vector<std::string> choices;         // The allowed strings. Empty allows any.
   std::optional<RoleName>
-      max_from_role;  // Of an integer: no more than this role has machines in use.
-  std::optional<std::string> fallback;  // As text, in the form of its kind.
+      max_from_role;                    // Limits an integer to the number of this role's instances.
+  std::optional<std::string> fallback;  // The default value, as text.
   bool required = false;
   // Kept in the state database and on the wire only; redacted everywhere else.
   bool secret = false;
-  bool generate = false;  // A secret that is made up where no manifest gives one, once for each
-                          // resource (secrets.hpp).
+  // The secret is generated once per resource if the manifest omits it (secrets.hpp).
+  bool generate = false;
   std::string summary;
 };
 
-// A script that runs once when something asks for it. `script` is a key of Type::scripts.
+// A script that runs on demand. `script` is a key of Type::scripts.
 struct Program {
   std::string script;
   Duration timeout = std::chrono::seconds(120);
 };
 
-// A script that runs again and again; exit status 0 is healthy.
+// A periodic health check. Exit status 0 means healthy.
 struct Check {
   std::string script;
   Duration every = std::chrono::seconds(5);
   Duration timeout = std::chrono::seconds(3);
-  int failures = 3;  // Consecutive ones that make the role failing.
+  int failures = 3;  // The consecutive failures that make the role failing.
 };
 
-// Asks a guest whether the work it has is finished; run again and again until it ends with status 0
-// or its time is up.
+// A script that checks whether a guest has finished its work. It is repeated until it exits with 0
+// or the deadline passes.
 struct Drain {
   std::string script;
   Duration every = std::chrono::seconds(5);
-  Duration timeout = std::chrono::seconds(30);   // Of one run.
-  Duration deadline = std::chrono::minutes(10);  // Of all of them, from the first on.
+  Duration timeout = std::chrono::seconds(30);   // For one run.
+  Duration deadline = std::chrono::minutes(10);  // For all runs together.
 };
 
-// Asks a guest how busy it is: `load=N` in what it prints.
+// A script that prints the guest's load as `load=N`.
 struct Metrics {
   std::string script;
   Duration every = std::chrono::seconds(15);
   Duration timeout = std::chrono::seconds(5);
 };
 
-// What is run on the guests of role `on` when an instance of this role comes or goes.
+// The scripts that run in the guests of role `on` when an instance of this role is added or
+// removed.
 struct Edge {
   RoleName on;
   std::optional<Program> join, leave;
@@ -70,56 +70,55 @@ struct Edge {
 struct RoleType {
   RoleName name;
   int least = 1;
-  std::optional<int> most = 1;  // None: any number.
-  // Instances that must always be wanted, however it is scaled. `least` is how many addresses must
-  // be declared, at most that many of which may be idle.
+  std::optional<int> most = 1;  // None means no limit.
+  // The minimum number of instances after scaling. In contrast, `least` is the number of addresses
+  // that must be declared.
   int min_instances = 0;
   std::set<RoleName> after;      // Started once every instance of these roles is ready.
   std::set<RoleName> subscribe;  // `start` runs again when the addresses of these roles change.
   std::vector<RoleName> composed_of;      // "controller" is {shadow, load_balancer, ...}
-  std::optional<RoleName> fallback_role;  // "login" is taken by "master"
+  std::optional<RoleName> fallback_role;  // The role that takes over if this one is not declared.
   std::map<std::string, AttributeType> attributes;
   std::optional<Program> start, stop;
   std::optional<Check> check;
-  std::optional<Metrics> metrics;  // Which of them are scaled away first (scaling.hpp).
-  std::optional<Drain> drain;      // Before an instance is scaled away.
+  std::optional<Metrics> metrics;  // Scale-in stops the least loaded first (scaling.hpp).
+  std::optional<Drain> drain;      // Runs before a VM is stopped for a scale-in, update or move.
   std::vector<Edge> member_of;
-  // What its `start` says about itself, by key: true for a secret, which nobody is shown. It is not
-  // ready before all of them are known.
+  // The keys that `start` must publish before the role is ready. True marks a secret.
   std::map<std::string, bool> outputs;
-  int max_attempts = 10;  // Failed starts, or restarts in vain at the ladder's end, before its
-                          // breaker opens: with ten, after 20 minutes of trying ever more rarely.
+  // The failed starts or restarts after which the circuit breaker opens. Ten take about 20 minutes.
+  int max_attempts = 10;
   // Its disk holds data that exists nowhere else, so its VM is never restarted on an empty disk
   // unless an administrator asks for it. A manifest can override this (Instance::stateful).
   bool stateful = false;
-  // Once one of its instances is ready, roles that come `after` it wait only for those that are on
-  // their way: not for one that has no room, fails, or is on a host that is away.
+  // Once one instance is ready, dependent roles do not wait for instances that lack capacity, fail,
+  // or are on an unreachable host.
   bool allow_partial = false;
 };
 
 struct Type {
   std::string name, summary;
-  std::string digest;           // SHA-256 of everything in the folder; hexadecimal.
+  std::string digest;           // Hexadecimal SHA-256 of all files.
   std::vector<RoleType> roles;  // In the order of the file.
-  // Sets of roles: all that are declared must be of one of them. Empty: all mix.
+  // All declared roles must belong to one of these sets. Empty allows any combination.
   std::vector<std::set<RoleName>> layouts;
-  // Sets of roles of which no machine has two.
+  // A VM may have at most one role of each set.
   std::vector<std::set<RoleName>> exclusive_roles;
-  // One machine in several roles is ordinary here; elsewhere it draws a warning, since it may as
-  // well be an address copied by mistake.
+  // A VM may have several roles. Otherwise that causes a warning, because a repeated address may be
+  // a typo.
   bool shared_vms = false;
-  // Its roles are written in the manifest, commands and all (inline_roles.hpp). Such a type has no
-  // roles; what a resource makes of it has them in a file of its own, roles_file, and is stored and
-  // sent like any other type.
+  // The manifest defines the roles and their commands (inline_roles.hpp). Each resource derives a
+  // type that has them in `roles_file`, and that is stored and sent like any other.
   bool roles_in_manifest = false;
   std::map<std::string, AttributeType> attributes;
   std::map<std::string, std::string> scripts;  // File name -> text.
   std::map<std::string, std::string>
-      files;  // Every file of the folder as it is read, `type.yaml` included:
-              // what travels and is stored; read_type() makes a Type of it.
+      // All files of the directory, including `type.yaml`. They are what is stored and sent, and
+      // read_type() parses them.
+      files;
   [[nodiscard]] const RoleType* role(const RoleName& name) const;
 };
 
-inline constexpr const char* roles_file = "roles.yaml";  // Of a type with roles_in_manifest.
+inline constexpr const char* roles_file = "roles.yaml";  // See Type::roles_in_manifest.
 
 }  // namespace cierzo

@@ -13,8 +13,8 @@
 namespace cierzo {
 namespace {
 
-constexpr std::size_t shown_max = 200;  // bytes of an attribute; a template may be one
-constexpr std::size_t named_max = 8;  // of addresses or instances in one line; the rest is counted
+constexpr std::size_t shown_max = 200;  // A longer value is shown only as "changed".
+constexpr std::size_t named_max = 8;    // Further names in a line are only counted.
 
 template <class Texts>
 std::string listed(const Texts& texts) {
@@ -185,12 +185,12 @@ ByName by_name(const DesiredResource& desired) {
   return all;
 }
 
-// Is what was left as it ran, however outdated, started anew from now on?
+// True when the change turns rolling updates on, which restarts VMs that are already outdated.
 bool begins_to_renew(const DesiredResource& before, const DesiredResource& after) {
   return before.resource->update == Update::manual && after.resource->update == Update::rolling;
 }
 
-// What happens to the VMs of `before`.
+// Adds the effects on the existing VMs.
 void add_effects(const DesiredResource& before, const DesiredResource& after, Difference& to) {
   if (before.resource->ensure == Ensure::absent) return;
   const bool shared = !storage_traits(before.resource->disk).managed;
@@ -258,12 +258,12 @@ std::vector<std::string> instances_losing_disks(const DesiredResource& before,
                                                 const ClusterState& cluster) {
   std::vector<std::string> names;
   if (after.resource->ensure == Ensure::absent) return names;
-  // Of what did not answer yet nothing is known.
+  // A host without a report may have any disk.
   const bool all_known = std::ranges::all_of(cluster.hosts, [](const HostView& host) {
     return host.inventory_known || host.state == HostState::lost;
   });
   std::set<std::string> with_disk;
-  std::map<std::string, std::string> images;  // of VMs that an earlier change has not reached
+  std::map<std::string, std::string> images;  // The images of running VMs, which may be outdated.
   for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent || seen.overlay) with_disk.insert(seen.name.value);
     const std::string image = image_of(seen.spec_digest);

@@ -1,4 +1,4 @@
-// What a change of what is declared means, in words: for plan, apply, history and rollback. Pure.
+// Describes a change of a resource, for plan, apply, history and rollback. Pure.
 #pragma once
 
 #include <string>
@@ -9,14 +9,13 @@
 namespace cierzo {
 
 struct Difference {
-  // "memory: 1 GiB -> 2 GiB"; of secrets only that they change. Empty: nothing that a person
-  // has declared differs.
+  // The changed settings, such as "vm_mem: 1 GiB -> 2 GiB". Secrets are shown only as "changed".
   std::vector<std::string> details;
-  std::vector<std::string> effects;  // On VMs: "VMs to remove: web-server-3"
-  bool removes_disks = false;        // Among the effects.
+  std::vector<std::string> effects;  // The effects on VMs: "VMs to remove: web-server-3".
+  bool removes_disks = false;        // One of the effects deletes disks.
 };
 
-// `before` is null for what is new.
+// `before` is null for a new resource.
 [[nodiscard]] Difference difference(const DesiredResource* before, const DesiredResource& after);
 
 // The instances that the change would start on a new disk although their disk holds data: they are

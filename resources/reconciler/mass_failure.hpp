@@ -1,12 +1,11 @@
-// The brake (rule 19): when too many hosts are gone at once, the fault is more likely a switch than
-// the hosts. Then nothing is replaced until they come back, or an administrator says that they are
-// really down: neither must everything be started twice, nor must what is left be buried under it.
+// Mass-failure protection (rule 19). When too many hosts fail at once, a switch is the likelier
+// cause. Failover is then suspended until they return or an administrator confirms their loss, so
+// that VMs do not run twice and the remaining hosts are not overloaded.
 //
-// Pure, and computed from the states of the hosts alone, so that a new leader comes to the same
-// answer. There is therefore no window of time: a host counts for as long as it is away. What has
-// been dead for long is taken off the count by confirming it (agentctl confirm-lost). Confirmed
-// while the brake is on, a host is released for itself only: it stays in the count until no other
-// is away, or saying that of one of three would start what the other two ran.
+// It depends only on the hosts' states, so a new leader reaches the same result. There is no time
+// window: a host counts until it returns or its loss is confirmed (agentctl confirm-lost). A host
+// that is confirmed during a mass failure fails over, but keeps counting until no other host is
+// away. Otherwise, confirming one of three hosts would also fail over the other two. Pure.
 #pragma once
 #include <cstddef>
 #include <string>
@@ -17,18 +16,17 @@
 namespace cierzo {
 
 struct MassFailure {
-  std::vector<HostId> away;  // Lost or suspect, and not confirmed lost.
-  std::size_t gone = 0;      // These, and those of the same blow that were confirmed.
-  std::size_t known = 0;     // What they are a share of: these and the hosts that are alive.
-  bool too_many = false;     // More than the share: no more are fenced.
-  bool on = false;  // And one of them is lost, so that there would be something to replace.
-  // "brake: 2 of 3 hosts lost or suspect; agentctl confirm-lost node2 node3 if they are really
-  // down"; empty: it is off.
+  std::vector<HostId> away;  // The lost or unreachable hosts that are not confirmed.
+  std::size_t gone = 0;      // Those, plus the hosts confirmed during this mass failure.
+  std::size_t known = 0;     // `gone` plus the online hosts.
+  bool too_many = false;     // `gone` exceeds the threshold, so no host is fenced.
+  bool on = false;           // In addition, one of them is lost, so a failover is being prevented.
+  // The message for the administrator; empty unless `on` is set.
   std::string reason;
 };
 
-// `share`: of the known hosts, 0 to 1; exactly that many may be away. Held hosts and those whose
-// loss was confirmed otherwise count neither way: of them it is known how they are.
+// `share` is the largest share of the hosts, from 0 to 1, that may be away. Hosts do not count if
+// they are stopped, in maintenance, or were confirmed lost outside a mass failure.
 [[nodiscard]] MassFailure assess_mass_failure(const std::vector<HostView>& hosts, double share);
 
 }  // namespace cierzo

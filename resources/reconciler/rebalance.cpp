@@ -11,9 +11,10 @@
 namespace cierzo {
 namespace {
 
-// Instances looked at, and hosts for each of them: some 50 ms at most, which a leader can be busy.
+// Limits the evaluations of instances and hosts, so that the leader is busy for at most about 50
+// ms.
 constexpr std::size_t looks_max = 200'000;
-// Hosts whose fullness differs by less are not worth a stop and a start.
+// A smaller difference in memory usage between two hosts is not worth a move.
 constexpr double uneven = 0.1;
 
 struct Tenant {
@@ -21,14 +22,14 @@ struct Tenant {
   const Instance* instance = nullptr;
   Incarnation copy;
   HostId on;
-  std::vector<const Observed*> tried;   // Where it could not be started lately it is not sent.
-  bool stays = false;                   // It must, or has moved already.
-  const HostView* live_from = nullptr;  // Where it could leave while it runs;
-  bool only_live = false;               // and it must not leave otherwise.
+  std::vector<const Observed*> tried;   // Hosts with failed starts are avoided.
+  bool stays = false;                   // It cannot move, or has already moved.
+  const HostView* live_from = nullptr;  // Its host, if it can be live-migrated.
+  bool only_live = false;               // It may move only by live migration.
   [[nodiscard]] const RoleName& role() const { return instance->roles.front(); }
 };
 
-// What a move is for; an earlier one goes before all later ones.
+// The goals of a move, in order of precedence.
 enum class Aim { rule, spread, pool, fullness };
 
 double fullness(const FreeCapacity& room) {
@@ -49,7 +50,7 @@ class Balance {
       for (std::size_t which = 0; which < cluster.desired[i].instances.size(); ++which)
         add(i, which);
     }
-    // Those whose leaving costs nothing but time first, then the largest: so fewer move.
+    // VMs that keep their disk come first, then the largest, so that fewer have to move.
     std::ranges::stable_sort(tenants_, {}, [](const Tenant& one) {
       return std::tuple(!storage_traits(one.instance->disk).survives_host_loss && !one.live_from,
                         ~one.instance->memory_kib);
@@ -113,7 +114,7 @@ class Balance {
     tenants_.push_back(tenant);
   }
 
-  // Others are on this host because it is.
+  // True when another instance on the host has an affinity to this one.
   [[nodiscard]] bool is_followed(const Tenant& tenant) const {
     const auto& rules = tenant.desired->resource->rules;
     if (rules.empty()) return false;
@@ -126,7 +127,7 @@ class Balance {
     });
   }
 
-  // Why it is worse off there than it could be; empty: it is not, in this respect.
+  // Returns why the instance's host misses this goal; empty if it does not.
   std::string complaint(const Tenant& tenant, Aim aim) {
     const FreeCapacity& from = *rooms_.of(tenant.on);
     const auto rank = pool_rank(*tenant.instance, *from.host);
@@ -162,7 +163,7 @@ class Balance {
     const auto rank_here = pool_rank(*tenant.instance, *from.host);
     const auto rank_there = pool_rank(*tenant.instance, *to.host);
     if (aim == Aim::pool) return rank_there < rank_here;
-    // It must not be the other way round then.
+    // The move must not reverse the imbalance.
     const auto size = static_cast<double>(tenant.instance->memory_kib);
     const double left =
         fullness(from) - size / static_cast<double>(from.host->capacity.memory_total_kib);
@@ -193,9 +194,9 @@ class Balance {
     return best;
   }
 
-  // Those that can be better off move, in one walk over all: on a large cluster one for each would
-  // take seconds. Of full hosts the fullest gives first; once it is one that has given, they are
-  // put in order anew.
+  // Moves all instances that gain from it in one pass, because a pass per move would take seconds
+  // in a large cluster. For memory usage the fullest host goes first, and the pass ends when the
+  // order is no longer valid.
   bool improve(Aim aim) {
     looks_ += tenants_.size();
     std::vector<Tenant*> order;

@@ -1,11 +1,9 @@
-// Which VMs should move so that the cluster is balanced, as if it were placed anew. Pure. Work for
-// a person who asks (agentctl rebalance): by itself nothing that runs is moved for this, since each
-// move costs something, at worst a stop and a start.
+// Chooses the moves of `agentctl rebalance`. Nothing is rebalanced automatically, because a move
+// can cost a restart. Pure.
 //
-// A VM moves only for something that is better for certain, in this order: a rule of its role holds
-// again; its role is spread wider; it is on a host that its pool names earlier; a full host gives
-// to one that stays emptier. Each makes a sum smaller that no later one makes larger, so this comes
-// to an end, and what is balanced stays as it is.
+// A VM moves only for a certain gain. In order of precedence: it satisfies an affinity rule,
+// spreads its role, reaches a preferred host of its pool, or evens out memory usage. No move undoes
+// a gain of higher precedence, so the process ends, and a balanced cluster stays as it is.
 #pragma once
 
 #include <string>
@@ -17,20 +15,19 @@ namespace cierzo {
 
 struct RebalanceMove {
   Move move;
-  std::string reason;       // "node1 runs 3 of server, node3 runs 1"
-  bool loses_disk = false;  // It begins on a fresh one.
-  bool live = false;        // It moves while it runs, with its disk.
+  std::string reason;       // "node1 runs 3 server instances, node3 runs 1"
+  bool loses_disk = false;  // It restarts on a new disk.
+  bool live = false;        // It is live-migrated with its disk.
 };
 
-// In the order in which there is room for them. What must not lose its disk stays, unless it can
-// move while it runs, and so does what does not run as it should, or shares its host with who is to
-// be `affinity` it.
+// Returns the moves in an order in which each has capacity. A VM stays if it is stateful and cannot
+// be live-migrated, is not running properly, or another VM on its host has an affinity to it.
 [[nodiscard]] std::vector<RebalanceMove> rebalance(const ClusterState& cluster);
 
 // One line for each VM that cannot leave its host because no other host has its storage.
 [[nodiscard]] std::vector<std::string> bound_by_storage(const ClusterState& cluster);
 
-// "web-server-2 on node1 breaks a rule: node1 runs web-server-1, from which it is kept apart".
+// Returns one line for each VM whose host violates an affinity rule.
 [[nodiscard]] std::vector<std::string> affinity_violations(const ClusterState& cluster);
 
 }  // namespace cierzo

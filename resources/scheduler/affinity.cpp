@@ -10,7 +10,7 @@ bool has_role(const Who& who, const RoleName& role) {
   return std::ranges::find(who.roles, role) != who.roles.end();
 }
 
-// ROLE is one of the same resource; RESOURCE and RESOURCE.ROLE are of any.
+// True when a rule's name matches the instance. A plain ROLE belongs to the rule's own resource.
 template <class Other>
 bool means(const std::string& name, const ResourceName& own, const Other& other) {
   if (other.resource.value == name) return true;
@@ -20,7 +20,7 @@ bool means(const std::string& name, const ResourceName& own, const Other& other)
   });
 }
 
-// Does a rule of the one speak against the other?
+// True when an anti-affinity rule of `one` matches `other`.
 template <class One, class Other>
 bool shuns(const Resource& resource, const One& one, const Other& other) {
   return std::ranges::any_of(one.roles, [&](const RoleName& role) {
@@ -38,7 +38,7 @@ bool shuns(const Resource& resource, const One& one, const Other& other) {
 
 std::optional<HostId> seat_of(const StateIndex& index, const DesiredResource& desired,
                               std::size_t resource, std::size_t which) {
-  // Others may be about what is left of it elsewhere: its old disk, say.
+  // Only a start counts. Other commands may concern an old disk on another host.
   if (const Action* start = index.in_flight<StartVm>(desired.instances[which].name))
     return start->on;
   const Copies copies = index.copies(resource, which);
@@ -71,7 +71,7 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
     if (!concerned_.contains(desired.resource->name.value)) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& instance = desired.instances[which];
-      // The disk of one that is stopped keeps nobody away.
+      // The disk of a stopped instance excludes no other instance.
       if (desired.resource->ensure != Ensure::running && !index.may_run(instance.name)) continue;
       if (const auto on = seat_of(index, desired, i, which)) put(*on, instance);
     }

@@ -1,7 +1,7 @@
-// Which machines may share a host, as the rules of their roles say it (Resource::rules). Pure.
+// Evaluates the affinity and anti-affinity rules of roles (Resource::rules). Pure.
 //
-// The rules decide where a VM is placed. One that runs, or has its disk on a host, is placed: it is
-// started there again whatever they say by now. That is told, and agentctl rebalance mends it.
+// The rules apply only to placement. An instance with a VM or disk restarts on that host even if it
+// now violates a rule. The status reports that, and `agentctl rebalance` fixes it.
 #pragma once
 
 #include <optional>
@@ -14,17 +14,17 @@
 
 namespace cierzo {
 
-// Who is where, as far as a rule is about them. Without any rule there is nothing in it.
+// Tracks the hosts of the instances that rules refer to. It is empty if there are no rules.
 class Affinity {
  public:
-  // As it is, and as commands under way make it. The world must outlive this.
+  // Includes the starts in flight. The cluster state must outlive this object.
   Affinity(const ClusterState& cluster, const StateIndex& index);
 
   void put(HostId on, const Instance& instance);
   void remove(HostId on, const Instance& instance);
 
-  // What keeps this instance off that host: "runs web-server-2, from which it is kept apart".
-  // Empty: nothing does.
+  // Returns the rule that excludes the host, such as "runs web-server-2, which violates
+  // anti-affinity"; empty if none does.
   [[nodiscard]] std::string against(const Instance& instance, HostId on) const;
 
  private:
@@ -37,7 +37,7 @@ class Affinity {
   std::unordered_map<std::uint32_t, std::vector<Tenant>> on_;
 };
 
-// The host on which a desired instance runs, is being started, or has its disk; none: on none.
+// Returns the host where a desired instance runs, is starting or has its disk, if any.
 [[nodiscard]] std::optional<HostId> seat_of(const StateIndex& index, const DesiredResource& desired,
                                             std::size_t resource, std::size_t which);
 

@@ -10,7 +10,7 @@
 namespace cierzo {
 namespace {
 
-constexpr std::size_t reasons_max = 32;  // hosts that one reason names; the rest is counted
+constexpr std::size_t reasons_max = 32;  // Further hosts are only counted in a reason.
 
 std::string mebibytes(std::uint64_t kib) { return std::to_string(kib / 1024) + " MiB"; }
 
@@ -36,14 +36,14 @@ std::string state_problem(const HostView& host) {
   return {};
 }
 
-// What runs there may be started again there; nothing else is.
+// Returns why the host gets no new VMs. Its existing VMs may still restart there.
 std::string closed(const HostView& host, const PlacementRequest* wish = nullptr) {
   if (wish && wish->leaves == host.id) return "is its current host";
   if (host.drain != HostDrain::no) return "is drained";
   return host.maintenance ? "is in maintenance" : "";
 }
 
-// A host lists all images of its folder, but of absolute paths only those it was asked about.
+// A host lists its whole image directory, but only the absolute paths that it was asked about.
 bool has_answered(const HostView& host, const std::string& image) {
   const auto& asked = host.images_asked;
   return !image.starts_with('/') || host.images.contains(image) ||
@@ -71,7 +71,7 @@ Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool
   const std::uint64_t memory_kept = beside_kept ? room.memory_reserved_kib : 0;
   const std::uint64_t memory = room.memory_free_kib - std::min(room.memory_free_kib, memory_kept);
   if (memory < instance.memory_kib) {
-    // What it keeps for itself is told where it makes the difference.
+    // The host's reserved memory is mentioned only if it makes the difference.
     return {ReasonCode::insufficient_capacity,
             "has " + mebibytes(memory) + " of free memory but needs " +
                 mebibytes(instance.memory_kib) +
@@ -89,7 +89,7 @@ Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool
   return {};
 }
 
-// The smallest is the best of the hosts that can take it.
+// The sort key of an eligible host. The smallest is the best.
 using Preference =
     std::tuple<bool, bool, int, int, std::size_t, std::uint64_t, int, std::string_view>;
 
@@ -108,14 +108,14 @@ Preference preference(const PlacementRequest& wish, const FreeCapacity& room, st
           room.host->name};
 }
 
-// Why it cannot come there from `wish.live_from` while it runs, its image apart.
+// Returns why the host cannot be the destination of a live migration, regardless of its image.
 std::string live_problem(const PlacementRequest& wish, const HostView& host) {
   if (!wish.live_from || host.migrates) return {};
   const std::string& why = host.migration_problem;
   return "does not accept live migrations" + (why.empty() ? "" : ": " + why);
 }
 
-// What comes is less than the whole disk: the rest is in the image.
+// A live migration copies only the overlay, so both hosts need the same base image.
 std::string other_image(const PlacementRequest& wish, const HostView& host) {
   const Instance& instance = *wish.instance;
   if (!wish.live_from || !storage_traits(instance.disk).copied_on_migration) return {};
@@ -129,7 +129,7 @@ std::string other_image(const PlacementRequest& wish, const HostView& host) {
              : "has a different " + instance.image + " than " + wish.live_from->name;
 }
 
-// One sentence that names every host and what it lacks.
+// Builds the sentence that names every host and what it lacks.
 class Refusals {
  public:
   void add(const std::string& host, const Reason& why) {
@@ -159,7 +159,7 @@ class Refusals {
 };
 
 // Returns the host of the instance's pool that has the smallest key, or nullptr. `key_of` gets a
-// host and its rank in the pool, and returns none for a host that is out of the question.
+// host and its rank in the pool, and returns none for an ineligible host.
 template <class KeyOf>
 const HostView* best_host(const Instance& instance, const CapacityLedger& rooms, KeyOf key_of) {
   const HostView* best = nullptr;
@@ -190,7 +190,7 @@ void FreeCapacity::take(std::uint64_t memory_kib, int cpus) {
 }
 
 void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus) {
-  // Where nothing is free the host may have lent of its own: it gets that first.
+  // A full host may have lent some of its reserved memory, which is repaid first.
   const std::uint64_t own = host->capacity.memory_reserved_kib;
   const std::uint64_t lent = memory_free_kib == 0 ? own - std::min(own, memory_returning_kib) : 0;
   memory_free_kib += memory_kib - std::min(memory_kib, lent);
@@ -222,9 +222,9 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
     if (const auto* start = std::get_if<StartVm>(&command.action.work)) {
       take(command.action.on, start->instance);
     } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {
-      // It will not come, and may need that room to start anew.
+      // The migration will not finish, and the VM may need that capacity for its restart.
       if (!reports_progress(room->host)) continue;
-      // Once it has begun to arrive, that host counts it itself.
+      // The destination counts the VM itself once it has begun to arrive.
       const bool there = std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
         return seen.arrival != Arrival::no && seen.presence == Presence::present &&
                seen.host == migrate->to && seen.name == command.action.instance;

@@ -1,4 +1,4 @@
-// On which host a VM can run, and why not on the others. Pure.
+// Chooses the host for a VM, and explains why other hosts are not eligible. Pure.
 #pragma once
 
 #include <map>
@@ -14,26 +14,26 @@
 
 namespace cierzo {
 
-// What is left of a host while a plan is made: what it reports as free, less what commands under
-// way and the actions planned so far will take.
+// A host's free capacity during a plan: the reported value minus the commands in flight and the
+// actions planned so far.
 struct FreeCapacity {
   const HostView* host = nullptr;
   std::uint64_t memory_free_kib = 0;
   int cpus_free = 0;
-  int actions = 0;  // commands under way or planned
-  // Of what is free, kept for instances that cannot start yet and that others come after.
+  int actions = 0;  // Commands in flight or planned.
+  // The part of the free capacity that waiting instances protect from their dependents.
   std::uint64_t memory_reserved_kib = 0;
   int cpus_kept = 0;
-  std::uint64_t memory_returning_kib = 0;  // As HostView has it.
+  std::uint64_t memory_returning_kib = 0;  // See HostCapacity.
 
   void take(std::uint64_t memory_kib, int cpus);
   void give_back(std::uint64_t memory_kib, int cpus);
 };
 
-// The same host for a VM that was there: it may have of what the host keeps for itself.
+// Returns the capacity for a VM that restarts on its host, which may use the reserved memory.
 [[nodiscard]] FreeCapacity for_return(FreeCapacity room);
 
-// Every host's room, in the order of world.hosts, and who has company there.
+// The free capacity of all hosts, in the order of ClusterState::hosts, and their affinity state.
 class CapacityLedger {
  public:
   CapacityLedger(const ClusterState& cluster, const StateIndex& index);
@@ -50,8 +50,8 @@ class CapacityLedger {
   // another host in its pool may have the same storage, or when there is no other host.
   [[nodiscard]] std::string why_storage_binds(const Instance& instance, HostId home) const;
   void take(HostId id, const Instance& instance);
-  void give_back(HostId id, const Instance& instance);  // What take() took.
-  // Keeps room for it on that host; forget_kept() ends all that.
+  void give_back(HostId id, const Instance& instance);  // Undoes take().
+  // Protects capacity from the instance's dependents, until forget_kept() is called.
   void keep(HostId id, const Instance& instance);
   void forget_kept();
 
@@ -63,70 +63,69 @@ class CapacityLedger {
   bool kept_ = false;
 };
 
-// What concerns one instance only.
+// The placement constraints and preferences of one instance.
 struct PlacementRequest {
   const Instance* instance = nullptr;
-  const std::map<HostId, int>* siblings = nullptr;      // instances of its first role on each host
-  const std::vector<const Observed*>* tried = nullptr;  // failed starts, by host
-  std::optional<HostId> home{};                         // where it was: for_return()
-  std::optional<HostId> avoid{};                        // has its disk: only where no other can
-  std::optional<HostId> leaves{};                       // never taken
-  std::optional<HostId> towards{};                      // taken before any other
-  const HostView* live_from = nullptr;                  // it goes from there while it runs
-  bool beside_kept = false;                             // what is kept is not for this one
+  const std::map<HostId, int>* siblings = nullptr;      // Its first role's instances per host.
+  const std::vector<const Observed*>* tried = nullptr;  // Its failed starts per host.
+  std::optional<HostId> home{};                         // Its previous host; see for_return().
+  std::optional<HostId> avoid{};                        // Chosen only if no other is eligible.
+  std::optional<HostId> leaves{};                       // Never chosen.
+  std::optional<HostId> towards{};                      // Preferred to all others.
+  const HostView* live_from = nullptr;                  // The source of a live migration.
+  bool beside_kept = false;                             // It must not use kept capacity.
 };
 
 struct Placement {
-  const HostView* host = nullptr;    // none: nothing can take it
-  std::optional<Time> not_before{};  // the host is backing off after failed starts
-  Reason reason;                     // why this one, or why each of the others not
+  const HostView* host = nullptr;    // Null if no host is eligible.
+  std::optional<Time> not_before{};  // The end of the backoff after failed starts there.
+  Reason reason;                     // The last start error, or why no host is eligible.
 };
 
-// Hosts that a rule of its role forbids are not taken. Where it failed repeatedly comes last; then
-// those with the fewest instances of its role (an outage takes as few of them as can be); then the
-// pool's order of preference; then the one with the most memory free, the most CPUs, and the first
-// name.
+// Chooses an eligible host. Hosts with repeated start failures come last. The next criteria are the
+// fewest instances of the role, which limits the impact of a host's loss, then the pool's order,
+// the most free memory, the most free vCPUs, and the name.
 [[nodiscard]] Placement place(const PlacementRequest& wish, const CapacityLedger& rooms);
 
-// Why this host of its pool is not taken now, a rule of its role included; empty: it may be.
+// Returns why a host of the pool is not eligible, including affinity; empty if it is.
 [[nodiscard]] Reason refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
                              const FreeCapacity& room);
 
-// The one host on which room is worth keeping for an instance that cannot start now: of those that
-// could take it if they were empty and had its image, one that has the image, then one that has the
-// room beside what is kept already, then as place() prefers. Nullptr: none ever could.
+// Chooses where to reserve capacity for an instance that cannot start now, among the hosts that
+// could run it if they were empty and had its image. It prefers a host with the image, then one
+// with unreserved capacity, then as place() does. Returns nullptr if there is none.
 [[nodiscard]] const HostView* place_later(const PlacementRequest& wish,
                                           const CapacityLedger& rooms);
 
-// Where the image of an instance, which no host that could take it has, is to be copied to: of
-// those that could take it with the image one to which it is on its way, then one that gets no
-// other, then one where copying it has failed least, then as place() prefers. Nullptr: none could.
+// Chooses where to copy the instance's image, among the hosts that lack only that. It prefers a
+// host that already receives it, then one that receives no other image, then the fewest failed
+// transfers, then as place() does. Returns nullptr if there is none.
 [[nodiscard]] const HostView* place_copy(const PlacementRequest& wish, const CapacityLedger& rooms);
 
-// Could this host take the instance if nothing ran there and it had the image?
+// True when the host could run the instance if it were empty and had the image.
 [[nodiscard]] bool could_ever_take(const HostView& host, const Instance& instance);
 
-// Why this host cannot take the instance now; empty: it can. Its pool is not looked at.
+// Returns why the host cannot run the instance now; empty if it can. The pool is ignored.
 [[nodiscard]] Reason cannot_take(const FreeCapacity& room, const Instance& instance,
                                  bool beside_kept = false);
 
-// Likewise, if it had the image.
+// Like cannot_take(), but assumes that the host has the image.
 [[nodiscard]] Reason cannot_take_with_image(const FreeCapacity& room, const Instance& instance,
                                             bool beside_kept = false);
 
-// Hosts of its pool that would take the instance but have not said yet whether they have its image.
+// Returns the open hosts of the pool that have not yet reported on the instance's image.
 [[nodiscard]] std::vector<std::string> awaited(const Instance& instance,
                                                const CapacityLedger& rooms);
 
-// What is known of copying an image to that host; nullptr: nothing.
+// Returns the transfer of the image to that host, or nullptr.
 [[nodiscard]] const ImageCopy* copy_to(const HostView& host, const std::string& image);
 
-// "node3 has another web.qcow2 than node1": where hosts that are not lost have different images of
-// one name. Empty: none do, as far as it is known.
+// Describes how an image differs between hosts that are not lost, such as "web.qcow2 on node3
+// differs from the one on node1". The result is empty if no difference is known.
 [[nodiscard]] std::string image_difference(const std::vector<HostView>& hosts,
                                            const std::string& image);
 
-// Failed starts of this instance on that host, or nullptr.
+// Returns the instance's failed starts on that host, or nullptr.
 [[nodiscard]] const Failure* failed_start(const std::vector<const Observed*>& tried, HostId host);
 
 }  // namespace cierzo

@@ -84,7 +84,7 @@ TEST(Checks, OneSuccessEndsARowOfFailures) {
   EXPECT_EQ(observed(checks).health, Health::passing);
 }
 
-// Rule 18: a guest agent that is silent says nothing about the service.
+// Rule 18: an unresponsive guest agent does not mean that the service has failed.
 TEST(Checks, SilenceIsUnknownAndNoFailure) {
   Checks checks;
   checks.set_checks(attend_server(1), 0s);
@@ -104,7 +104,7 @@ TEST(Checks, AreDueAgainAfterTheirInterval) {
   EXPECT_TRUE(checks.take_due(configured, 9s).empty()) << "it is under way";
 }
 
-// One passing check right after a restart says little: what the ladder climbed is not forgotten.
+// One passing check after a restart does not clear the restart count.
 TEST(Checks, CountTheRestartsUntilTheServiceWasWellForAWhile) {
   Checks checks;
   checks.set_checks(attend_server(1), 0s);
@@ -124,7 +124,7 @@ TEST(Checks, CountTheRestartsUntilTheServiceWasWellForAWhile) {
   EXPECT_TRUE(checks.all_settled(62s));
 }
 
-// Forgiven is what was counted against it, not what is seen: a restart is due at once.
+// A retry clears the restart count but not the health, so a restart is due at once.
 TEST(Checks, ThatAreForgivenFailAllTheSame) {
   Checks checks;
   checks.set_checks(attend_server(1), 0s);
@@ -138,7 +138,7 @@ TEST(Checks, ThatAreForgivenFailAllTheSame) {
   EXPECT_EQ(observed(checks).health, Health::failing);
 }
 
-// Also one below the threshold, after which nothing was restarted.
+// That includes a failure below the threshold, which causes no restart.
 TEST(Checks, AFailureBeginsTheWaitAnew) {
   Checks checks;
   checks.set_checks(attend_server(3), 0s);
@@ -154,7 +154,7 @@ TEST(Checks, AFailureBeginsTheWaitAnew) {
   EXPECT_EQ(observed(checks).restarts, 0);
 }
 
-// The more often it was restarted, the longer it must be well: never less than twice the back-off.
+// The role must be healthy for twice its backoff, which grows with each restart.
 TEST(Checks, ManyRestartsAreForgottenLater) {
   EXPECT_EQ(settled_after(0), 1min);
   EXPECT_EQ(settled_after(3), 1min);
@@ -206,7 +206,7 @@ TEST(Checks, FlapUntilTheyAreAlikeForAWhile) {
   }
 }
 
-// A single failure, or one restart, is no flapping: a change now and then.
+// Occasional failures and restarts are not flapping.
 TEST(Checks, ThatFailNowAndThenDoNotFlap) {
   Checks checks;
   checks.set_checks(attend_server(3), 0s);

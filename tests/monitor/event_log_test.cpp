@@ -20,7 +20,7 @@ TEST(EventLog, TheRingIsBounded) {
   EXPECT_LT(events.list({}).back().message.size(), event_bytes_max + 10);
 }
 
-// Whatever another host calls its process.
+// That holds even if another host uses the process ID of this host's notes.
 TEST(EventLog, ANoteThatIsForgottenTakesNoOtherEventAlong) {
   EventLog events("a", "node1", noon);
   events.note("kind", "subject", "a note");

@@ -48,7 +48,7 @@ TEST(Inventory, IsUnknownWhereTheHostIsSuspectOrItsHypervisorSilent) {
   EXPECT_EQ(inventory.observed({host(1, HostState::online)})[0].presence, Presence::unknown);
 }
 
-// Rule 18: a report that is no inventory says nothing, but why there is none.
+// Rule 18: a report without an inventory contributes only its error.
 TEST(Inventory, TakesNothingFromAHostWhoseHypervisorWasNeverSeen) {
   Inventory inventory;
   Report blind = report_of(1);
@@ -78,8 +78,7 @@ TEST(Inventory, KeepsWhatALostHostReportedUntilItIsBack) {
   EXPECT_FALSE(inventory.views({host(1, HostState::online)})[0].inventory_known);
 }
 
-// Rule 14: a held host is never lost by time; a leader that never heard it knows it from the
-// catalog.
+// Rule 14: a stopped host is never lost by timeout. Without a report, the catalog lists its VMs.
 TEST(Inventory, ListsWhatAHeldHostRanAsUnknown) {
   Inventory inventory;
   HostFacts held = host(2, HostState::stopped);
@@ -91,7 +90,7 @@ TEST(Inventory, ListsWhatAHeldHostRanAsUnknown) {
   for (const Observed& one : seen) EXPECT_EQ(one.presence, Presence::unknown);
 }
 
-// A path that it was not asked about may be there or not: placement must know the difference.
+// Placement must distinguish a missing path from one that the host was not asked about.
 TEST(Inventory, TellsWhichImagesAHostWasAskedFor) {
   Inventory inventory;
   Report report = report_of(1);

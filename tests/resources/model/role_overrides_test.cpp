@@ -1,4 +1,4 @@
-// What a manifest says of the VMs of one role, beside what it says of all.
+// The VM settings that a role overrides.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -54,7 +54,7 @@ TEST(VmsOfARole, HaveWhatIsSaidOfThemAndTheRestFromTheResource) {
   EXPECT_EQ(server.disk, Disk::local);
 }
 
-// What is said of all may be for those who ask for it alone, or not be for one that does not.
+// A resource's setting may apply only to the roles that use it.
 TEST(VmsOfARole, AreReachedAsTheySay) {
   const Read one = read(", ssh_key: /key, ssh_user: admin", ", channel: ssh, network: image");
   EXPECT_EQ(one.said, Lines{});
@@ -80,7 +80,7 @@ TEST(VmsOfARole, AreReachedAsTheySay) {
              "MiB or 1 GiB, got 'much'"}));
 }
 
-// It is the machines' own affair: no script is run again for it.
+// A change of these settings runs no script again.
 TEST(VmsOfARole, AreNoInputOfScripts) {
   const Read plain = read("", ""),
              own = read("", ", vm_mem: 2 GiB, network: cloud-init, user_data: /data");
@@ -97,7 +97,7 @@ TEST(VmsOfARole, AreNoInputOfScripts) {
   EXPECT_EQ(own.resource->secrets.at("balancer.user_data"), "#cloud-config\n");
 }
 
-// Several parts of one role are one role.
+// A role that is declared in several parts has one set of settings.
 TEST(VmsOfARole, AreAlikeInAllItsParts) {
   const Read read = read_manifest(
       "web: {a: {ensure: running, balancer: [10.0.0.1, a], database: [10.0.0.3, a],\n"

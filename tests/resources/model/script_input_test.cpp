@@ -1,4 +1,4 @@
-// What the scripts of a guest are told.
+// The inputs of a guest's scripts.
 #include <gtest/gtest.h>
 
 #include "resources/desired/expand.hpp"

@@ -18,7 +18,8 @@ std::shared_ptr<const Type> read(const std::map<std::string, std::string>& files
   return std::make_shared<const Type>(std::move(read.type.value()));
 }
 
-// "...|image=vm.qcow2"; of a copy that a story has made up nothing is known.
+// True when the spec digest names another image. A VM that a scenario created directly has no
+// digest.
 bool has_other_image(const std::string& spec, const std::string& image) {
   return !spec.empty() && !spec.ends_with("|image=" + image);
 }
@@ -308,13 +309,13 @@ void FakeCluster::start(const StartVm& work, HostId on) {
   Observed fresh;
   fresh.name = copy.name;
   fresh.host = on;
-  if (had_disk) {  // its counts stay with its disk
+  if (had_disk) {  // The failure counts stay with the disk.
     fresh.resets = copy.resets;
     fresh.new_disk = copy.new_disk;
     fresh.roles = copy.roles;
     fresh.joined = copy.joined;
   }
-  // Another image makes it a new disk; the former is kept beside, and not seen any more.
+  // Another image needs a new disk. The old one is retained and no longer reported.
   const bool other_image = had_disk && has_other_image(copy.spec_digest, work.instance.image);
   fresh.new_disk = fresh.new_disk || work.new_disk || other_image;
   fresh.resource = work.instance.resource;

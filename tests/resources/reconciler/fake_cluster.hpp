@@ -1,5 +1,5 @@
-// A cluster small enough to hold in the hand: performs the plan's actions at once, on values, the
-// way hosts would. The stories and the properties of plan() run on it.
+// An in-memory cluster that performs a plan's actions at once. The planner's scenarios and property
+// tests run on it.
 #pragma once
 
 #include <map>
@@ -12,17 +12,17 @@
 
 namespace cierzo::test {
 
-// database, then server, then balancer (which reads server); each with start, stop and check.
+// A database, servers, and a balancer that subscribes to them. All have start, stop and a check.
 std::shared_ptr<const Type> shop_type();
-// One role, `store`, that must not lose its disk; with start and check.
+// One stateful role, `store`, with a start script and a health check.
 std::shared_ptr<const Type> vault_type();
-// One role, `app`, that is tried twice; with start and check.
+// One role, `app`, with a start script, a health check and `max_attempts: 2`.
 std::shared_ptr<const Type> frail_type();
-// A head, and nodes that drain; it is told of those that join and leave.
+// A head, and nodes that join it, drain and leave.
 std::shared_ptr<const Type> farm_type();
-// A board without any script of its own; it is told of its guests.
+// A board without scripts of its own, and guests that join it.
 std::shared_ptr<const Type> bell_type();
-// A source that says a port and a token; a listener that reads them, a bystander that does not.
+// A source that publishes a port and a token, a listener that subscribes to it, and a bystander.
 std::shared_ptr<const Type> talk_type();
 // One role, `vm`, without any script.
 std::shared_ptr<const Type> plain_type();
@@ -33,26 +33,25 @@ class FakeCluster {
   // Replaces the resource of that name.
   void declare(std::shared_ptr<const Resource> resource, std::shared_ptr<const Type> type);
   void forget(const std::string& resource);
-  // Other texts for the scripts `go` (start) and `look` (check) of its type.
+  // Replaces the text of the type's start script or health check.
   void retype(const std::string& resource, const std::map<std::string, std::string>& texts);
-  // As agentctl scale: role -> number; what is wrong with it, one a line.
+  // Scales the roles like `agentctl scale`. Returns the errors, one per line.
   std::string scale(const std::string& resource, const std::map<std::string, std::string>& roles);
   void forget_counts(const std::string& instance, const std::string& host);
 
-  [[nodiscard]] ClusterState cluster()
-      const;  // with what hosts that answer say, and what the others said
+  [[nodiscard]] ClusterState cluster() const;  // Includes the last reports of unreachable hosts.
   HostView& host(const std::string& name);
   Observed& copy(const std::string& instance,
-                 const std::string& host);  // made where it is not there
+                 const std::string& host);  // Creates the entry if it is missing.
   [[nodiscard]] const Observed* find(const std::string& instance, HostId host) const;
   void erase(const std::string& instance, const std::string& host);
   [[nodiscard]] std::string host_name(HostId id) const;
 
   void perform(const Action& action);
-  void store(const Plan& plan);  // breakers that open and close, and what was said
+  void store(const Plan& plan);  // Stores the plan's changes of the catalog.
   void store(const DiskRecord& record);
   void reboot_guest(Observed& copy);
-  void heal();  // every check that has run passes
+  void heal();  // Makes all failing health checks pass.
 
   Time now = std::chrono::hours(1);
   std::vector<InFlight> in_flight;
@@ -67,15 +66,14 @@ class FakeCluster {
   std::optional<int> reserve;
   std::optional<Move> move;
   std::optional<FullOutage> outage;
-  std::map<RoleKey, Outputs> says;                               // what a start says, from now on
-  std::set<std::pair<std::string, std::string>> broken_starts;   // (instance, host)
-  std::set<std::pair<std::string, std::string>> broken_scripts;  // (instance, role), or (instance,
-                                                                 // join) and (instance, leave)
-                                                                 // or (instance, migration)
-  std::set<std::pair<std::string, std::string>> sick;            // (instance, role): check fails
+  std::map<RoleKey, Outputs> says;  // The outputs that each start script publishes.
+  std::set<std::pair<std::string, std::string>> broken_starts;  // (instance, host)
+  // (instance, role), where the role can also be "join", "leave" or "migration"
+  std::set<std::pair<std::string, std::string>> broken_scripts;
+  std::set<std::pair<std::string, std::string>> sick;  // (instance, role) whose check fails
   bool guests_boot_at_once = true;
-  bool copies_take_time = false;         // Of images: a story says how far they are.
-  std::uint64_t term = 1, sequence = 0;  // of the last incarnation
+  bool copies_take_time = false;         // The scenario sets the progress of image transfers.
+  std::uint64_t term = 1, sequence = 0;  // The last incarnation.
 
  private:
   void start(const StartVm& work, HostId on);
@@ -89,7 +87,7 @@ class FakeCluster {
   std::vector<HostView> hosts_;
   std::map<std::string, DesiredResource> desired_;
   std::map<std::pair<std::string, std::uint32_t>, Observed> copies_;
-  std::map<std::string, std::uint64_t> memory_;  // of each instance, in KiB
+  std::map<std::string, std::uint64_t> memory_;  // By instance, in KiB.
 };
 
 }  // namespace cierzo::test

@@ -1,5 +1,5 @@
-// What holds for every plan, on clusters that random events have happened to. The toy cluster knows
-// the truth, also about hosts that the plan cannot see: that is what starts are checked against.
+// The properties of every plan, after random events. Starts are checked against the fake cluster's
+// true state, which includes the hosts that the planner cannot see.
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
 
@@ -27,7 +27,7 @@ std::shared_ptr<const Resource> make(const Type& type, const std::string& name, 
   resource.type = type.name;
   resource.ensure = ensure;
   resource.on_isolation = on_isolation;
-  resource.priority = name == "vms" ? 1 : 0;  // Not the order of their names.
+  resource.priority = name == "vms" ? 1 : 0;  // Differs from the order of the names.
   int last = 1;
   for (const auto& [role, count] : roles) {
     for (int i = 1; i <= count; ++i) {
@@ -62,7 +62,7 @@ class Chaos {
     declare(0, 0);
   }
 
-  // One thing that happens; the number says which, and to whom.
+  // Applies one event. The number selects its kind and its target.
   void happen(std::uint32_t what) {
     HostView& host = fake.host(host_names[what / 16 % host_count]);
     const std::uint32_t which = what / 64;
@@ -118,7 +118,7 @@ class Chaos {
     }
   }
 
-  // Safe whatever was seen. (rules 14, 15, 18)
+  // No start may be unsafe, whatever the planner has seen. (rules 14, 15, 18)
   void check_plan() const {
     const ClusterState cluster = fake.cluster();
     const Plan made = plan(cluster);
@@ -138,12 +138,12 @@ class Chaos {
           std::holds_alternative<Resume>(action.work)) {
         check_alone(action, cluster);
       }
-      // Nothing new is placed on a drained host: only what has its disk there.
+      // A drained host starts only instances whose disk it has.
       const auto* start = std::get_if<StartVm>(&action.work);
       const Observed* disk = fake.find(action.instance.value, host.id);
       RC_ASSERT(!start || host.drain == HostDrain::no || (disk && disk->overlay));
     }
-    // The same bytes, whatever the order in which hosts were heard.
+    // The plan must not depend on the order of the hosts' reports.
     ClusterState other = cluster;
     std::reverse(other.observed.begin(), other.observed.end());
     const Plan again = plan(other);
@@ -151,7 +151,7 @@ class Chaos {
     RC_ASSERT(printed(cluster, plan(cluster)) == printed(cluster, made));
   }
 
-  // Once everything is well, the plan comes to an end and what is declared is there, once.
+  // After all faults have ended, the plans converge and each instance runs exactly once.
   void check_end() {
     for (const char* name : host_names) {
       HostView& host = fake.host(name);
@@ -169,7 +169,7 @@ class Chaos {
       if (made.actions.empty() && !made.requeue_at) break;
       for (const Action& action : made.actions) fake.perform(action);
       fake.store(made);
-      fake.now += std::chrono::minutes(6);  // longer than any back-off
+      fake.now += std::chrono::minutes(6);  // Longer than any backoff.
     }
     const ClusterState cluster = fake.cluster();
     RC_ASSERT(printed(cluster, made).find("failed") == std::string::npos);
@@ -181,7 +181,7 @@ class Chaos {
       }
     }
     for (const Observed& seen : cluster.observed) RC_ASSERT(declared(cluster, seen.name));
-    // There is room on other hosts for all that may leave a drained one.
+    // The other hosts have capacity for every VM that can be evacuated.
     for (const Leaving& one : made.leaving) {
       RC_ASSERT(one.state == Leaving::State::blocked);
       RC_ASSERT(cluster.hosts[one.host.value - 1].drain == HostDrain::keep_disks);
@@ -206,12 +206,13 @@ class Chaos {
     return false;
   }
 
-  // No other copy may run: hidden ones count, those of a lost host only where they run on.
+  // No other VM may run. Hidden VMs count, and so do those that keep running on a lost host.
   void check_alone(const Action& action, const ClusterState& cluster) const {
     for (const HostView& host : cluster.hosts) {
       const Observed* copy = fake.find(action.instance.value, host.id);
       if (!copy) continue;
-      RC_ASSERT(host.state != HostState::stopped || !copy->overlay);  // its disk will be back
+      // A stopped host will return with its disk.
+      RC_ASSERT(host.state != HostState::stopped || !copy->overlay);
       if (copy->presence != Presence::present) continue;
       if (host.id == action.on && std::holds_alternative<Resume>(action.work)) continue;
       const bool runs_on =
@@ -222,9 +223,10 @@ class Chaos {
 
   void set_state(HostView& host, HostState state, bool proven) {
     if (host.state == HostState::lost && state != HostState::lost) {
-      for (Observed* copy : on(host)) copy->run = RunState::paused;  // its guard did that
+      for (Observed* copy : on(host)) copy->run = RunState::paused;  // The guard pauses them.
     }
-    if (host.state == HostState::stopped && state == HostState::lost) return;  // never by time
+    // A stopped host is never lost by timeout.
+    if (host.state == HostState::stopped && state == HostState::lost) return;
     if (state == HostState::lost || state == HostState::stopped) drop_commands(host);
     host.state = state;
     host.fencing_status = proven ? FencingStatus::proven : FencingStatus::lease_expired;
@@ -266,7 +268,7 @@ class Chaos {
     if (!all.empty()) fake.reboot_guest(*all[which % all.size()]);
   }
 
-  // One host at a time, or none.
+  // At most one host at a time.
   void drain(HostView& host, std::uint32_t which) {
     for (const char* name : host_names) fake.host(name).drain = HostDrain::no;
     if (which % 3 != 0) host.drain = which % 3 == 1 ? HostDrain::all : HostDrain::keep_disks;
@@ -301,7 +303,7 @@ class Chaos {
     }
   }
 
-  // Performed in the order sent; a suspect host performs late what it was sent.
+  // Commands run in the order of sending. An unreachable host runs them late.
   void arrive() {
     for (const InFlight& command : fake.in_flight) fake.perform(command.action);
     fake.in_flight.clear();
@@ -322,8 +324,8 @@ TEST(PlanProperties, HoldWhateverHappens) {
   }));
 }
 
-// A cluster that is full, and on which others wait for room: one of each kind has three VMs, of
-// which not all fit. Its hosts keep more memory for themselves by now than when these were started.
+// A full cluster in which instances wait for capacity. Each resource has three VMs, and not all
+// fit. The hosts' reserved memory has grown since the VMs were started.
 class FullCluster {
  public:
   FullCluster() {

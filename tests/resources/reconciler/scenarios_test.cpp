@@ -1,5 +1,4 @@
-// The stories in tests/resources/reconciler/scenarios: what plan() does in each situation that has
-// a name. The commands are explained in scenarios/README.md.
+// Runs the planner's scenarios. scenarios/README.md explains the commands.
 #include <gtest/gtest.h>
 
 #include <sstream>
@@ -87,17 +86,17 @@ class Story {
       return abandon({command.words.at(0)});
     else if (verb == "scale")
       return cluster_.scale(command.words.at(0), {command.options.begin(), command.options.end()});
-    else if (verb == "retype")  // retype RESOURCE start=TEXT | check=TEXT: that script of its type
+    else if (verb == "retype")
       cluster_.retype(command.words.at(0), {command.options.begin(), command.options.end()});
-    else if (verb == "restart-agent")  // As an agent that is restarted does.
+    else if (verb == "restart-agent")
       cluster_.forget_counts(command.words.at(0), command.option("on"));
-    else if (verb == "outputs") {  // says INSTANCE ROLE KEY=VALUE ...: its start does, from now on
+    else if (verb == "outputs") {
       cluster_.says[{{command.words.at(0)}, {command.words.at(1)}}] = {command.options.begin(),
                                                                        command.options.end()};
     } else if (verb == "await")
       cluster_.images_awaited[command.words.at(0)] =
           cluster_.now + std::chrono::seconds(std::stoi(command.words.at(1)));
-    else if (verb == "maintenance")  // of the whole cluster
+    else if (verb == "maintenance")
       cluster_.maintenance = command.words.at(0) == "on";
     else if (verb == "pass")
       cluster_.now += std::chrono::seconds(std::stoi(command.words.at(0)));
@@ -152,7 +151,7 @@ class Story {
           all.push_back(Value{Array{word(range), word(image)}, {}});
         }
         value.data = all;
-      } else if (name.find('.') != name.npos) {  // ROLE.affinity and the like: below.
+      } else if (name.find('.') != name.npos) {  // add_rules() handles these.
         continue;
       } else if (name == "pool") {
         Array all;
@@ -179,8 +178,7 @@ class Story {
     return text;
   }
 
-  // ROLE.anti_affinity=required, ROLE.anti_affinity=NAME,..., ROLE.affinity=ROLE,...: with what
-  // ROLE= has.
+  // Adds the options ROLE.anti_affinity and ROLE.affinity to the role's declaration.
   static void add_rules(const Command& c, manifests::Declaration& declaration) {
     for (manifests::Entry& entry : declaration.attributes) {
       manifests::Hash rules;
@@ -204,13 +202,13 @@ class Story {
     }
   }
 
-  // Its entry of the catalog is there, but cannot be read; `declare` mends it.
+  // Makes the resource's catalog entry unreadable, until it is declared again.
   void garble(const std::string& resource) {
     cluster_.forget(resource);
     cluster_.unreadable.insert(ResourceName{resource});
   }
 
-  // What was made until now is of the former cluster. (rule 22)
+  // Recovers the cluster. All existing VMs then predate the recovery. (rule 22)
   void recover() {
     ++cluster_.term;
     cluster_.recovered = Recovered{{cluster_.term, HostId{1}}, {}};
@@ -276,7 +274,7 @@ class Story {
     return text.empty() ? "nothing to move\n" : text;
   }
 
-  // The next one of these begins to move.
+  // Begins the first move that rebalancing suggests.
   std::string move() {
     const std::vector<RebalanceMove> better = cierzo::rebalance(cluster_.cluster());
     if (better.empty()) return "nothing to move\n";
@@ -346,11 +344,11 @@ class Story {
         host.state = states.at(value);
       else if (name == "fencing")
         host.fencing_status = fencing_statuses.at(value);
-      else if (name == "confirmed")  // by an administrator, which proves everything
+      else if (name == "confirmed")
         host.confirmed_lost = set_fenced(host, value == "yes");
-      else if (name == "released")  // so many seconds from now
+      else if (name == "released")
         host.disks_released_at = cluster_.now + std::chrono::seconds(std::stoi(value));
-      else if (name == "unguarded")  // and silent: proof is due so many seconds from now
+      else if (name == "unguarded")
         host.fencing_due = cluster_.now + std::chrono::seconds(std::stoi(value));
       else if (name == "drain")
         host.drain = value == "no"           ? HostDrain::no
@@ -358,11 +356,11 @@ class Story {
                                              : HostDrain::all;
       else if (name == "maintenance")
         host.maintenance = value == "yes";
-      else if (name == "migrates")  // yes, or why not
+      else if (name == "migrates")
         host.migrates = (host.migration_problem = value == "yes" ? "" : value).empty();
-      else if (name == "memory")  // MiB, for its VMs: what runs there may have more by now
+      else if (name == "memory")
         host.capacity.memory_total_kib = host.capacity.memory_free_kib = std::stoull(value) * 1024;
-      else if (name == "reserved")  // MiB, for the host itself
+      else if (name == "reserved")
         host.capacity.memory_reserved_kib = std::stoull(value) * 1024;
       else if (name == "inventory")
         host.inventory_known = value == "yes";
@@ -384,8 +382,7 @@ class Story {
     }
   }
 
-  // content=IMAGE:DIGEST, it has been read (DIGEST `overlay`: it is one); copying=IMAGE:PERCENT;
-  // failed=IMAGE, once more and just now. Images have 1 GiB.
+  // Handles the options `content`, `copying` and `failed`. Every image has 1 GiB.
   void set_image(HostView& host, const std::string& what, const std::string& value) {
     const std::string image = value.substr(0, value.find(':'));
     const std::string rest = value.substr(std::min(value.size(), image.size() + 1));
@@ -411,7 +408,6 @@ class Story {
     return proven;
   }
 
-  // blackout missing=HOST declared=RESOURCE,...: just now
   void black_out(const Command& c) {
     cluster_.outage =
         FullOutage{{cluster_.host(c.option("missing")).id}, {}, cluster_.now + boot_grace_period};
@@ -420,7 +416,6 @@ class Story {
     }
   }
 
-  // limit brake=SHARE starts=N reserve=HOSTS copies=slow: of images; they take time
   void set_limits(const Command& c) {
     cluster_.mass_failure_share = std::stod(c.option("mass-failure", "0.5"));
     cluster_.starts_max = std::stoi(c.option("starts", "0"));
@@ -440,7 +435,7 @@ class Story {
       if (name == "run") {
         copy.presence = Presence::present;
         copy.run = runs.at(value);
-      } else if (name == "guard") {  // It holds the copy, in its pause of that number.
+      } else if (name == "guard") {
         copy.paused_under = std::stoull(value);
       } else if (name == "gone") {
         copy.presence = Presence::absent;
@@ -451,28 +446,28 @@ class Story {
         copy.resource.value = value;
       } else if (name == "incarnation") {
         copy.incarnation = {{1, HostId{1}}, std::stoull(value)};
-      } else if (name == "disk") {  // unused: nothing ever ran on it; unknown: it says nothing
+      } else if (name == "disk") {
         copy.disk_unused = value == "unused";
         copy.incarnation = {};
-      } else if (name == "exhausted") {  // Neither restarts nor a reset made that role well there.
+      } else if (name == "exhausted") {
         copy.resets = resets_max;
         copy.roles[RoleName{value}].restarts = restarts_max;
-      } else if (name == "unchecked") {  // No check of that role has ended since its start.
+      } else if (name == "unchecked") {
         copy.roles[RoleName{value}].health = Health::unknown;
       } else if (name == "answers") {
         copy.guest_answers = value == "yes";
         copy.since = cluster_.now;
-      } else if (name == "refuses") {  // Who answers lets nobody in.
+      } else if (name == "refuses") {
         copy.guest_error = value == "yes" ? "ssh to 10.0.0.10: permission denied for root" : "";
-      } else if (name == "unconfigured") {  // So often in vain; the guest may know better.
+      } else if (name == "unconfigured") {
         copy.configure = {std::stoi(value), cluster_.now, "exit status 1: no space left"};
-      } else if (name.starts_with("load.")) {  // load.ROLE=N
+      } else if (name.starts_with("load.")) {
         copy.roles[RoleName{name.substr(5)}].load = std::stoi(value);
       } else if (name == "unknown") {
         copy.presence = Presence::unknown;
-      } else if (name == "arrival") {  // It came while it ran elsewhere: coming, whole
+      } else if (name == "arrival") {
         copy.arrival = value == "whole" ? Arrival::whole : Arrival::coming;
-      } else if (name == "leaves") {  // leaves=HOST:PERCENT; 100: it has left
+      } else if (name == "leaves") {
         const std::string host = value.substr(0, value.find(':'));
         copy.leave.to = cluster_.host(host).id;
         copy.leave.bytes = 1000;
@@ -486,7 +481,6 @@ class Story {
     }
   }
 
-  // retry RESOURCE [INSTANCE]
   std::string reset(const Command& c) {
     const InstanceName only{c.words.size() > 1 ? c.words.at(1) : ""};
     std::string text;
@@ -503,7 +497,6 @@ class Story {
     cluster_.reboot_guest(cluster_.copy(c.words.at(0), c.option("on")));
   }
 
-  // break INSTANCE start=HOST | script=ROLE (or join, leave) | check=ROLE | flap=ROLE
   void set_broken(const Command& c, bool broken) {
     for (const auto& [what, where] : c.options) {
       if (what == "flap") {
