@@ -60,7 +60,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     if (report != nullptr && facts.state == HostState::online) {
       for (const ImageCopy& copy : report->copies) {
         if (report->images.contains(copy.image)) continue;  // The copy has finished.
-        add(copy.under_way ? api::HostReason::image_copy : api::HostReason::image_copy_failed,
+        add(copy.in_progress ? api::HostReason::image_copy : api::HostReason::image_copy_failed,
             describe_copy(copy, node_.members().name(copy.from)));
       }
     }

@@ -177,9 +177,9 @@ Arrival get(wire::Arrival from, Checker& check) {
 
 wire::Leave put(const Leave& from) {
   wire::Leave to;
-  to.set_state(from.state == Leave::State::left        ? wire::LEAVE_LEFT
-               : from.state == Leave::State::under_way ? wire::LEAVE_UNDER_WAY
-                                                       : wire::LEAVE_NONE);
+  to.set_state(from.state == Leave::State::left          ? wire::LEAVE_LEFT
+               : from.state == Leave::State::in_progress ? wire::LEAVE_UNDER_WAY
+                                                         : wire::LEAVE_NONE);
   to.set_to(from.to.value);
   *to.mutable_copy() = codec::put(from.copy);
   to.set_bytes(from.bytes);
@@ -192,7 +192,7 @@ Leave get(const wire::Leave& from, Checker& check) {
   check.require(from.has_copy() && from.state() <= wire::LEAVE_LEFT && from.state() >= 0,
                 "report: invalid migration state");
   Leave to;
-  if (from.state() == wire::LEAVE_UNDER_WAY) to.state = Leave::State::under_way;
+  if (from.state() == wire::LEAVE_UNDER_WAY) to.state = Leave::State::in_progress;
   if (from.state() == wire::LEAVE_LEFT) to.state = Leave::State::left;
   to.to = HostId{from.to()};
   to.copy = codec::get(from.copy(), check);
@@ -284,7 +284,7 @@ wire::ImageCopy put(const ImageCopy& from) {
   to.set_from(from.from.value);
   to.set_bytes(from.bytes);
   to.set_done(from.done);
-  to.set_under_way(from.under_way);
+  to.set_in_progress(from.in_progress);
   *to.mutable_failure() = put(from.failure);
   return to;
 }
@@ -295,7 +295,7 @@ ImageCopy get(const wire::ImageCopy& from, Checker& check) {
           get_host(from.from(), check, "report: an image copy without a source host"),
           from.bytes(),
           from.done(),
-          from.under_way(),
+          from.in_progress(),
           get(from.failure(), check)};
 }
 

@@ -161,12 +161,12 @@ void ImageCopier::tidy() {
   const Time now = executor_.now();
   for (auto at = past_.begin(); at != past_.end();) {
     const auto& [image, copy] = *at;
-    const bool old = now - copy.failure.last >= (copy.under_way ? seen_within : kept_for);
+    const bool old = now - copy.failure.last >= (copy.in_progress ? seen_within : kept_for);
     if (!old || (copy_ && copy_->order.image == image)) {
       ++at;
       continue;
     }
-    if (!copy.under_way) {
+    if (!copy.in_progress) {
       executor_.offload(
           writing, disk_deadline, [&folder = folder_, image = image] { folder.drop(image); },
           [](bool) {});

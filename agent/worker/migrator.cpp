@@ -57,7 +57,7 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
   const InstanceName& name = migrate.instance.name;
   if (!able()) return done({FailureKind::other, "the source host does not support live migration"});
   Leave& leave = leaves_[name];
-  leave = {Leave::State::under_way, migrate.to, migrate.incarnation, 0, 0, leave.failure};
+  leave = {Leave::State::in_progress, migrate.to, migrate.incarnation, 0, 0, leave.failure};
   moves_[name] = {id, migrate, std::move(may_begin), std::move(done), {}, executor_.now()};
   auto bytes = std::make_shared<std::uint64_t>(0);
   call<Outcome>(

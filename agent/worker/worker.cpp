@@ -413,7 +413,7 @@ void Worker::note_run(const InstanceName& name, Local& local) {
   const bool stopped = deps_.guard.stopped_under(name) != 0;
   // A stopped process sends nothing, and is not resumed while a command for it is under way.
   const Leave* leave = stopped ? migrator_.leave(name) : nullptr;
-  if (leave != nullptr && leave->state == Leave::State::under_way) migrator_.abandon(name);
+  if (leave != nullptr && leave->state == Leave::State::in_progress) migrator_.abandon(name);
   const RunState run = stopped ? RunState::paused : local.vm->run;
   const Time now = deps_.executor.now();
   if (local.run == RunState::running && now - local.since > early_end) local.resume = Failure{};

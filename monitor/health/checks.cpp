@@ -24,41 +24,41 @@ bool Checks::Results::alike(int newest) const {
   return count >= newest && ((bits & mask) == 0 || (bits & mask) == mask);
 }
 
-void Checks::set_checks(const SetHealthChecks& attend, Time now) {
+void Checks::set_checks(const SetHealthChecks& action, Time now) {
   std::map<RoleName, Monitored> next;
-  for (const RoleCheck& check : attend.checks) {
-    Monitored attended;
+  for (const RoleCheck& check : action.checks) {
+    Monitored monitored;
     if (const auto before = roles_.find(check.role); before != roles_.end()) {
-      attended = before->second;
-      attended.under_way = false;
+      monitored = before->second;
+      monitored.in_progress = false;
     } else if (check.without_start) {
-      attended.grace_until = now + startup_grace;
+      monitored.grace_until = now + startup_grace;
     }
-    attended.check = check;
-    attended.due = now;
-    next.emplace(check.role, std::move(attended));
+    monitored.check = check;
+    monitored.due = now;
+    next.emplace(check.role, std::move(monitored));
   }
   roles_ = std::move(next);
-  digest_ = attend.digest;
+  digest_ = action.digest;
 }
 
 void Checks::forget(Time now) {
-  for (auto& [role, attended] : roles_) {
-    attended = Monitored{.check = attended.check, .restarts = attended.restarts};
-    if (attended.check.without_start) attended.grace_until = now + startup_grace;
-    attended.due = now;
+  for (auto& [role, monitored] : roles_) {
+    monitored = Monitored{.check = monitored.check, .restarts = monitored.restarts};
+    if (monitored.check.without_start) monitored.grace_until = now + startup_grace;
+    monitored.due = now;
   }
 }
 
 void Checks::started(const RoleName& role, bool because_failing, Time now) {
   const auto found = roles_.find(role);
   if (found == roles_.end()) return;
-  Monitored& attended = found->second;
-  if (because_failing) ++attended.restarts;
-  attended.health = Health::unknown;
-  attended.failures = 0;
-  attended.passing_since.reset();
-  attended.due = now;
+  Monitored& monitored = found->second;
+  if (because_failing) ++monitored.restarts;
+  monitored.health = Health::unknown;
+  monitored.failures = 0;
+  monitored.passing_since.reset();
+  monitored.due = now;
 }
 
 void Checks::forget_restarts(const RoleName& role) {
@@ -68,105 +68,105 @@ void Checks::forget_restarts(const RoleName& role) {
 
 std::vector<RoleCheck> Checks::take_due(const std::set<RoleName>& configured, Time now) {
   std::vector<RoleCheck> due;
-  for (auto& [role, attended] : roles_) {
-    if (attended.under_way || attended.due > now || !configured.contains(role)) continue;
-    attended.under_way = true;
-    due.push_back(attended.check);
+  for (auto& [role, monitored] : roles_) {
+    if (monitored.in_progress || monitored.due > now || !configured.contains(role)) continue;
+    monitored.in_progress = true;
+    due.push_back(monitored.check);
   }
   return due;
 }
 
 std::optional<Time> Checks::next_due(const std::set<RoleName>& configured) const {
   std::optional<Time> next;
-  for (const auto& [role, attended] : roles_) {
-    if (attended.under_way || !configured.contains(role)) continue;
-    next = next ? std::min(*next, attended.due) : attended.due;
+  for (const auto& [role, monitored] : roles_) {
+    if (monitored.in_progress || !configured.contains(role)) continue;
+    next = next ? std::min(*next, monitored.due) : monitored.due;
   }
   return next;
 }
 
 std::set<RoleName> Checks::roles_without_start() const {
   std::set<RoleName> names;
-  for (const auto& [role, attended] : roles_) {
-    if (attended.check.without_start) names.insert(role);
+  for (const auto& [role, monitored] : roles_) {
+    if (monitored.check.without_start) names.insert(role);
   }
   return names;
 }
 
 void Checks::finished(const RoleName& role, const Result& result, Time now) {
   const auto found = roles_.find(role);
-  if (found == roles_.end() || !found->second.under_way) return;
-  Monitored& attended = found->second;
-  attended.under_way = false;
-  attended.due = now + attended.check.every;
-  judge(attended, result, now);
+  if (found == roles_.end() || !found->second.in_progress) return;
+  Monitored& monitored = found->second;
+  monitored.in_progress = false;
+  monitored.due = now + monitored.check.every;
+  evaluate(monitored, result, now);
 }
 
-void Checks::judge(Monitored& attended, const Result& result, Time now) {
+void Checks::evaluate(Monitored& monitored, const Result& result, Time now) {
   if (result.kind == Result::Kind::unanswered) {
-    attended.health = Health::unknown;
-    attended.error = result.text;
-    attended.passing_since.reset();
+    monitored.health = Health::unknown;
+    monitored.error = result.text;
+    monitored.passing_since.reset();
     return;
   }
   const bool failed = result.kind == Result::Kind::failed;
-  if (failed && now < attended.grace_until) {
-    attended.error = result.text;
+  if (failed && now < monitored.grace_until) {
+    monitored.error = result.text;
     return;
   }
-  attended.grace_until = {};
-  attended.results.add(failed);
+  monitored.grace_until = {};
+  monitored.results.add(failed);
   if (failed) {
-    ++attended.failures;
-    attended.error = result.text;
-    attended.passing_since.reset();
+    ++monitored.failures;
+    monitored.error = result.text;
+    monitored.passing_since.reset();
   } else {
-    attended.failures = 0;
-    if (!attended.passing_since) attended.passing_since = now;
+    monitored.failures = 0;
+    if (!monitored.passing_since) monitored.passing_since = now;
   }
-  if (attended.flapping ? attended.results.alike(results_alike)
-                        : attended.results.changes() >= changes_max) {
-    attended.flapping = !attended.flapping;
-    if (!attended.flapping) attended.results = {};
+  if (monitored.flapping ? monitored.results.alike(results_alike)
+                         : monitored.results.changes() >= changes_max) {
+    monitored.flapping = !monitored.flapping;
+    if (!monitored.flapping) monitored.results = {};
   }
-  if (attended.flapping) {
-    attended.health = Health::flapping;
+  if (monitored.flapping) {
+    monitored.health = Health::flapping;
   } else if (!failed) {
-    attended.health = Health::passing;
-    attended.error.clear();
-    if (now - *attended.passing_since >= settled_after(attended.restarts)) attended.restarts = 0;
-  } else if (attended.failures >= attended.check.failures) {
+    monitored.health = Health::passing;
+    monitored.error.clear();
+    if (now - *monitored.passing_since >= settled_after(monitored.restarts)) monitored.restarts = 0;
+  } else if (monitored.failures >= monitored.check.failures) {
     // The threshold also applies to a role that has never passed.
-    attended.health = Health::failing;
-  } else if (attended.health == Health::flapping) {
-    attended.health = Health::unknown;
+    monitored.health = Health::failing;
+  } else if (monitored.health == Health::flapping) {
+    monitored.health = Health::unknown;
   }
 }
 
 void Checks::overtaken(const RoleName& role, Time now) {
   const auto found = roles_.find(role);
   if (found == roles_.end()) return;
-  found->second.under_way = false;
+  found->second.in_progress = false;
   found->second.due = now;
 }
 
 void Checks::describe(std::map<RoleName, RoleObserved>& roles) const {
-  for (const auto& [role, attended] : roles_) {
+  for (const auto& [role, monitored] : roles_) {
     RoleObserved& observed = roles[role];
-    observed.health = attended.health;
+    observed.health = monitored.health;
     // A changing count would cause a new report for every result.
-    observed.failures = attended.flapping ? 0 : attended.failures;
-    observed.restarts = attended.restarts;
-    observed.error = attended.error;
-    observed.passing_since = attended.passing_since.value_or(Time{});
+    observed.failures = monitored.flapping ? 0 : monitored.failures;
+    observed.restarts = monitored.restarts;
+    observed.error = monitored.error;
+    observed.passing_since = monitored.passing_since.value_or(Time{});
   }
 }
 
 bool Checks::all_settled(Time now) const {
   return std::ranges::all_of(roles_, [now](const auto& entry) {
-    const Monitored& attended = entry.second;
-    return attended.health == Health::passing &&
-           now - *attended.passing_since >= settled_after(attended.restarts);
+    const Monitored& monitored = entry.second;
+    return monitored.health == Health::passing &&
+           now - *monitored.passing_since >= settled_after(monitored.restarts);
   });
 }
 

@@ -30,7 +30,7 @@ class Checks {
   };
 
   // Replaces the checks. A role that remains keeps its history. All checks are due at once.
-  void set_checks(const SetHealthChecks& attend, Time now);
+  void set_checks(const SetHealthChecks& action, Time now);
   // Clears the results, because the guest has restarted or is gone.
   void forget(Time now);
   // Notes that `start` has run. The role's health is unknown, and its check is due at once.
@@ -71,7 +71,7 @@ class Checks {
   struct Monitored {
     RoleCheck check;
     Time due{};
-    bool under_way = false;
+    bool in_progress = false;
     Health health = Health::unknown;
     int failures = 0, restarts = 0;
     bool flapping = false;
@@ -80,7 +80,7 @@ class Checks {
     Time grace_until{};   // The end of startup_grace; zero once the check has passed.
     std::string error{};  // The last error while the role is failing or flapping.
   };
-  static void judge(Monitored& attended, const Result& result, Time now);
+  static void evaluate(Monitored& monitored, const Result& result, Time now);
 
   std::map<RoleName, Monitored> roles_;
   std::string digest_;

@@ -116,8 +116,8 @@ void GuestMonitor::ping() {
         if (std::exchange(error_, error) != error) changed_();
         if (answers) return probe();
         if (is_lasting) return turn_after(ping_every_refused);
-        const bool patient = now - answers_since_ < slow_ping_after;
-        turn_after(std::max(patient ? ping_every : ping_every_slow, 2 * took));
+        const bool booting = now - answers_since_ < slow_ping_after;
+        turn_after(std::max(booting ? ping_every : ping_every_slow, 2 * took));
       }));
 }
 
@@ -198,15 +198,15 @@ void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progres
       result.text = "exit status " + std::to_string(progress.exit_code) + ", no output";
     }
   }
-  const auto told = [this, &role] {
+  const auto reported = [this, &role] {
     std::map<RoleName, RoleObserved> roles;
     checks_.describe(roles);
     const RoleObserved& seen = roles[role];
     return std::tuple(seen.health, seen.failures, seen.restarts, all_settled());
   };
-  const auto before = told();
+  const auto before = reported();
   checks_.finished(role, result, executor_.now());
-  if (told() != before) changed_();
+  if (reported() != before) changed_();
 }
 
 void GuestMonitor::run_metrics(const RoleCheck& metrics) {
@@ -307,9 +307,9 @@ void GuestMonitor::learn(const std::string& log, Duration took, bool at_first_qu
   usual_[log] = std::clamp(guess, poll_first, poll_slowest);
 }
 
-void GuestMonitor::set_checks(const SetHealthChecks& attend) {
-  checks_.set_checks(attend, executor_.now());
-  metrics_.set_checks({attend.incarnation, attend.metrics, attend.digest, {}}, executor_.now());
+void GuestMonitor::set_checks(const SetHealthChecks& action) {
+  checks_.set_checks(action, executor_.now());
+  metrics_.set_checks({action.incarnation, action.metrics, action.digest, {}}, executor_.now());
   turn_after(0ms);
 }
 

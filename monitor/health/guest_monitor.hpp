@@ -36,7 +36,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
     start_command(std::move(command), std::move(done));
   }
 
-  void set_checks(const SetHealthChecks& attend);
+  void set_checks(const SetHealthChecks& action);
 
   // These record the effects of commands, so that no probe is needed.
   void configured(const std::string& network_digest);

@@ -59,8 +59,8 @@ std::string Inventory::digest(HostId host) const {
 }
 
 std::vector<Observed> Inventory::observed(const std::vector<HostFacts>& hosts,
-                                          std::vector<Observed> room) const {
-  std::vector<Observed> all = std::move(room);
+                                          std::vector<Observed> recycled) const {
+  std::vector<Observed> all = std::move(recycled);
   std::size_t count = 0;
   const auto add = [&](const Observed& seen) -> Observed& {
     if (count == all.size()) all.emplace_back();
@@ -81,11 +81,11 @@ std::vector<Observed> Inventory::observed(const std::vector<HostFacts>& hosts,
     if (host.state != HostState::stopped) continue;
     for (const InstanceName& name : host.instances_at_stop) {
       if (listed.contains(name)) continue;
-      Observed held;
-      held.name = name;
-      held.host = host.id;
-      held.presence = Presence::unknown;
-      add(held);
+      Observed entry;
+      entry.name = name;
+      entry.host = host.id;
+      entry.presence = Presence::unknown;
+      add(entry);
     }
   }
   all.resize(count);

@@ -34,7 +34,7 @@ class Inventory {
   // The catalog supplies the instances of a stopped host. `recycled` is an earlier result whose
   // memory is reused.
   [[nodiscard]] std::vector<Observed> observed(const std::vector<HostFacts>& hosts,
-                                               std::vector<Observed> room = {}) const;
+                                               std::vector<Observed> recycled = {}) const;
   [[nodiscard]] std::vector<HostView> views(const std::vector<HostFacts>& hosts) const;
 
  private:

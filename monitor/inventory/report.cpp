@@ -56,7 +56,7 @@ class DigestInput {
     add(content.cmdline, content.mode, content.problem);
   }
   void put(const ImageCopy& copy) {
-    add(copy.image, copy.from.value, copy.bytes, copy.done, copy.under_way, copy.failure);
+    add(copy.image, copy.from.value, copy.bytes, copy.done, copy.in_progress, copy.failure);
   }
   void put(const Leave& leave) {
     add(leave.state, leave.to.value, leave.copy, leave.bytes, leave.done, leave.failure);

@@ -116,25 +116,25 @@ void add_resources(Exposition& out, const std::vector<ResourceStatus>& status) {
   }
 }
 
-void add_leader(Exposition& out, const MetricsRegistry& meter) {
-  const auto by_verb = [&out](const char* name, const char* help, const auto& counts) {
+void add_leader(Exposition& out, const MetricsRegistry& registry) {
+  const auto by_action = [&out](const char* name, const char* help, const auto& counts) {
     out.family(name, "counter", help);
-    for (const auto& [verb, count] : counts) {
-      out.sample(static_cast<double>(count), {{"action", verb}});
+    for (const auto& [action_label, count] : counts) {
+      out.sample(static_cast<double>(count), {{"action", action_label}});
     }
   };
-  by_verb("actions_total", "Actions issued by this host as the leader.", meter.actions);
-  by_verb("action_failures_total", "Actions that failed.", meter.failures);
-  by_verb("action_refusals_total", "Actions that a host refused as outdated.", meter.refusals);
+  by_action("actions_total", "Actions issued by this host as the leader.", registry.actions);
+  by_action("action_failures_total", "Actions that failed.", registry.failures);
+  by_action("action_refusals_total", "Actions that a host refused as outdated.", registry.refusals);
   out.family("repairs_total", "counter", "Service restarts, VM resets and VM replacements.");
-  out.sample(static_cast<double>(meter.restarts), {{"kind", "restart"}});
-  out.sample(static_cast<double>(meter.resets), {{"kind", "reset"}});
-  out.sample(static_cast<double>(meter.replacements), {{"kind", "replacement"}});
+  out.sample(static_cast<double>(registry.restarts), {{"kind", "restart"}});
+  out.sample(static_cast<double>(registry.resets), {{"kind", "reset"}});
+  out.sample(static_cast<double>(registry.replacements), {{"kind", "replacement"}});
   out.counter("circuit_breakers_opened_total", "Circuit breakers that have opened.",
-              meter.breakers_opened);
-  out.counter("hosts_lost_total", "Hosts that were declared lost.", meter.hosts_lost);
+              registry.breakers_opened);
+  out.counter("hosts_lost_total", "Hosts that were declared lost.", registry.hosts_lost);
   out.histogram("convergence_seconds", "Time that a resource took to return to its desired state.",
-                meter.convergence);
+                registry.convergence);
 }
 
 }  // namespace cierzo

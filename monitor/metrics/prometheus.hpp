@@ -40,6 +40,6 @@ class Exposition {
 void add_resources(Exposition& out, const std::vector<ResourceStatus>& status);
 
 // Writes the leader's counters.
-void add_leader(Exposition& out, const MetricsRegistry& meter);
+void add_leader(Exposition& out, const MetricsRegistry& registry);
 
 }  // namespace cierzo

@@ -28,8 +28,8 @@ void Lowest::add(Time now, double value) {
   now_ = std::min(now_, value);
 }
 
-void MetricsRegistry::issued(const Action& action, const std::string& verb) {
-  ++actions[verb];
+void MetricsRegistry::issued(const Action& action, const std::string& action_label) {
+  ++actions[action_label];
   const auto* start = std::get_if<StartVm>(&action.work);
   const auto* script = std::get_if<RunScript>(&action.work);
   if (start != nullptr && start->replaces) ++replacements;

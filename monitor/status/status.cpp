@@ -24,7 +24,7 @@ constexpr Duration explain_after = std::chrono::seconds(10);
 class Reporter {
  public:
   Reporter(const ClusterState& cluster, const Plan& plan)
-      : cluster_(cluster), index_(cluster), neighbours_(cluster, index_) {
+      : cluster_(cluster), index_(cluster), affinity_(cluster, index_) {
     for (const Blocked& blocked : plan.blocked) blocked_[blocked.instance.value] = &blocked;
     for (const Leaving& one : plan.leaving) leaving_[one.instance.value] = &one;
     for (const Action& action : plan.actions) planned_[action.instance.value] = &action;
@@ -76,10 +76,10 @@ class Reporter {
   // Adds the surplus instances that still have a VM. They do not affect the resource's state.
   void add_scale_in(const DesiredResource& desired, ResourceStatus& status) {
     if (desired.resource->ensure != Ensure::running) return;
-    for (const auto& [name, idle] : desired.surplus) {
+    for (const auto& [name, surplus] : desired.surplus) {
       const Observed* copy = index_.may_run(name);
       if (!copy) continue;
-      InstanceStatus row{name, idle.roles, idle.address, copy->host, InstanceState::draining};
+      InstanceStatus row{name, surplus.roles, surplus.address, copy->host, InstanceState::draining};
       row.incarnation = copy->incarnation;
       const Action* stops = index_.in_flight<StopVm>(name);
       if (copy->presence == Presence::unknown) {
@@ -91,7 +91,7 @@ class Reporter {
       }
       row.reason = planned_for(row);
       if (row.reason.empty())
-        row.reason = {ReasonCode::scale_in, reconciler::surplus_reason(desired, idle)};
+        row.reason = {ReasonCode::scale_in, reconciler::surplus_reason(desired, surplus)};
       status.instances.push_back(std::move(row));
     }
   }
@@ -288,15 +288,15 @@ class Reporter {
     for (std::size_t i = 0; i < instance.roles.size(); ++i) {
       const RoleName& name = instance.roles[i];
       const RoleObserved& seen = role_of(*copy, name);
-      const bool well = is_started(*desired.type->role(name), *copy, wanted.start_digests[i]) &&
-                        seen.health != Health::failing;
-      if (well && reason.code == ReasonCode::none &&
+      const bool healthy = is_started(*desired.type->role(name), *copy, wanted.start_digests[i]) &&
+                           seen.health != Health::failing;
+      if (healthy && reason.code == ReasonCode::none &&
           is_check_overdue(*desired.type->role(name), *copy)) {
         add(ReasonCode::health_check_pending,
             "the health check of " + name.value + " has not passed yet" +
                 (seen.error.empty() ? "" : ": " + brief(seen.error)));
       }
-      if (well) continue;
+      if (healthy) continue;
       if (!add_failure("start script of " + name.value, seen.start) &&
           seen.health == Health::failing && !std::exchange(check_described, false)) {
         add(ReasonCode::health_check_failed, check_of(name) + " is failing: " + brief(seen.error));
@@ -313,7 +313,7 @@ class Reporter {
       add(ReasonCode::outdated,
           "its host is no longer in its pool; it moves when it is rebalanced or replaced");
     }
-    if (const std::string why = neighbours_.against(instance, copy->host); !why.empty()) {
+    if (const std::string why = affinity_.against(instance, copy->host); !why.empty()) {
       add(ReasonCode::affinity_violated,
           index_.host_name(copy->host) + " " + why + ". To fix it, run: agentctl rebalance");
     }
@@ -383,7 +383,7 @@ class Reporter {
 
   const ClusterState& cluster_;
   StateIndex index_;
-  Affinity neighbours_;
+  Affinity affinity_;
   std::unordered_map<std::string_view, const Blocked*> blocked_;
   std::unordered_map<std::string_view, const Action*> planned_;
   std::unordered_map<std::string_view, const Leaving*> leaving_;

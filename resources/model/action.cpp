@@ -10,7 +10,7 @@ namespace {
 //
 //   loads_host  see loads_host()
 //   progress()  see progress_of()
-//   verb()      see action_name()
+//   name()      see action_name()
 //   label()     the sentence of to_string(); it never has a script's inputs, which hold secrets
 //   key()       see ActionKey::detail
 template <class Kind>
@@ -27,7 +27,7 @@ struct ActionTraits<StartVm> {
   static std::string progress(const StartVm&, const std::string& host) {
     return "starting on " + host;
   }
-  static std::string verb(const StartVm&) { return "start"; }
+  static std::string name(const StartVm&) { return "start"; }
   static std::string label(const StartVm& start, const std::string& vm, const std::string& host) {
     return "start " + vm + (start.new_disk ? " with a new disk on " : " on ") + host;
   }
@@ -40,7 +40,7 @@ struct ActionTraits<StopVm> : WithoutKey {
   static std::string progress(const StopVm&, const std::string& host) {
     return "stopping the VM on " + host;
   }
-  static std::string verb(const StopVm&) { return "stop"; }
+  static std::string name(const StopVm&) { return "stop"; }
   static std::string label(const StopVm& stop, const std::string& vm, const std::string& host) {
     const std::string what = (stop.grace == Duration::zero() ? "destroy " : "stop ") + vm;
     if (!stop.remove_disk) return what + " on " + host;
@@ -55,7 +55,7 @@ struct ActionTraits<RemoveDisk> : WithoutKey {
   static std::string progress(const RemoveDisk&, const std::string& host) {
     return "removing its disk on " + host;
   }
-  static std::string verb(const RemoveDisk&) { return "remove-disk"; }
+  static std::string name(const RemoveDisk&) { return "remove-disk"; }
   static std::string label(const RemoveDisk& remove, const std::string& vm,
                            const std::string& host) {
     const bool erases = remove.disposal == Disposal::erase;
@@ -69,7 +69,7 @@ struct ActionTraits<RestoreDisk> {
   static std::string progress(const RestoreDisk&, const std::string& host) {
     return "restoring its disk on " + host;
   }
-  static std::string verb(const RestoreDisk&) { return "restore-disk"; }
+  static std::string name(const RestoreDisk&) { return "restore-disk"; }
   static std::string label(const RestoreDisk& restore, const std::string& vm,
                            const std::string& host) {
     return "restore disk " + restore.id + " of " + vm + " on " + host;
@@ -81,7 +81,7 @@ template <>
 struct ActionTraits<ResetVm> : WithoutKey {
   static constexpr bool loads_host = true;
   static std::string progress(const ResetVm&, const std::string&) { return "resetting the VM"; }
-  static std::string verb(const ResetVm&) { return "reset"; }
+  static std::string name(const ResetVm&) { return "reset"; }
   static std::string label(const ResetVm&, const std::string& vm, const std::string& host) {
     return "reset " + vm + " on " + host;
   }
@@ -93,7 +93,7 @@ struct ActionTraits<Resume> : WithoutKey {
   static std::string progress(const Resume&, const std::string& host) {
     return "resuming on " + host;
   }
-  static std::string verb(const Resume&) { return "resume"; }
+  static std::string name(const Resume&) { return "resume"; }
   static std::string label(const Resume&, const std::string& vm, const std::string& host) {
     return "resume " + vm + " on " + host;
   }
@@ -105,7 +105,7 @@ struct ActionTraits<Configure> : WithoutKey {
   static std::string progress(const Configure&, const std::string&) {
     return "setting up the guest's network";
   }
-  static std::string verb(const Configure&) { return "configure"; }
+  static std::string name(const Configure&) { return "configure"; }
   static std::string label(const Configure&, const std::string& vm, const std::string& host) {
     return "configure " + vm + " on " + host;
   }
@@ -117,7 +117,7 @@ struct ActionTraits<SetHealthChecks> : WithoutKey {
   static std::string progress(const SetHealthChecks&, const std::string&) {
     return "setting up health checks";
   }
-  static std::string verb(const SetHealthChecks&) { return "set-health-checks"; }
+  static std::string name(const SetHealthChecks&) { return "set-health-checks"; }
   static std::string label(const SetHealthChecks&, const std::string& vm, const std::string& host) {
     return "set health checks of " + vm + " on " + host;
   }
@@ -131,7 +131,7 @@ struct ActionTraits<RunScript> {
     return "running the " + std::string(to_string(run.kind)) + " script " +
            (member.empty() ? "of " + run.role.value : "for " + member);
   }
-  static std::string verb(const RunScript& run) {
+  static std::string name(const RunScript& run) {
     return std::string(to_string(run.kind)) + (run.member.name.value.empty() ? "-role" : "");
   }
   static std::string label(const RunScript& run, const std::string& vm, const std::string& host) {
@@ -154,7 +154,7 @@ struct ActionTraits<ForgetFailures> : WithoutKey {
   static std::string progress(const ForgetFailures&, const std::string&) {
     return "clearing its failure counts";
   }
-  static std::string verb(const ForgetFailures&) { return "clear-failures"; }
+  static std::string name(const ForgetFailures&) { return "clear-failures"; }
   static std::string label(const ForgetFailures& forget, const std::string& vm,
                            const std::string& host) {
     return "clear failure counts of " + forget.role.value + " in " + vm + " on " + host;
@@ -167,7 +167,7 @@ struct ActionTraits<CopyImage> {
   static std::string progress(const CopyImage&, const std::string& host) {
     return "copying its image to " + host;
   }
-  static std::string verb(const CopyImage&) { return "copy-image"; }
+  static std::string name(const CopyImage&) { return "copy-image"; }
   static std::string label(const CopyImage& copy, const std::string&, const std::string& host) {
     return "copy " + copy.image + " to " + host + " from " + copy.from_name;
   }
@@ -180,7 +180,7 @@ struct ActionTraits<MigrateVm> : WithoutKey {
   static std::string progress(const MigrateVm& migrate, const std::string&) {
     return "migrating to " + migrate.to_name;
   }
-  static std::string verb(const MigrateVm&) { return "migrate"; }
+  static std::string name(const MigrateVm&) { return "migrate"; }
   static std::string label(const MigrateVm& migrate, const std::string& vm,
                            const std::string& host) {
     return "migrate " + vm + " to " + migrate.to_name + " from " + host;
@@ -215,7 +215,7 @@ std::string progress_of(const ActionSpec& work, const std::string& host) {
 }
 
 std::string action_name(const ActionSpec& work) {
-  return std::visit([]<class Kind>(const Kind& one) { return ActionTraits<Kind>::verb(one); },
+  return std::visit([]<class Kind>(const Kind& one) { return ActionTraits<Kind>::name(one); },
                     work);
 }
 

@@ -32,9 +32,9 @@ inline constexpr int vcpus_per_cpu = 8;
 
 // Returns the memory to reserve for the kernel, libvirtd and QEMU's overhead: 512 MiB or 5 %,
 // whichever is more. A host with less than 2 GiB reserves 25 %, so that it can still run VMs.
-[[nodiscard]] constexpr std::uint64_t memory_kept_by_default(std::uint64_t machine_kib) {
+[[nodiscard]] constexpr std::uint64_t memory_kept_by_default(std::uint64_t physical_kib) {
   constexpr std::uint64_t usual = 512 * 1024;
-  return std::max(std::min(usual, machine_kib / 4), machine_kib / 20);
+  return std::max(std::min(usual, physical_kib / 4), physical_kib / 20);
 }
 
 struct Share {
@@ -42,19 +42,19 @@ struct Share {
   int cpus = 0;
 };
 
-[[nodiscard]] constexpr Share share_of_vms(const Capacity& capacity, std::uint64_t machine_kib,
-                                           int machine_cpus) {
+[[nodiscard]] constexpr Share share_of_vms(const Capacity& capacity, std::uint64_t physical_kib,
+                                           int physical_cpus) {
   Share share;
   share.cpus =
-      capacity.cpus.value_or(std::max(machine_cpus - capacity.reserved_cpus, 0) * vcpus_per_cpu);
+      capacity.cpus.value_or(std::max(physical_cpus - capacity.reserved_cpus, 0) * vcpus_per_cpu);
   if (capacity.memory_kib) {
     share.memory_kib = *capacity.memory_kib;
     return share;
   }
   const std::uint64_t kept =
-      capacity.reserved_memory_kib.value_or(memory_kept_by_default(machine_kib));
-  share.memory_reserved_kib = std::min(kept, machine_kib);
-  share.memory_kib = machine_kib - share.memory_reserved_kib;
+      capacity.reserved_memory_kib.value_or(memory_kept_by_default(physical_kib));
+  share.memory_reserved_kib = std::min(kept, physical_kib);
+  share.memory_kib = physical_kib - share.memory_reserved_kib;
   return share;
 }
 

@@ -73,7 +73,7 @@ struct Joined {
 struct Leave {
   // `in_progress`: the VM still runs here. `left`: the VM has certainly arrived complete, and at
   // most its old disk remains here.
-  enum class State { none, under_way, left };
+  enum class State { none, in_progress, left };
   State state = State::none;
   HostId to;         // The destination of the last attempt.
   Incarnation copy;  // The VM that has left.
@@ -133,7 +133,7 @@ struct ImageCopy {
   std::string image;
   HostId from;
   std::uint64_t bytes = 0, done = 0;
-  bool under_way = false;
+  bool in_progress = false;
   Failure failure;
   bool operator==(const ImageCopy&) const = default;
 };

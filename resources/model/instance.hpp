@@ -20,7 +20,7 @@ struct Instance : VmSettings {
   std::vector<int> positions;  // For each role, the position of this instance in it (from 1).
   std::string address, mac, image;
   std::string spec_digest;  // The settings that only a restart can change (spec.hpp).
-  bool stateful = false;    // Its disk holds data that exists nowhere else.
+  bool stateful = false;    // Its disk has data that exists nowhere else.
   std::vector<ExternalDisk> external_disks{};
   bool operator==(const Instance&) const = default;
 };

@@ -17,14 +17,14 @@ std::string wait_for_fencing(const HostView& lost, OnIsolation on_isolation) {
              : "host " + lost.name + " is lost; waiting for it to release the shared disk";
 }
 
-std::string under_repair(const HostView& host) {
+std::string lost_in_maintenance(const HostView& host) {
   return "host " + host.name +
          " is lost, but failover is suspended while it is in maintenance. To fail over, run: "
          "agentctl maintenance off " +
          host.name;
 }
 
-std::string held_with(const char* what, const HostView& host) {
+std::string on_stopped_host(const char* what, const HostView& host) {
   return std::string(what) + " is on " + host.name +
          ", whose agent is stopped. Start agentd there, or if the host is powered off, run: "
          "agentctl confirm-lost " +
@@ -123,10 +123,10 @@ StateIndex::StateIndex(const ClusterState& cluster)
     const bool keeps_them = host.state == HostState::stopped ||  //
                             (host.state == HostState::lost && host.maintenance);
     for (const InstanceName& name : host.instances_at_stop) {
-      if (keeps_them) held_.emplace(name.value, &host);
+      if (keeps_them) stopped_with_.emplace(name.value, &host);
     }
     if (host.inventory_known || host.state == HostState::stopped) continue;
-    (host.state == HostState::lost ? silent_lost_ : silent_).push_back(&host);
+    (host.state == HostState::lost ? unreported_lost_ : unreported_).push_back(&host);
   }
   declared_.resize(cluster.observed.size());
   for (const DesiredResource& desired : cluster.desired) {
@@ -221,22 +221,23 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     copies.lost = on;
     copies.lost_seen = true;
     copies.lost_unconfirmed = copies.lost_unconfirmed || !on->confirmed_lost;
-    if (on->maintenance) copies.unknown = under_repair(*on);
+    if (on->maintenance) copies.unknown = lost_in_maintenance(*on);
   } else if (on->state == HostState::stopped) {
     // A disk counts like a VM. A start elsewhere would use an empty disk, and this one would be
     // removed as stale when the host returns.
     if (seen.presence != Presence::absent) {
-      copies.unknown = held_with("the VM", *on);
+      copies.unknown = on_stopped_host("the VM", *on);
     } else if (seen.overlay && storage_traits(instance.disk).managed) {
-      copies.unknown = held_with("its disk", *on);
+      copies.unknown = on_stopped_host("its disk", *on);
     }
   } else if (!answers(*on)) {
     // An entry without a VM or disk is irrelevant. An unanswered start is a command in flight.
     if (seen.presence == Presence::absent && !seen.overlay && seen.arrival == Arrival::no) return;
     copies.unknown = why_unreachable(*on);
     if (on->fencing_due != Time{}) copies.unfenced = on;
-    copies.suspect = copies.suspect || (on->state == HostState::unreachable &&
-                                        on->fencing_due == Time{} && !on->unjoined);
+    copies.on_unreachable_host =
+        copies.on_unreachable_host ||
+        (on->state == HostState::unreachable && on->fencing_due == Time{} && !on->unjoined);
   } else if (seen.presence == Presence::unknown) {
     copies.unknown = "host " + on->name + " cannot determine whether the VM is running";
   } else {
@@ -250,18 +251,20 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
   }
 }
 
-void StateIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) const {
-  if (!silent_.empty())
+void StateIndex::add_unreported_hosts(const Instance& instance, Copies& copies) const {
+  if (!unreported_.empty())
+    copies.unknown = "the VM may be on " + unreported_.front()->name + ": " +
+                     why_unreachable(*unreported_.front());
+  for (const HostView* unreported : unreported_) {
+    if (unreported->fencing_due != Time{}) copies.unfenced = unreported;
+  }
+  if (const auto stopped = stopped_with_.find(instance.name.value);
+      stopped != stopped_with_.end()) {
+    const HostView& host = *stopped->second;
     copies.unknown =
-        "the VM may be on " + silent_.front()->name + ": " + why_unreachable(*silent_.front());
-  for (const HostView* silent : silent_) {
-    if (silent->fencing_due != Time{}) copies.unfenced = silent;
+        host.state == HostState::lost ? lost_in_maintenance(host) : on_stopped_host("the VM", host);
   }
-  if (const auto held = held_.find(instance.name.value); held != held_.end()) {
-    const HostView& host = *held->second;
-    copies.unknown = host.state == HostState::lost ? under_repair(host) : held_with("the VM", host);
-  }
-  for (const HostView* lost : silent_lost_) {
+  for (const HostView* lost : unreported_lost_) {
     if (!copies.lost) copies.lost = lost;
     copies.lost_unconfirmed = copies.lost_unconfirmed || !lost->confirmed_lost;
     if (may_run_on(*lost, instance)) {
@@ -276,14 +279,14 @@ Copies StateIndex::copies(std::size_t resource, std::size_t which) const {
                      cluster_.desired[resource].instances[which]);
 }
 
-Copies StateIndex::copies(const Instance& idle) const {
-  return copies_from(by_name_.first(idle.name.value), idle);
+Copies StateIndex::copies(const Instance& surplus) const {
+  return copies_from(by_name_.first(surplus.name.value), surplus);
 }
 
 // `first` is the index of the instance's first Observed, or npos.
 Copies StateIndex::copies_from(std::size_t first, const Instance& instance) const {
   Copies copies;
-  look_at_silent_hosts(instance, copies);
+  add_unreported_hosts(instance, copies);
   if (first == npos) return copies;
   if (by_name_.next(first) == npos) {  // The common case.
     add_copy(cluster_.observed[first], instance, copies);

@@ -24,7 +24,8 @@ struct Copies {
   const HostView* lost = nullptr;      // A lost host that had the instance, or may have had it.
   bool lost_seen = false;              // That host has reported the instance.
   bool lost_unconfirmed = false;       // The loss of one such host is not confirmed.
-  bool suspect = false;  // It may run on an unreachable host, which will soon be online or lost.
+  bool on_unreachable_host =
+      false;  // It may run on an unreachable host, which will soon be online or lost.
   // The host that must be fenced before the instance can start: a lost one, or an unreachable one
   // without a guard.
   const HostView* unfenced = nullptr;
@@ -81,7 +82,7 @@ class StateIndex {
   // Returns the VMs and disks of cluster.desired[resource].instances[which].
   [[nodiscard]] Copies copies(std::size_t resource, std::size_t which) const;
   // Looks them up by name, which is slower but works for surplus instances.
-  [[nodiscard]] Copies copies(const Instance& idle) const;
+  [[nodiscard]] Copies copies(const Instance& surplus) const;
   // Returns the entries of undeclared instances, by name. VMs precede disks, and the oldest is
   // first, so that it is removed before the evidence that it was replaced.
   [[nodiscard]] std::vector<const Observed*> undeclared() const;
@@ -110,7 +111,7 @@ class StateIndex {
  private:
   [[nodiscard]] Copies copies_from(std::size_t first, const Instance& instance) const;
   void add_copy(const Observed& seen, const Instance& instance, Copies& copies) const;
-  void look_at_silent_hosts(const Instance& instance, Copies& copies) const;
+  void add_unreported_hosts(const Instance& instance, Copies& copies) const;
 
   const ClusterState& cluster_;
   std::unordered_map<std::uint32_t, const HostView*> hosts_;
@@ -119,10 +120,10 @@ class StateIndex {
   std::vector<std::size_t> first_of_;  // The first Observed of each desired instance, or npos.
   std::vector<std::size_t> offsets_;   // Where each resource begins in `first_of_`.
   std::unordered_map<std::string_view, const InFlight*> in_flight_;
-  std::unordered_map<std::string_view, const HostView*> held_;
+  std::unordered_map<std::string_view, const HostView*> stopped_with_;
   // Hosts without a report that are neither lost nor stopped.
-  std::vector<const HostView*> silent_;
-  std::vector<const HostView*> silent_lost_;  // Lost hosts without a report.
+  std::vector<const HostView*> unreported_;
+  std::vector<const HostView*> unreported_lost_;  // Lost hosts without a report.
 };
 
 // Returns the host's position in the instance's pool, or none if it is not in the pool.

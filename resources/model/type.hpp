@@ -88,7 +88,7 @@ struct RoleType {
   std::map<std::string, bool> outputs;
   // The failed starts or restarts after which the circuit breaker opens. Ten take about 20 minutes.
   int max_attempts = 10;
-  // Its disk holds data that exists nowhere else, so its VM is never restarted on an empty disk
+  // Its disk has data that exists nowhere else, so its VM is never restarted on an empty disk
   // unless an administrator asks for it. A manifest can override this (Instance::stateful).
   bool stateful = false;
   // Once one instance is ready, dependent roles do not wait for instances that lack capacity, fail,

@@ -135,9 +135,9 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
     const auto count = [&](const Resource& one) {
       return std::to_string(one.slots.contains(role) ? wanted_count(one, role) : 0) + " in use";
     };
-    const bool told = old != before.slots.end() && now != after.slots.end() &&
-                      (before.count != after.count || before.scaled != after.scaled);
-    if (told) details.compare(role.value, count(before), count(after));
+    const bool counts_changed = old != before.slots.end() && now != after.slots.end() &&
+                                (before.count != after.count || before.scaled != after.scaled);
+    if (counts_changed) details.compare(role.value, count(before), count(after));
   }
   // This list only sets the order. The other built-in attributes follow the placement rules.
   for (const char* name :
@@ -186,7 +186,7 @@ ByName by_name(const DesiredResource& desired) {
 }
 
 // True when the change turns rolling updates on, which restarts VMs that are already outdated.
-bool begins_to_renew(const DesiredResource& before, const DesiredResource& after) {
+bool enables_rolling_update(const DesiredResource& before, const DesiredResource& after) {
   return before.resource->update == Update::manual && after.resource->update == Update::rolling;
 }
 
@@ -202,16 +202,16 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
     to.removes_disks = !shared && !before.instances.empty();
     return;
   }
-  std::vector<std::string> gone, anew, fresh;
+  std::vector<std::string> gone, restarted, on_new_disk;
   const ByName wanted = by_name(after);
   for (const Instance& old : before.instances) {
     const auto now = wanted.find(old.name);
     if (now == wanted.end())
       gone.push_back(old.name.value);
     else if (old.image != now->second->image)
-      fresh.push_back(old.name.value);
+      on_new_disk.push_back(old.name.value);
     else if (old.spec_digest != now->second->spec_digest)
-      anew.push_back(old.name.value);
+      restarted.push_back(old.name.value);
   }
   const bool stops = after.resource->ensure == Ensure::stopped;
   const bool manual = after.resource->update == Update::manual;
@@ -222,13 +222,14 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
     to.effects.push_back(
         (shared ? "VMs to remove: " : "VMs to remove, with their disks retained: ") + listed(gone));
   }
-  if (!anew.empty())
-    to.effects.push_back("VMs to restart on their current disks, " + how + ": " + listed(anew));
-  if (!fresh.empty()) {
+  if (!restarted.empty())
+    to.effects.push_back("VMs to restart on their current disks, " + how + ": " +
+                         listed(restarted));
+  if (!on_new_disk.empty()) {
     to.effects.push_back("VMs to restart on new disks (the old disks are retained), " + how + ": " +
-                         listed(fresh));
+                         listed(on_new_disk));
   }
-  if (begins_to_renew(before, after) && !stops)
+  if (enables_rolling_update(before, after) && !stops)
     to.effects.push_back("VMs that are already outdated will also be restarted, one at a time");
 }
 
@@ -267,7 +268,7 @@ std::vector<std::string> instances_losing_disks(const DesiredResource& before,
   for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent || seen.overlay) with_disk.insert(seen.name.value);
     const std::string image = image_of(seen.spec_digest);
-    if (begins_to_renew(before, after) && !image.empty()) images[seen.name.value] = image;
+    if (enables_rolling_update(before, after) && !image.empty()) images[seen.name.value] = image;
   }
   ByName old = by_name(before), all = by_name(after);
   for (const auto& [name, surplus] : before.surplus) old.emplace(name, &surplus);

@@ -18,7 +18,7 @@ struct Difference {
 // `before` is null for a new resource.
 [[nodiscard]] Difference difference(const DesiredResource* before, const DesiredResource& after);
 
-// The instances that the change would start on a new disk although their disk holds data: they are
+// The instances that the change would start on a new disk although their disk has data: they are
 // stateful or on a shared disk, and get another image or another kind of disk.
 [[nodiscard]] std::vector<std::string> instances_losing_disks(const DesiredResource& before,
                                                               const DesiredResource& after,

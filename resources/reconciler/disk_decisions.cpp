@@ -164,20 +164,20 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
             "go back to that image: agentctl rollback " + instance.resource.value};
   }
   const StateIndex index(cluster);
-  CapacityLedger rooms(cluster, index);
+  CapacityLedger ledger(cluster, index);
   // The VM must not be shut down if it could not start again.
   const Observed* vm = index.copies(instance).right();
   const bool needs_capacity =
       found.desired->resource->ensure == Ensure::running && (!vm || vm->host != host->id);
-  Reason problem = rooms.storage_problem(instance, *host);
+  Reason problem = ledger.storage_problem(instance, *host);
   if (problem.empty() && needs_capacity) {
-    problem = cannot_take(for_return(*rooms.of(host->id)), instance);
+    problem = cannot_take(for_return(*ledger.of(host->id)), instance);
   }
   if (!problem.empty()) {
     return {Verdict::refused, on_host + problem.text,
             "fix that on " + host->name + ", then try again"};
   }
-  DiskRecord record = rooms.records().of(instance);
+  DiskRecord record = ledger.records().of(instance);
   if (!record.restore.empty() && record.restore != id) {
     return {Verdict::refused, "disk " + record.restore + " of " + name.value + " is being restored",
             "wait for that restore to finish; see: agentctl disk list " + name.value};

@@ -5,12 +5,12 @@ namespace {
 
 constexpr std::size_t names_shown_max = 8;  // The rest is in `agentctl hosts`.
 
-std::string reason_of(const MassFailure& brake, const std::vector<std::string>& names) {
+std::string reason_of(const MassFailure& failure, const std::vector<std::string>& names) {
   std::string listed;
   for (std::size_t i = 0; i < names.size() && i < names_shown_max; ++i) listed += " " + names[i];
   if (names.size() > names_shown_max) listed += " ...";
-  return "mass-failure protection has suspended failover: " + std::to_string(brake.gone) + " of " +
-         std::to_string(brake.known) + " hosts are lost or unreachable. If " +
+  return "mass-failure protection has suspended failover: " + std::to_string(failure.gone) +
+         " of " + std::to_string(failure.known) + " hosts are lost or unreachable. If " +
          (names.size() == 1 ? "the host is" : "they are") +
          " powered off, run: agentctl confirm-lost" + listed;
 }

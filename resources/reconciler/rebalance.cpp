@@ -13,11 +13,11 @@ namespace {
 
 // Limits the evaluations of instances and hosts, so that the leader is busy for at most about 50
 // ms.
-constexpr std::size_t looks_max = 200'000;
+constexpr std::size_t evaluations_max = 200'000;
 // A smaller difference in memory usage between two hosts is not worth a move.
 constexpr double uneven = 0.1;
 
-struct Tenant {
+struct Placed {
   const DesiredResource* desired = nullptr;
   const Instance* instance = nullptr;
   Incarnation copy;
@@ -32,9 +32,9 @@ struct Tenant {
 // The goals of a move, in order of precedence.
 enum class Aim { rule, spread, pool, fullness };
 
-double fullness(const FreeCapacity& room) {
-  const auto total = static_cast<double>(room.host->capacity.memory_total_kib);
-  return total <= 0 ? 1 : 1 - static_cast<double>(room.memory_free_kib) / total;
+double fullness(const FreeCapacity& capacity) {
+  const auto total = static_cast<double>(capacity.host->capacity.memory_total_kib);
+  return total <= 0 ? 1 : 1 - static_cast<double>(capacity.memory_free_kib) / total;
 }
 
 std::string percent(double share) {
@@ -44,33 +44,33 @@ std::string percent(double share) {
 class Balance {
  public:
   explicit Balance(const ClusterState& cluster)
-      : cluster_(cluster), index_(cluster), rooms_(cluster, index_) {
+      : cluster_(cluster), index_(cluster), ledger_(cluster, index_) {
     for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
       if (cluster.desired[i].resource->ensure != Ensure::running) continue;
       for (std::size_t which = 0; which < cluster.desired[i].instances.size(); ++which)
         add(i, which);
     }
     // VMs that keep their disk come first, then the largest, so that fewer have to move.
-    std::ranges::stable_sort(tenants_, {}, [](const Tenant& one) {
+    std::ranges::stable_sort(placed_, {}, [](const Placed& one) {
       return std::tuple(!storage_traits(one.instance->disk).survives_host_loss && !one.live_from,
                         ~one.instance->memory_kib);
     });
   }
 
   std::vector<RebalanceMove> make() {
-    while (looks_ < looks_max && (improve(Aim::rule) || improve(Aim::spread) ||
-                                  improve(Aim::pool) || improve(Aim::fullness))) {
+    while (evaluations_ < evaluations_max && (improve(Aim::rule) || improve(Aim::spread) ||
+                                              improve(Aim::pool) || improve(Aim::fullness))) {
     }
     return std::move(moves_);
   }
 
   std::vector<std::string> broken() const {
     std::vector<std::string> lines;
-    for (const Tenant& tenant : tenants_) {
-      const std::string why = rooms_.neighbours().against(*tenant.instance, tenant.on);
-      const std::string host = index_.host_name(tenant.on);
+    for (const Placed& placed : placed_) {
+      const std::string why = ledger_.affinity().against(*placed.instance, placed.on);
+      const std::string host = index_.host_name(placed.on);
       if (why.empty()) continue;
-      lines.push_back(tenant.instance->name.value + " on " + host + " is misplaced: " + host + " " +
+      lines.push_back(placed.instance->name.value + " on " + host + " is misplaced: " + host + " " +
                       why);
     }
     return lines;
@@ -78,10 +78,10 @@ class Balance {
 
   [[nodiscard]] std::vector<std::string> bound_by_storage() const {
     std::vector<std::string> lines;
-    for (const Tenant& tenant : tenants_) {
-      const std::string why = rooms_.why_storage_binds(*tenant.instance, tenant.on);
+    for (const Placed& placed : placed_) {
+      const std::string why = ledger_.why_storage_binds(*placed.instance, placed.on);
       if (why.empty()) continue;
-      lines.push_back(tenant.instance->name.value + " stays on " + index_.host_name(tenant.on) +
+      lines.push_back(placed.instance->name.value + " stays on " + index_.host_name(placed.on) +
                       ": " + why);
     }
     return lines;
@@ -91,57 +91,57 @@ class Balance {
   void add(std::size_t resource, std::size_t which) {
     const DesiredResource& desired = cluster_.desired[resource];
     const Instance& instance = desired.instances[which];
-    const auto on = seat_of(index_, desired, resource, which);
-    if (!on || !rooms_.of(*on)) return;
+    const auto on = current_host(index_, desired, resource, which);
+    if (!on || !ledger_.of(*on)) return;
     const Copies copies = index_.copies(resource, which);
     const Observed* copy = copies.right();
-    Tenant tenant{&desired, &instance, {}, *on, copies.tried, true};
-    ++siblings_[{instance.resource, tenant.role()}][*on];
+    Placed placed{&desired, &instance, {}, *on, copies.tried, true};
+    ++siblings_[{instance.resource, placed.role()}][*on];
     if (copy) {
-      const HostView& host = *rooms_.of(*on)->host;
-      const bool well = copy->run == RunState::running && copies.unknown.empty() &&
-                        copies.disks.empty() && !index_.in_flight(instance.name) &&
-                        std::ranges::none_of(copy->roles, [](const auto& role) {
-                          return role.second.health == Health::failing;
-                        });
+      const HostView& host = *ledger_.of(*on)->host;
+      const bool healthy = copy->run == RunState::running && copies.unknown.empty() &&
+                           copies.disks.empty() && !index_.in_flight(instance.name) &&
+                           std::ranges::none_of(copy->roles, [](const auto& role) {
+                             return role.second.health == Health::failing;
+                           });
       const bool free = !has_local_data(instance);
-      tenant.copy = copy->incarnation;
-      if (reconciler::can_migrate(host, instance, *copy)) tenant.live_from = &host;
-      tenant.only_live = !free;
-      tenant.stays =
-          !well || (!free && !tenant.live_from) || host.maintenance || host.drain != HostDrain::no;
+      placed.copy = copy->incarnation;
+      if (reconciler::can_migrate(host, instance, *copy)) placed.live_from = &host;
+      placed.only_live = !free;
+      placed.stays = !healthy || (!free && !placed.live_from) || host.maintenance ||
+                     host.drain != HostDrain::no;
     }
-    tenants_.push_back(tenant);
+    placed_.push_back(placed);
   }
 
   // True when another instance on the host has an affinity to this one.
-  [[nodiscard]] bool is_followed(const Tenant& tenant) const {
-    const auto& rules = tenant.desired->resource->rules;
+  [[nodiscard]] bool is_followed(const Placed& placed) const {
+    const auto& rules = placed.desired->resource->rules;
     if (rules.empty()) return false;
-    return std::ranges::any_of(tenants_, [&](const Tenant& other) {
-      if (other.desired != tenant.desired || other.on != tenant.on) return false;
+    return std::ranges::any_of(placed_, [&](const Placed& other) {
+      if (other.desired != placed.desired || other.on != placed.on) return false;
       return std::ranges::any_of(other.instance->roles, [&](const RoleName& role) {
         const auto found = rules.find(role);
-        return found != rules.end() && found->second.affinity.contains(tenant.role());
+        return found != rules.end() && found->second.affinity.contains(placed.role());
       });
     });
   }
 
   // Returns why the instance's host misses this goal; empty if it does not.
-  std::string complaint(const Tenant& tenant, Aim aim) {
-    const FreeCapacity& from = *rooms_.of(tenant.on);
-    const auto rank = pool_rank(*tenant.instance, *from.host);
+  std::string reason_to_move(const Placed& placed, Aim aim) {
+    const FreeCapacity& from = *ledger_.of(placed.on);
+    const auto rank = pool_rank(*placed.instance, *from.host);
     switch (aim) {
       case Aim::rule: {
-        const std::string why = rooms_.neighbours().against(*tenant.instance, tenant.on);
+        const std::string why = ledger_.affinity().against(*placed.instance, placed.on);
         if (!why.empty()) return from.host->name + " " + why;
         return rank ? "" : from.host->name + " is not in its pool";
       }
       case Aim::spread: {
-        const int here = siblings_[{tenant.instance->resource, tenant.role()}][tenant.on];
+        const int here = siblings_[{placed.instance->resource, placed.role()}][placed.on];
         return here < 2 ? ""
                         : from.host->name + " runs " + std::to_string(here) + " " +
-                              tenant.role().value + " instances";
+                              placed.role().value + " instances";
       }
       case Aim::pool:
         return rank.value_or(0) == 0 ? "" : "its pool prefers another host to " + from.host->name;
@@ -153,18 +153,18 @@ class Balance {
     return {};
   }
 
-  bool is_better(const Tenant& tenant, const FreeCapacity& to, Aim aim) {
+  bool is_better(const Placed& placed, const FreeCapacity& to, Aim aim) {
     if (aim == Aim::rule) return true;
-    auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
-    const int here = siblings[tenant.on], there = siblings[to.host->id];
+    auto& siblings = siblings_[{placed.instance->resource, placed.role()}];
+    const int here = siblings[placed.on], there = siblings[to.host->id];
     if (aim == Aim::spread) return here - there >= 2;
     if (there + 1 > here) return false;
-    const FreeCapacity& from = *rooms_.of(tenant.on);
-    const auto rank_here = pool_rank(*tenant.instance, *from.host);
-    const auto rank_there = pool_rank(*tenant.instance, *to.host);
+    const FreeCapacity& from = *ledger_.of(placed.on);
+    const auto rank_here = pool_rank(*placed.instance, *from.host);
+    const auto rank_there = pool_rank(*placed.instance, *to.host);
     if (aim == Aim::pool) return rank_there < rank_here;
     // The move must not reverse the imbalance.
-    const auto size = static_cast<double>(tenant.instance->memory_kib);
+    const auto size = static_cast<double>(placed.instance->memory_kib);
     const double left =
         fullness(from) - size / static_cast<double>(from.host->capacity.memory_total_kib);
     const double got =
@@ -172,23 +172,25 @@ class Balance {
     return rank_there <= rank_here && fullness(from) - fullness(to) >= uneven && left >= got;
   }
 
-  const FreeCapacity* find(const Tenant& tenant, Aim aim) {
-    PlacementRequest wish{.instance = tenant.instance, .leaves = tenant.on};
-    if (tenant.only_live) wish.live_from = tenant.live_from;
-    const auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
+  const FreeCapacity* find(const Placed& placed, Aim aim) {
+    PlacementRequest request{.instance = placed.instance, .leaves = placed.on};
+    if (placed.only_live) request.live_from = placed.live_from;
+    const auto& siblings = siblings_[{placed.instance->resource, placed.role()}];
     const FreeCapacity* best = nullptr;
     std::tuple<int, std::size_t, double> best_key;
-    for (const FreeCapacity& room : rooms_.all()) {
-      ++looks_;
-      const bool allowed = pool_rank(*tenant.instance, *room.host).has_value() &&
-                           !failed_start(tenant.tried, room.host->id);
-      if (!allowed || !is_better(tenant, room, aim) || !refusal(wish, rooms_, room).empty())
+    for (const FreeCapacity& capacity : ledger_.all()) {
+      ++evaluations_;
+      const bool allowed = pool_rank(*placed.instance, *capacity.host).has_value() &&
+                           !failed_start(placed.tried, capacity.host->id);
+      if (!allowed || !is_better(placed, capacity, aim) ||
+          !refusal(request, ledger_, capacity).empty())
         continue;
-      const auto count = siblings.find(room.host->id);
+      const auto count = siblings.find(capacity.host->id);
       const std::tuple key{count == siblings.end() ? 0 : count->second,
-                           pool_rank(*tenant.instance, *room.host).value_or(0), fullness(room)};
+                           pool_rank(*placed.instance, *capacity.host).value_or(0),
+                           fullness(capacity)};
       if (best && !(key < best_key)) continue;
-      best = &room;
+      best = &capacity;
       best_key = key;
     }
     return best;
@@ -198,58 +200,58 @@ class Balance {
   // in a large cluster. For memory usage the fullest host goes first, and the pass ends when the
   // order is no longer valid.
   bool improve(Aim aim) {
-    looks_ += tenants_.size();
-    std::vector<Tenant*> order;
-    for (Tenant& tenant : tenants_) {
-      if (!tenant.stays) order.push_back(&tenant);
+    evaluations_ += placed_.size();
+    std::vector<Placed*> order;
+    for (Placed& placed : placed_) {
+      if (!placed.stays) order.push_back(&placed);
     }
     if (aim == Aim::fullness) {
       std::ranges::stable_sort(order, std::greater{},
-                               [&](const Tenant* one) { return fullness(*rooms_.of(one->on)); });
+                               [&](const Placed* one) { return fullness(*ledger_.of(one->on)); });
     }
     const std::size_t before = moves_.size();
     double fullest_that_gave = 0;
-    for (Tenant* tenant : order) {
-      if (looks_ >= looks_max) break;
-      const FreeCapacity& from = *rooms_.of(tenant->on);
+    for (Placed* placed : order) {
+      if (evaluations_ >= evaluations_max) break;
+      const FreeCapacity& from = *ledger_.of(placed->on);
       if (aim == Aim::fullness && fullness(from) < fullest_that_gave) break;
-      std::string why = complaint(*tenant, aim);
-      const FreeCapacity* to = why.empty() ? nullptr : find(*tenant, aim);
-      if (!to || is_followed(*tenant)) continue;
-      move(*tenant, *to, aim, std::move(why));
+      std::string why = reason_to_move(*placed, aim);
+      const FreeCapacity* to = why.empty() ? nullptr : find(*placed, aim);
+      if (!to || is_followed(*placed)) continue;
+      move(*placed, *to, aim, std::move(why));
       fullest_that_gave = std::max(fullest_that_gave, fullness(from));
     }
     return moves_.size() > before;
   }
 
-  void move(Tenant& tenant, const FreeCapacity& to, Aim aim, std::string why) {
-    auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
+  void move(Placed& placed, const FreeCapacity& to, Aim aim, std::string why) {
+    auto& siblings = siblings_[{placed.instance->resource, placed.role()}];
     const HostId there = to.host->id;
-    const PlacementRequest live{.instance = tenant.instance, .live_from = tenant.live_from};
-    const bool runs_on = tenant.live_from && refusal(live, rooms_, to).empty();
+    const PlacementRequest live{.instance = placed.instance, .live_from = placed.live_from};
+    const bool runs_on = placed.live_from && refusal(live, ledger_, to).empty();
     if (aim == Aim::spread)
       why += ", " + to.host->name + " runs " + std::to_string(siblings[there]);
     if (aim == Aim::fullness)
       why += ", " + to.host->name + " is " + percent(fullness(to)) + " full";
-    moves_.push_back({{tenant.instance->name, tenant.copy, tenant.on, there},
+    moves_.push_back({{placed.instance->name, placed.copy, placed.on, there},
                       std::move(why),
-                      !storage_traits(tenant.instance->disk).survives_host_loss && !runs_on,
+                      !storage_traits(placed.instance->disk).survives_host_loss && !runs_on,
                       runs_on});
-    --siblings[tenant.on];
+    --siblings[placed.on];
     ++siblings[there];
-    rooms_.give_back(tenant.on, *tenant.instance);
-    rooms_.take(there, *tenant.instance);
-    tenant.on = there;
-    tenant.stays = true;
+    ledger_.give_back(placed.on, *placed.instance);
+    ledger_.take(there, *placed.instance);
+    placed.on = there;
+    placed.stays = true;
   }
 
   const ClusterState& cluster_;
   StateIndex index_;
-  CapacityLedger rooms_;
-  std::vector<Tenant> tenants_;
+  CapacityLedger ledger_;
+  std::vector<Placed> placed_;
   std::map<std::pair<ResourceName, RoleName>, std::map<HostId, int>> siblings_;
   std::vector<RebalanceMove> moves_;
-  std::size_t looks_ = 0;
+  std::size_t evaluations_ = 0;
 };
 
 }  // namespace

@@ -12,7 +12,7 @@ bool has_role(const Who& who, const RoleName& role) {
 
 // True when a rule's name matches the instance. A plain ROLE belongs to the rule's own resource.
 template <class Other>
-bool means(const std::string& name, const ResourceName& own, const Other& other) {
+bool matches_name(const std::string& name, const ResourceName& own, const Other& other) {
   if (other.resource.value == name) return true;
   const std::string& resource = other.resource.value;
   return std::ranges::any_of(other.roles, [&](const RoleName& role) {
@@ -22,22 +22,22 @@ bool means(const std::string& name, const ResourceName& own, const Other& other)
 
 // True when an anti-affinity rule of `one` matches `other`.
 template <class One, class Other>
-bool shuns(const Resource& resource, const One& one, const Other& other) {
+bool repels(const Resource& resource, const One& one, const Other& other) {
   return std::ranges::any_of(one.roles, [&](const RoleName& role) {
     const auto found = resource.rules.find(role);
     if (found == resource.rules.end()) return false;
     const RoleRules& rules = found->second;
     if (rules.one_per_host && other.resource == one.resource && has_role(other, role)) return true;
     return std::ranges::any_of(rules.anti_affinity, [&](const std::string& name) {
-      return means(name, resource.name, other);
+      return matches_name(name, resource.name, other);
     });
   });
 }
 
 }  // namespace
 
-std::optional<HostId> seat_of(const StateIndex& index, const DesiredResource& desired,
-                              std::size_t resource, std::size_t which) {
+std::optional<HostId> current_host(const StateIndex& index, const DesiredResource& desired,
+                                   std::size_t resource, std::size_t which) {
   // Only a start counts. Other commands may concern an old disk on another host.
   if (const Action* start = index.in_flight<StartVm>(desired.instances[which].name))
     return start->on;
@@ -73,10 +73,10 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
       const Instance& instance = desired.instances[which];
       // The disk of a stopped instance excludes no other instance.
       if (desired.resource->ensure != Ensure::running && !index.may_run(instance.name)) continue;
-      if (const auto on = seat_of(index, desired, i, which)) put(*on, instance);
+      if (const auto on = current_host(index, desired, i, which)) put(*on, instance);
     }
-    for (const auto& [name, idle] : desired.surplus) {
-      if (const Observed* going = index.may_run(name)) put(going->host, idle);
+    for (const auto& [name, surplus] : desired.surplus) {
+      if (const Observed* going = index.may_run(name)) put(going->host, surplus);
     }
   }
 }
@@ -84,26 +84,26 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
 void Affinity::put(HostId on, const Instance& instance) {
   if (!concerned_.contains(instance.resource.value)) return;
   auto& there = on_[on.value];
-  if (std::ranges::count(there, instance.name, &Tenant::name) > 0) return;
+  if (std::ranges::count(there, instance.name, &Placed::name) > 0) return;
   there.push_back({instance.name, instance.resource, instance.roles});
 }
 
 void Affinity::remove(HostId on, const Instance& instance) {
   const auto there = on_.find(on.value);
   if (there == on_.end()) return;
-  std::erase_if(there->second, [&](const Tenant& one) { return one.name == instance.name; });
+  std::erase_if(there->second, [&](const Placed& one) { return one.name == instance.name; });
 }
 
 std::string Affinity::against(const Instance& instance, HostId on) const {
   const auto own = concerned_.find(instance.resource.value);
   if (own == concerned_.end()) return {};
-  static const std::vector<Tenant> nobody;
+  static const std::vector<Placed> nobody;
   const auto found = on_.find(on.value);
   const auto& there = found == on_.end() ? nobody : found->second;
-  for (const Tenant& other : there) {
+  for (const Placed& other : there) {
     if (other.name == instance.name) continue;
-    if (shuns(*own->second, instance, other) ||
-        shuns(*concerned_.at(other.resource.value), other, instance)) {
+    if (repels(*own->second, instance, other) ||
+        repels(*concerned_.at(other.resource.value), other, instance)) {
       return "runs " + other.name.value + ", which violates anti-affinity";
     }
   }
@@ -111,7 +111,7 @@ std::string Affinity::against(const Instance& instance, HostId on) const {
     const auto rules = own->second->rules.find(role);
     if (rules == own->second->rules.end()) continue;
     for (const RoleName& needed : rules->second.affinity) {
-      const auto has_it = [&](const Tenant& other) {
+      const auto has_it = [&](const Placed& other) {
         return other.resource == instance.resource && has_role(other, needed);
       };
       if (!has_role(instance, needed) && std::ranges::none_of(there, has_it)) {

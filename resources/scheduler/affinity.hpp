@@ -28,17 +28,18 @@ class Affinity {
   [[nodiscard]] std::string against(const Instance& instance, HostId on) const;
 
  private:
-  struct Tenant {
+  struct Placed {
     InstanceName name;
     ResourceName resource;
     std::vector<RoleName> roles;
   };
   std::unordered_map<std::string_view, const Resource*> concerned_;  // By name.
-  std::unordered_map<std::uint32_t, std::vector<Tenant>> on_;
+  std::unordered_map<std::uint32_t, std::vector<Placed>> on_;
 };
 
 // Returns the host where a desired instance runs, is starting or has its disk, if any.
-[[nodiscard]] std::optional<HostId> seat_of(const StateIndex& index, const DesiredResource& desired,
-                                            std::size_t resource, std::size_t which);
+[[nodiscard]] std::optional<HostId> current_host(const StateIndex& index,
+                                                 const DesiredResource& desired,
+                                                 std::size_t resource, std::size_t which);
 
 }  // namespace cierzo

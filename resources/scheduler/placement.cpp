@@ -37,8 +37,8 @@ std::string state_problem(const HostView& host) {
 }
 
 // Returns why the host gets no new VMs. Its existing VMs may still restart there.
-std::string closed(const HostView& host, const PlacementRequest* wish = nullptr) {
-  if (wish && wish->leaves == host.id) return "is its current host";
+std::string closed(const HostView& host, const PlacementRequest* request = nullptr) {
+  if (request && request->leaves == host.id) return "is its current host";
   if (host.drain != HostDrain::no) return "is drained";
   return host.maintenance ? "is in maintenance" : "";
 }
@@ -67,20 +67,21 @@ std::string network_problem(const HostView& host, const Instance& instance) {
   return "has no network that contains " + instance.address;
 }
 
-Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
-  const std::uint64_t memory_kept = beside_kept ? room.memory_reserved_kib : 0;
-  const std::uint64_t memory = room.memory_free_kib - std::min(room.memory_free_kib, memory_kept);
+Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance, bool beside_kept) {
+  const std::uint64_t memory_kept = beside_kept ? capacity.memory_reserved_kib : 0;
+  const std::uint64_t memory =
+      capacity.memory_free_kib - std::min(capacity.memory_free_kib, memory_kept);
   if (memory < instance.memory_kib) {
     // The host's reserved memory is mentioned only if it makes the difference.
     return {ReasonCode::insufficient_capacity,
             "has " + mebibytes(memory) + " of free memory but needs " +
                 mebibytes(instance.memory_kib) +
-                (room.memory_returning_kib < memory_kept + instance.memory_kib
+                (capacity.memory_returning_kib < memory_kept + instance.memory_kib
                      ? ""
-                     : " (another " + mebibytes(room.host->capacity.memory_reserved_kib) +
+                     : " (another " + mebibytes(capacity.host->capacity.memory_reserved_kib) +
                            " is reserved for the host)")};
   }
-  const int cpus = std::max(room.cpus_free - (beside_kept ? room.cpus_kept : 0), 0);
+  const int cpus = std::max(capacity.cpus_free - (beside_kept ? capacity.cpus_kept : 0), 0);
   if (cpus < instance.vcpus) {
     return {
         ReasonCode::insufficient_capacity,
@@ -93,40 +94,41 @@ Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool
 using Preference =
     std::tuple<bool, bool, int, int, std::size_t, std::uint64_t, int, std::string_view>;
 
-Preference preference(const PlacementRequest& wish, const FreeCapacity& room, std::size_t rank) {
-  const HostId id = room.host->id;
-  const Failure* failure = failed_start(*wish.tried, id);
+Preference preference(const PlacementRequest& request, const FreeCapacity& capacity,
+                      std::size_t rank) {
+  const HostId id = capacity.host->id;
+  const Failure* failure = failed_start(*request.tried, id);
   const int failures = failure ? failure->count : 0;
-  const auto siblings = wish.siblings->find(id);
-  return {wish.towards.has_value() && wish.towards != id,
-          wish.avoid == id,
+  const auto siblings = request.siblings->find(id);
+  return {request.towards.has_value() && request.towards != id,
+          request.avoid == id,
           failures < starts_before_other_host ? 0 : failures,
-          siblings == wish.siblings->end() ? 0 : siblings->second,
+          siblings == request.siblings->end() ? 0 : siblings->second,
           rank,
-          ~room.memory_free_kib,
-          -room.cpus_free,
-          room.host->name};
+          ~capacity.memory_free_kib,
+          -capacity.cpus_free,
+          capacity.host->name};
 }
 
 // Returns why the host cannot be the destination of a live migration, regardless of its image.
-std::string live_problem(const PlacementRequest& wish, const HostView& host) {
-  if (!wish.live_from || host.migrates) return {};
+std::string live_problem(const PlacementRequest& request, const HostView& host) {
+  if (!request.live_from || host.migrates) return {};
   const std::string& why = host.migration_problem;
   return "does not accept live migrations" + (why.empty() ? "" : ": " + why);
 }
 
 // A live migration copies only the overlay, so both hosts need the same base image.
-std::string other_image(const PlacementRequest& wish, const HostView& host) {
-  const Instance& instance = *wish.instance;
-  if (!wish.live_from || !storage_traits(instance.disk).copied_on_migration) return {};
-  const auto here = wish.live_from->contents.find(instance.image);
+std::string other_image(const PlacementRequest& request, const HostView& host) {
+  const Instance& instance = *request.instance;
+  if (!request.live_from || !storage_traits(instance.disk).copied_on_migration) return {};
+  const auto here = request.live_from->contents.find(instance.image);
   const auto there = host.contents.find(instance.image);
-  const bool known = here != wish.live_from->contents.end() && there != host.contents.end() &&
+  const bool known = here != request.live_from->contents.end() && there != host.contents.end() &&
                      !here->second.files.empty() && !there->second.files.empty();
   if (!known) return "is not known to have the same " + instance.image;
   return digest_of(here->second) == digest_of(there->second)
              ? ""
-             : "has a different " + instance.image + " than " + wish.live_from->name;
+             : "has a different " + instance.image + " than " + request.live_from->name;
 }
 
 // Builds the sentence that names every host and what it lacks.
@@ -161,23 +163,23 @@ class Refusals {
 // Returns the host of the instance's pool that has the smallest key, or nullptr. `key_of` gets a
 // host and its rank in the pool, and returns none for an ineligible host.
 template <class KeyOf>
-const HostView* best_host(const Instance& instance, const CapacityLedger& rooms, KeyOf key_of) {
+const HostView* best_host(const Instance& instance, const CapacityLedger& ledger, KeyOf key_of) {
   const HostView* best = nullptr;
   std::invoke_result_t<KeyOf, const FreeCapacity&, std::size_t> best_key;
-  for (const FreeCapacity& room : rooms.all()) {
-    const auto rank = pool_rank(instance, *room.host);
+  for (const FreeCapacity& capacity : ledger.all()) {
+    const auto rank = pool_rank(instance, *capacity.host);
     if (!rank) continue;
-    const auto key = key_of(room, *rank);
+    const auto key = key_of(capacity, *rank);
     if (!key || (best && !(key < best_key))) continue;
-    best = room.host;
+    best = capacity.host;
     best_key = key;
   }
   return best;
 }
 
-bool is_of_cluster(const std::string& name, const CapacityLedger& rooms) {
-  return std::any_of(rooms.all().begin(), rooms.all().end(), [&](const FreeCapacity& room) {
-    return room.host->name == name || room.host->address == name;
+bool is_of_cluster(const std::string& name, const CapacityLedger& ledger) {
+  return std::any_of(ledger.all().begin(), ledger.all().end(), [&](const FreeCapacity& capacity) {
+    return capacity.host->name == name || capacity.host->address == name;
   });
 }
 
@@ -198,32 +200,32 @@ void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus) {
   cpus_free += cpus;
 }
 
-FreeCapacity for_return(FreeCapacity room) {
-  room.memory_free_kib = room.memory_returning_kib;
-  return room;
+FreeCapacity for_return(FreeCapacity capacity) {
+  capacity.memory_free_kib = capacity.memory_returning_kib;
+  return capacity;
 }
 
 CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& index)
-    : neighbours_(cluster, index), records_(cluster, index) {
-  rooms_.reserve(cluster.hosts.size());
+    : affinity_(cluster, index), records_(cluster, index) {
+  hosts_.reserve(cluster.hosts.size());
   for (const HostView& host : cluster.hosts) {
-    by_id_.emplace(host.id.value, rooms_.size());
-    FreeCapacity& room = rooms_.emplace_back();
-    room.host = &host;
-    room.memory_free_kib = host.capacity.memory_free_kib;
-    room.memory_returning_kib =
+    by_id_.emplace(host.id.value, hosts_.size());
+    FreeCapacity& capacity = hosts_.emplace_back();
+    capacity.host = &host;
+    capacity.memory_free_kib = host.capacity.memory_free_kib;
+    capacity.memory_returning_kib =
         std::max(host.capacity.memory_free_kib, host.capacity.memory_returning_kib);
-    room.cpus_free = host.capacity.cpus_free;
+    capacity.cpus_free = host.capacity.cpus_free;
   }
   for (const InFlight& command : cluster.in_flight) {
     if (!index.host(command.action.on)) continue;
-    FreeCapacity* room = of(command.action.on);
-    if (loads_host(command.action.work)) ++room->actions;
+    FreeCapacity* capacity = of(command.action.on);
+    if (loads_host(command.action.work)) ++capacity->actions;
     if (const auto* start = std::get_if<StartVm>(&command.action.work)) {
       take(command.action.on, start->instance);
     } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {
       // The migration will not finish, and the VM may need that capacity for its restart.
-      if (!reports_progress(room->host)) continue;
+      if (!reports_progress(capacity->host)) continue;
       // The destination counts the VM itself once it has begun to arrive.
       const bool there = std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
         return seen.arrival != Arrival::no && seen.presence == Presence::present &&
@@ -236,7 +238,7 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
 
 FreeCapacity* CapacityLedger::of(HostId id) {
   const auto found = by_id_.find(id.value);
-  return found == by_id_.end() ? nullptr : &rooms_[found->second];
+  return found == by_id_.end() ? nullptr : &hosts_[found->second];
 }
 
 Reason CapacityLedger::storage_problem(const Instance& instance, const HostView& host,
@@ -248,8 +250,8 @@ Reason CapacityLedger::storage_problem(const Instance& instance, const HostView&
 std::string CapacityLedger::why_storage_binds(const Instance& instance, HostId home) const {
   if (instance.external_disks.empty()) return {};
   std::string why;
-  for (const FreeCapacity& room : rooms_) {
-    const HostView& host = *room.host;
+  for (const FreeCapacity& capacity : hosts_) {
+    const HostView& host = *capacity.host;
     if (host.id == home || !StateIndex::answers(host) || !pool_rank(instance, host)) continue;
     const std::string problem = storage_problem(instance, host).text;
     if (problem.empty() || find_unreported(instance, host)) return {};
@@ -259,50 +261,50 @@ std::string CapacityLedger::why_storage_binds(const Instance& instance, HostId h
 }
 
 void CapacityLedger::take(HostId id, const Instance& instance) {
-  FreeCapacity* room = of(id);
-  if (!room) return;
-  room->take(instance.memory_kib, instance.vcpus);
-  neighbours_.put(id, instance);
+  FreeCapacity* capacity = of(id);
+  if (!capacity) return;
+  capacity->take(instance.memory_kib, instance.vcpus);
+  affinity_.put(id, instance);
 }
 
 void CapacityLedger::give_back(HostId id, const Instance& instance) {
-  FreeCapacity* room = of(id);
-  if (!room) return;
-  room->give_back(instance.memory_kib, instance.vcpus);
-  neighbours_.remove(id, instance);
+  FreeCapacity* capacity = of(id);
+  if (!capacity) return;
+  capacity->give_back(instance.memory_kib, instance.vcpus);
+  affinity_.remove(id, instance);
 }
 
 void CapacityLedger::keep(HostId id, const Instance& instance) {
-  FreeCapacity* room = of(id);
-  if (!room) return;
+  FreeCapacity* capacity = of(id);
+  if (!capacity) return;
   kept_ = true;
-  room->memory_reserved_kib += instance.memory_kib;
-  room->cpus_kept += instance.vcpus;
+  capacity->memory_reserved_kib += instance.memory_kib;
+  capacity->cpus_kept += instance.vcpus;
 }
 
 void CapacityLedger::forget_kept() {
   if (!kept_) return;
   kept_ = false;
-  for (FreeCapacity& room : rooms_) {
-    room.memory_reserved_kib = 0;
-    room.cpus_kept = 0;
+  for (FreeCapacity& capacity : hosts_) {
+    capacity.memory_reserved_kib = 0;
+    capacity.cpus_kept = 0;
   }
 }
 
-Reason cannot_take(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
-  const HostView& host = *room.host;
+Reason cannot_take(const FreeCapacity& capacity, const Instance& instance, bool beside_kept) {
+  const HostView& host = *capacity.host;
   Reason problem = state_problem(host).empty() ? image_problem(host, instance.image) : Reason{};
   if (!problem.empty()) return problem;
-  return cannot_take_with_image(room, instance, beside_kept);
+  return cannot_take_with_image(capacity, instance, beside_kept);
 }
 
-Reason cannot_take_with_image(const FreeCapacity& room, const Instance& instance,
+Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& instance,
                               bool beside_kept) {
-  const HostView& host = *room.host;
+  const HostView& host = *capacity.host;
   if (Reason problem = ineligible(state_problem(host)); !problem.empty()) return problem;
   if (Reason problem = ineligible(network_problem(host, instance)); !problem.empty())
     return problem;
-  return capacity_problem(room, instance, beside_kept);
+  return capacity_problem(capacity, instance, beside_kept);
 }
 
 bool could_ever_take(const HostView& host, const Instance& instance) {
@@ -311,12 +313,12 @@ bool could_ever_take(const HostView& host, const Instance& instance) {
          instance.vcpus <= host.capacity.cpus_total;
 }
 
-std::vector<std::string> awaited(const Instance& instance, const CapacityLedger& rooms) {
+std::vector<std::string> awaited(const Instance& instance, const CapacityLedger& ledger) {
   std::vector<std::string> names;
-  for (const FreeCapacity& room : rooms.all()) {
-    const bool open = state_problem(*room.host).empty() && closed(*room.host).empty();
-    if (!open || !pool_rank(instance, *room.host)) continue;
-    if (!has_answered(*room.host, instance.image)) names.push_back(room.host->name);
+  for (const FreeCapacity& capacity : ledger.all()) {
+    const bool open = state_problem(*capacity.host).empty() && closed(*capacity.host).empty();
+    if (!open || !pool_rank(instance, *capacity.host)) continue;
+    if (!has_answered(*capacity.host, instance.image)) names.push_back(capacity.host->name);
   }
   return names;
 }
@@ -352,81 +354,83 @@ const Failure* failed_start(const std::vector<const Observed*>& tried, HostId ho
   return nullptr;
 }
 
-Reason refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
-               const FreeCapacity& room) {
-  Reason why = ineligible(closed(*room.host, &wish));
+Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
+               const FreeCapacity& capacity) {
+  Reason why = ineligible(closed(*capacity.host, &request));
   // Storage comes before a missing base image or a lack of memory: fixing those would not help.
-  const Instance& instance = *wish.instance;
+  const Instance& instance = *request.instance;
   const bool lacks_shared_image =
-      !storage_traits(instance.disk).managed && !room.host->images.contains(instance.image);
-  if (why.empty() && state_problem(*room.host).empty() && !lacks_shared_image) {
-    why = rooms.storage_problem(instance, *room.host, wish.live_from != nullptr);
+      !storage_traits(instance.disk).managed && !capacity.host->images.contains(instance.image);
+  if (why.empty() && state_problem(*capacity.host).empty() && !lacks_shared_image) {
+    why = ledger.storage_problem(instance, *capacity.host, request.live_from != nullptr);
   }
-  if (why.empty()) why = ineligible(live_problem(wish, *room.host));
-  const bool returns = wish.home == room.host->id && !wish.live_from;
+  if (why.empty()) why = ineligible(live_problem(request, *capacity.host));
+  const bool returns = request.home == capacity.host->id && !request.live_from;
   if (why.empty()) {
-    why = cannot_take(returns ? for_return(room) : room, *wish.instance, wish.beside_kept);
+    why = cannot_take(returns ? for_return(capacity) : capacity, *request.instance,
+                      request.beside_kept);
   }
-  if (why.empty()) why = ineligible(other_image(wish, *room.host));
+  if (why.empty()) why = ineligible(other_image(request, *capacity.host));
   if (!why.empty()) return why;
-  why.text = rooms.neighbours().against(*wish.instance, room.host->id);
+  why.text = ledger.affinity().against(*request.instance, capacity.host->id);
   if (!why.empty()) why.code = ReasonCode::affinity_unsatisfied;
   return why;
 }
 
-Placement place(const PlacementRequest& wish, const CapacityLedger& rooms) {
-  const Instance& instance = *wish.instance;
+Placement place(const PlacementRequest& request, const CapacityLedger& ledger) {
+  const Instance& instance = *request.instance;
   Refusals refusals;
   for (const std::string& name : instance.pool) {
-    if (is_of_cluster(name, rooms)) continue;
+    if (is_of_cluster(name, ledger)) continue;
     refusals.add(name, {ReasonCode::unknown_pool_host, "is in its pool but not in the cluster"});
   }
-  const auto key_of = [&](const FreeCapacity& room, std::size_t rank) -> std::optional<Preference> {
-    const Reason why = refusal(wish, rooms, room);
-    if (why.empty()) return preference(wish, room, rank);
-    refusals.add(room.host->name, why);
+  const auto key_of = [&](const FreeCapacity& capacity,
+                          std::size_t rank) -> std::optional<Preference> {
+    const Reason why = refusal(request, ledger, capacity);
+    if (why.empty()) return preference(request, capacity, rank);
+    refusals.add(capacity.host->name, why);
     return std::nullopt;
   };
-  const HostView* best = best_host(instance, rooms, key_of);
+  const HostView* best = best_host(instance, ledger, key_of);
   if (!best) return {.reason = {refusals.code(), refusals.text()}};
-  const Failure* failure = failed_start(*wish.tried, best->id);
+  const Failure* failure = failed_start(*request.tried, best->id);
   if (!failure) return {best, {}, {}};
   return {best, due(*failure), {ReasonCode::backoff, failure->error}};
 }
 
-const HostView* place_copy(const PlacementRequest& wish, const CapacityLedger& rooms) {
-  const Instance& instance = *wish.instance;
+const HostView* place_copy(const PlacementRequest& request, const CapacityLedger& ledger) {
+  const Instance& instance = *request.instance;
   using Key = std::optional<std::tuple<bool, bool, int, Preference>>;
-  return best_host(instance, rooms, [&](const FreeCapacity& room, std::size_t rank) -> Key {
-    const HostView& host = *room.host;
-    if (host.images.contains(instance.image) || !closed(host, &wish).empty() ||
-        !live_problem(wish, host).empty() ||
-        !rooms.storage_problem(instance, host, wish.live_from != nullptr).empty() ||
-        !cannot_take_with_image(room, instance, wish.beside_kept).empty() ||
-        !rooms.neighbours().against(instance, host.id).empty()) {
+  return best_host(instance, ledger, [&](const FreeCapacity& capacity, std::size_t rank) -> Key {
+    const HostView& host = *capacity.host;
+    if (host.images.contains(instance.image) || !closed(host, &request).empty() ||
+        !live_problem(request, host).empty() ||
+        !ledger.storage_problem(instance, host, request.live_from != nullptr).empty() ||
+        !cannot_take_with_image(capacity, instance, request.beside_kept).empty() ||
+        !ledger.affinity().against(instance, host.id).empty()) {
       return std::nullopt;
     }
     const ImageCopy* copy = copy_to(host, instance.image);
     const bool busy = std::ranges::any_of(host.copies, [&](const ImageCopy& other) {
-      return other.under_way && other.image != instance.image;
+      return other.in_progress && other.image != instance.image;
     });
-    return std::tuple(!copy || !copy->under_way, busy, copy ? copy->failure.count : 0,
-                      preference(wish, room, rank));
+    return std::tuple(!copy || !copy->in_progress, busy, copy ? copy->failure.count : 0,
+                      preference(request, capacity, rank));
   });
 }
 
-const HostView* place_later(const PlacementRequest& wish, const CapacityLedger& rooms) {
-  const Instance& instance = *wish.instance;
+const HostView* place_later(const PlacementRequest& request, const CapacityLedger& ledger) {
+  const Instance& instance = *request.instance;
   using Key = std::optional<std::tuple<bool, bool, Preference>>;
-  return best_host(instance, rooms, [&](const FreeCapacity& room, std::size_t rank) -> Key {
-    if (!closed(*room.host, &wish).empty() || !could_ever_take(*room.host, instance) ||
-        !rooms.storage_problem(instance, *room.host).empty() ||
-        !rooms.neighbours().against(instance, room.host->id).empty()) {
+  return best_host(instance, ledger, [&](const FreeCapacity& capacity, std::size_t rank) -> Key {
+    if (!closed(*capacity.host, &request).empty() || !could_ever_take(*capacity.host, instance) ||
+        !ledger.storage_problem(instance, *capacity.host).empty() ||
+        !ledger.affinity().against(instance, capacity.host->id).empty()) {
       return std::nullopt;
     }
-    return std::tuple(!room.host->images.contains(instance.image),
-                      !capacity_problem(room, instance, true).empty(),
-                      preference(wish, room, rank));
+    return std::tuple(!capacity.host->images.contains(instance.image),
+                      !capacity_problem(capacity, instance, true).empty(),
+                      preference(request, capacity, rank));
   });
 }
 

@@ -31,7 +31,7 @@ struct FreeCapacity {
 };
 
 // Returns the capacity for a VM that restarts on its host, which may use the reserved memory.
-[[nodiscard]] FreeCapacity for_return(FreeCapacity room);
+[[nodiscard]] FreeCapacity for_return(FreeCapacity capacity);
 
 // The free capacity of all hosts, in the order of ClusterState::hosts, and their affinity state.
 class CapacityLedger {
@@ -39,8 +39,8 @@ class CapacityLedger {
   CapacityLedger(const ClusterState& cluster, const StateIndex& index);
 
   [[nodiscard]] FreeCapacity* of(HostId id);
-  [[nodiscard]] const std::vector<FreeCapacity>& all() const { return rooms_; }
-  [[nodiscard]] const Affinity& neighbours() const { return neighbours_; }
+  [[nodiscard]] const std::vector<FreeCapacity>& all() const { return hosts_; }
+  [[nodiscard]] const Affinity& affinity() const { return affinity_; }
   [[nodiscard]] const DiskRecords& records() const { return records_; }
   [[nodiscard]] DiskRecords& records() { return records_; }
   // Why the host's storage rules the instance out; empty when it does not (same_storage.hpp).
@@ -56,9 +56,9 @@ class CapacityLedger {
   void forget_kept();
 
  private:
-  Affinity neighbours_;
+  Affinity affinity_;
   DiskRecords records_;
-  std::vector<FreeCapacity> rooms_;
+  std::vector<FreeCapacity> hosts_;
   std::unordered_map<std::uint32_t, std::size_t> by_id_;
   bool kept_ = false;
 };
@@ -85,37 +85,38 @@ struct Placement {
 // Chooses an eligible host. Hosts with repeated start failures come last. The next criteria are the
 // fewest instances of the role, which limits the impact of a host's loss, then the pool's order,
 // the most free memory, the most free vCPUs, and the name.
-[[nodiscard]] Placement place(const PlacementRequest& wish, const CapacityLedger& rooms);
+[[nodiscard]] Placement place(const PlacementRequest& request, const CapacityLedger& ledger);
 
 // Returns why a host of the pool is not eligible, including affinity; empty if it is.
-[[nodiscard]] Reason refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
-                             const FreeCapacity& room);
+[[nodiscard]] Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
+                             const FreeCapacity& capacity);
 
 // Chooses where to reserve capacity for an instance that cannot start now, among the hosts that
 // could run it if they were empty and had its image. It prefers a host with the image, then one
 // with unreserved capacity, then as place() does. Returns nullptr if there is none.
-[[nodiscard]] const HostView* place_later(const PlacementRequest& wish,
-                                          const CapacityLedger& rooms);
+[[nodiscard]] const HostView* place_later(const PlacementRequest& request,
+                                          const CapacityLedger& ledger);
 
 // Chooses where to copy the instance's image, among the hosts that lack only that. It prefers a
 // host that already receives it, then one that receives no other image, then the fewest failed
 // transfers, then as place() does. Returns nullptr if there is none.
-[[nodiscard]] const HostView* place_copy(const PlacementRequest& wish, const CapacityLedger& rooms);
+[[nodiscard]] const HostView* place_copy(const PlacementRequest& request,
+                                         const CapacityLedger& ledger);
 
 // True when the host could run the instance if it were empty and had the image.
 [[nodiscard]] bool could_ever_take(const HostView& host, const Instance& instance);
 
 // Returns why the host cannot run the instance now; empty if it can. The pool is ignored.
-[[nodiscard]] Reason cannot_take(const FreeCapacity& room, const Instance& instance,
+[[nodiscard]] Reason cannot_take(const FreeCapacity& capacity, const Instance& instance,
                                  bool beside_kept = false);
 
 // Like cannot_take(), but assumes that the host has the image.
-[[nodiscard]] Reason cannot_take_with_image(const FreeCapacity& room, const Instance& instance,
+[[nodiscard]] Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& instance,
                                             bool beside_kept = false);
 
 // Returns the open hosts of the pool that have not yet reported on the instance's image.
 [[nodiscard]] std::vector<std::string> awaited(const Instance& instance,
-                                               const CapacityLedger& rooms);
+                                               const CapacityLedger& ledger);
 
 // Returns the transfer of the image to that host, or nullptr.
 [[nodiscard]] const ImageCopy* copy_to(const HostView& host, const std::string& image);

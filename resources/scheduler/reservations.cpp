@@ -64,7 +64,7 @@ const std::map<HostId, int>& Reservations::siblings(std::size_t resource, const 
     siblings_.clear();
     const DesiredResource& desired = cluster_.desired[resource];
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-      const auto on = seat_of(index_, desired, resource, which);
+      const auto on = current_host(index_, desired, resource, which);
       if (!on) continue;
       for (const RoleName& name : desired.instances[which].roles) ++siblings_[name][*on];
     }

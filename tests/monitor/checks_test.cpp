@@ -13,16 +13,16 @@ using Kind = Checks::Result::Kind;
 const RoleName server{"server"};
 const std::set<RoleName> configured{server};
 
-SetHealthChecks attend_server(int failures) {
-  SetHealthChecks attend;
-  attend.digest = "d1";
+SetHealthChecks server_check(int failures) {
+  SetHealthChecks action;
+  action.digest = "d1";
   RoleCheck check;
   check.role = server;
   check.every = 2s;
   check.timeout = 1s;
   check.failures = failures;
-  attend.checks.push_back(check);
-  return attend;
+  action.checks.push_back(check);
+  return action;
 }
 
 RoleObserved observed(const Checks& checks) {
@@ -38,17 +38,17 @@ void run_once(Checks& checks, Kind kind, Time now, const std::string& text = "")
 
 TEST(Checks, AreNotRunBeforeTheirServiceWasStarted) {
   Checks checks;
-  checks.set_checks(attend_server(1), 0s);
+  checks.set_checks(server_check(1), 0s);
   EXPECT_TRUE(checks.take_due({}, 10s).empty());
   EXPECT_FALSE(checks.next_due({}).has_value());
   EXPECT_EQ(checks.take_due(configured, 10s).size(), 1U);
 }
 
-TEST(Checks, GiveAServiceThatItsGuestStartsTimeToComeUp) {
+TEST(Checks, GiveARoleWithoutStartAGracePeriod) {
   Checks checks;
-  SetHealthChecks attend = attend_server(1);
-  attend.checks.front().without_start = true;
-  checks.set_checks(attend, 0s);
+  SetHealthChecks action = server_check(1);
+  action.checks.front().without_start = true;
+  checks.set_checks(action, 0s);
   EXPECT_EQ(checks.roles_without_start(), configured);
   run_once(checks, Kind::failed, startup_grace - 5s, "not yet");
   EXPECT_EQ(observed(checks).health, Health::unknown);
@@ -64,7 +64,7 @@ TEST(Checks, GiveAServiceThatItsGuestStartsTimeToComeUp) {
 
 TEST(Checks, FailOnlyAtTheThreshold) {
   Checks checks;
-  checks.set_checks(attend_server(3), 0s);
+  checks.set_checks(server_check(3), 0s);
   run_once(checks, Kind::failed, 0s);
   run_once(checks, Kind::failed, 2s);
   EXPECT_EQ(observed(checks).health, Health::unknown);
@@ -74,9 +74,9 @@ TEST(Checks, FailOnlyAtTheThreshold) {
   EXPECT_EQ(observed(checks).error, "no answer on port 80");
 }
 
-TEST(Checks, OneSuccessEndsARowOfFailures) {
+TEST(Checks, OneSuccessClearsTheFailures) {
   Checks checks;
-  checks.set_checks(attend_server(3), 0s);
+  checks.set_checks(server_check(3), 0s);
   for (const Time now : {0s, 2s}) run_once(checks, Kind::failed, now);
   run_once(checks, Kind::passed, 4s);
   EXPECT_EQ(observed(checks).failures, 0);
@@ -85,9 +85,9 @@ TEST(Checks, OneSuccessEndsARowOfFailures) {
 }
 
 // Rule 18: an unresponsive guest agent does not mean that the service has failed.
-TEST(Checks, SilenceIsUnknownAndNoFailure) {
+TEST(Checks, AnUnresponsiveGuestIsUnknown) {
   Checks checks;
-  checks.set_checks(attend_server(1), 0s);
+  checks.set_checks(server_check(1), 0s);
   run_once(checks, Kind::passed, 0s);
   run_once(checks, Kind::unanswered, 2s, "the guest agent does not answer");
   EXPECT_EQ(observed(checks).health, Health::unknown);
@@ -96,18 +96,18 @@ TEST(Checks, SilenceIsUnknownAndNoFailure) {
 
 TEST(Checks, AreDueAgainAfterTheirInterval) {
   Checks checks;
-  checks.set_checks(attend_server(1), 0s);
+  checks.set_checks(server_check(1), 0s);
   run_once(checks, Kind::passed, 0s);
   EXPECT_TRUE(checks.take_due(configured, 1999ms).empty());
   EXPECT_EQ(checks.next_due(configured), Time(2s));
   EXPECT_EQ(checks.take_due(configured, 2s).size(), 1U);
-  EXPECT_TRUE(checks.take_due(configured, 9s).empty()) << "it is under way";
+  EXPECT_TRUE(checks.take_due(configured, 9s).empty()) << "the check is still running";
 }
 
 // One passing check after a restart does not clear the restart count.
-TEST(Checks, CountTheRestartsUntilTheServiceWasWellForAWhile) {
+TEST(Checks, CountRestartsUntilTheRoleStaysHealthy) {
   Checks checks;
-  checks.set_checks(attend_server(1), 0s);
+  checks.set_checks(server_check(1), 0s);
   run_once(checks, Kind::failed, 0s);
   checks.started(server, true, 1s);
   EXPECT_EQ(observed(checks).health, Health::unknown);
@@ -125,9 +125,9 @@ TEST(Checks, CountTheRestartsUntilTheServiceWasWellForAWhile) {
 }
 
 // A retry clears the restart count but not the health, so a restart is due at once.
-TEST(Checks, ThatAreForgivenFailAllTheSame) {
+TEST(Checks, StayFailingAfterARetry) {
   Checks checks;
-  checks.set_checks(attend_server(1), 0s);
+  checks.set_checks(server_check(1), 0s);
   run_once(checks, Kind::failed, 0s);
   checks.started(server, true, 1s);
   run_once(checks, Kind::failed, 1s);
@@ -139,9 +139,9 @@ TEST(Checks, ThatAreForgivenFailAllTheSame) {
 }
 
 // That includes a failure below the threshold, which causes no restart.
-TEST(Checks, AFailureBeginsTheWaitAnew) {
+TEST(Checks, AFailureRestartsTheHealthyPeriod) {
   Checks checks;
-  checks.set_checks(attend_server(3), 0s);
+  checks.set_checks(server_check(3), 0s);
   for (const Time now : {0s, 2s, 4s}) run_once(checks, Kind::failed, now);
   checks.started(server, true, 4s);
   for (Time now = 4s; now <= 60s; now += 2s) run_once(checks, Kind::passed, now);
@@ -162,10 +162,10 @@ TEST(Checks, ManyRestartsAreForgottenLater) {
   EXPECT_EQ(settled_after(100), 10min);
 }
 
-TEST(Checks, ThatPassAndFailInTurnFlap) {
+TEST(Checks, AlternatingResultsAreFlapping) {
   for (const int failures : {1, 3}) {
     Checks checks;
-    checks.set_checks(attend_server(failures), 0s);
+    checks.set_checks(server_check(failures), 0s);
     Time now = 0s;
     for (int i = 0; i < changes_max; ++i, now += 2s) {
       run_once(checks, i % 2 == 0 ? Kind::passed : Kind::failed, now, "refused");
@@ -174,15 +174,15 @@ TEST(Checks, ThatPassAndFailInTurnFlap) {
     for (int i = 0; i < 20; ++i, now += 2s) {
       run_once(checks, i % 2 == 0 ? Kind::passed : Kind::failed, now, "refused");
       EXPECT_EQ(observed(checks).health, Health::flapping);
-      EXPECT_EQ(observed(checks).error, "refused") << "also after one that passed";
-      EXPECT_EQ(observed(checks).failures, 0) << "no news with every result";
+      EXPECT_EQ(observed(checks).error, "refused") << "the error stays after a passing check";
+      EXPECT_EQ(observed(checks).failures, 0) << "results must not change the report";
     }
   }
 }
 
 Checks flapping_checks(Time& now) {
   Checks checks;
-  checks.set_checks(attend_server(3), 0s);
+  checks.set_checks(server_check(3), 0s);
   for (int i = 0; i <= changes_max; ++i, now += 2s) {
     run_once(checks, i % 2 == 0 ? Kind::passed : Kind::failed, now);
   }
@@ -190,7 +190,7 @@ Checks flapping_checks(Time& now) {
   return checks;
 }
 
-TEST(Checks, FlapUntilTheyAreAlikeForAWhile) {
+TEST(Checks, FlappingEndsAfterEqualResults) {
   for (const Kind kind : {Kind::passed, Kind::failed}) {
     Time now = 0s;
     Checks checks = flapping_checks(now);  // The last result passed.
@@ -207,9 +207,9 @@ TEST(Checks, FlapUntilTheyAreAlikeForAWhile) {
 }
 
 // Occasional failures and restarts are not flapping.
-TEST(Checks, ThatFailNowAndThenDoNotFlap) {
+TEST(Checks, OccasionalFailuresAreNotFlapping) {
   Checks checks;
-  checks.set_checks(attend_server(3), 0s);
+  checks.set_checks(server_check(3), 0s);
   Time now = 0s;
   for (int i = 0; i < 100; ++i, now += 2s) {
     run_once(checks, i % 8 == 7 ? Kind::failed : Kind::passed, now);
@@ -219,23 +219,23 @@ TEST(Checks, ThatFailNowAndThenDoNotFlap) {
 
 TEST(Checks, KeepTheirHistoryWhenTheyAreChanged) {
   Checks checks;
-  checks.set_checks(attend_server(3), 0s);
+  checks.set_checks(server_check(3), 0s);
   run_once(checks, Kind::passed, 0s);
-  SetHealthChecks changed = attend_server(2);
+  SetHealthChecks changed = server_check(2);
   changed.digest = "d2";
   checks.set_checks(changed, 1s);
   EXPECT_EQ(checks.digest(), "d2");
   EXPECT_EQ(observed(checks).health, Health::passing);
 }
 
-TEST(Checks, KnowNothingOfAGuestThatWasRestarted) {
+TEST(Checks, AreUnknownAfterAGuestRestart) {
   Checks checks;
-  checks.set_checks(attend_server(1), 0s);
+  checks.set_checks(server_check(1), 0s);
   run_once(checks, Kind::failed, 0s);
   checks.started(server, true, 1s);
   checks.forget(2s);
   EXPECT_EQ(observed(checks).health, Health::unknown);
-  EXPECT_EQ(observed(checks).restarts, 1) << "the ladder goes on";
+  EXPECT_EQ(observed(checks).restarts, 1) << "the restart count is kept";
 }
 
 }  // namespace

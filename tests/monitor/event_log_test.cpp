@@ -21,7 +21,7 @@ TEST(EventLog, TheRingIsBounded) {
 }
 
 // That holds even if another host uses the process ID of this host's notes.
-TEST(EventLog, ANoteThatIsForgottenTakesNoOtherEventAlong) {
+TEST(EventLog, EvictingANoteKeepsOtherEvents) {
   EventLog events("a", "node1", noon);
   events.note("kind", "subject", "a note");
   EXPECT_TRUE(events.take({"a-note", 1, "node2", {}, "kind", "subject", "of node2"}));
@@ -29,14 +29,15 @@ TEST(EventLog, ANoteThatIsForgottenTakesNoOtherEventAlong) {
   EXPECT_EQ(events.known().size(), 2U);
 }
 
-TEST(EventLog, AreAboutWhatTheyName) {
+TEST(EventLog, FiltersByName) {
   const auto about = [](const std::string& subject, const std::string& message,
                         const std::string& name) {
     return is_about({"", 1, "", {}, "", subject, message}, name, {"my", "my-web"});
   };
   EXPECT_TRUE(
       about("my-web-server-1", "my-web-server-1: booting => running (node2, 3 s)", "my-web"));
-  EXPECT_FALSE(about("my-web-server-1", "my-web-server-1: booting", "my")) << "of another resource";
+  EXPECT_FALSE(about("my-web-server-1", "my-web-server-1: booting", "my"))
+      << "it belongs to another resource";
   EXPECT_TRUE(about("my-web-server-1", "start my-web-server-1 on node2: declared", "node2"));
   EXPECT_FALSE(about("my-web-server-1", "start my-web-server-1 on node21: declared", "node2"));
   EXPECT_TRUE(about("node2", "anything", "node2"));

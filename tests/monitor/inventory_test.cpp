@@ -37,7 +37,7 @@ TEST(Inventory, TurnsAgesIntoTheReceiversTime) {
 }
 
 // Rule 18.
-TEST(Inventory, IsUnknownWhereTheHostIsSuspectOrItsHypervisorSilent) {
+TEST(Inventory, IsUnknownIfTheHostOrItsHypervisorDoesNotRespond) {
   Inventory inventory;
   inventory.take(report_of(1), 0s);
   EXPECT_EQ(inventory.observed({host(1, HostState::online)})[0].presence, Presence::present);
@@ -49,7 +49,7 @@ TEST(Inventory, IsUnknownWhereTheHostIsSuspectOrItsHypervisorSilent) {
 }
 
 // Rule 18: a report without an inventory contributes only its error.
-TEST(Inventory, TakesNothingFromAHostWhoseHypervisorWasNeverSeen) {
+TEST(Inventory, IgnoresAReportWithoutAnInventory) {
   Inventory inventory;
   Report blind = report_of(1);
   blind.surveyed = false;
@@ -79,7 +79,7 @@ TEST(Inventory, KeepsWhatALostHostReportedUntilItIsBack) {
 }
 
 // Rule 14: a stopped host is never lost by timeout. Without a report, the catalog lists its VMs.
-TEST(Inventory, ListsWhatAHeldHostRanAsUnknown) {
+TEST(Inventory, ListsTheVmsOfAStoppedHostAsUnknown) {
   Inventory inventory;
   HostFacts held = host(2, HostState::stopped);
   held.instances_at_stop = {web1, InstanceName{"myweb-server-2"}};
@@ -91,7 +91,7 @@ TEST(Inventory, ListsWhatAHeldHostRanAsUnknown) {
 }
 
 // Placement must distinguish a missing path from one that the host was not asked about.
-TEST(Inventory, TellsWhichImagesAHostWasAskedFor) {
+TEST(Inventory, ListsTheRequestedImagePaths) {
   Inventory inventory;
   Report report = report_of(1);
   report.images = {{"/srv/a.qcow2", "d"}};

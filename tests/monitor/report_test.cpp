@@ -96,7 +96,7 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
 }
 
 // Two different reports must not make the same text by shifting characters between fields.
-TEST(ReportDigest, DoesNotConfuseNeighbours) {
+TEST(ReportDigest, SeparatesAdjacentFields) {
   Report a = sample(), b = sample();
   a.boot = "ab";
   a.state_id = "c";

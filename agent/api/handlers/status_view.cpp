@@ -177,7 +177,7 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
 
 std::string describe_copy(const ImageCopy& copy, const std::string& from) {
   const std::string what = "copying " + copy.image + " from " + from;
-  if (copy.under_way) return what + ", " + progress(copy.done, copy.bytes);
+  if (copy.in_progress) return what + ", " + progress(copy.done, copy.bytes);
   return what + " failed " + times(copy.failure.count) + ": " + copy.failure.error;
 }
 

@@ -19,7 +19,7 @@ ImageDistribution::Transfers& ImageDistribution::transfers() {
   for (const HostView& host : ctx_.cluster.hosts) {
     if (!reports_progress(&host)) continue;
     for (const ImageCopy& copy : host.copies) {
-      if (!copy.under_way) continue;
+      if (!copy.in_progress) continue;
       ++all.sending[copy.from];
       all.receiving[host.id] = copy.image;
     }
@@ -80,7 +80,7 @@ std::optional<ImageDistribution::Delay> ImageDistribution::check_transfer(const 
                                                                           const HostView& to) {
   const ImageCopy* copy = copy_to(to, image);
   if (is_receiving(to.id, image)) {
-    const bool begun = copy && copy->under_way;
+    const bool begun = copy && copy->in_progress;
     return Delay{true, image + " is being copied to " + to.name +
                            (begun ? " from " + ctx_.index.host_name(copy->from) + ", " +
                                         progress(copy->done, copy->bytes)

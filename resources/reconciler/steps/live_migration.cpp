@@ -84,7 +84,8 @@ bool can_migrate(const HostView& home, const Instance& instance, const Observed&
 
 std::string describe_migration(const Context& ctx, const Subject& s, const MigrateVm& migrate) {
   std::string text = "migrating to " + ctx.index.host_name(migrate.to);
-  if (!s.vm || s.vm->leave.state != Leave::State::under_way || s.vm->leave.bytes == 0) return text;
+  if (!s.vm || s.vm->leave.state != Leave::State::in_progress || s.vm->leave.bytes == 0)
+    return text;
   const std::uint64_t done = s.vm->leave.done * 100 / s.vm->leave.bytes;
   return text + ", " + std::to_string(std::min<std::uint64_t>(done, 99)) + " %";
 }

@@ -1,4 +1,4 @@
-// Scale-in stops the surplus instances, which were scaled away or removed from the manifest. The
+// Scale-in stops the surplus instances, which were scaled in or removed from the manifest. The
 // guests record its progress, so a new leader continues where the old one stopped.
 //
 //   1. The roles that read the instance's address are restarted without it.

@@ -255,7 +255,7 @@ Decision await_host(Context& ctx, const Subject& s) {
   // An instance that is about to fail over claims its capacity before lower priorities take it.
   const HostView* unfenced = s.copies.unfenced;
   const bool lost = unfenced && unfenced->state == HostState::lost;
-  const bool starts_soon = fails_over(s.instance) && (lost || s.copies.suspect);
+  const bool starts_soon = fails_over(s.instance) && (lost || s.copies.on_unreachable_host);
   if (starts_soon && s.desired.resource->priority > ctx.lowest_priority) {
     PlacementRequest request = placement_request(ctx, s);
     request.beside_kept = true;

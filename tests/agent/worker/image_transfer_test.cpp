@@ -73,7 +73,7 @@ class ImageCopierTest : public ::testing::Test {
 
 TEST_F(ImageCopierTest, it_comes_whole_and_not_faster_than_it_may) {
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
-  EXPECT_TRUE(copy().under_way);
+  EXPECT_TRUE(copy().in_progress);
   executor_.run_for(1500ms);
   EXPECT_FALSE(is_there());
   EXPECT_GT(copy().done, 0U);
@@ -83,7 +83,7 @@ TEST_F(ImageCopierTest, it_comes_whole_and_not_faster_than_it_may) {
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 3s));
   executor_.run_for(10ms);
   EXPECT_EQ(hosts_[2]->arrivals, 1);
-  EXPECT_TRUE(copy().under_way) << "until somebody has seen it";
+  EXPECT_TRUE(copy().in_progress) << "until somebody has seen it";
   executor_.run_for(5s);
   hosts_[2]->copier->tidy();
   EXPECT_TRUE(hosts_[2]->copier->copies().empty());
@@ -100,7 +100,7 @@ TEST_F(ImageCopierTest, another_host_goes_on_where_the_first_was_lost) {
   executor_.run_for(1s);
   cut_.insert(HostId{1});
   executor_.run_for(ImageCopier::silence_timeout + ImageCopier::ask_again);
-  EXPECT_FALSE(copy().under_way);
+  EXPECT_FALSE(copy().in_progress);
   EXPECT_EQ(copy().failure.count, 1);
   EXPECT_EQ(copy().failure.error, "node1 sent no data for 10 s");
   const int before = parts_;

@@ -33,13 +33,13 @@ Instance instance(const Read& read, const std::string& role) {
   return *found;
 }
 
-TEST(VmsOfARole, HaveWhatIsSaidOfThemAndTheRestFromTheResource) {
-  const Read said =
+TEST(RoleOverrides, FallBackToTheResource) {
+  const Read parsed =
       read(", vm_mem: 2 GiB, vm_ncpu: 2, pool: [node1, node2]",
            ", vm_mem: 512 MiB, pool: edge, network: cloud-init, user_data: /data, disk: shared, "
            "on_isolation: ignore");
-  EXPECT_EQ(said.said, Lines{});
-  const Instance balancer = instance(said, "balancer"), server = instance(said, "server");
+  EXPECT_EQ(parsed.said, Lines{});
+  const Instance balancer = instance(parsed, "balancer"), server = instance(parsed, "server");
   EXPECT_EQ(balancer.memory_kib, 512U * 1024);
   EXPECT_EQ(balancer.vcpus, 2);
   EXPECT_EQ(balancer.pool, Lines{"edge"});
@@ -55,7 +55,7 @@ TEST(VmsOfARole, HaveWhatIsSaidOfThemAndTheRestFromTheResource) {
 }
 
 // A resource's setting may apply only to the roles that use it.
-TEST(VmsOfARole, AreReachedAsTheySay) {
+TEST(RoleOverrides, SelectTheGuestChannel) {
   const Read one = read(", ssh_key: /key, ssh_user: admin", ", channel: ssh, network: image");
   EXPECT_EQ(one.said, Lines{});
   EXPECT_EQ(instance(one, "balancer").ssh.user, "admin");
@@ -81,7 +81,7 @@ TEST(VmsOfARole, AreReachedAsTheySay) {
 }
 
 // A change of these settings runs no script again.
-TEST(VmsOfARole, AreNoInputOfScripts) {
+TEST(RoleOverrides, AreNotScriptInputs) {
   const Read plain = read("", ""),
              own = read("", ", vm_mem: 2 GiB, network: cloud-init, user_data: /data");
   const Type& type = built_in("web");
@@ -98,7 +98,7 @@ TEST(VmsOfARole, AreNoInputOfScripts) {
 }
 
 // A role that is declared in several parts has one set of settings.
-TEST(VmsOfARole, AreAlikeInAllItsParts) {
+TEST(RoleOverrides, ApplyToAllPartsOfARole) {
   const Read read = read_manifest(
       "web: {a: {ensure: running, balancer: [10.0.0.1, a], database: [10.0.0.3, a],\n"
       "server: [{ip: 10.0.0.4, image: a, vm_mem: 1 GiB}, {ip: 10.0.0.5, image: a, vm_mem: 2 GiB}]"
@@ -110,13 +110,13 @@ TEST(VmsOfARole, AreAlikeInAllItsParts) {
 }
 
 // One address with several roles is one VM.
-TEST(VmsOfARole, OfOneMachineWithSeveralRolesTheLastOneSaysIt) {
+TEST(RoleOverrides, ComeFromTheLastRoleOfASharedVm) {
   const Read read = read_manifest(
       "generic: {a: {ensure: running,\n"
       "front: {ip: 10.0.0.1, image: a, vm_mem: 2 GiB},\n"
       "back: {ip: 10.0.0.1, image: a, vm_mem: 3 GiB}, other: {ip: 10.0.0.2, image: a}}}\n",
       "m.yaml");
-  ASSERT_EQ(read.said.size(), 2U) << "the other one: that it is one machine";
+  ASSERT_EQ(read.said.size(), 2U) << "the second warning is about the shared VM";
   EXPECT_EQ(read.said[1],
             "m.yaml:3:1: warning: generic.a.back.vm_mem: 10.0.0.1 has a different value in the "
             "role front; using the "

@@ -19,7 +19,7 @@ Resource web(const std::string& more) {
   return read.resource.value();
 }
 
-TEST(ScriptInput, TellsTheGuestAllButChangesOnlyWithWhatIsRead) {
+TEST(ScriptInput, HasAllRolesButItsDigestOnlySubscribedOnes) {
   const auto input = [](const std::string& servers, const std::string& role) {
     const Resource r = web("port: 8080\n    server: " + servers);
     const auto all = expand(r, built_in("web"));

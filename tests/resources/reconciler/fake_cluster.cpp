@@ -13,7 +13,7 @@ namespace cierzo::test {
 namespace {
 
 std::shared_ptr<const Type> read(const std::map<std::string, std::string>& files) {
-  TypeRead read = read_type(files, "toy");
+  TypeRead read = read_type(files, "fake");
   for (const auto& diagnostic : read.diagnostics) ADD_FAILURE() << to_string(diagnostic);
   return std::make_shared<const Type>(std::move(read.type.value()));
 }
@@ -211,8 +211,9 @@ ClusterState FakeCluster::cluster() const {
   cluster.disk_records = disk_records;
   for (HostView& host : cluster.hosts) {
     const std::uint64_t used = memory_used(host.id);
-    const std::uint64_t machine = host.capacity.memory_free_kib + host.capacity.memory_reserved_kib;
-    host.capacity.memory_returning_kib = machine - std::min(machine, used);
+    const std::uint64_t physical =
+        host.capacity.memory_free_kib + host.capacity.memory_reserved_kib;
+    host.capacity.memory_returning_kib = physical - std::min(physical, used);
     host.capacity.memory_free_kib -= std::min(host.capacity.memory_free_kib, used);
   }
   for (const auto& [key, copy] : copies_) {
@@ -306,26 +307,26 @@ void FakeCluster::start(const StartVm& work, HostId on) {
     return;
   }
   const bool had_disk = copy.overlay && !work.new_disk;
-  Observed fresh;
-  fresh.name = copy.name;
-  fresh.host = on;
+  Observed started;
+  started.name = copy.name;
+  started.host = on;
   if (had_disk) {  // The failure counts stay with the disk.
-    fresh.resets = copy.resets;
-    fresh.new_disk = copy.new_disk;
-    fresh.roles = copy.roles;
-    fresh.joined = copy.joined;
+    started.resets = copy.resets;
+    started.new_disk = copy.new_disk;
+    started.roles = copy.roles;
+    started.joined = copy.joined;
   }
   // Another image needs a new disk. The old one is retained and no longer reported.
   const bool other_image = had_disk && has_other_image(copy.spec_digest, work.instance.image);
-  fresh.new_disk = fresh.new_disk || work.new_disk || other_image;
-  fresh.resource = work.instance.resource;
-  fresh.presence = Presence::present;
-  fresh.overlay = true;
-  fresh.incarnation = {{term, HostId{1}}, ++sequence};
-  fresh.spec_digest = work.instance.spec_digest;
-  fresh.on_isolation = work.instance.on_isolation;
-  fresh.disk = work.instance.disk;
-  copy = fresh;
+  started.new_disk = started.new_disk || work.new_disk || other_image;
+  started.resource = work.instance.resource;
+  started.presence = Presence::present;
+  started.overlay = true;
+  started.incarnation = {{term, HostId{1}}, ++sequence};
+  started.spec_digest = work.instance.spec_digest;
+  started.on_isolation = work.instance.on_isolation;
+  started.disk = work.instance.disk;
+  copy = started;
   memory_[work.instance.name.value] = work.instance.memory_kib;
   reboot_guest(copy);
 }
@@ -344,7 +345,7 @@ void FakeCluster::run(const InstanceName& name, const RunScript& work, HostId on
   if (!copy || copy->incarnation != work.incarnation) return;
   RoleObserved& role = copy->roles[work.role];
   if (work.kind == ScriptKind::join || work.kind == ScriptKind::leave) {
-    return tell(*copy, work);
+    return run_member_script(*copy, work);
   }
   if (work.kind == ScriptKind::drain) {
     if (role.draining == Draining::no) role.drain_since = now;
@@ -376,22 +377,22 @@ void FakeCluster::run(const InstanceName& name, const RunScript& work, HostId on
     ++role.restarts;
     role.last_restart = now;
   }
-  role.outputs = says[{name, work.role}];
+  role.outputs = published[{name, work.role}];
   role.start = {};
   role.configured_digest = work.input.digest;
   role.stopped_digest.clear();
-  const bool is_sick = sick.count({name.value, work.role.value}) != 0;
-  role.health = is_sick ? Health::failing : Health::passing;
+  const bool is_unhealthy = unhealthy.count({name.value, work.role.value}) != 0;
+  role.health = is_unhealthy ? Health::failing : Health::passing;
   role.passing_since = now;
-  role.failures = is_sick ? 3 : 0;
-  role.error = is_sick ? "connection refused" : "";
-  if (!is_sick) {
+  role.failures = is_unhealthy ? 3 : 0;
+  role.error = is_unhealthy ? "connection refused" : "";
+  if (!is_unhealthy) {
     role.restarts = 0;
     copy->resets = 0;
   }
 }
 
-void FakeCluster::tell(Observed& copy, const RunScript& work) const {
+void FakeCluster::run_member_script(Observed& copy, const RunScript& work) const {
   const auto same = [&](const Joined& one) {
     return one.on == work.role && one.member.same_as(work.member);
   };
@@ -421,12 +422,12 @@ void FakeCluster::store(const Plan& plan) {
     breakers[{breaker.instance, breaker.role}] = breaker;
   for (const CircuitBreakerKey& key : plan.closed) breakers.erase(key);
   std::map<std::string, std::map<RoleKey, Outputs>> kept;
-  for (const RoleOutputs& said : plan.new_outputs)
-    kept[said.resource.value][said.key] = said.outputs;
-  for (auto& [resource, now_said] : kept) {
+  for (const RoleOutputs& outputs_entry : plan.new_outputs)
+    kept[outputs_entry.resource.value][outputs_entry.key] = outputs_entry.outputs;
+  for (auto& [resource, outputs] : kept) {
     DesiredResource& desired = desired_.at(resource);
-    now_said.insert(desired.outputs.begin(), desired.outputs.end());
-    desired = make_desired(desired.resource, desired.type, now_said);
+    outputs.insert(desired.outputs.begin(), desired.outputs.end());
+    desired = make_desired(desired.resource, desired.type, outputs);
   }
   for (const RoleKey& key : plan.obsolete_outputs) {
     for (auto& [name, desired] : desired_) {
@@ -488,8 +489,8 @@ void FakeCluster::perform(const Action& action) {
     copy->incarnation = {{term, HostId{1}}, ++sequence};
   } else if (const auto* configure = std::get_if<Configure>(&action.work)) {
     copy->network_digest = configure->digest;
-  } else if (const auto* attend = std::get_if<SetHealthChecks>(&action.work)) {
-    copy->checks_digest = attend->digest;
+  } else if (const auto* checks = std::get_if<SetHealthChecks>(&action.work)) {
+    copy->checks_digest = checks->digest;
   } else if (const auto* forget = std::get_if<ForgetFailures>(&action.work)) {
     copy->roles[forget->role].start = {};
     copy->roles[forget->role].restarts = 0;

@@ -66,11 +66,11 @@ class FakeCluster {
   std::optional<int> reserve;
   std::optional<Move> move;
   std::optional<FullOutage> outage;
-  std::map<RoleKey, Outputs> says;  // The outputs that each start script publishes.
+  std::map<RoleKey, Outputs> published;  // The outputs that each start script publishes.
   std::set<std::pair<std::string, std::string>> broken_starts;  // (instance, host)
   // (instance, role), where the role can also be "join", "leave" or "migration"
   std::set<std::pair<std::string, std::string>> broken_scripts;
-  std::set<std::pair<std::string, std::string>> sick;  // (instance, role) whose check fails
+  std::set<std::pair<std::string, std::string>> unhealthy;  // (instance, role) whose check fails
   bool guests_boot_at_once = true;
   bool copies_take_time = false;         // The scenario sets the progress of image transfers.
   std::uint64_t term = 1, sequence = 0;  // The last incarnation.
@@ -80,7 +80,7 @@ class FakeCluster {
   void stop(const InstanceName& name, const StopVm& work, HostId on);
   void run(const InstanceName& name, const RunScript& work, HostId on);
   void migrate(Observed& copy, const MigrateVm& work);
-  void tell(Observed& copy, const RunScript& work) const;
+  void run_member_script(Observed& copy, const RunScript& work) const;
   [[nodiscard]] std::uint64_t memory_used(HostId id) const;
   Observed* present(const InstanceName& name, HostId on);
 

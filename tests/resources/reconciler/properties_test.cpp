@@ -95,7 +95,7 @@ class Chaos {
         reboot(host, which);
         break;
       case 9:
-        toggle(fake.sick, {"shop-server-1", "server"});
+        toggle(fake.unhealthy, {"shop-server-1", "server"});
         break;
       case 10:
         toggle(fake.broken_starts, {"shop-database-1", host.name});
@@ -158,7 +158,7 @@ class Chaos {
       set_state(host, HostState::online, false);
       host.hypervisor_answers = host.inventory_known = true;
     }
-    fake.sick.clear();
+    fake.unhealthy.clear();
     fake.broken_starts.clear();
     fake.heal();
     arrive();
@@ -313,7 +313,7 @@ class Chaos {
   std::uint64_t commands_ = 0;
 };
 
-TEST(PlanProperties, HoldWhateverHappens) {
+TEST(PlanProperties, HoldAfterRandomEvents) {
   EXPECT_TRUE(rc::check([](const std::vector<std::uint32_t>& events) {
     Chaos chaos;
     for (const std::uint32_t event : events) {
@@ -389,7 +389,7 @@ class FullCluster {
   std::uint64_t commands_ = 0;
 };
 
-TEST(PlanProperties, WhoRanOnAFullClusterComesBack) {
+TEST(PlanProperties, VmsRestartInAFullCluster) {
   EXPECT_TRUE(rc::check([](const std::vector<std::uint32_t>& events) {
     FullCluster fake;
     const std::set<std::string> before = fake.running();

@@ -32,7 +32,7 @@ std::vector<std::string> split(const std::string& text) {
   return parts;
 }
 
-class Story {
+class Scenario {
  public:
   std::string run(const Command& command) {
     const std::string& verb = command.verb;
@@ -41,7 +41,7 @@ class Story {
     if (verb == "delete")
       cluster_.forget(command.words.at(0));
     else if (verb == "corrupt")
-      garble(command.words.at(0));
+      corrupt(command.words.at(0));
     else if (verb == "recover")
       recover();
     else if (verb == "settle")
@@ -67,7 +67,7 @@ class Story {
     else if (verb == "set")
       set_host(command);
     else if (verb == "outage")
-      black_out(command);
+      begin_outage(command);
     else if (verb == "limit")
       set_limits(command);
     else if (verb == "vm")
@@ -91,8 +91,8 @@ class Story {
     else if (verb == "restart-agent")
       cluster_.forget_counts(command.words.at(0), command.option("on"));
     else if (verb == "outputs") {
-      cluster_.says[{{command.words.at(0)}, {command.words.at(1)}}] = {command.options.begin(),
-                                                                       command.options.end()};
+      cluster_.published[{{command.words.at(0)}, {command.words.at(1)}}] = {command.options.begin(),
+                                                                            command.options.end()};
     } else if (verb == "await")
       cluster_.images_awaited[command.words.at(0)] =
           cluster_.now + std::chrono::seconds(std::stoi(command.words.at(1)));
@@ -203,7 +203,7 @@ class Story {
   }
 
   // Makes the resource's catalog entry unreadable, until it is declared again.
-  void garble(const std::string& resource) {
+  void corrupt(const std::string& resource) {
     cluster_.forget(resource);
     cluster_.unreadable.insert(ResourceName{resource});
   }
@@ -226,9 +226,10 @@ class Story {
     for (const CircuitBreakerKey& key : plan.closed) {
       text += "close the circuit breaker of " + key.second.value + " in " + key.first.value + "\n";
     }
-    for (const RoleOutputs& said : plan.new_outputs) {
-      text += "store the outputs of " + said.key.second.value + " in " + said.key.first.value + ":";
-      for (const auto& [key, value] : said.outputs) text += " " + key + "=" + value;
+    for (const RoleOutputs& outputs_entry : plan.new_outputs) {
+      text += "store the outputs of " + outputs_entry.key.second.value + " in " +
+              outputs_entry.key.first.value + ":";
+      for (const auto& [key, value] : outputs_entry.outputs) text += " " + key + "=" + value;
       text += "\n";
     }
     for (const RoleKey& key : plan.obsolete_outputs) {
@@ -395,9 +396,9 @@ class Story {
     }
     const ImageCopy* known = copy_to(host, image);
     ImageCopy copy = known ? *known : ImageCopy{image, HostId{1}, 1ULL << 30, 0, true, {}};
-    copy.under_way = what == "copying";
-    if (copy.under_way) copy.done = copy.bytes * std::stoull(rest) / 100 + 1;
-    if (!copy.under_way)
+    copy.in_progress = what == "copying";
+    if (copy.in_progress) copy.done = copy.bytes * std::stoull(rest) / 100 + 1;
+    if (!copy.in_progress)
       copy.failure = {copy.failure.count + 1, cluster_.now, "node1 sends nothing"};
     std::erase_if(host.copies, [&](const ImageCopy& one) { return one.image == image; });
     host.copies.push_back(copy);
@@ -408,7 +409,7 @@ class Story {
     return proven;
   }
 
-  void black_out(const Command& c) {
+  void begin_outage(const Command& c) {
     cluster_.outage =
         FullOutage{{cluster_.host(c.option("missing")).id}, {}, cluster_.now + boot_grace_period};
     for (const std::string& name : split(c.option("declared"))) {
@@ -472,7 +473,7 @@ class Story {
         copy.leave.to = cluster_.host(host).id;
         copy.leave.bytes = 1000;
         copy.leave.done = 10 * std::stoull(value.substr(host.size() + 1));
-        copy.leave.state = copy.leave.done == 1000 ? Leave::State::left : Leave::State::under_way;
+        copy.leave.state = copy.leave.done == 1000 ? Leave::State::left : Leave::State::in_progress;
         copy.leave.copy = copy.incarnation;
         copy.since = cluster_.now;
       } else if (name != "on") {
@@ -505,7 +506,7 @@ class Story {
       }
       auto& set = what == "start"    ? cluster_.broken_starts
                   : what == "script" ? cluster_.broken_scripts
-                                     : cluster_.sick;
+                                     : cluster_.unhealthy;
       const std::pair key{c.words.at(0), where};
       if (broken)
         set.insert(key);
@@ -531,19 +532,20 @@ class Story {
   FakeCluster cluster_;
 };
 
-class PlanStory : public ::testing::TestWithParam<std::filesystem::path> {};
+class PlanScenario : public ::testing::TestWithParam<std::filesystem::path> {};
 
-TEST_P(PlanStory, IsWhatHappens) {
-  Story story;
+TEST_P(PlanScenario, MatchesItsTranscript) {
+  Scenario scenario;
   run_transcript(GetParam(), [&](const Command& command) {
-    std::string printed = story.run(command);
-    story.expect_reasons(command);
+    std::string printed = scenario.run(command);
+    scenario.expect_reasons(command);
     return printed;
   });
 }
 
 INSTANTIATE_TEST_SUITE_P(
-    Plans, PlanStory, ::testing::ValuesIn(transcripts_in("tests/resources/reconciler/scenarios")),
+    Plans, PlanScenario,
+    ::testing::ValuesIn(transcripts_in("tests/resources/reconciler/scenarios")),
     [](const auto& parameter) { return transcript_name(parameter.param); });
 
 }  // namespace
