@@ -135,7 +135,9 @@ def test_ensure_stopped_stops_the_vms_and_ensure_running_starts_them(running):
     wait_for_state(running, "shop", "running")
     assert set(qemu_pids()) == set(before)
     for row in instances(running, "shop").values():
-        assert row["reason"] == "", "the VM must be neither outdated nor on an empty disk"
+        assert row["reason"] == "", "the VM must not be outdated"
+    assert not [event for event in running.events(running.leader())
+                if "with a new disk" in event["message"]], "the VMs must keep their disks"
     assert [memory(name) for name in NODES] == [160, 160]
 
 

@@ -38,7 +38,7 @@ def drain(cluster, *options):
 
 def test_drain_evacuates_every_vm_except_the_pinned_one(running):
     status, output = drain(running, "--dry-run")
-    assert status == 0 and "while it runs" in output and "empty disk" not in output
+    assert status == 0 and "live migration to" in output and "empty disk" not in output
     assert set(qemu_pids()) == NAMES | {"safe-store-1"}, "a dry run must change nothing"
     with VmWatcher() as watch:
         status, output = drain(running, "--yes")
