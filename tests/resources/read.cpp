@@ -21,7 +21,7 @@ Read read_manifest(const std::string& text, const std::string& file_name,
                    const std::map<std::string, std::string>& files) {
   const manifests::Parsed parsed = manifests::parse(text, file_name);
   Read read;
-  for (const auto& diagnostic : parsed.diagnostics) read.said.push_back(to_string(diagnostic));
+  for (const auto& diagnostic : parsed.diagnostics) read.messages.push_back(to_string(diagnostic));
   if (parsed.declarations.size() != 1) return read;
   const auto reader = [&](const std::string& path, std::string& error) {
     const auto found = files.find(path);
@@ -31,7 +31,7 @@ Read read_manifest(const std::string& text, const std::string& file_name,
   };
   const auto& declaration = parsed.declarations.front();
   ResourceRead one = read_resource(declaration, built_in(declaration.type), reader);
-  for (const auto& diagnostic : one.diagnostics) read.said.push_back(to_string(diagnostic));
+  for (const auto& diagnostic : one.diagnostics) read.messages.push_back(to_string(diagnostic));
   read.resource = std::move(one.resource);
   read.own_type = std::move(one.own_type);
   return read;

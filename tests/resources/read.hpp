@@ -15,7 +15,7 @@ const Type& built_in(const std::string& name);
 // The result of parsing a manifest with one declaration.
 struct Read {
   std::optional<Resource> resource;
-  std::vector<std::string> said;  // The formatted diagnostics.
+  std::vector<std::string> messages;  // The formatted diagnostics.
   std::optional<Type> own_type;
 };
 // `files` has the content of the files that the manifest names.

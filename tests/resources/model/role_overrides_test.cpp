@@ -38,7 +38,7 @@ TEST(RoleOverrides, FallBackToTheResource) {
       read(", vm_mem: 2 GiB, vm_ncpu: 2, pool: [node1, node2]",
            ", vm_mem: 512 MiB, pool: edge, network: cloud-init, user_data: /data, disk: shared, "
            "on_isolation: ignore");
-  EXPECT_EQ(parsed.said, Lines{});
+  EXPECT_EQ(parsed.messages, Lines{});
   const Instance balancer = instance(parsed, "balancer"), server = instance(parsed, "server");
   EXPECT_EQ(balancer.memory_kib, 512U * 1024);
   EXPECT_EQ(balancer.vcpus, 2);
@@ -57,25 +57,25 @@ TEST(RoleOverrides, FallBackToTheResource) {
 // A resource's setting may apply only to the roles that use it.
 TEST(RoleOverrides, SelectTheGuestChannel) {
   const Read one = read(", ssh_key: /key, ssh_user: admin", ", channel: ssh, network: image");
-  EXPECT_EQ(one.said, Lines{});
+  EXPECT_EQ(one.messages, Lines{});
   EXPECT_EQ(instance(one, "balancer").ssh.user, "admin");
   EXPECT_EQ(instance(one, "server").ssh, Ssh{});
 
   const Read others = read(", channel: ssh, network: cloud-init, user_data: /data",
                            ", channel: agent, network: agent");
-  EXPECT_EQ(others.said, Lines{});
+  EXPECT_EQ(others.messages, Lines{});
   EXPECT_EQ(instance(others, "balancer").ssh, Ssh{});
   EXPECT_EQ(instance(others, "balancer").cloud_init, CloudInit{});
   EXPECT_EQ(instance(others, "server").ssh.user, "root");
 
   EXPECT_EQ(
-      read(", channel: ssh, network: cloud-init", ", network: agent").said,
+      read(", channel: ssh, network: cloud-init", ", network: agent").messages,
       (Lines{"m.yaml:1:28: web.a.balancer.channel: ssh requires `network: cloud-init` or `network: "
              "image`, because the guest must get its address without the guest agent"}));
-  EXPECT_EQ(read("", ", user_data: /data").said,
+  EXPECT_EQ(read("", ", user_data: /data").messages,
             (Lines{"m.yaml:2:36: web.a.balancer.user_data: requires `network: cloud-init`"}));
   EXPECT_EQ(
-      read("", ", vm_mem: much").said,
+      read("", ", vm_mem: much").messages,
       (Lines{"m.yaml:2:44: web.a.balancer.vm_mem: must be a memory size such as 1048576 (KiB), 160 "
              "MiB or 1 GiB, got 'much'"}));
 }
@@ -105,7 +105,7 @@ TEST(RoleOverrides, ApplyToAllPartsOfARole) {
       "}}\n",
       "m.yaml");
   EXPECT_EQ(
-      read.said,
+      read.messages,
       (Lines{"m.yaml:2:76: web.a.server.vm_mem: is set twice; it applies to all VMs of the role"}));
 }
 
@@ -116,8 +116,8 @@ TEST(RoleOverrides, ComeFromTheLastRoleOfASharedVm) {
       "front: {ip: 10.0.0.1, image: a, vm_mem: 2 GiB},\n"
       "back: {ip: 10.0.0.1, image: a, vm_mem: 3 GiB}, other: {ip: 10.0.0.2, image: a}}}\n",
       "m.yaml");
-  ASSERT_EQ(read.said.size(), 2U) << "the second warning is about the shared VM";
-  EXPECT_EQ(read.said[1],
+  ASSERT_EQ(read.messages.size(), 2U) << "the second warning is about the shared VM";
+  EXPECT_EQ(read.messages[1],
             "m.yaml:3:1: warning: generic.a.back.vm_mem: 10.0.0.1 has a different value in the "
             "role front; using the "
             "value of back");

@@ -23,9 +23,10 @@ TEST(Seed, UserDataAndKeysHaveSizeLimits) {
   for (int i = 0; i < 65; ++i) keys += "ssh-ed25519 AAAAC3Nza one\n";
   const Read read = read_manifest(
       manifest, "m.yaml", {{"/long", "#!/bin/sh\n" + std::string(65536, '#')}, {"/many", keys}});
-  EXPECT_EQ(read.said, (Lines{"/many:65:1: web.a.ssh_authorized_keys: at most 64 keys are allowed",
-                              "m.yaml:5:16: web.a.user_data: /long: larger than 64 KiB; use "
-                              "`#include` to load the rest"}));
+  EXPECT_EQ(read.messages,
+            (Lines{"/many:65:1: web.a.ssh_authorized_keys: at most 64 keys are allowed",
+                   "m.yaml:5:16: web.a.user_data: /long: larger than 64 KiB; use "
+                   "`#include` to load the rest"}));
 }
 
 TEST(Seed, AcceptsEveryUserDataFormat) {
@@ -34,7 +35,7 @@ TEST(Seed, AcceptsEveryUserDataFormat) {
       "    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n    database: [10.0.0.3, a]\n";
   for (const std::string form : {"## template: jinja\n#cloud-config\n", "MIME-Version: 1.0\n"}) {
     const Read read = read_manifest(manifest, "m.yaml", {{"/data", form}});
-    EXPECT_EQ(read.said, Lines{});
+    EXPECT_EQ(read.messages, Lines{});
     ASSERT_TRUE(read.resource);
     EXPECT_EQ(expand(*read.resource, built_in("web")).front().cloud_init.user_data, form);
   }
@@ -108,26 +109,26 @@ Read read_with(const std::string& attributes) {
 
 TEST(Ssh, RequiresAnAddressAndAKey) {
   const Read plain = read_with("channel: ssh, network: cloud-init");
-  EXPECT_EQ(plain.said, Lines{});
+  EXPECT_EQ(plain.messages, Lines{});
   ASSERT_TRUE(plain.resource);
   const Instance instance = expand(*plain.resource, built_in("web")).front();
   EXPECT_EQ(instance.ssh, (Ssh{"root", ""}));
   EXPECT_NE(instance.spec_digest.find("|channel=ssh as root|"), std::string::npos);
 
   const Read own = read_with("channel: ssh, network: image, ssh_user: admin, ssh_key: /key");
-  EXPECT_EQ(own.said, Lines{});
+  EXPECT_EQ(own.messages, Lines{});
   ASSERT_TRUE(own.resource);
   EXPECT_EQ(own.resource->ssh, (Ssh{"admin", open_key}));
 
-  EXPECT_EQ(read_with("channel: ssh").said,
+  EXPECT_EQ(read_with("channel: ssh").messages,
             (Lines{"m.yaml:2:1: web.a.channel: ssh requires `network: cloud-init` or `network: "
                    "image`, because the guest must get its address without the guest agent"}));
-  EXPECT_EQ(read_with("channel: ssh, network: image").said,
+  EXPECT_EQ(read_with("channel: ssh, network: image").messages,
             (Lines{"m.yaml:2:1: web.a.channel: ssh with `network: image` requires `ssh_key`, "
                    "because no key can be installed in the guest"}));
-  EXPECT_EQ(read_with("ssh_user: admin").said,
+  EXPECT_EQ(read_with("ssh_user: admin").messages,
             (Lines{"m.yaml:2:1: web.a.ssh_user: requires `channel: ssh`"}));
-  EXPECT_EQ(read_with("channel: ssh, network: cloud-init, ssh_user: -oProxyCommand=x").said,
+  EXPECT_EQ(read_with("channel: ssh, network: cloud-init, ssh_user: -oProxyCommand=x").messages,
             (Lines{"m.yaml:2:46: web.a.ssh_user: must be a valid user name, got "
                    "'-oProxyCommand=x'"}));
 }
@@ -135,10 +136,10 @@ TEST(Ssh, RequiresAnAddressAndAKey) {
 // The value may be the key itself instead of its path.
 TEST(Ssh, MessagesNeverQuoteTheKey) {
   const std::string manifest = "channel: ssh, network: image, ssh_key: ";
-  EXPECT_EQ(read_with(manifest + "'MIIEpAIBA'").said,
+  EXPECT_EQ(read_with(manifest + "'MIIEpAIBA'").messages,
             (Lines{"m.yaml:2:40: web.a.ssh_key: must be the absolute path of a file with a private "
                    "key"}));
-  EXPECT_EQ(read_with(manifest + "/closed").said,
+  EXPECT_EQ(read_with(manifest + "/closed").messages,
             (Lines{"m.yaml:2:40: web.a.ssh_key: /closed: must be an OpenSSH private key without a "
                    "passphrase; create one with `ssh-keygen -t ed25519`"}));
 }

@@ -65,7 +65,7 @@ std::map<std::string, std::string> split(const std::string& text) {
 
 // The diagnostics of a corpus file, and one line for each VM of its valid resources.
 struct Outcome {
-  std::string said, instances;
+  std::string messages, instances;
 };
 
 Outcome outcome_of(const std::string& text, const std::string& name) {
@@ -78,12 +78,13 @@ Outcome outcome_of(const std::string& text, const std::string& name) {
   };
   Outcome outcome;
   const manifests::Parsed parsed = manifests::parse(parts.at(""), name);
-  for (const auto& diagnostic : parsed.diagnostics) outcome.said += to_string(diagnostic) + "\n";
+  for (const auto& diagnostic : parsed.diagnostics)
+    outcome.messages += to_string(diagnostic) + "\n";
   std::vector<ResourceRead> all;
   for (const auto& declaration : parsed.declarations) {
     const Type& type = built_in(declaration.type);
     all.push_back(read_resource(declaration, type, reader));
-    for (const auto& each : all.back().diagnostics) outcome.said += to_string(each) + "\n";
+    for (const auto& each : all.back().diagnostics) outcome.messages += to_string(each) + "\n";
     if (!all.back().resource) continue;
     const Type& own = all.back().own_type ? *all.back().own_type : type;
     for (const Instance& i : expand(*all.back().resource, own)) {
@@ -95,7 +96,7 @@ Outcome outcome_of(const std::string& text, const std::string& name) {
   for (const ResourceRead& each : all) {
     if (each.draft.ensure != Ensure::absent) candidates.push_back({&each.draft, &each.places});
   }
-  for (const std::string& conflict : conflicts(candidates)) outcome.said += conflict + "\n";
+  for (const std::string& conflict : conflicts(candidates)) outcome.messages += conflict + "\n";
   return outcome;
 }
 
@@ -106,25 +107,25 @@ class TypeFile : public testing::TestWithParam<std::string> {};
 TEST_P(Good, HasTheExpectedInstances) {
   const fs::path path = corpus("good") / GetParam();
   const Outcome outcome = outcome_of(text_of(path), GetParam());
-  EXPECT_EQ(outcome.said, "");
+  EXPECT_EQ(outcome.messages, "");
   compare(path.string() + ".expected", outcome.instances);
 }
 
 TEST_P(Bad, HasTheExpectedDiagnostics) {
   const fs::path path = corpus("bad") / GetParam();
   const Outcome outcome = outcome_of(text_of(path), GetParam());
-  EXPECT_NE(outcome.said, "");
-  EXPECT_EQ(outcome.said.find("hunter2"), std::string::npos) << "a message quotes a password";
-  compare(path.string() + ".expected", outcome.said);
+  EXPECT_NE(outcome.messages, "");
+  EXPECT_EQ(outcome.messages.find("hunter2"), std::string::npos) << "a message quotes a password";
+  compare(path.string() + ".expected", outcome.messages);
 }
 
 TEST_P(TypeFile, HasTheExpectedDiagnostics) {
   const fs::path path = corpus("types") / GetParam();
   const TypeRead read = read_type({{"type.yaml", text_of(path)}, {"go", "#!/bin/sh\n"}}, "t");
-  std::string said;
-  for (const auto& diagnostic : read.diagnostics) said += to_string(diagnostic) + "\n";
+  std::string messages;
+  for (const auto& diagnostic : read.diagnostics) messages += to_string(diagnostic) + "\n";
   EXPECT_EQ(read.type.has_value(), GetParam() == "good.yaml");
-  compare(path.string() + ".expected", said);
+  compare(path.string() + ".expected", messages);
 }
 
 std::string test_name(const testing::TestParamInfo<std::string>& info) {

@@ -50,7 +50,7 @@ Lines names(const std::vector<Instance>& instances) {
 
 TEST(Resource, ThesisTorqueExpands) {
   const Read read = read_manifest(example("torque.pp"), "torque.pp", thesis_files());
-  EXPECT_EQ(read.said, Lines{});
+  EXPECT_EQ(read.messages, Lines{});
   ASSERT_TRUE(read.resource);
   EXPECT_EQ(names(expand(*read.resource, built_in("torque"))),
             (Lines{"mytorque-head-1 155.210.155.73 /var/tmp/lucid-tor1.img",
@@ -84,7 +84,7 @@ generic:
 
 TEST(Resource, InlineRolesBecomeAType) {
   const Read read = read_manifest(generic_in_puppet, "mail.pp");
-  EXPECT_EQ(read.said, Lines{});
+  EXPECT_EQ(read.messages, Lines{});
   ASSERT_TRUE(read.resource && read.own_type);
   const Type& own = *read.own_type;
   EXPECT_EQ(read.resource->type, "generic");
@@ -109,7 +109,7 @@ TEST(Resource, InlineRolesBecomeAType) {
   ASSERT_TRUE(again.type);
   EXPECT_EQ(again.type->digest, own.digest);
   const Read yaml = read_manifest(generic_in_yaml, "mail.yaml");
-  EXPECT_EQ(yaml.said, Lines{});
+  EXPECT_EQ(yaml.messages, Lines{});
   ASSERT_TRUE(yaml.own_type);
   EXPECT_EQ(yaml.own_type->files, own.files);
 }
@@ -125,7 +125,7 @@ TEST(Resource, AChangedInlineCommandChangesTheTypeDigest) {
 
 TEST(Resource, ThesisWebExpandsWithOneImageForAllServers) {
   const Read read = read_manifest(example("web-thesis.pp"), "web.pp", thesis_files());
-  EXPECT_EQ(read.said, Lines{});
+  EXPECT_EQ(read.messages, Lines{});
   ASSERT_TRUE(read.resource);
   EXPECT_EQ(names(expand(*read.resource, built_in("web"))),
             (Lines{"myweb-database-1 155.210.155.177 /var/tmp/lucid-db.img",
@@ -136,7 +136,7 @@ TEST(Resource, ThesisWebExpandsWithOneImageForAllServers) {
 
 TEST(Resource, ThesisAppscaleIsOneMasterWithManyRolesAndTwoOpen) {
   const Read read = read_manifest(example("appscale.pp"), "appscale.pp", thesis_files());
-  EXPECT_EQ(read.said, Lines{});
+  EXPECT_EQ(read.messages, Lines{});
   ASSERT_TRUE(read.resource);
   const auto instances = expand(*read.resource, built_in("appscale"));
   EXPECT_EQ(names(instances), (Lines{"myappscale-master-1 155.210.155.73 /var/tmp/lucid-app1.img",
@@ -164,7 +164,7 @@ TEST(Resource, PortableExamplesAreValidAndDoNotConflict) {
   std::vector<Resource> resources;
   for (const char* name : {"web.yaml", "cluster.yaml", "platform.yaml"}) {
     const Read read = read_manifest(example(name), name, {});
-    EXPECT_EQ(read.said, Lines{}) << name;
+    EXPECT_EQ(read.messages, Lines{}) << name;
     ASSERT_TRUE(read.resource) << name;
     for (const Instance& instance : expand(*read.resource, built_in(read.resource->type))) {
       EXPECT_TRUE(in_network(instance.address, "10.77.0.0/16")) << instance.address;
@@ -197,7 +197,7 @@ constexpr const char* good =
 TEST(Resource, RangesListsAndCounts) {
   const Read read = web(std::string(good) +
                         "server: {ips: [10.0.0.11-13, 10.0.0.20], images: [a, b, c, d], count: 3}");
-  EXPECT_EQ(read.said, Lines{});
+  EXPECT_EQ(read.messages, Lines{});
   ASSERT_TRUE(read.resource);
   EXPECT_EQ(read.resource->count.at(RoleName{"server"}), 3);
   const auto instances = expand(*read.resource, built_in("web"));
@@ -260,7 +260,7 @@ TEST(Resource, InlineRolesSupportDrainMetricsMembersAndOutputs) {
       "      metrics: {run: echo load=0, interval: 10s}\n"
       "      member_of: {head: {join: greet, leave: {run: forget, timeout: 5s}}}\n",
       "g.yaml");
-  EXPECT_EQ(read.said, Lines{});
+  EXPECT_EQ(read.messages, Lines{});
   ASSERT_TRUE(read.own_type);
   const Type& type = *read.own_type;
   const RoleType& node = *type.role(RoleName{"node"});
@@ -374,7 +374,7 @@ TEST(Resource, OneAddressWithSeveralRolesIsOneVmWithTheLastImage) {
   const Read read =
       web("ensure: running\ndatabase: [10.0.0.1, d.img]\nserver: [10.0.0.1, s.img]\n"
           "balancer: [10.0.0.3, b.img]");
-  EXPECT_EQ(read.said,
+  EXPECT_EQ(read.messages,
             (Lines{"w.yaml:5:5: warning: web.w.server: 10.0.0.1 also has the role database, so "
                    "both roles share a VM; if this is unintended, use separate addresses",
                    "w.yaml:5:5: warning: web.w.server: 10.0.0.1 has another role with the image "
@@ -393,7 +393,7 @@ TEST(Resource, AllErrorsAreReportedAtOnce) {
           "starting_mac_address: 01:00:5e:00:00:01\nvm_domain: /bad.xml\nport: many\ndisk: local");
   EXPECT_FALSE(read.resource);
   EXPECT_EQ(
-      read.said,
+      read.messages,
       (Lines{"/bad.xml:1:8: web.w.vm_domain: is not valid XML: Start-end tags mismatch",
              "/ips:3:1: web.w.server: must be an IPv4 address or a range such as "
              "10.0.0.11-18, got '10.0.0.300'",
@@ -420,10 +420,10 @@ TEST(Resource, PriorityIsAnInteger) {
   EXPECT_EQ(web(vms + "priority: -5").resource.value().priority, -5);
   for (const char* wrong : {"high", "1001", "1.5"}) {
     const Read read = web(vms + "priority: " + wrong);
-    ASSERT_EQ(read.said.size(), 1U) << wrong;
-    EXPECT_NE(read.said[0].find("web.w.priority: must be an integer from -1000 to 1000, got"),
+    ASSERT_EQ(read.messages.size(), 1U) << wrong;
+    EXPECT_NE(read.messages[0].find("web.w.priority: must be an integer from -1000 to 1000, got"),
               std::string::npos)
-        << read.said[0];
+        << read.messages[0];
   }
 }
 
@@ -431,7 +431,7 @@ TEST(Resource, InvalidRolesAreReported) {
   const auto errors_of = [](const std::string& server) {
     const Read read = web(std::string(good) + "server: " + server);
     EXPECT_FALSE(read.resource) << server;
-    return read.said.empty() ? "" : read.said.front();
+    return read.messages.empty() ? "" : read.messages.front();
   };
   EXPECT_EQ(errors_of("{ips: 10.0.0.11-13, images: [a, b]}"),
             "w.yaml:6:41: web.w.server: has 3 addresses but 2 images; specify one image for all "
@@ -458,8 +458,8 @@ TEST(Resource, SecretsAreStoredSeparatelyAndNeverShown) {
   ASSERT_TRUE(read.resource);
   EXPECT_EQ(read.resource->secrets.at("app_password"), "s3cret");
   EXPECT_EQ(read.resource->attributes.count("app_password"), 0U);
-  ASSERT_EQ(read.said.size(), 2U);
-  for (const std::string& line : read.said) {
+  ASSERT_EQ(read.messages.size(), 2U);
+  for (const std::string& line : read.messages) {
     EXPECT_NE(line.find("warning"), std::string::npos) << line;
     EXPECT_EQ(line.find("secret'"), std::string::npos) << line;
   }
@@ -470,7 +470,7 @@ TEST(Resource, AppscaleLayoutsDoNotMix) {
   const auto errors_of = [](const std::string& roles) {
     const Read read = read_manifest("appscale:\n  a:\n    ensure: running\n" + roles, "a.yaml");
     std::string all;
-    for (const std::string& line : read.said) all += line + "\n";
+    for (const std::string& line : read.messages) all += line + "\n";
     return all;
   };
   EXPECT_NE(errors_of("    controller: [10.0.0.1, i]\n    master: [10.0.0.2, i]\n")

@@ -87,7 +87,7 @@ TEST(Type, AnInlineRoleMayHaveAnUnreservedCommonName) {
   const std::string yaml = "generic:\n  g:\n    ensure: running\n    priority: 3\n";
   const Read roles = read_manifest(
       yaml + "    channel: {ip: 10.0.0.5, image: a}\n    update: [10.0.0.6, a]\n", "g.yaml");
-  EXPECT_EQ(roles.said, Lines{});
+  EXPECT_EQ(roles.messages, Lines{});
   ASSERT_TRUE(roles.resource);
   EXPECT_EQ(roles.resource->slots.at(RoleName{"channel"}).at(0).address, "10.0.0.5");
   EXPECT_EQ(roles.resource->slots.at(RoleName{"update"}).at(0).address, "10.0.0.6");
@@ -97,7 +97,7 @@ TEST(Type, AnInlineRoleMayHaveAnUnreservedCommonName) {
           "    app: [10.0.0.5, a]\n    network: cloud-init\n"
           "    ssh_authorized_keys: [ssh-ed25519 AAAA]\n    user_data: {password: word}\n",
       "g.yaml");
-  EXPECT_EQ(attributes.said,
+  EXPECT_EQ(attributes.messages,
             Lines{"g.yaml:8:16: generic.g.user_data: must be the absolute path of a file"});
 }
 
