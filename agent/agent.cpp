@@ -122,7 +122,7 @@ void Agent::start() {
   tick();
 }
 
-// Handles what no message announces, such as a lost report.
+// Handles changes that no message announces, such as a lost report.
 void Agent::tick() {
   if (Leader* leader = leadership_.leader()) {
     for (const election::HostStatus& host : node_.hosts(now())) {

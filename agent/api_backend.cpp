@@ -12,10 +12,11 @@
 namespace cierzo {
 namespace {
 
-constexpr Duration forward_valid_max = std::chrono::minutes(1);  // Limits what a sender asks for.
+constexpr Duration forward_valid_max = std::chrono::minutes(1);  // Caps Forward::valid.
 
 // Warns that the leader of a recovered cluster has the only copy of the catalog. (rule 22)
-std::string votes_alone(const election::Members& members, const election::Catalog& committed) {
+std::string sole_voter_warning(const election::Members& members,
+                               const election::Catalog& committed) {
   const bool alone = members.voters().size() < 2 && members.all().size() > 1;
   if (!alone || !election::first_term(committed)) return {};
   return "the only voter since the cluster was recovered; when other hosts have joined, run "
@@ -68,7 +69,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     if (node_.is_rival(facts.id, now()))
       add(api::HostReason::rival_cluster, rival_cluster(facts.name));
     if (leader && facts.id == config_.self)
-      add(api::HostReason::sole_voter, votes_alone(node_.members(), node_.committed()));
+      add(api::HostReason::sole_voter, sole_voter_warning(node_.members(), node_.committed()));
     if (leader == nullptr && facts.id == config_.self) {
       const Report own = parts_.worker.report();
       clear_reason(row);

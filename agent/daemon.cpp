@@ -29,15 +29,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration goodbye = 50ms;  // For the last messages to leave.
-constexpr Duration farewell = 1s;   // For a host that was removed to hear of it.
+constexpr Duration exit_delay = 50ms;         // Lets the last messages leave before the exit.
+constexpr Duration removed_peer_linger = 1s;  // Lets a removed host learn of its removal.
 
 TransportConfig transport_config(const Config& config) {
   TransportConfig made;
   made.self = config.self;
   made.listen = config.listen;
   made.secret_key = config.secret_key;
-  for (const HostConfig& host : config.hosts) {  // Until start(): the agent knows better.
+  for (const HostConfig& host : config.hosts) {  // Agent::start() replaces these with the members.
     made.peers.push_back({host.id, host.name, host.address, host.key});
   }
   made.software = software_version;
@@ -79,7 +79,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   Impl(asio::io_context& io, const Config& config)
       : io_(io),
         boot_(boot_id()),
-        store_(io, config.state, boot_, [this](const std::string& reason) { give_up(reason); }),
+        store_(io, config.state, boot_,
+               [this](const std::string& reason) { stop_after_store_failure(reason); }),
         events_(config.state, events_kept_max, [](const std::string& line) { log::warning(line); }),
         drivers_(make_libvirt_drivers(provider_config(config))),
         guard_(make_guard(config, boot_)),
@@ -101,7 +102,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
     }
   }
 
-  // The control socket and the agents' port are open already: systemd may go on.
+  // Reports readiness to systemd. The constructor has opened all sockets.
   void start() {
     agent_.start();
     systemd::notify("READY=1");
@@ -114,13 +115,13 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   [[nodiscard]] int exit_code() const { return exit_code_; }
 
  private:
-  // By the main loop: whatever stops it stops this.
+  // Runs on the main loop, so systemd notices when the loop hangs.
   void feed_watchdog(Duration every) {
     systemd::notify("WATCHDOG=1");
     executor_.after(every, [this, every] { feed_watchdog(every); });
   }
 
-  void give_up(const std::string& reason) {
+  void stop_after_store_failure(const std::string& reason) {
     log::error("stopping the agent: " + reason);
     exit_code_ = 2;
     io_.stop();
@@ -131,7 +132,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   void agent_stopped() override {
     server_->close();
     web_.reset();
-    executor_.after(goodbye, [this] { io_.stop(); });
+    executor_.after(exit_delay, [this] { io_.stop(); });
   }
 
   AgentDependencies dependencies() {
@@ -142,7 +143,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   bool send(HostId to, const PeerMessage& message) override { return transport_.send(to, message); }
   void set_invited(const std::set<std::string>& keys) override { transport_.set_invited(keys); }
 
-  // A host that was removed is spoken to for a moment longer; one under another key is not.
+  // The connection to a removed host stays open briefly. That to a replaced host does not.
   void set_members(const election::Members& members) override {
     std::vector<Peer> peers;
     for (const election::Member& member : members.all())
@@ -152,7 +153,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
       if (!members.is_member(peer.id)) with_removed.push_back(peer);
     peers_ = std::move(peers);
     transport_.set_peers(std::move(with_removed));
-    executor_.after(farewell, [this] { transport_.set_peers(peers_); });
+    executor_.after(removed_peer_linger, [this] { transport_.set_peers(peers_); });
   }
 
   Transport::Events transport_events() {
@@ -185,35 +186,36 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   EventStore events_;
   const std::shared_ptr<const HostDrivers> drivers_;
   const std::unique_ptr<Guard> guard_;
-  AsioExecutor executor_;  // Its pool is idle before the drivers are destroyed.
+  AsioExecutor executor_;  // Declared after the drivers, so its threads end first.
   EventHooks hooks_;
-  Agent agent_;  // Sends nothing before start(), so the transport may come after it.
+  Agent agent_;  // May precede the transport, since it sends nothing before start().
   Transport transport_;
   LogSink log_;
   SocketTunnel tunnel_;
   std::unique_ptr<api::Server> server_;
   std::unique_ptr<TcpListener> web_;
-  std::vector<Peer> peers_;  // The members, as the agent last named them.
+  std::vector<Peer> peers_;  // The members of the last set_members().
   int exit_code_ = 0;
 };
 
 MissingPrerequisites missing_prerequisites(const Config& config) {
-  MissingPrerequisites lacks;
+  MissingPrerequisites missing;
   try {
     (void)api::find_groups(config.operators, !config.operators_given, config.readers);
   } catch (const std::exception& error) {
-    lacks.groups.emplace_back(error.what());
+    missing.groups.emplace_back(error.what());
   }
   namespace fs = std::filesystem;
   std::error_code ignored;
-  const auto need = [&](const std::string& key, const std::string& path, bool folder) {
-    const bool there = folder ? fs::is_directory(path, ignored) : fs::exists(path, ignored);
+  const auto need = [&](const std::string& key, const std::string& path, bool is_dir) {
+    const bool there = is_dir ? fs::is_directory(path, ignored) : fs::exists(path, ignored);
     if (!there)
-      lacks.files.push_back(key + (folder ? ": directory " : ": file ") + path + " does not exist");
+      missing.files.push_back(key + (is_dir ? ": directory " : ": file ") + path +
+                              " does not exist");
   };
   need("images", config.images, true);
   if (!config.guard.program.empty()) need("guard.program", config.guard.program, false);
-  for (const std::string& folder : config.types_given) need("types", folder, true);
+  for (const std::string& is_dir : config.types_given) need("types", is_dir, true);
   const HttpConfig& http = config.http;
   if (!http.certificate.empty()) need("http.certificate", http.certificate, false);
   if (!http.key.empty()) need("http.key", http.key, false);
@@ -228,7 +230,7 @@ MissingPrerequisites missing_prerequisites(const Config& config) {
       }
     }
   }
-  return lacks;
+  return missing;
 }
 
 Daemon::Daemon(asio::io_context& io, const Config& config)

@@ -1,5 +1,5 @@
-// The agent of a real host: what agentd runs. Owns the loop's objects that the agent stands on,
-// ZeroMQ, SQLite, libvirt, the control socket, and hands what they bring to it.
+// The agent of a real host, as agentd runs it. Connects an Agent to ZeroMQ, SQLite, libvirt and the
+// control socket.
 #pragma once
 #include <memory>
 #include <string>
@@ -13,9 +13,8 @@ class io_context;
 
 namespace cierzo {
 
-// What the configuration names and this host does not have, a sentence each: groups, without which
-// the agent does not start, and files, without which it starts and something fails later. For
-// `agentd --check`, which systemd runs before each start.
+// Messages about configured groups and files that do not exist on this host, for `agentd --check`.
+// A missing group prevents the start. A missing file only causes a failure later.
 struct MissingPrerequisites {
   std::vector<std::string> groups, files;
 };
@@ -23,8 +22,8 @@ struct MissingPrerequisites {
 
 class Daemon {
  public:
-  // Takes the state folder, binds the sockets, connects to the hypervisor. Throws
-  // std::runtime_error with one sentence where that is impossible.
+  // Locks the state directory, binds the sockets and connects to the hypervisor. Throws
+  // std::runtime_error with a message for the user.
   Daemon(boost::asio::io_context& io, const Config& config);
   ~Daemon();
   Daemon(const Daemon&) = delete;
@@ -32,10 +31,10 @@ class Daemon {
 
   void start();
 
-  // A clean stop of the agent, and then of the loop.
+  // Stops the agent gracefully, and then the event loop.
   void stop();
 
-  // What main() returns: 0, or 2 where the agent had to stop because its state cannot be written.
+  // Returns 0, or 2 if the agent stopped because it could not write its state.
   [[nodiscard]] int exit_code() const;
 
  private:

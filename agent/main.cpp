@@ -29,7 +29,7 @@ int run(const cierzo::Config& config) {
     signals.async_wait([&](boost::system::error_code error, int) {
       if (error) return;
       daemon.stop();
-      // A second signal does not wait for anybody.
+      // A second signal skips the graceful stop.
       signals.async_wait([&io](boost::system::error_code again, int) {
         if (!again) io.stop();
       });
@@ -38,8 +38,7 @@ int run(const cierzo::Config& config) {
     cierzo::log::info("agentd " + std::string(cierzo::software_version) + " started on " +
                       config.name);
     io.run();
-    // A call to a hypervisor that hangs must not keep the process: nothing of it is lost, since
-    // what matters is on the disk.
+    // A hanging hypervisor call must not prevent the exit. All state is on disk already.
     exit_code = daemon.exit_code();
     std::signal(SIGALRM, [](int) { ::_exit(exit_code); });
     ::alarm(exit_timeout_seconds);
@@ -79,10 +78,11 @@ int main(int count, char** words) {
     return exit_failed;
   }
   if (check) {
-    const auto lacks = cierzo::missing_prerequisites(*read.config);
-    for (const std::string& lack : lacks.files) std::cerr << file << ": warning: " << lack << '\n';
-    for (const std::string& lack : lacks.groups) std::cerr << file << ": " << lack << '\n';
-    if (!lacks.groups.empty()) return exit_failed;
+    const auto missing = cierzo::missing_prerequisites(*read.config);
+    for (const std::string& problem : missing.files)
+      std::cerr << file << ": warning: " << problem << '\n';
+    for (const std::string& problem : missing.groups) std::cerr << file << ": " << problem << '\n';
+    if (!missing.groups.empty()) return exit_failed;
     std::cout << file << ": valid\n";
     return 0;
   }

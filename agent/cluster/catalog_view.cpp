@@ -19,7 +19,7 @@ constexpr const char* disk_prefix = "disk/";
 constexpr const char* drain_prefix = "drained/";
 constexpr const char* maintenance_prefix = "maintenance/";
 
-// Calls with the host that each key of that kind names, and with what the catalog says there.
+// Calls `call` with the host ID and the value of each entry "`prefix`ID".
 template <class Call>
 void for_hosts(const election::Catalog& catalog, const std::string& prefix, Call call) {
   for (const CatalogEntry& entry : entries_under(catalog, prefix)) {
@@ -128,7 +128,7 @@ void Desired::update_types(const election::Catalog& catalog) {
   types_ = std::move(types);
 }
 
-// One that cannot be read is as if it were closed: its role is tried, and opens it anew.
+// An unreadable circuit breaker counts as closed. It opens again if its role still fails.
 void Desired::update_breakers(const election::Catalog& catalog) {
   breakers_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, breaker_prefix)) {
@@ -160,36 +160,36 @@ void Desired::update_disk_records(const election::Catalog& catalog) {
   }
 }
 
-// Of one that cannot be read it is as if nothing had been said: it is said again.
+// Unreadable outputs count as missing, so they are collected again.
 void Desired::update_outputs(const election::Catalog& catalog) {
   outputs_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, outputs_prefix)) {
     std::string error;
-    auto said = decode_outputs(entry.value, error);
-    if (!said) {
+    auto decoded = decode_outputs(entry.value, error);
+    if (!decoded) {
       errors_.push_back("catalog entry " + entry.key + ": " + error);
       continue;
     }
-    outputs_[said->resource][said->key] = std::move(said->outputs);
+    outputs_[decoded->resource][decoded->key] = std::move(decoded->outputs);
   }
 }
 
 void Desired::update_resource(const CatalogEntry& entry) {
   const ResourceName name{entry.name};
-  const auto leave_out = [&](const std::string& why) {
+  const auto skip = [&](const std::string& why) {
     errors_.push_back(name.value + ": " + why + "; its VMs are left untouched");
     unreadable_.insert(name);
   };
   std::string error;
   auto resource = decode_resource(entry.value, error);
-  if (!resource) return leave_out("its catalog entry cannot be read: " + error);
+  if (!resource) return skip("its catalog entry cannot be read: " + error);
   if (resource->name != name) {
-    return leave_out("its catalog entry contains the resource " + resource->name.value);
+    return skip("its catalog entry contains the resource " + resource->name.value);
   }
   const auto type = types_.find(resource->type_digest);
   if (type == types_.end()) {
-    return leave_out("its type " + resource->type +
-                     " is missing from the catalog or unusable, so apply the manifest again");
+    return skip("its type " + resource->type +
+                " is missing from the catalog or unusable, so apply the manifest again");
   }
   seen_[entry.key] = {entry.value, name, outputs_[name]};
   resources_.insert_or_assign(
@@ -236,9 +236,9 @@ std::set<InstanceName> instances_at_stop(const election::Catalog& catalog, HostI
   const auto entry = catalog.entries.find(instances_at_stop_key(host));
   if (entry == catalog.entries.end()) return {};
   std::string error;
-  const auto held = decode_stopped_host(entry->second, error);
-  if (!held) return {};
-  return {held->instances.begin(), held->instances.end()};
+  const auto record = decode_stopped_host(entry->second, error);
+  if (!record) return {};
+  return {record->instances.begin(), record->instances.end()};
 }
 
 }  // namespace cierzo

@@ -1,14 +1,17 @@
-// The desired state, as the catalog's entries say it. The catalog knows only bytes; here they
-// become resources and types again, each decoded once.
+// Decodes the catalog's entries into the desired state.
 //
-//   resource/NAME       a Resource          type/DIGEST   the files of a type
-//   breaker/INSTANCE/ROLE   a CircuitBreaker   outputs/INSTANCE/ROLE   what it said about itself
-//   held/ID             rule 14             held-instances/ID   what ran there, if it is held
-//   drained/ID          a HostDrain         maintenance/ID, 0: the cluster   a MaintenanceRecord
-//   disk/INSTANCE       a DiskRecord
-//   move                a Move, of agentctl rebalance
-//   boots               a BootRecord: agent/leader/controllers/outage.cpp
-//   settled/NAME        rule 22: declared, or deleted, since the cluster was recovered
+//   resource/NAME          Resource
+//   type/DIGEST            the files of a type
+//   breaker/INSTANCE/ROLE  CircuitBreaker
+//   outputs/INSTANCE/ROLE  the outputs that the role published
+//   held/ID                the host is stopped (rule 14)
+//   held-instances/ID      the instances that the stopped host had
+//   drained/ID             HostDrain
+//   maintenance/ID         MaintenanceRecord; ID 0 is the whole cluster
+//   disk/INSTANCE          DiskRecord
+//   move                   Move, from `agentctl rebalance`
+//   boots                  BootRecord (agent/leader/controllers/outage.cpp)
+//   settled/NAME           the resource was applied or deleted after a recovery (rule 22)
 #pragma once
 #include <map>
 #include <memory>
@@ -37,38 +40,37 @@ struct CatalogEntry {
 [[nodiscard]] std::string type_key(const std::string& digest);
 [[nodiscard]] std::string breaker_key(const CircuitBreakerKey& key);
 [[nodiscard]] std::string outputs_key(const RoleKey& key);
-// The change that stores the record, or deletes it if it is blank.
+// Returns the change that stores the record, or deletes it if it is blank.
 [[nodiscard]] election::CatalogChange store_disk_record(const DiskRecord& record);
 [[nodiscard]] std::string instances_at_stop_key(HostId host);
 [[nodiscard]] std::string drain_key(HostId host);
 inline constexpr const char* move_key = "move";
-[[nodiscard]] std::string maintenance_key(HostId host);  // Of nobody: of the whole cluster.
+[[nodiscard]] std::string maintenance_key(HostId host);  // HostId{} is the whole cluster.
 
-// What an administrator does with hosts. Of one that cannot be read it is as if he did: nothing is
-// done there that he may not want.
+// The drains, maintenance modes and the move that an administrator has ordered. An unreadable drain
+// or maintenance entry counts as set, which is the safe choice.
 struct HostMaintenance {
   std::map<HostId, HostDrain> drained;
-  std::map<HostId, MaintenanceRecord> maintenance;  // Of nobody: of the whole cluster.
-  std::optional<Move> move;                         // agentctl rebalance
+  std::map<HostId, MaintenanceRecord> maintenance;  // HostId{} is the whole cluster.
+  std::optional<Move> move;                         // From `agentctl rebalance`.
   bool operator==(const HostMaintenance&) const = default;
 };
 [[nodiscard]] HostMaintenance maintenance_of(const election::Catalog& catalog);
 
 class Desired {
  public:
-  // Brings this up to what the catalog holds; entries that are as they were are not decoded again.
-  // What cannot be decoded is a mistake of ours or another version's: it is left out, and named in
-  // errors() and unreadable().
+  // Updates the state from the catalog, without decoding unchanged resources again. An entry that
+  // cannot be decoded is skipped and listed in errors() and unreadable().
   void update(const election::Catalog& catalog);
 
   [[nodiscard]] const std::map<ResourceName, DesiredResource>& resources() const {
     return resources_;
   }
   [[nodiscard]] std::shared_ptr<const Type> type(const std::string& digest) const;
-  // Digests of those that something in the history needs, to be gone back to.
+  // Returns the digests of the types that stored revisions need for a rollback.
   [[nodiscard]] const std::set<std::string>& types_of_history() const { return history_types_; }
   [[nodiscard]] const std::vector<std::string>& errors() const { return errors_; }
-  // Resources that the catalog declares and that are left out: what runs of them is not undeclared.
+  // Returns the resources that could not be decoded. Their VMs must not be treated as orphans.
   [[nodiscard]] const std::set<ResourceName>& unreadable() const { return unreadable_; }
 
   [[nodiscard]] const std::map<CircuitBreakerKey, CircuitBreaker>& breakers() const {
@@ -77,16 +79,16 @@ class Desired {
   [[nodiscard]] const std::map<InstanceName, DiskRecord>& disk_records() const {
     return disk_records_;
   }
-  // Where the cluster was recovered: since when, and what has been said since. (rule 22)
+  // Returns the state of a cluster recovery, if there was one. (rule 22)
   [[nodiscard]] const std::optional<Recovered>& recovered() const { return recovered_; }
-  // What is stored with an administrator's word on that resource, so that what it does not declare
-  // counts as not wanted. Nothing where that is so already. (rule 22)
+  // Returns the changes that mark the resource as applied or deleted after a recovery, so that its
+  // undeclared VMs may be removed. Empty if no change is needed. (rule 22)
   [[nodiscard]] std::vector<election::CatalogChange> settlement_changes(
       const ResourceName& name) const;
 
   [[nodiscard]] const HostMaintenance& maintenance() const { return maintenance_; }
 
-  // As plan() wants it: ordered by name.
+  // Returns the resources sorted by name, as plan() requires.
   [[nodiscard]] std::vector<DesiredResource> list() const;
 
  private:
@@ -103,7 +105,7 @@ class Desired {
     ResourceName name;
     std::map<RoleKey, Outputs> outputs;
   };
-  std::map<std::string, Seen> seen_;  // Key -> what it was made of.
+  std::map<std::string, Seen> seen_;  // The input of each decoded resource, by catalog key.
   std::map<ResourceName, DesiredResource> resources_;
   std::map<std::string, std::shared_ptr<const Type>> types_;  // By digest.
   std::map<CircuitBreakerKey, CircuitBreaker> breakers_;
@@ -116,7 +118,7 @@ class Desired {
   HostMaintenance maintenance_;
 };
 
-// Of a host that is held: what it ran. Empty where nothing was written down.
+// Returns the instances that a stopped host had when it stopped; empty if none are recorded.
 [[nodiscard]] std::set<InstanceName> instances_at_stop(const election::Catalog& catalog,
                                                        HostId host);
 

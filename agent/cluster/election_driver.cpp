@@ -18,7 +18,7 @@ void ElectionDriver::tick() { perform(node_.tick(now())); }
 
 void ElectionDriver::receive(HostId from, const election::Message& message) {
   listener_.before_election_step();
-  // Each message needs its own clock reading, taken after it arrived. (LEADERSHIP, "Words")
+  // Each message needs its own clock reading, taken after it arrived.
   perform(node_.step(now(), from, message));
 }
 

@@ -1,5 +1,5 @@
 // Runs this host's election state machine: supplies its clock and timer, and carries out its
-// outputs in the order that election/node.hpp requires ("How to drive it"):
+// outputs in the order that election/node.hpp requires:
 //
 //   lower the guard's deadline -> persist -> raise the deadline -> send messages -> deliver facts
 //

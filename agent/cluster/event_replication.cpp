@@ -8,7 +8,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration batch_window = 200ms;  // Its events share one message and one disk write.
+constexpr Duration batch_window = 200ms;  // A batch is one message and one disk write.
 constexpr std::size_t events_per_message_max = 2'000;
 
 void keep_newest(std::vector<Event>& events) {

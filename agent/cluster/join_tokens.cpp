@@ -16,15 +16,16 @@ constexpr const char* invitation_prefix = "invitation/";
 constexpr const char* invite_again = "create a new token on a cluster member: agentctl host invite";
 
 JoinDecision refuse(const std::string& why, const std::string& next) {
-  JoinDecision judged;
-  judged.errors.push_back(why);
-  judged.next = next;
-  return judged;
+  JoinDecision decision;
+  decision.errors.push_back(why);
+  decision.next = next;
+  return decision;
 }
 
-// What no host may be let in with, whoever asks. None: it is fine.
-std::optional<JoinDecision> unfit(const api::JoinRequest& request, const Invitation& invitation,
-                                  const election::Members& members) {
+// Returns a refusal if the request's name, key or address is invalid or already in use.
+std::optional<JoinDecision> check_request(const api::JoinRequest& request,
+                                          const Invitation& invitation,
+                                          const election::Members& members) {
   if (!is_name(request.name())) {
     return refuse("name: must have at most 63 letters, digits, '.', '-' and '_'",
                   "choose a valid name: agentctl host join --name NAME");
@@ -81,10 +82,10 @@ JoinDecision decide_join(const api::JoinRequest& request, const election::Catalo
   if (!stored->key.empty() && stored->key != request.key()) {
     return refuse("the token was already used by another host", invite_again);
   }
-  JoinDecision judged;
-  judged.invitation = *stored;
+  JoinDecision decision;
+  decision.invitation = *stored;
   for (const election::Member& member : members.all()) {
-    judged.id = std::max(judged.id, HostId{member.id.value + 1});
+    decision.id = std::max(decision.id, HostId{member.id.value + 1});
   }
   const auto same =
       std::find_if(members.all().begin(), members.all().end(), [&](const election::Member& member) {
@@ -95,18 +96,18 @@ JoinDecision decide_join(const api::JoinRequest& request, const election::Catalo
       return refuse("this host is already a cluster member, named " + same->name,
                     "use that name: agentctl host join --name " + same->name);
     }
-    judged.id = same->id;
-    judged.step = stored->done ? JoinDecision::Step::answer : JoinDecision::Step::finish;
-    judged.invitation.key = request.key();
-    judged.invitation.done = true;
-    return judged;
+    decision.id = same->id;
+    decision.step = stored->done ? JoinDecision::Step::answer : JoinDecision::Step::finish;
+    decision.invitation.key = request.key();
+    decision.invitation.done = true;
+    return decision;
   }
   if (stored->done)
     return refuse("this host was removed from the cluster after it used the token", invite_again);
-  if (auto refused = unfit(request, *stored, members)) return std::move(*refused);
-  judged.step = stored->key.empty() ? JoinDecision::Step::take : JoinDecision::Step::add;
-  judged.invitation.key = request.key();
-  return judged;
+  if (auto refused = check_request(request, *stored, members)) return std::move(*refused);
+  decision.step = stored->key.empty() ? JoinDecision::Step::take : JoinDecision::Step::add;
+  decision.invitation.key = request.key();
+  return decision;
 }
 
 std::string vote_key(HostId host) { return vote_prefix + std::to_string(host.value); }
@@ -118,7 +119,7 @@ std::size_t recommended_voters(std::size_t hosts) {
 
 std::optional<HostId> next_vote(const election::Members& members, const std::set<HostId>& waiting) {
   const std::size_t voters = members.present().size();
-  const std::size_t needed = voters % 2 == 0 ? 1 : 2;  // Until the number is odd again.
+  const std::size_t needed = voters % 2 == 0 ? 1 : 2;  // To reach an odd number again.
   if (members.changing() || voters >= recommended_voters(members.all().size())) return std::nullopt;
   if (waiting.size() < needed) return std::nullopt;
   return *waiting.begin();

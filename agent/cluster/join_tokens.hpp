@@ -1,11 +1,10 @@
-// How hosts come into the cluster by a token (agentctl host invite, agentctl host join), judged by
-// the leader. Pure.
+// The leader's decisions on hosts that join with a token (`agentctl host invite`, `host join`).
+// Pure.
 //
-// A token holds the secret half of a key pair; the public half is in the catalog, as an invitation.
-// Whoever has the secret may say one thing to any voter: let this host in (join_listener.hpp). The
-// first machine that does takes the invitation for itself; that is stored before anything else is
-// done, so a second one is refused whatever happens meanwhile, and the first may ask again and
-// again until it has heard the answer.
+// A token contains a secret key, and the catalog stores the public key as an invitation. The token
+// only allows a join request to a voter (join_listener.hpp). The first host that uses it claims the
+// invitation. The claim is stored before any other step, so a second host is always refused, and
+// the first host can safely repeat its request.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -24,48 +23,47 @@ namespace api {
 class JoinRequest;
 }  // namespace api
 
-inline constexpr std::size_t invitations_max = 64;  // Open at once.
+inline constexpr std::size_t invitations_max = 64;  // The limit on open invitations.
 inline constexpr std::uint32_t invitation_seconds_max = 7 * 24 * 3600;
 
-// The catalog's entry of an invitation, by the public half of its key: "invitation/KEY".
+// Returns the catalog key "invitation/KEY".
 [[nodiscard]] std::string invitation_key(const std::string& public_key);
 
-// Those that have not expired, and those that have or cannot be read, by their public keys.
+// The public keys of the invitations. An unreadable invitation counts as expired.
 struct Invitations {
   std::set<std::string> open, expired;
 };
 [[nodiscard]] Invitations invitations(const election::Catalog& catalog, std::int64_t now);
 
-// What is to be done next for a host that asks to be let in. Each step is stored, and then it is
-// judged again.
+// The next step for a join request. The caller stores the step and calls decide_join() again.
 struct JoinDecision {
   enum class Step {
     refuse,
-    take,    // Write down that the invitation is this machine's.
-    add,     // Make it a member.
-    finish,  // Write down that it is one.
+    take,    // Record that this host has claimed the invitation.
+    add,     // Add the host to the members.
+    finish,  // Record that the host has joined.
     answer
   };
   Step step = Step::refuse;
-  Invitation invitation;            // As it is to be stored: take, finish.
-  HostId id;                        // Of the host: add, finish, answer.
-  std::vector<std::string> errors;  // refuse
-  std::string next;                 // What to do about them.
+  Invitation invitation;            // The value to store for `take` and `finish`.
+  HostId id;                        // The host's ID, for `add`, `finish` and `answer`.
+  std::vector<std::string> errors;  // The reasons for `refuse`.
+  std::string next;                 // How to fix the errors.
 };
 [[nodiscard]] JoinDecision decide_join(const api::JoinRequest& request,
                                        const election::Catalog& catalog,
                                        const election::Members& members, std::int64_t now);
 
-// A host that was let in by a token gets a vote when the number of voters can grow: "vote/ID", with
-// its key. An administrator who takes its vote ends that.
+// Returns the catalog key "vote/ID", whose value is the host's public key. The entry asks to make a
+// joined host a voter when the number of voters can grow. An administrator's `--voter no` ends it.
 [[nodiscard]] std::string vote_key(HostId host);
 inline constexpr const char* vote_prefix = "vote/";
 
-// How many should vote in a cluster of so many hosts: all, up to 7, but an odd number.
+// Returns the largest odd number that is at most `hosts` and at most 7.
 [[nodiscard]] std::size_t recommended_voters(std::size_t hosts);
 
-// Who is to vote next, of those that wait for it and answer; none: nobody now. An even number of
-// voters survives no more than one less does, so it is only passed through.
+// Returns the next host to promote among the reachable `waiting` ones, if any. A promotion begins
+// only if it can lead to an odd number, because an even number tolerates no more failures.
 [[nodiscard]] std::optional<HostId> next_vote(const election::Members& members,
                                               const std::set<HostId>& waiting);
 

@@ -21,137 +21,137 @@ std::vector<election::Member>::iterator find(std::vector<election::Member>& memb
 void check_address(const std::string& address, std::vector<std::string>& errors) {
   const auto endpoint = endpoint_of(address);
   const std::string host = endpoint ? host_of(*endpoint) : std::string();
-  // Digits and dots are meant for an address, never for a name; one that nobody can reach would
-  // cost the host its vote.
+  // Digits and dots must form a valid IPv4 address. A typo would pass as a DNS name and make the
+  // host unreachable.
   in_addr parsed{};
   const bool is_number = host.find_first_not_of("0123456789.") == std::string::npos;
   if (!endpoint || (is_number && inet_pton(AF_INET, host.c_str(), &parsed) != 1))
     errors.push_back("address: '" + address + "' is not valid; expected ADDRESS[:PORT]");
 }
 
-void check_key(const std::string& key, MemberChange& judged) {
+void check_key(const std::string& key, MemberChange& result) {
   if (const auto problem = key_error(key)) {
-    judged.errors.push_back("key: " + *problem);
-    judged.next = "print the public key on that host: agentctl keygen";
+    result.errors.push_back("key: " + *problem);
+    result.next = "print the public key on that host: agentctl keygen";
   }
 }
 
-void add(const api::HostChange& change, MemberChange& judged) {
-  if (change.id() == 0) judged.errors.emplace_back("id: must be at least 1, got 0");
+void add(const api::HostChange& change, MemberChange& result) {
+  if (change.id() == 0) result.errors.emplace_back("id: must be at least 1, got 0");
   if (change.name().empty() || change.name().find_first_of(" \t\r\n") != std::string::npos)
-    judged.errors.emplace_back("name: must not be empty or contain spaces");
-  check_address(change.address(), judged.errors);
-  check_key(change.key(), judged);
-  // It is nobody's peer yet, so it cannot answer, and who votes must answer.
+    result.errors.emplace_back("name: must not be empty or contain spaces");
+  check_address(change.address(), result.errors);
+  check_key(change.key(), result);
+  // A new voter must be reachable, and a host is not reachable before it is a member.
   if (change.voter() == "yes" || change.witness()) {
-    judged.errors.emplace_back("a host can become a voter only after it has joined");
-    judged.next = "add it as a non-voter, start its agent, then run: agentctl host set " +
+    result.errors.emplace_back("a host can become a voter only after it has joined");
+    result.next = "add it as a non-voter, start its agent, then run: agentctl host set " +
                   change.name() + (change.witness() ? " --witness" : " --voter yes");
   }
-  judged.members.push_back(
+  result.members.push_back(
       {HostId{change.id()}, change.name(), false, false, change.address(), change.key()});
 }
 
-// Whatever it runs would be started again elsewhere, so it must run nothing.
-void check_ties(const election::Member& member, const HostUsage& ties, bool force,
-                MemberChange& judged) {
-  judged.leaving = member.id;
+// Checks that a host to remove or replace has no VMs, since they would be started again elsewhere.
+void check_no_vms(const election::Member& member, const HostUsage& usage, bool force,
+                  MemberChange& result) {
+  result.leaving = member.id;
   if (member.witness) return;
-  if (!ties.alive && !ties.lost) {
-    judged.errors.push_back(member.name + " is unreachable and may still run VMs");
-    judged.next =
+  if (!usage.alive && !usage.lost) {
+    result.errors.push_back(member.name + " is unreachable and may still run VMs");
+    result.next =
         "wait until it is lost, or confirm that it is down: agentctl confirm-lost " + member.name;
     return;
   }
-  if (ties.lost && force) {
-    for (const std::string& name : ties.disks) {
-      judged.warnings.push_back(name + " still waits for its disk on " + member.name +
+  if (usage.lost && force) {
+    for (const std::string& name : usage.disks) {
+      result.warnings.push_back(name + " still waits for its disk on " + member.name +
                                 "; to give up the data: agentctl disk abandon " + name);
     }
     return;
   }
-  if (!ties.disks.empty()) {
-    judged.errors.push_back(member.name + " may have the only disks of stateful VMs: " +
-                            manifests::join(ties.disks, ", "));
-    judged.next = "bring the host back, or give up the data first: agentctl disk abandon " +
-                  *ties.disks.begin();
+  if (!usage.disks.empty()) {
+    result.errors.push_back(member.name + " may have the only disks of stateful VMs: " +
+                            manifests::join(usage.disks, ", "));
+    result.next = "bring the host back, or give up the data first: agentctl disk abandon " +
+                  *usage.disks.begin();
   }
-  if (ties.instances.empty()) return;
-  const std::string names = manifests::join(ties.instances, ", ");
-  if (ties.lost) {
-    judged.errors.push_back(member.name + " is lost, but these VMs may still run there: " + names);
-    judged.next = "power the host off, then run: agentctl confirm-lost " + member.name;
+  if (usage.instances.empty()) return;
+  const std::string names = manifests::join(usage.instances, ", ");
+  if (usage.lost) {
+    result.errors.push_back(member.name + " is lost, but these VMs may still run there: " + names);
+    result.next = "power the host off, then run: agentctl confirm-lost " + member.name;
     return;
   }
-  judged.errors.push_back(member.name + " still has " + names);
-  judged.next = "stop or delete their resources, or power the host off and wait until it is lost";
+  result.errors.push_back(member.name + " still has " + names);
+  result.next = "stop or delete their resources, or power the host off and wait until it is lost";
 }
 
-// Nobody looks at what a witness has: it would run on there unseen, and again elsewhere.
-void check_witness(const election::Member& member, const HostUsage& ties, bool force,
-                   MemberChange& judged) {
-  judged.leaving = member.id;
+// Checks that a future witness has no VMs. The leader ignores witnesses, so they would run twice.
+void check_witness(const election::Member& member, const HostUsage& usage, bool force,
+                   MemberChange& result) {
+  result.leaving = member.id;
   const std::string again = "agentctl host set " + member.name + " --witness";
-  if (!ties.instances.empty()) {
-    judged.errors.push_back(member.name + " still has " + manifests::join(ties.instances, ", "));
-    judged.next = "run `agentctl drain " + member.name + "`, then `" + again +
+  if (!usage.instances.empty()) {
+    result.errors.push_back(member.name + " still has " + manifests::join(usage.instances, ", "));
+    result.next = "run `agentctl drain " + member.name + "`, then `" + again +
                   "` again. A stopped VM leaves its disk behind, so start or delete it first";
-  } else if (!ties.heard) {
-    judged.errors.emplace_back(member.name + " is unreachable and may still run VMs");
-    judged.next = "wait until it is online; see: agentctl hosts";
-  } else if (!ties.known && !force) {
-    judged.errors.emplace_back("the hypervisor of " + member.name +
+  } else if (!usage.heard) {
+    result.errors.emplace_back(member.name + " is unreachable and may still run VMs");
+    result.next = "wait until it is online; see: agentctl hosts";
+  } else if (!usage.known && !force) {
+    result.errors.emplace_back("the hypervisor of " + member.name +
                                " is not responding and may still run VMs");
-    judged.next =
+    result.next =
         "start libvirtd there. If the host has no libvirt and runs no VMs, run: " + again +
         " --force";
   }
 }
 
-void set_address(const api::HostChange& change, election::Member& member, MemberChange& judged) {
+void set_address(const api::HostChange& change, election::Member& member, MemberChange& result) {
   if (change.address().empty()) return;
-  check_address(change.address(), judged.errors);
+  check_address(change.address(), result.errors);
   member.address = change.address();
 }
 
-void set(const api::HostChange& change, election::Member& member, const HostUsage& ties,
-         MemberChange& judged) {
+void set(const api::HostChange& change, election::Member& member, const HostUsage& usage,
+         MemberChange& result) {
   const election::Member before = member;
   if (change.voter() == "yes") member.voter = true;
   if (change.voter() == "no") {
     member.voter = false;
-    // Any VM may run on an ordinary host that cannot say what it has: none would be started
-    // anywhere. (rule 18)
-    if (ties.alive) member.witness = false;
+    // An ordinary host without a working hypervisor might run any VM, which would block all starts.
+    // It therefore stays a witness. (rule 18)
+    if (usage.alive) member.witness = false;
     if (member.witness) {
-      judged.warnings.push_back(member.name +
+      result.warnings.push_back(member.name +
                                 " stays a witness and runs no VMs, because its hypervisor is not "
                                 "responding. Repeat this command when libvirtd runs there");
     }
   }
   if (change.witness()) member.voter = member.witness = true;
-  set_address(change, member, judged);
-  judged.unchanged = member == before;
+  set_address(change, member, result);
+  result.unchanged = member == before;
 }
 
-void replace(const api::HostChange& change, election::Member& member, const HostUsage& ties,
-             MemberChange& judged) {
-  check_key(change.key(), judged);
-  if (change.key() == member.key) judged.errors.emplace_back("key: the host already has this key");
-  check_ties(member, ties, change.force(), judged);
+void replace(const api::HostChange& change, election::Member& member, const HostUsage& usage,
+             MemberChange& result) {
+  check_key(change.key(), result);
+  if (change.key() == member.key) result.errors.emplace_back("key: the host already has this key");
+  check_no_vms(member, usage, change.force(), result);
   member.key = change.key();
-  set_address(change, member, judged);
+  set_address(change, member, result);
 }
 
-void warn(MemberChange& judged) {
+void add_voter_warnings(MemberChange& result) {
   const auto voters = static_cast<std::size_t>(
-      std::count_if(judged.members.begin(), judged.members.end(),
+      std::count_if(result.members.begin(), result.members.end(),
                     [](const election::Member& member) { return member.voter; }));
   if (voters % 2 == 0)
-    judged.warnings.push_back(std::to_string(voters) + " voters tolerate no more failures than " +
+    result.warnings.push_back(std::to_string(voters) + " voters tolerate no more failures than " +
                               std::to_string(voters - 1) + "; use an odd number of voters");
   if (voters > voters_max)
-    judged.warnings.push_back(std::to_string(voters) +
+    result.warnings.push_back(std::to_string(voters) +
                               " voters slow down every write; use at most 7");
 }
 
@@ -159,83 +159,83 @@ void warn(MemberChange& judged) {
 
 RecoveryMembers validate_recovery(const api::RecoverRequest& request,
                                   const election::Members& members, const std::string& self) {
-  RecoveryMembers judged;
-  judged.members = members.all();
+  RecoveryMembers result;
+  result.members = members.all();
   const auto unknown = [&](const std::string& name) {
-    judged.errors.push_back(name + ": no such host in the cluster");
+    result.errors.push_back(name + ": no such host in the cluster");
   };
   for (const std::string& name : request.lost()) {
-    const auto found = find(judged.members, name);
-    if (found == judged.members.end()) {
+    const auto found = find(result.members, name);
+    if (found == result.members.end()) {
       unknown(name);
     } else if (name == self) {
-      judged.errors.push_back(name + ": the host that runs the recovery cannot be declared lost");
+      result.errors.push_back(name + ": the host that runs the recovery cannot be declared lost");
     } else {
-      judged.lost.insert(found->id);
+      result.lost.insert(found->id);
     }
   }
   std::vector<std::string> addresses;
   for (const std::string& text : request.addresses()) {
     const std::size_t equals = text.find('=');
-    const auto found = find(judged.members, text.substr(0, equals));
+    const auto found = find(result.members, text.substr(0, equals));
     if (equals == text.npos) {
-      judged.errors.push_back("address: '" + text + "' is not valid; expected HOST=ADDRESS[:PORT]");
-    } else if (found == judged.members.end()) {
+      result.errors.push_back("address: '" + text + "' is not valid; expected HOST=ADDRESS[:PORT]");
+    } else if (found == result.members.end()) {
       unknown(text.substr(0, equals));
     } else {
       found->address = text.substr(equals + 1);
       check_address(found->address, addresses);
     }
   }
-  judged.errors.insert(judged.errors.end(), addresses.begin(), addresses.end());
-  const auto more = election::validate(judged.members);
-  judged.errors.insert(judged.errors.end(), more.begin(), more.end());
-  for (const election::Member& member : judged.members) {
+  result.errors.insert(result.errors.end(), addresses.begin(), addresses.end());
+  const auto more = election::validate(result.members);
+  result.errors.insert(result.errors.end(), more.begin(), more.end());
+  for (const election::Member& member : result.members) {
     if (member.name == self) continue;
-    const bool lost = judged.lost.contains(member.id);
-    (lost ? judged.lost_names : judged.other_names).push_back(member.name);
+    const bool lost = result.lost.contains(member.id);
+    (lost ? result.lost_names : result.other_names).push_back(member.name);
   }
-  return judged;
+  return result;
 }
 
 MemberChange validate_member_change(const api::HostChange& change, const election::Members& members,
-                                    const std::function<HostUsage(HostId)>& ties) {
-  MemberChange judged;
+                                    const std::function<HostUsage(HostId)>& usage) {
+  MemberChange result;
   if (members.changing()) {
-    judged.errors.emplace_back("another change of the voters is in progress");
-    judged.next = "try again in a moment; see: agentctl hosts";
-    return judged;
+    result.errors.emplace_back("another change of the voters is in progress");
+    result.next = "try again in a moment; see: agentctl hosts";
+    return result;
   }
-  judged.members = members.all();
+  result.members = members.all();
   if (change.action() == "add") {
-    add(change, judged);
+    add(change, result);
   } else {
-    const auto found = find(judged.members, change.name());
-    if (found == judged.members.end()) {
-      judged.errors.push_back("there is no host named " + change.name());
-      judged.next = "the cluster's hosts are: " +
+    const auto found = find(result.members, change.name());
+    if (found == result.members.end()) {
+      result.errors.push_back("there is no host named " + change.name());
+      result.next = "the cluster's hosts are: " +
                     manifests::join(members.all(), ", ", &election::Member::name);
-      return judged;
+      return result;
     }
     if (change.action() == "remove") {
-      check_ties(*found, ties(found->id), change.force(), judged);
-      judged.members.erase(found);
+      check_no_vms(*found, usage(found->id), change.force(), result);
+      result.members.erase(found);
     } else if (change.action() == "replace") {
-      replace(change, *found, ties(found->id), judged);
+      replace(change, *found, usage(found->id), result);
     } else if (change.action() == "set") {
       if (change.witness() && !found->witness) {
-        check_witness(*found, ties(found->id), change.force(), judged);
+        check_witness(*found, usage(found->id), change.force(), result);
       }
-      set(change, *found, ties(found->id), judged);
+      set(change, *found, usage(found->id), result);
     } else {
-      judged.errors.push_back("action: unknown value '" + change.action() + "'");
-      judged.next = "accepted: add, remove, set, replace";
+      result.errors.push_back("action: unknown value '" + change.action() + "'");
+      result.next = "accepted: add, remove, set, replace";
     }
   }
-  const auto more = election::errors_of_change(members, judged.members);
-  judged.errors.insert(judged.errors.end(), more.begin(), more.end());
-  warn(judged);
-  return judged;
+  const auto more = election::errors_of_change(members, result.members);
+  result.errors.insert(result.errors.end(), more.begin(), more.end());
+  add_voter_warnings(result);
+  return result;
 }
 
 }  // namespace cierzo

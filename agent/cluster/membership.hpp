@@ -1,5 +1,5 @@
-// What an administrator may change about the members of the cluster, judged before it is asked of
-// the election: who they would be then, or what is against it and what to do. Pure. (rule 23)
+// Validates an administrator's change of the cluster's members before it goes to the election.
+// Pure. (rule 23)
 #pragma once
 #include <functional>
 #include <set>
@@ -18,25 +18,25 @@ class RecoverRequest;
 
 inline constexpr std::size_t voters_max = 7;
 
-// What keeps a host from being taken out of the cluster.
+// The state of a host that decides whether it can be removed, replaced or made a witness.
 struct HostUsage {
-  bool alive = false;  // It answers: what it says it runs, it runs.
-  bool lost = false;   // Its permit has certainly ended.
-  // That it runs, has a disk of, or is being told to start; of a lost one what its loss does not
-  // prove to run no more. (rule 14)
+  bool alive = false;  // It is online and its hypervisor responds, so its report is current.
+  bool lost = false;   // Its host lease has expired.
+  // The instances that have a VM, a disk or a pending start there. For a lost host, the instances
+  // that may still run despite the expired lease. (rule 14)
   std::vector<std::string> instances;
-  bool heard = false;  // It is there, whatever its hypervisor says.
-  bool known = false;  // And has said what it has, though its hypervisor may be silent now.
-  // Of a lost one: those that wait for it, since it may have their disks (stateful roles).
+  bool heard = false;  // Its agent is reachable.
+  bool known = false;  // It has also reported its VMs, though its hypervisor may be down now.
+  // For a lost host, the stateful instances that wait for it because it may have their disks.
   std::vector<std::string> disks{};
 };
 
 struct MemberChange {
-  std::vector<election::Member> members;  // Where there are no mistakes.
-  HostId leaving;                         // Must be given nothing to run from now on; 0: nobody.
+  std::vector<election::Member> members;  // Valid only without errors.
+  HostId leaving;                         // The host that must get no new VMs, or HostId{}.
   bool unchanged = false;                 // There is nothing to store.
   std::vector<std::string> errors;
-  std::string next;  // What to do about them.
+  std::string next;  // How to fix the errors.
   std::vector<std::string> warnings;
 };
 
@@ -47,14 +47,13 @@ struct RecoveryMembers {
   std::vector<std::string> errors;
 };
 
-// What a recovery on the host named `self` makes of the members, or what is wrong with what was
-// asked. (rule 22)
+// Returns the members after a recovery on the host named `self`, or the request's errors. (rule 22)
 [[nodiscard]] RecoveryMembers validate_recovery(const api::RecoverRequest& request,
                                                 const election::Members& members,
                                                 const std::string& self);
 
 [[nodiscard]] MemberChange validate_member_change(const api::HostChange& change,
                                                   const election::Members& members,
-                                                  const std::function<HostUsage(HostId)>& ties);
+                                                  const std::function<HostUsage(HostId)>& usage);
 
 }  // namespace cierzo

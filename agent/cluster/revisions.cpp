@@ -20,28 +20,28 @@ std::string key_of(const ResourceName& name, std::uint32_t number) {
   return prefix_of(name) + std::to_string(number);
 }
 
-// What the catalog has of history, to find out what must go.
-struct Kept {
+// The summary of a stored revision that pruning needs.
+struct StoredRevision {
   std::string time, key, type;
   ResourceName resource;
   std::uint32_t number = 0;
   std::size_t bytes = 0;
 };
 
-// One that cannot be read has no time, and goes.
-std::vector<Kept> all_kept(const election::Catalog& catalog) {
-  std::vector<Kept> all;
+// An unreadable revision gets an empty time, which makes revise() delete it.
+std::vector<StoredRevision> stored_revisions(const election::Catalog& catalog) {
+  std::vector<StoredRevision> all;
   for (const CatalogEntry& entry : entries_under(catalog, history_prefix)) {
     std::string error;
     const auto revision = decode_revision(entry.value, error);
-    Kept kept{{}, entry.key, {}, {}, 0, entry.key.size() + entry.value.size()};
+    StoredRevision stored{{}, entry.key, {}, {}, 0, entry.key.size() + entry.value.size()};
     if (revision) {
-      kept.time = revision->time;
-      kept.type = revision->resource.type_digest;
-      kept.resource = revision->resource.name;
-      kept.number = revision->number;
+      stored.time = revision->time;
+      stored.type = revision->resource.type_digest;
+      stored.resource = revision->resource.name;
+      stored.number = revision->number;
     }
-    all.push_back(std::move(kept));
+    all.push_back(std::move(stored));
   }
   return all;
 }
@@ -77,13 +77,13 @@ api::HistoryView history_view(const std::vector<Revision>& revisions) {
 std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
                                             std::vector<Revision> changed) {
   std::vector<election::CatalogChange> changes;
-  std::vector<Kept> all = all_kept(catalog);
+  std::vector<StoredRevision> all = stored_revisions(catalog);
   for (Revision& one : changed) {
-    // A resource that was deleted and declared again goes on counting.
+    // The numbers continue if a resource is deleted and applied again.
     const ResourceName name = one.resource.name;
     std::uint32_t newest = one.resource.revision;
-    for (const Kept& kept : all) {
-      if (kept.resource == name) newest = std::max(newest, kept.number);
+    for (const StoredRevision& stored : all) {
+      if (stored.resource == name) newest = std::max(newest, stored.number);
     }
     one.number = one.resource.revision = newest + 1;
     changes.push_back({resource_key(name), encode_resource(one.resource)});
@@ -93,20 +93,22 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
     all.push_back(
         {one.time, changes.back().key, one.resource.type_digest, name, one.number, bytes});
   }
-  std::sort(all.begin(), all.end(), [](const Kept& a, const Kept& b) {  // The newest first.
-    return std::tie(a.time, a.number, a.key) > std::tie(b.time, b.number, b.key);
-  });
+  std::sort(all.begin(), all.end(),
+            [](const StoredRevision& a, const StoredRevision& b) {  // The newest first.
+              return std::tie(a.time, a.number, a.key) > std::tie(b.time, b.number, b.key);
+            });
   std::map<ResourceName, std::size_t> count;
   std::set<std::string> types;
   std::size_t bytes = 0;
-  for (const Kept& kept : all) {
-    bytes += kept.bytes;
-    if (types.insert(kept.type).second) {
-      const auto files = catalog.entries.find(type_key(kept.type));
+  for (const StoredRevision& stored : all) {
+    bytes += stored.bytes;
+    if (types.insert(stored.type).second) {
+      const auto files = catalog.entries.find(type_key(stored.type));
       if (files != catalog.entries.end()) bytes += files->second.size();
     }
-    if (++count[kept.resource] > revisions_max || bytes > history_bytes_max || kept.time.empty()) {
-      changes.push_back({kept.key, std::nullopt});
+    if (++count[stored.resource] > revisions_max || bytes > history_bytes_max ||
+        stored.time.empty()) {
+      changes.push_back({stored.key, std::nullopt});
     }
   }
   return changes;
@@ -114,7 +116,7 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
 
 std::size_t drop_history(const election::Catalog& catalog,
                          std::vector<election::CatalogChange>& changes) {
-  std::map<std::string, bool> touched;  // Is it deleted?
+  std::map<std::string, bool> touched;  // The value is true for a deletion.
   for (const election::CatalogChange& change : changes) touched[change.key] = !change.value;
   std::size_t bytes = 0;
   for (const CatalogEntry& entry : entries_under(catalog, history_prefix)) {

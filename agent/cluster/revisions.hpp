@@ -1,9 +1,9 @@
-// Who changed a resource, when and how, and what it was: revisions, kept in the catalog beside the
-// resource, so that every leader has them. Pure; the time comes from the caller.
+// The revision history of resources: the user, the time and the content of each change. It is
+// stored in the catalog, so every leader has it. Pure.
 //
-// They are bounded, since the whole catalog must fit into one message: the newest of each resource,
-// and of all together the newest that fit, with the types that only they name. Those of a resource
-// that was deleted stay until others push them out: it can be declared again as it was.
+// The catalog must fit into one message, so the history is limited per resource and in total,
+// including the types that it refers to. The revisions of a deleted resource stay until newer ones
+// displace them, so the resource can be restored.
 #pragma once
 
 #include <cstdint>
@@ -21,24 +21,23 @@ namespace api {
 class HistoryView;
 }  // namespace api
 
-// The catalog's entries of this kind: history/NAME/NUMBER.
+// The catalog keys are history/NAME/NUMBER.
 inline constexpr const char* history_prefix = "history/";
-inline constexpr std::size_t revisions_max = 10;               // of one resource
-inline constexpr std::size_t history_bytes_max = 1024 * 1024;  // of all, of the catalog's 6 MiB
+inline constexpr std::size_t revisions_max = 10;               // For each resource.
+inline constexpr std::size_t history_bytes_max = 1024 * 1024;  // In total; the catalog has 6 MiB.
 
-// Those of the resource that can be read, the newest first.
+// Returns the readable revisions of the resource, newest first.
 [[nodiscard]] std::vector<Revision> history_of(const election::Catalog& catalog,
                                                const ResourceName& name);
 [[nodiscard]] api::HistoryView history_view(const std::vector<Revision>& revisions);
 
-// What is to be written where a person has changed these resources, all at once: each under its
-// next revision, with that revision, and what has to go for it. Of each the `resource` has its
-// secrets still, and `number` is not set yet.
+// Returns the changes that store each resource with a new revision and prune old revisions. The
+// input has the resources with their secrets, and no revision numbers yet.
 [[nodiscard]] std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
                                                           std::vector<Revision> changed);
 
-// Has all of it deleted with `changes`, but for what these write: where there is no room for both.
-// Returns how many bytes that frees.
+// Adds the deletion of all revisions to `changes`, except for those that `changes` writes. Used
+// when the catalog is full. Returns the number of bytes freed.
 std::size_t drop_history(const election::Catalog& catalog,
                          std::vector<election::CatalogChange>& changes);
 

@@ -9,23 +9,24 @@ namespace cierzo {
 namespace {
 
 constexpr std::string_view section = "timing.";
-constexpr std::string_view not_of_the_cluster = "resync_interval";  // Each host's own.
-constexpr Duration plausible = std::chrono::minutes(1);  // Beyond it a length grows at once
-constexpr int growth_most = 10;                          // by this factor at most.
+constexpr std::string_view per_host_key = "resync_interval";  // Not a cluster-wide key.
+constexpr Duration growth_limit_from =
+    std::chrono::minutes(1);    // Any increase up to this is allowed.
+constexpr int growth_max = 10;  // The largest factor of an increase beyond that.
 
-// Every key of `timing:` that is the cluster's.
+// Returns the keys of `timing:` that apply to the whole cluster.
 std::vector<const config::Key*> cluster_keys() {
   std::vector<const config::Key*> found;
   for (const config::Key& key : config::keys()) {
-    if (key.path.starts_with(section) && !key.path.ends_with(not_of_the_cluster)) {
+    if (key.path.starts_with(section) && !key.path.ends_with(per_host_key)) {
       found.push_back(&key);
     }
   }
   return found;
 }
 
-// What is wrong with that change while the cluster runs.
-std::vector<std::string> unsafe(const election::Timing& from, const election::Timing& to) {
+// Returns the errors of making this change in a running cluster.
+std::vector<std::string> change_errors(const election::Timing& from, const election::Timing& to) {
   struct Part {
     const char* key;
     Duration election::Timing::*length;
@@ -36,17 +37,19 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
                             {"answer_timeout", &election::Timing::answer},
                             {"guard_delay", &election::Timing::guard_delay}};
   std::vector<std::string> found;
-  // Where nobody can be elected any more, nobody can change it back; and no guard is never late.
+  // Values that are too short could prevent any election, and then could not be changed back. The
+  // guard always needs some time too.
   for (const Part& part : parts) {
     const Duration least = std::min(from.*part.length, election::fast_timing().*part.length);
     if (to.*part.length >= least) continue;
     found.push_back(std::string(part.key) + ": must be at least " + config::length(least) +
                     ", got " + config::length(to.*part.length));
   }
-  // The longest of these is waited for ever after: "400m" for "400ms" could not be taken back.
+  // Failover always allows for the longest value ever set, so a typo such as "400m" for "400ms"
+  // could not be undone.
   for (const Part& part : {Part{"host_lease", &election::Timing::host_lease},
                            Part{"destroy_after", &election::Timing::destroy_after}}) {
-    const Duration most = std::max(growth_most * (from.*part.length), plausible);
+    const Duration most = std::max(growth_max * (from.*part.length), growth_limit_from);
     if (to.*part.length <= most) continue;
     found.push_back(std::string(part.key) + ": can be raised to at most " + config::length(most) +
                     " in one step, got " + config::length(to.*part.length) +
@@ -84,9 +87,9 @@ std::vector<api::SettingRow> timing_rows(const election::Timing& timing) {
 }
 
 TimingChange validate_timing(const api::TimingView& request, const election::Timing& in_force) {
-  TimingChange judged;
+  TimingChange result;
   config::Draft draft;
-  std::vector<manifests::Diagnostic> wrong;
+  std::vector<manifests::Diagnostic> diagnostics;
   const std::vector<const config::Key*> keys = cluster_keys();
   std::vector<std::string> names;
   for (const config::Key* key : keys) names.emplace_back(key->path.substr(section.size()));
@@ -94,7 +97,7 @@ TimingChange validate_timing(const api::TimingView& request, const election::Tim
   for (const api::SettingRow& setting : request.settings()) {
     const auto name = std::find(names.begin(), names.end(), setting.key());
     if (name == names.end()) {
-      wrong.push_back(
+      diagnostics.push_back(
           manifests::unknown_name(at, setting.key(), setting.key(), names, "unknown key"));
       continue;
     }
@@ -103,23 +106,22 @@ TimingChange validate_timing(const api::TimingView& request, const election::Tim
     value.text = setting.value();
     value.at = at;
     keys[static_cast<std::size_t>(name - names.begin())]->read(
-        draft, config::Field(setting.key(), value, wrong));
+        draft, config::Field(setting.key(), value, diagnostics));
   }
-  judged.timing = config::timing_of(draft, in_force);
-  // A profile says nothing of the hosts' clocks and guards, and shortens nothing that may not get
-  // shorter.
-  if (!draft.drift) judged.timing.drift = in_force.drift;
-  if (!draft.guard_delay) judged.timing.guard_delay = in_force.guard_delay;
+  result.timing = config::timing_of(draft, in_force);
+  // A profile does not change the values that describe the hosts, and never lowers `destroy_after`.
+  if (!draft.drift) result.timing.drift = in_force.drift;
+  if (!draft.guard_delay) result.timing.guard_delay = in_force.guard_delay;
   if (!draft.destroy_after) {
-    judged.timing.destroy_after = std::max(judged.timing.destroy_after, in_force.destroy_after);
+    result.timing.destroy_after = std::max(result.timing.destroy_after, in_force.destroy_after);
   }
-  for (const manifests::Diagnostic& one : wrong) judged.errors.push_back(to_string(one));
-  if (!judged.errors.empty()) return judged;
-  judged.errors = election::validate(judged.timing);
-  for (std::string& one : unsafe(in_force, judged.timing)) {
-    judged.errors.push_back(std::move(one));
+  for (const manifests::Diagnostic& one : diagnostics) result.errors.push_back(to_string(one));
+  if (!result.errors.empty()) return result;
+  result.errors = election::validate(result.timing);
+  for (std::string& one : change_errors(in_force, result.timing)) {
+    result.errors.push_back(std::move(one));
   }
-  return judged;
+  return result;
 }
 
 }  // namespace cierzo

@@ -1,6 +1,5 @@
-// The cluster's timing (election/membership/members.hpp) as administrators see and change it:
-// `agentctl cluster timing`. The catalog owns it; `timing:` in the configuration is what a new
-// cluster begins with. Pure.
+// Shows and validates the cluster's timing for `agentctl cluster timing`. The catalog stores the
+// timing; `timing:` in agentd.yaml only seeds a new cluster. Pure.
 #pragma once
 #include <string>
 #include <vector>
@@ -16,18 +15,17 @@ class TimingView;
 
 [[nodiscard]] api::SettingRow setting_row(const std::string& key, const std::string& value);
 
-// By the keys of `timing:` in the configuration: {"host_lease", "2s"}.
+// Returns one row for each cluster-wide key of `timing:`, such as {"host_lease", "2s"}.
 [[nodiscard]] std::vector<api::SettingRow> timing_rows(const election::Timing& timing);
 
 struct TimingChange {
   election::Timing timing;
-  std::vector<std::string> errors;  // With any, `timing` is of no use.
+  std::vector<std::string> errors;  // If there are any, `timing` is invalid.
 };
 
-// What `in_force` becomes by these settings. {"profile", "fast"} stands for the lengths that are
-// not given. Refused is what a host that is cut off would have to know: another `drift`, and a
-// shorter `destroy_after`, by which the leader would give its shared disks away too early (rule
-// 14); and what is so short that perhaps nobody could be elected.
+// Applies the settings to `in_force`. A profile supplies the values that are not given. A change of
+// `clock_drift` and a lower `destroy_after` are errors, because an isolated host would keep the old
+// value (rule 14). So are values that may be too short for an election.
 [[nodiscard]] TimingChange validate_timing(const api::TimingView& request,
                                            const election::Timing& in_force);
 

@@ -38,7 +38,7 @@ std::optional<std::string> endpoint_of(std::string_view address) {
     port = rest.empty() ? rest : rest.substr(1);
     ipv6 = true;
   } else if (std::count(address.begin(), address.end(), ':') > 1) {
-    ipv6 = true;  // "fd00::1", without brackets and so without a port.
+    ipv6 = true;  // Without brackets, as in "fd00::1", there is no port.
   } else if (const std::size_t colon = address.find(':'); colon != std::string_view::npos) {
     host = address.substr(0, colon);
     port = address.substr(colon + 1);

@@ -24,15 +24,15 @@ using manifests::Diagnostic;
 using manifests::Position;
 using manifests::YamlNode;
 
-constexpr std::size_t voters_by_default_most = 7;
+constexpr std::size_t default_voters_max = 7;
 constexpr std::uint16_t default_http_port = 7480;
-constexpr std::size_t socket_path_most = 107;  // sun_path, less its NUL.
+constexpr std::size_t socket_path_max = 107;  // The size of sun_path without the NUL.
 constexpr const char* cluster_types = "/etc/cierzo/types";
 
-// ---- From the tree to a draft, by the table
+// ---- Reading the YAML tree into a draft
 
-// The keys of a section, "" for the top: "hosts[]." has id, name, address, ...; names once, in the
-// table's order.
+// Returns the distinct key names of a section, in the table's order. `prefix` is "" for the top
+// level, or for example "hosts[].".
 std::vector<std::string> names_in(const std::string& prefix) {
   std::vector<std::string> names;
   for (const Key& key : config::keys()) {
@@ -51,12 +51,12 @@ const Key* find_key(const std::string& path) {
   return nullptr;
 }
 
-class Walk {
+class TreeReader {
  public:
-  Walk(Draft& draft, std::vector<Diagnostic>& errors) : draft_(draft), errors_(errors) {}
+  TreeReader(Draft& draft, std::vector<Diagnostic>& errors) : draft_(draft), errors_(errors) {}
 
-  // `table` is the section as the table writes it, `shown` as a message does: "hosts[]." and
-  // "hosts[1].".
+  // `table` is the section's path in the key table, such as "hosts[].". `shown` is its path in
+  // messages, such as "hosts[1].".
   void section(const YamlNode& node, const std::string& table, const std::string& shown) {
     if (node.kind != YamlNode::Kind::mapping) {
       const std::string what = shown.empty() ? "configuration" : shown.substr(0, shown.size() - 1);
@@ -66,8 +66,8 @@ class Walk {
     for (const manifests::YamlEntry& entry : node.entries) {
       const std::string path = shown + entry.key;
       draft_.at[path] = entry.at;
-      // "networks[].bridge" is how the table writes a key of an entry, and no key of a file: there
-      // may be no entry to write it to.
+      // A path of the table, such as "networks[].bridge", is not a valid key in a file. Its reader
+      // would write to a list entry that may not exist.
       const bool plain = entry.key.find_first_of(".[") == std::string::npos;
       if (const Key* key = plain ? find_key(table + entry.key) : nullptr) {
         key->read(draft_, Field(path, entry.value, errors_));
@@ -109,7 +109,7 @@ class Walk {
   std::vector<Diagnostic>& errors_;
 };
 
-// ---- What only shows when values are put side by side
+// ---- Checks across several values
 
 class Checks {
  public:
@@ -130,13 +130,13 @@ class Checks {
     timing();
     http();
     capacity();
-    if (draft_.config.socket.size() > socket_path_most) {
-      refuse("socket", "must have at most " + std::to_string(socket_path_most) + " characters");
+    if (draft_.config.socket.size() > socket_path_max) {
+      refuse("socket", "must have at most " + std::to_string(socket_path_max) + " characters");
     }
   }
 
  private:
-  // The narrowest part of the file that the path names.
+  // Returns the position of the path in the file, or else that of its nearest parent.
   [[nodiscard]] Position position(std::string path) const {
     while (true) {
       if (const auto found = draft_.at.find(path); found != draft_.at.end()) return found->second;
@@ -159,7 +159,7 @@ class Checks {
              "must be ADDRESS[:PORT], such as 10.77.0.11 or [fd00::1]:7400, got '" + text + "'");
   }
 
-  // Nothing of one host may be another's.
+  // Checks a host's entry, and that its ID, name, key and address are unique.
   void host(std::size_t i) {
     const std::string path = "hosts[" + std::to_string(i) + "].";
     const HostConfig& host = draft_.hosts[i].host;
@@ -169,18 +169,19 @@ class Checks {
     if (host.fence) fence(path + "fence.options", *host.fence);
     for (std::size_t j = 0; j < i; ++j) {
       const HostConfig& other = draft_.hosts[j].host;
-      const std::string whose = " is already used by hosts[" + std::to_string(j) + "]";
+      const std::string duplicate = " is already used by hosts[" + std::to_string(j) + "]";
       if (host.id.value != 0 && host.id == other.id)
-        refuse(path + "id", std::to_string(host.id.value) + whose);
-      if (!host.name.empty() && host.name == other.name) refuse(path + "name", host.name + whose);
-      if (!host.key.empty() && host.key == other.key) refuse(path + "key", "this key" + whose);
+        refuse(path + "id", std::to_string(host.id.value) + duplicate);
+      if (!host.name.empty() && host.name == other.name)
+        refuse(path + "name", host.name + duplicate);
+      if (!host.key.empty() && host.key == other.key) refuse(path + "key", "this key" + duplicate);
       const auto endpoint = endpoint_of(host.address);
       if (endpoint && endpoint == endpoint_of(other.address))
-        refuse(path + "address", *endpoint + whose);
+        refuse(path + "address", *endpoint + duplicate);
     }
   }
 
-  // The configuration may be read by others, and is copied from host to host.
+  // Rejects secrets, because the file may be world-readable and is copied between hosts.
   void fence(const std::string& path, const FenceDevice& device) {
     for (const auto& [option, value] : device.options) {
       if (is_fence_secret(option)) {
@@ -188,7 +189,7 @@ class Checks {
                          ": secrets are not allowed in this file. Put the secret in a file that "
                          "only root can read, and set passwd_file or passwd_script");
       }
-      // Each is a line of the program's input.
+      // Each option becomes one line of the fence agent's input.
       const bool one_line = (option + value).find_first_of("\n\r") == std::string::npos;
       if (option == "action" || !one_line)
         refuse(path, option + (one_line ? ": is set by Cierzo; remove it"
@@ -201,7 +202,7 @@ class Checks {
   }
 
   void voters() {
-    const bool small = draft_.hosts.size() <= voters_by_default_most;
+    const bool small = draft_.hosts.size() <= default_voters_max;
     std::size_t count = 0;
     for (DraftHost& host : draft_.hosts) {
       host.host.voter = host.voter.value_or(small || host.host.witness);
@@ -219,7 +220,7 @@ class Checks {
           manifests::warning(position("hosts"), "hosts",
                              std::to_string(count) + " voters tolerate no more failures than " +
                                  std::to_string(count - 1) + "; use an odd number of voters"));
-    } else if (count > voters_by_default_most) {
+    } else if (count > default_voters_max) {
       errors_.push_back(manifests::warning(
           position("hosts"), "hosts",
           std::to_string(count) + " voters slow down every write; use at most 7"));
@@ -237,7 +238,7 @@ class Checks {
 
   void this_host() {
     const HostId self = draft_.config.self;
-    if (self.value == 0) return;  // Said already.
+    if (self.value == 0) return;  // The error is already reported.
     const auto own = std::find_if(draft_.hosts.begin(), draft_.hosts.end(),
                                   [self](const DraftHost& host) { return host.host.id == self; });
     if (own == draft_.hosts.end()) {
@@ -274,7 +275,7 @@ class Checks {
       refuse(path + "gateway",
              "must be an address of " + network.cidr + ", got '" + network.gateway + "'");
     } else if (cidr && !network.gateway.empty()) {
-      // What a guest may not have, a gateway may not have either.
+      // A gateway has the same restrictions as a guest's address.
       NetworkConfig alone = network;
       alone.gateway.clear();
       const std::string why = address_error({{alone}, {}, {}}, network.gateway);
@@ -285,15 +286,14 @@ class Checks {
     }
     for (std::size_t j = 0; j < i; ++j) {
       const NetworkConfig& other = draft_.config.networks[j];
-      const std::string whose = " is already used by networks[" + std::to_string(j) + "]";
+      const std::string duplicate = " is already used by networks[" + std::to_string(j) + "]";
       if (!network.name.empty() && network.name == other.name)
-        refuse(path + "name", network.name + whose);
-      if (cidr && network.cidr == other.cidr) refuse(path + "cidr", network.cidr + whose);
+        refuse(path + "name", network.name + duplicate);
+      if (cidr && network.cidr == other.cidr) refuse(path + "cidr", network.cidr + duplicate);
     }
   }
 
-  // Only this host reaches its loopback addresses: anywhere else it must be proved who asks, and
-  // nobody on the way may listen.
+  // Requires TLS and tokens for any address other than loopback, which other hosts can reach.
   void http() {
     HttpConfig& http = draft_.config.http;
     if (http.listen == "off") return;
@@ -330,10 +330,10 @@ class Checks {
   void timing() {
     const election::Timing timing = config::timing_of(draft_, election::default_timing());
     draft_.config.timing = timing;
-    // "lease: must be at least 3 heartbeats, ...": the key in front is the one to blame.
-    for (const std::string& sentence : election::validate(timing)) {
-      const std::size_t colon = sentence.find(": ");
-      refuse("timing." + sentence.substr(0, colon), sentence.substr(colon + 2));
+    // Each error starts with its key, as in "leader_lease: must be ...".
+    for (const std::string& message : election::validate(timing)) {
+      const std::size_t colon = message.find(": ");
+      refuse("timing." + message.substr(0, colon), message.substr(colon + 2));
     }
     if (draft_.config.resync_interval < timing.leader_lease)
       refuse("timing.resync_interval", "must not be shorter than leader_lease");
@@ -352,7 +352,7 @@ ConfigRead read_config(std::string_view text, const std::string& file_name,
   ConfigRead read{std::nullopt, std::move(tree.diagnostics)};
   Draft draft = config::empty_draft();
   if (!manifests::has_errors(read.diagnostics)) {
-    Walk(draft, read.diagnostics).section(tree.root, "", "");
+    TreeReader(draft, read.diagnostics).section(tree.root, "", "");
     Checks(draft, file_name, read.diagnostics).all(secret_reader);
   }
   manifests::sort_and_truncate(read.diagnostics);
@@ -363,7 +363,7 @@ ConfigRead read_config(std::string_view text, const std::string& file_name,
   std::sort(read.config->hosts.begin(), read.config->hosts.end(),
             [](const HostConfig& a, const HostConfig& b) { return a.id < b.id; });
   read.config->types = {builtin_types_directory(), cluster_types};
-  for (const std::string& folder : draft.types) read.config->types.push_back(folder);
+  for (const std::string& directory : draft.types) read.config->types.push_back(directory);
   read.config->types_given = std::move(draft.types);
   return read;
 }

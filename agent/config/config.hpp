@@ -1,9 +1,7 @@
-// The configuration file of agentd: one YAML file, every key in one table (keys.cpp), which
-// reads, checks and documents it (`agentd --help-config`). Unknown keys are refused; all mistakes
-// are reported at once.
+// The configuration file of agentd. One table (keys.cpp) reads and documents all keys. Unknown keys
+// are errors, and all errors are reported at once.
 //
-// `hosts:` and `timing:` only seed a cluster's first start: later the catalog owns them.
-// (ARCHITECTURE.md)
+// `hosts:` and `timing:` only seed a new cluster. After that the catalog has them.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -25,92 +23,93 @@ namespace cierzo {
 
 struct HostConfig {
   HostId id;
-  std::string name;     // Unique; what people call it.
-  std::string address;  // endpoint_of() accepts it.
-  std::string key;      // Public, Z85.
+  std::string name;     // Unique in the cluster.
+  std::string address;  // Valid for endpoint_of().
+  std::string key;      // The public key, in Z85.
   bool voter = true;
-  std::optional<FenceDevice> fence = {};  // How its power is cut; none: by nobody.
+  std::optional<FenceDevice> fence = {};  // Empty if the host has no power fencing.
   bool witness = false;                   // A voter that runs no VMs.
 };
 
 using LogLevel = log::Level;
 
-// The page, the metrics and the API over TCP (tcp_listener.hpp).
+// The TCP listener for the web page, the metrics and the API (tcp_listener.hpp).
 struct HttpConfig {
-  std::string listen;   // As the file has it: address[:port], or off.
-  std::string address;  // An IP address; empty: off.
+  std::string listen;   // The value in the file: ADDRESS[:PORT] or "off".
+  std::string address;  // The parsed IP address, or empty for "off".
   std::uint16_t port = 0;
-  std::string certificate, key;  // Files, PEM. Both, or neither: then it is reached from here only.
-  std::string tokens;            // File. Empty: who reads needs none, and nobody changes anything.
-  std::vector<std::string> names;  // By which people call this host in a browser.
+  // PEM files. Both are set or neither; without them only loopback is allowed.
+  std::string certificate, key;
+  std::string tokens;  // The token file. Without one, access is read-only and anonymous.
+  std::vector<std::string> names;  // The DNS names that browsers may use for this host.
 };
 
 struct Config {
   HostId self;
-  std::string name;               // Of this host.
-  std::string listen;             // endpoint_of() accepts it.
-  std::vector<HostConfig> hosts;  // By id, this one among them.
+  std::string name;               // The name of this host.
+  std::string listen;             // Valid for endpoint_of().
+  std::vector<HostConfig> hosts;  // Sorted by ID; includes this host.
   std::string secret_key_file;
-  std::string secret_key;  // Read from it. Never in logs.
-  std::string hypervisor;  // libvirt URI
-  std::string images;      // Folder
+  std::string secret_key;  // The key in that file. Never log it.
+  std::string hypervisor;  // The libvirt URI.
+  std::string images;      // A directory.
   std::vector<NetworkConfig> networks;
   Capacity capacity;
   RetentionPolicy retention;
   std::vector<std::string> shared_storage;  // Sources that are the same storage on every host.
-  std::string state;                        // Folder
+  std::string state;                        // A directory.
   std::string socket;                       // Path of the control socket.
-  // Groups whose members may change the cluster, and those that may only look (authorization.hpp).
+  // The groups with full and with read-only access to the control socket (authorization.hpp).
   std::vector<std::string> operators, readers;
-  bool operators_given = false;  // Else `operators` is the default, which need not exist.
+  bool operators_given = false;  // False for the default group, which need not exist.
   election::Timing timing;
-  double mass_failure_share = 0.5;  // With more of the hosts away nothing is replaced. (rule 19)
-  int starts_max = 0;          // VMs of the cluster that may be starting at once; 0: any number.
-  std::optional<int> reserve;  // Hosts whose loss the others have room for; none: by their number.
-  // After the cluster had no majority: for so long what only a silent host may have waits for it.
+  double mass_failure_share = 0.5;  // recovery.mass_failure_threshold (rule 19)
+  int starts_max = 0;               // recovery.max_concurrent_starts; 0 means no limit.
+  std::optional<int> reserve;       // recovery.failover_capacity; empty for the default.
+  // How long VMs wait for a missing host after a full-cluster outage.
   Duration boot_grace_period = std::chrono::minutes(1);
-  Duration resync_interval{};  // How often the leader looks at everything again, as a safety net.
-  std::vector<std::string> types;  // Folders of type folders; of types of one name the last wins.
-  std::vector<std::string> types_given;  // Those of them that the file names.
+  Duration resync_interval{};      // The longest time between two plans of the leader.
+  std::vector<std::string> types;  // The directories to search for types. A later one overrides.
+  std::vector<std::string> types_given;  // The subset of `types` that the file names.
   std::string virtualization;            // auto, kvm or qemu
-  // The guard, which pauses this host's VMs when its permit ends (rule 13): the page it shares with
-  // the agent, the program that the agent starts where nothing else does (empty: something else
-  // does), and whether VMs may run here without it.
+  // The self-fencing watchdog (rule 13). `program` is empty unless the agent starts the guard
+  // itself. With `require`, no VM runs here without a guard.
   struct {
     std::string shared_memory, program;
     bool require = true;
   } guard;
   HttpConfig http;
-  std::string hooks;  // Folder of the programs that run when something happens (event_hooks.hpp).
+  std::string hooks;  // The directory of the event hooks (event_hooks.hpp).
   LogLevel log_level = LogLevel::info;
 };
 
 struct ConfigRead {
-  std::optional<Config> config;  // Only where there is no error among the diagnostics.
+  std::optional<Config> config;  // Set only if no diagnostic is an error.
   std::vector<manifests::Diagnostic> diagnostics;
 };
 
-// Gives the secret key of a file, or throws with a sentence: read_secret_key().
+// Returns the secret key in a file, or throws; see read_secret_key().
 using SecretReader = std::function<std::string(const std::string& path)>;
 
-// Pure but for the reader. `file_name` is what diagnostics show.
+// Parses the text. Only `secret_reader` does I/O. `file_name` appears in the diagnostics.
 [[nodiscard]] ConfigRead read_config(std::string_view text, const std::string& file_name,
                                      const SecretReader& secret_reader);
 
-// Reads the file; what cannot be read is a diagnostic too.
+// Reads and parses the file. A read error becomes a diagnostic.
 [[nodiscard]] ConfigRead load_config(const std::string& path);
 
-// What a host or a network may be called: letters, digits, '.', '-' and '_', 63 at most.
+// Returns whether the text is a valid host or network name: up to 63 letters, digits, '.', '-',
+// '_'.
 [[nodiscard]] bool is_name(std::string_view text);
 
-// Every key with its default, unit and meaning, as `agentd --help-config` prints it.
+// Returns the text of `agentd --help-config`.
 [[nodiscard]] std::string config_help();
 
-// The same as a page of the manual, agentd.yaml(5), for man(7).
+// Returns the man page agentd.yaml(5), in roff.
 [[nodiscard]] std::string config_manual(const std::string& version);
 
-// The folder of the types that come with the program: <prefix>/share/cierzo/types beside an
-// installed program, otherwise the source tree's.
+// Returns the directory of the built-in types: PREFIX/share/cierzo/types for an installed program,
+// and otherwise the one in the source tree.
 [[nodiscard]] std::string builtin_types_directory();
 
 }  // namespace cierzo

@@ -1,4 +1,4 @@
-// How the power of one host is cut: `fence: {agent: fence_ipmilan, options: {ip: ..., ...}}`.
+// A host's power fencing device: `fence: {agent: fence_ipmilan, options: {ip: ..., ...}}`.
 #pragma once
 #include <map>
 #include <string>
@@ -6,16 +6,16 @@
 namespace cierzo {
 
 struct FenceDevice {
-  std::string agent;                           // Searched in PATH, or an absolute path.
-  std::map<std::string, std::string> options;  // Beside `action`. Secrets only by reference.
+  std::string agent;                           // A name in PATH, or an absolute path.
+  std::map<std::string, std::string> options;  // Never contains `action` or a secret.
 };
 
-// The option that names a file with the password: read when it is needed, for root alone.
+// The option that names the password file. The file is read for each fencing attempt.
 inline constexpr const char* fence_password_file = "passwd_file";
 
-// Does this option hold a secret itself, which has no place in a file that others may read?
+// Returns whether the option's value is a secret, which must not be in the configuration file.
 [[nodiscard]] inline bool is_fence_secret(const std::string& option) {
-  if (option.ends_with("_file") || option.ends_with("_script")) return false;  // Where it is.
+  if (option.ends_with("_file") || option.ends_with("_script")) return false;  // Only a path.
   for (const char* word : {"pass", "secret", "token", "community"}) {
     if (option.find(word) != std::string::npos) return true;
   }

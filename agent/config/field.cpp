@@ -1,4 +1,4 @@
-// How one value of the configuration is read.
+// Parses and formats single values of the configuration.
 #include <algorithm>
 #include <charconv>
 #include <sstream>
@@ -10,10 +10,10 @@
 namespace cierzo {
 
 bool is_name(std::string_view text) {
-  constexpr std::size_t name_most = 63;
+  constexpr std::size_t name_max = 63;
   constexpr const char* allowed =
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
-  return !text.empty() && text.size() <= name_most &&
+  return !text.empty() && text.size() <= name_max &&
          text.find_first_not_of(allowed) == std::string::npos && text[0] != '-' && text[0] != '.';
 }
 
@@ -36,7 +36,7 @@ std::string shown(const YamlNode& node) {
   return {};
 }
 
-// "2", "s" from "2s" or "2 s".
+// Splits "2s" or "2 s" into "2" and "s".
 std::pair<std::string, std::string> number_and_unit(const std::string& text) {
   const std::size_t end = text.find_first_not_of("0123456789.");
   if (end == std::string::npos) return {text, {}};
@@ -118,7 +118,7 @@ std::optional<Duration> Field::duration(Duration most) const {
                            : unit == "d"  ? 86400
                                           : 0;
     if (number && seconds > 0 && *number * seconds <= std::chrono::duration<double>(most).count()) {
-      // From microseconds, so that 0.1s is 100 ms and not a nanosecond less.
+      // Rounding to microseconds makes 0.1s exactly 100 ms.
       const auto micros = static_cast<std::int64_t>(*number * seconds * 1e6 + 0.5);
       value = std::chrono::microseconds(micros);
     }
@@ -138,7 +138,7 @@ std::optional<double> Field::share() const {
 std::optional<std::uint64_t> Field::memory_kib(std::uint64_t least) const {
   constexpr const char* wanted = "a number of KiB or a size such as 2 GiB";
   return parse<std::uint64_t>(wanted, [&](const std::string& given, auto& value) {
-    if (least == 0 && given == "0") value = 0;  // As an amount of memory that would be a mistake.
+    if (least == 0 && given == "0") value = 0;  // parse_memory_kib() rejects zero.
     const auto kib = parse_memory_kib(given);
     if (kib && *kib >= least) value = kib;
   });

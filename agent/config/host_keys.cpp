@@ -15,7 +15,7 @@
 namespace cierzo {
 namespace {
 
-// Printed in zmq_curve(7), zmq_curve_keypair(3) and libzmq's tests: everybody has them.
+// The public example keys of zmq_curve(7), zmq_curve_keypair(3) and libzmq's tests.
 constexpr std::array<std::string_view, 4> well_known = {
     "Yne@$w-vo<fVvi]a<NY6T1ed:M$fCG*[IaLV{hID", "D:)Q[IlAW!ahhC2ac:9*A}h:p?([4%wOTJ%JR%cs",
     "rq:rM>}U?@Lns47E1%kR.o@n%FcmmsL/@{H8]yf7", "JTKVSB%%)wK0E.X)V>+}o?pNmC{O&4W4b!Ni{Lh6"};
@@ -93,7 +93,7 @@ std::string read_secret_key(const std::string& path) {
     const std::size_t last = line.find_last_not_of(" \t\r");
     line.erase(last == std::string::npos ? 0 : last + 1);
     if (line.empty()) continue;
-    if (line[0] == '#' && key_error(line)) continue;  // '#' is a digit of Z85, too.
+    if (line[0] == '#' && key_error(line)) continue;  // A Z85 key may start with '#' too.
     if (!key.empty()) refuse(path, "contains more than one key");
     key = line;
   }

@@ -1,5 +1,5 @@
-// CURVE keys: who a host is. One pair per host; a public key is what others list, a secret key
-// never leaves its file. Both are 40 characters of Z85. (TRAPS S6, S9)
+// The CURVE key pair that identifies a host. Other hosts list the public key, and the secret key
+// stays in its file. Both are 40 characters of Z85. (TRAPS S6, S9)
 #pragma once
 #include <optional>
 #include <stdexcept>
@@ -14,27 +14,26 @@ struct KeyPair {
   std::string public_key, secret_key;
 };
 
-// What a file or a key is not fit for: one sentence with the next step, for main() to print.
+// An unusable key or key file. The message is for the user and includes the fix.
 struct KeyError : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
 [[nodiscard]] KeyPair generate_keys();
 
-// Throws KeyError for what is no key.
+// Throws KeyError for an invalid key.
 [[nodiscard]] std::string public_key_of(const std::string& secret_key);
 
-// What is wrong with a public or secret key, if anything: its length, a character, or that
-// everybody knows it (the pairs printed in libzmq's manual pages).
+// Returns the error of a public or secret key that has a wrong length, has an invalid character, or
+// is one of libzmq's published examples.
 [[nodiscard]] std::optional<std::string> key_error(std::string_view key);
 
-// A file with one secret key on a line of its own; empty lines and lines that begin with # do not
-// count. Refused (KeyError): a file that others than its owner can read or write, or anything but
-// exactly one usable key.
+// Reads a file with exactly one secret key, ignoring empty lines and # comments. Throws KeyError
+// for other content, and if anyone but the owner can access the file.
 [[nodiscard]] std::string read_secret_key(const std::string& path);
 
-// Makes such a file, mode 0600, with the public key in a comment. Never overwrites one: a lost key
-// is a lost identity.
+// Creates a key file with mode 0600 and the public key in a comment. Never overwrites a file,
+// because the host would lose its identity.
 void write_secret_key(const std::string& path, const KeyPair& keys);
 
 }  // namespace cierzo

@@ -8,15 +8,15 @@ constexpr const char* default_images = "/var/lib/cierzo/images";
 constexpr const char* default_state = "/var/lib/cierzo";
 constexpr const char* default_socket = "/run/cierzo/agent.sock";
 constexpr const char* default_operators = "cierzo";
-constexpr const char* default_guard_page = "/run/cierzo/guard.shm";
+constexpr const char* default_guard_memory = "/run/cierzo/guard.shm";
 constexpr const char* default_listen = "*:7400";
 constexpr const char* default_http = "127.0.0.1:7480";
 constexpr const char* default_hooks = "/etc/cierzo/hooks.d";
-constexpr std::uint32_t host_id_most = 65535;
-constexpr std::uint32_t cpus_most = 65535;
-constexpr std::uint32_t starts_most = 100'000;
-constexpr std::uint32_t reserve_most = 1000;
-constexpr Duration retention_most = std::chrono::hours(3650 * 24);
+constexpr std::uint32_t host_id_max = 65535;
+constexpr std::uint32_t cpus_max = 65535;
+constexpr std::uint32_t starts_limit = 100'000;
+constexpr std::uint32_t failover_hosts_max = 1000;
+constexpr Duration retention_max = std::chrono::hours(3650 * 24);
 
 FenceDevice& fence_of(Draft& draft) {
   auto& fence = draft.hosts.back().host.fence;
@@ -24,7 +24,7 @@ FenceDevice& fence_of(Draft& draft) {
   return *fence;
 }
 
-// Keeps what could be read.
+// Assigns the value if it was parsed successfully.
 template <class Value, class Target>
 void keep(std::optional<Value> value, Target& target) {
   if (value) target = std::move(*value);
@@ -46,7 +46,7 @@ Draft empty_draft() {
   draft.config.socket = default_socket;
   draft.config.operators = {default_operators};
   draft.config.virtualization = "auto";
-  draft.config.guard.shared_memory = default_guard_page;
+  draft.config.guard.shared_memory = default_guard_memory;
   draft.config.http.listen = default_http;
   draft.config.hooks = default_hooks;
   draft.config.resync_interval = std::chrono::seconds(30);
@@ -71,7 +71,7 @@ const std::vector<Key>& keys() {
       {"host.id", "",
        "The ID of this host, from 1 to 65535, which must never change. In an election, the voter "
        "with the lowest ID is preferred as the leader.",
-       [](Draft& d, const Field& f) { keep(f.number(1, host_id_most), d.config.self.value); }},
+       [](Draft& d, const Field& f) { keep(f.number(1, host_id_max), d.config.self.value); }},
       {"host.name", "", "The name of this host. It must match the host's entry in `hosts`.",
        [](Draft& d, const Field& f) { keep(f.name(), d.config.name); }},
       {"listen", default_listen,
@@ -82,7 +82,7 @@ const std::vector<Key>& keys() {
        "The ID of a host. `hosts` lists every host including this one, and only seeds the first "
        "start; change the members later with `agentctl host`.",
        [](Draft& d, const Field& f) {
-         keep(f.number(1, host_id_most), d.hosts.back().host.id.value);
+         keep(f.number(1, host_id_max), d.hosts.back().host.id.value);
        }},
       {"hosts[].name", "", "The name of the host, which must be unique in the cluster.",
        [](Draft& d, const Field& f) { keep(f.name(), d.hosts.back().host.name); }},
@@ -135,7 +135,7 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { d.config.capacity.memory_kib = f.memory_kib(); }},
       {"capacity.cpus", "8 per host CPU that is not reserved",
        "The total number of virtual CPUs that VMs may have on this host.",
-       [](Draft& d, const Field& f) { keep(count(f, 1, cpus_most), d.config.capacity.cpus); }},
+       [](Draft& d, const Field& f) { keep(count(f, 1, cpus_max), d.config.capacity.cpus); }},
       {"capacity.reserved_memory",
        "512 MiB or 5% of the memory, whichever is more; 25% below 2 GiB",
        "The memory that is reserved for the host itself. It cannot be combined with "
@@ -145,7 +145,7 @@ const std::vector<Key>& keys() {
        "The number of CPUs that are reserved for the host itself. It cannot be combined with "
        "`capacity.cpus`.",
        [](Draft& d, const Field& f) {
-         keep(count(f, 0, cpus_most), d.config.capacity.reserved_cpus);
+         keep(count(f, 0, cpus_max), d.config.capacity.reserved_cpus);
        }},
       {"state", default_state,
        "The directory for this host's votes, its copy of the catalog, the events and the local VM "
@@ -185,7 +185,7 @@ const std::vector<Key>& keys() {
        "The directory of programs that run on events: this host gains or loses the leadership, a "
        "host is lost, a VM is replaced, or a circuit breaker opens.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.hooks); }},
-      {"guard.shared_memory", default_guard_page,
+      {"guard.shared_memory", default_guard_memory,
        "The file through which the agent shares the host lease with the guard, the self-fencing "
        "watchdog. It must match `cierzo-guard --shared-memory`.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.guard.shared_memory); }},
@@ -240,11 +240,11 @@ const std::vector<Key>& keys() {
       {"recovery.max_concurrent_starts", "0",
        "The largest number of VMs in the cluster that may be starting or booting at once. 0 means "
        "no limit.",
-       [](Draft& d, const Field& f) { keep(count(f, 0, starts_most), d.config.starts_max); }},
+       [](Draft& d, const Field& f) { keep(count(f, 0, starts_limit), d.config.starts_max); }},
       {"recovery.failover_capacity", "1 with three or more hosts, otherwise 0",
        "The number of host failures for which the other hosts should have free capacity (N+1). "
        "`agentctl status`, `plan` and `apply` warn if they do not.",
-       [](Draft& d, const Field& f) { keep(count(f, 0, reserve_most), d.config.reserve); }},
+       [](Draft& d, const Field& f) { keep(count(f, 0, failover_hosts_max), d.config.reserve); }},
       {"recovery.boot_grace_period", "1m",
        "How long the cluster waits for a host to boot after a full-cluster outage. After that its "
        "stateless VMs restart elsewhere on empty disks, and its stateful VMs keep waiting.",
@@ -253,7 +253,7 @@ const std::vector<Key>& keys() {
        "How long this host keeps a superseded disk before it deletes it, such as `30m`, `12h` or "
        "`7d`.",
        [](Draft& d, const Field& f) {
-         keep(f.duration(retention_most), d.config.retention.period);
+         keep(f.duration(retention_max), d.config.retention.period);
        }},
       {"retention.min_free", "10% of the file system, at most 20 GiB",
        "The free disk space below which retained stateless disks are deleted early, oldest first. "

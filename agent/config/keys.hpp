@@ -1,5 +1,4 @@
-// The table of the configuration's keys, and the draft it fills. Used by config.cpp, and for what
-// is told of such values.
+// The table of configuration keys, and the draft that their readers fill in.
 #pragma once
 #include <map>
 #include <optional>
@@ -17,7 +16,7 @@ struct DraftHost {
   std::optional<bool> voter;
 };
 
-// What was read, before anything is compared with anything else.
+// The parsed values, before the checks across several values.
 struct Draft {
   Config config;
   std::vector<DraftHost> hosts;
@@ -25,28 +24,27 @@ struct Draft {
   std::optional<Duration> heartbeat, leader_lease, host_lease, answer, guard_delay, destroy_after;
   std::optional<double> drift;
   std::vector<std::string> types;
-  // "hosts[1].key" -> where; lists and mappings too.
+  // The position of each value, list and mapping in the file, by a path such as "hosts[1].key".
   std::map<std::string, manifests::Position> at;
 };
 
-// One value as it stands in the file. Each reading adds a mistake, and gives none, where it is
-// something else.
+// One value in the file. If it has the wrong form, each accessor adds an error and returns nothing.
 class Field {
  public:
   Field(std::string path, const manifests::YamlNode& node,
         std::vector<manifests::Diagnostic>& errors)
       : path_(std::move(path)), node_(node), errors_(errors) {}
 
-  [[nodiscard]] std::optional<std::string> text() const;  // Not empty.
+  [[nodiscard]] std::optional<std::string> text() const;  // A non-empty string.
   [[nodiscard]] std::optional<std::string> absolute_path() const;
-  [[nodiscard]] std::optional<std::string> name() const;  // Of a host or a network.
+  [[nodiscard]] std::optional<std::string> name() const;  // See is_name().
   [[nodiscard]] std::optional<std::string> one_of(const std::vector<std::string>& accepted) const;
   [[nodiscard]] std::optional<std::uint32_t> number(std::uint32_t least, std::uint32_t most) const;
   [[nodiscard]] std::optional<bool> boolean() const;
   [[nodiscard]] std::optional<Duration> duration(Duration most = std::chrono::hours(24)) const;
   [[nodiscard]] std::optional<double> share() const;  // "1%" or 0.01
   [[nodiscard]] std::optional<std::uint64_t> memory_kib(std::uint64_t least = 1) const;
-  [[nodiscard]] std::vector<std::string> texts() const;  // A list, or one.
+  [[nodiscard]] std::vector<std::string> texts() const;  // A list, or a single string.
   // A mapping of names to single values.
   [[nodiscard]] std::map<std::string, std::string> mapping() const;
 
@@ -61,26 +59,26 @@ class Field {
   std::vector<manifests::Diagnostic>& errors_;
 };
 
-// As Field reads them again: "2s", "250us", "1%".
+// These format a value so that Field can parse it again: "2s", "250us", "1%".
 [[nodiscard]] std::string length(Duration length);
 [[nodiscard]] std::string percent(double share);
 
-// `fallback` is what help shows, and only that: where it is empty the key is needed in every
-// section that is there.
+// One configuration key. `fallback` is the default as the help shows it. If it is empty, the key is
+// required wherever its section is present.
 struct Key {
-  std::string_view path;  // "hosts[].address": of each entry of a list.
+  std::string_view path;  // "[]" marks a list entry, as in "hosts[].address".
   std::string_view fallback;
-  std::string_view meaning;  // With its unit.
+  std::string_view meaning;  // The help text, in full sentences.
   void (*read)(Draft& draft, const Field& field);
 };
 
-// In the order of the help. A section's keys stand together.
+// Returns all keys in the order of the help. The keys of a section must be adjacent.
 [[nodiscard]] const std::vector<Key>& keys();
 
-// What the draft says of `timing:`, and of the rest `base`, unless it names a profile.
+// Returns the draft's timing. Unset values come from its profile, or else from `base`.
 [[nodiscard]] election::Timing timing_of(const Draft& draft, const election::Timing& base);
 
-// The draft with every default filled in.
+// Returns a draft with all defaults.
 [[nodiscard]] Draft empty_draft();
 
 }  // namespace cierzo::config

@@ -42,7 +42,7 @@ void CommandDispatcher::issue(const Action& action) {
   const auto* migrate = std::get_if<MigrateVm>(&action.work);
   const HostId target = migrate != nullptr ? migrate->to : action.on;
   if ((starts || migrate != nullptr) && deps_.election.is_recorded_stopped(target)) return;
-  // An administrator wants everything about the instance tried again now.
+  // An administrator's retry also resets the backoff of the instance's other actions.
   if (std::holds_alternative<ForgetFailures>(action.work)) {
     std::erase_if(failures_, [&](const auto& entry) {
       return entry.first.instance == action.instance && entry.first.kind != action.work.index();
@@ -185,7 +185,7 @@ void CommandDispatcher::take_result(HostId host, const CommandResult& result) {
     deps_.events.add("action", found->second.subject,
                      (result.refused ? "host refused to " : "failed to ") +
                          found->second.description + ": " + result.error);
-    deps_.observer.action_failed(found->second.verb, result.refused);
+    deps_.observer.action_failed(found->second.name, result.refused);
     Failure& failure = failures_[found->second.key];
     failure = {failure.count + 1, deps_.executor.now(), result.error};
     issued.erase(found);

@@ -55,9 +55,9 @@ class CommandDispatcher {
     Command command;
     Time sent_at{};
   };
-  // What is needed to report a command's result, which may arrive after the command is dropped.
+  // The data for reporting a command's result, which may arrive after the command is dropped.
   struct IssuedCommand {
-    std::string subject, description, verb;
+    std::string subject, description, name;
     ActionKey key;
   };
 

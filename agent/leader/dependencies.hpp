@@ -1,4 +1,4 @@
-// What a leader needs from its agent. Everything here outlives the leader. Main loop only.
+// The interfaces that a leader needs from its agent. All outlive the leader. Main loop only.
 #pragma once
 #include <string>
 #include <vector>
@@ -13,15 +13,15 @@
 
 namespace cierzo {
 
-// Is notified of the leader's work, for metrics and hooks. The defaults do nothing.
+// Receives notifications of the leader's work, for metrics and hooks. The defaults do nothing.
 class LeaderObserver {
  public:
   virtual ~LeaderObserver() = default;
 
   // Called when an action is sent for the first time.
   virtual void action_issued(const Action& /*action*/) {}
-  // Called when an action failed, or its host refused to begin it. `verb` is from action_name().
-  virtual void action_failed(const std::string& /*verb*/, bool /*refused*/) {}
+  // Called when an action failed, or its host refused to begin it. `name` is from action_name().
+  virtual void action_failed(const std::string& /*name*/, bool /*refused*/) {}
   virtual void circuit_breaker_opened(const CircuitBreaker& /*breaker*/) {}
   // Called after each plan.
   virtual void status_computed(std::vector<ResourceStatus> /*status*/) {}

@@ -116,7 +116,7 @@ void EventRecorder::record_mass_failure(const Plan& plan) {
   mass_failure_ = plan.mass_failure;
 }
 
-// Reports what hosts still have from before a cluster recovery, if it is undeclared. (rule 22)
+// Reports undeclared VMs and disks that date from before a cluster recovery. (rule 22)
 void EventRecorder::record_kept(const Plan& plan) {
   std::set<Kept> now(plan.kept.begin(), plan.kept.end());
   for (const Kept& kept : now) {

@@ -17,8 +17,8 @@ using namespace std::chrono_literals;
 constexpr Duration coalesce = 5ms;  // The shortest time between two plans.
 // Added for each instance, so that planning takes a small part of a core in any cluster.
 constexpr Duration coalesce_per_instance = 20us;
-constexpr Duration image_report_timeout =
-    3s;  // For all hosts to report whether they have an image.
+// How long placement waits for all hosts to report whether they have an image.
+constexpr Duration image_report_timeout = 3s;
 
 }  // namespace
 

@@ -1,4 +1,4 @@
-// The one compilation of Boost.Asio: half of what its headers cost, once.
+// Compiles Boost.Asio's implementation once, which halves the cost of its headers.
 #include "agent/runtime/asio.hpp"
 
 #include <boost/asio/impl/src.hpp>

@@ -1,11 +1,10 @@
-// The only door to Boost.Asio: everybody includes this one. Boost 1.74's awaitable.hpp forgets
-// <utility> and does not compile alone (TRAPS T3). Compiled once, in asio.cpp
-// (BOOST_ASIO_SEPARATE_COMPILATION): declarations only here.
+// Include Boost.Asio only through this header: Boost 1.74's awaitable.hpp does not compile without
+// <utility> (TRAPS T3). The implementation is compiled in asio.cpp.
 //
-// This toolchain: no lambda literal and no `Type{...}` inside a co_await expression, g++ 12.2
-// destroys it twice (T1); a coroutine's captures live in its lambda, so coroutines are named
-// functions with arguments by value (T2); never asio::detached, which swallows exceptions (T6).
-// Plain handlers where they are as clear.
+// Prefer plain handlers to coroutines. In coroutines:
+// - Put no lambda and no `Type{...}` in a co_await expression; g++ 12.2 destroys it twice (T1).
+// - Use named functions with arguments by value, because a lambda's captures dangle (T2).
+// - Never use asio::detached, which swallows exceptions (T6).
 #pragma once
 #include <utility>
 

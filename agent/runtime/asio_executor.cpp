@@ -10,13 +10,13 @@
 namespace cierzo {
 namespace {
 
-// Who comes first, the call or its deadline. Main loop only, but for `phase`: the thread that is
-// about to begin the call and the deadline may come at the same moment, and only one of them wins.
+// The race between a call and its deadline. Main loop only, except for `phase`, which decides
+// atomically whether the call begins or expires.
 struct Race {
   enum class Phase { waiting, begun, expired };
   explicit Race(asio::io_context& io) : timer(io) {}
-  // True for the first of both.
-  bool leaves_waiting_for(Phase next) {
+  // Returns true for the first caller only.
+  bool try_enter(Phase next) {
     Phase expected = Phase::waiting;
     return phase.compare_exchange_strong(expected, next);
   }
@@ -36,9 +36,9 @@ struct AsioExecutor::State {
   explicit State(asio::io_context& loop) : io(loop) {}
 
   asio::thread_pool& pool_of(const std::string& strand) {
-    if (strand == poll_strand) return surveys;
+    if (strand == poll_strand) return polls;
     if (strand.starts_with("storage ")) return storage;
-    if (strand.starts_with("silent ")) return silent;
+    if (strand.starts_with("silent ")) return unresponsive;
     if (strand.starts_with("fence ")) return fences;
     if (strand.starts_with("images ")) return images;
     if (strand.starts_with("hook ")) return hooks;
@@ -49,12 +49,12 @@ struct AsioExecutor::State {
     std::function<void()> call;
     std::shared_ptr<Race> race;
   };
-  // The calls of one strand that have not returned; the first is on the pool.
+  // The unfinished calls of one strand. The first one is on its thread pool.
   using Strand = std::deque<Waiting>;
 
   void run_first(const std::string& name) {
     Strand& strand = strands[name];
-    // Nobody waits for these any more: run late, they would do twice what was done again meanwhile.
+    // Expired calls are dropped, because their callers may have retried them already.
     while (!strand.empty() && !strand.front().race->done) strand.pop_front();
     if (strand.empty()) {
       strands.erase(name);
@@ -62,9 +62,9 @@ struct AsioExecutor::State {
     }
     const Waiting& first = strand.front();
     asio::post(pool_of(name), [this, name, call = first.call, race = first.race]() mutable {
-      // Its threads may have been busy until after the deadline.
-      if (race->leaves_waiting_for(Race::Phase::begun)) call();
-      call = nullptr;  // What it captured ends here, not on another thread later.
+      // The deadline may have passed while all threads were busy.
+      if (race->try_enter(Race::Phase::begun)) call();
+      call = nullptr;  // Destroys the captures here instead of later on another thread.
       asio::post(io, [this, name, race] {
         race->end(true);
         strands[name].pop_front();
@@ -76,7 +76,7 @@ struct AsioExecutor::State {
   asio::io_context& io;
   Clock clock;
   std::map<std::string, Strand> strands;
-  asio::thread_pool surveys{1}, silent{1}, storage{storage_threads}, fences{fence_threads},
+  asio::thread_pool polls{1}, unresponsive{1}, storage{storage_threads}, fences{fence_threads},
       hooks{hook_threads}, guests{guest_threads}, images{image_threads}, pool{pool_threads};
 };
 
@@ -86,11 +86,11 @@ AsioExecutor::~AsioExecutor() {
   state_->pool.join();
   state_->guests.join();
   state_->images.join();
-  state_->silent.join();
+  state_->unresponsive.join();
   state_->storage.join();
   state_->fences.join();
   state_->hooks.join();
-  state_->surveys.join();
+  state_->polls.join();
 }
 
 Time AsioExecutor::now() const { return state_->clock.now(); }
@@ -111,7 +111,7 @@ void AsioExecutor::offload(const std::string& strand, Duration deadline, std::fu
   race->timer.expires_after(deadline);
   race->timer.async_wait([race](boost::system::error_code error) {
     if (error) return;
-    (void)race->leaves_waiting_for(Race::Phase::expired);  // Begun: it is left to end by itself.
+    (void)race->try_enter(Race::Phase::expired);  // A running call continues.
     race->end(false);
   });
   auto& waiting = state_->strands[strand];

@@ -1,5 +1,5 @@
-// The executor of the real agent: timers and results on the main io_context, blocking calls on
-// small pools, ordered within a strand.
+// The executor of agentd. Timers and results run on the main io_context. Blocking calls run on
+// thread pools, in order within each strand.
 #pragma once
 #include <memory>
 
@@ -12,18 +12,18 @@ class io_context;
 
 namespace cierzo {
 
-// For calls to the hypervisor: as many as the leader orders of a host at a time. For guests that
-// answer: no call lasts, but one that begins to hang keeps a thread for ten seconds and more, until
-// it is known not to answer. There is one thread more for those, and one for surveys. All these are
-// fewer than libvirtd's own (max_workers, 20), or guests that hang could make it look dead. Images:
-// to get to know them, to write, to read for others.
+// The sizes of the thread pools. `pool_threads` matches the leader's limit of concurrent actions
+// per host. Guest calls are short, but a guest that begins to hang blocks a thread for over ten
+// seconds. Unresponsive guests and polls have one more thread each. Together these must stay below
+// libvirtd's max_workers (20), or hanging guests could make it look dead. Images have one thread
+// each for hashing, writing and reading.
 inline constexpr unsigned pool_threads = 8, guest_threads = 8, fence_threads = 2, hook_threads = 2,
                           image_threads = 3, storage_threads = 4;
 
 class AsioExecutor : public Executor {
  public:
   explicit AsioExecutor(boost::asio::io_context& io);
-  ~AsioExecutor() override;  // Waits for the calls under way.
+  ~AsioExecutor() override;  // Waits for the running calls.
 
   [[nodiscard]] Time now() const override;
   void post(std::function<void()> then) override;

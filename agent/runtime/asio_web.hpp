@@ -1,4 +1,4 @@
-// What Boost.Asio has for TCP and TLS, for agent/api alone: dear to compile. See asio.hpp.
+// Boost.Asio's TCP and TLS headers. They are slow to compile, so only agent/api includes them.
 #pragma once
 #include "agent/runtime/asio.hpp"
 

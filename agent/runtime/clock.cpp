@@ -26,8 +26,7 @@ Duration suspended(const ClockReadings& readings, Duration known) {
 }
 
 Time Clock::now() {
-  // Read one after the other; RAW last, so that nothing the caller did before is later than the
-  // result says.
+  // RAW is read last, so that the result is not earlier than anything the caller has done.
   ClockReadings readings;
   readings.monotonic_before = read(CLOCK_MONOTONIC);
   readings.boottime = read(CLOCK_BOOTTIME);

@@ -1,6 +1,6 @@
-// The clock of LEADERSHIP.md, "Words": CLOCK_MONOTONIC_RAW + (CLOCK_BOOTTIME - CLOCK_MONOTONIC). It
-// counts suspend, and no time daemon slews it (plain CLOCK_BOOTTIME can be slewed by 8 %). The
-// cores get readings of it as arguments; nothing else in the product decides by a clock.
+// The clock for leases (docs/design/LEADERSHIP.md): CLOCK_MONOTONIC_RAW + (CLOCK_BOOTTIME -
+// CLOCK_MONOTONIC). It includes suspended time, and no time daemon slews it; CLOCK_BOOTTIME alone
+// can be slewed by 8 %. The pure libraries get its readings as arguments.
 #pragma once
 #include <chrono>
 #include <cstdint>
@@ -15,33 +15,32 @@ struct ClockReadings {
   Time monotonic_before{}, boottime{}, monotonic_after{}, raw{};
 };
 
-// The time suspended so far is boottime - monotonic, but the two cannot be read in one instant:
-// what is known is an interval. While the value known before lies in it, that one is kept, so that
-// the sum never steps back because the process was interrupted between two readings; otherwise the
-// host was suspended, and the interval's lower end (the later reading) is the new one.
+// Returns the total suspended time, boottime - monotonic. The clocks cannot be read at the same
+// instant, so the readings give an interval. `known` is kept if it lies in that interval, so that
+// preemption between two readings never sets the clock back. Otherwise the host was suspended, and
+// the result is the interval's lower end.
 [[nodiscard]] Duration suspended(const ClockReadings& readings, Duration known);
 
-// One per thread that reads it: now() keeps what it has learnt of suspensions.
+// Not thread-safe, because now() stores the suspended time. Use one for each thread.
 class Clock {
  public:
-  // Read after a message is received, for each message, never once for a batch.
+  // Call this after receiving each message, never once for a batch.
   [[nodiscard]] Time now();
 
  private:
   Duration suspended_{};
 };
 
-// Of this boot of the host: /proc/sys/kernel/random/boot_id. Throws std::runtime_error where it
-// cannot be read.
+// Returns /proc/sys/kernel/random/boot_id. Throws std::runtime_error if it cannot be read.
 [[nodiscard]] std::string boot_id();
 
-// Random, 32 hexadecimal digits from the kernel: of a process, a state directory, a request.
+// Returns 32 random hexadecimal digits from the kernel.
 [[nodiscard]] std::string random_id();
 
-// Seconds since 1970. Only invitations end by it: they outlive the leader that gave them.
+// Returns the seconds since 1970. Only invitations expire by it, since they outlive a term.
 [[nodiscard]] std::int64_t wall_seconds();
 
-// For people only, UTC: "2026-03-01T17:04:05.123Z". No decision hangs on it.
+// Returns a UTC time such as "2026-03-01T17:04:05.123Z", for display only.
 [[nodiscard]] std::string wall_clock(std::chrono::system_clock::time_point at);
 [[nodiscard]] std::string wall_clock();
 

@@ -27,16 +27,16 @@ using Clock = std::chrono::steady_clock;
 struct Bucket {
   double tokens = lines_burst;
   Clock::time_point filled = Clock::now();
-  std::uint64_t left_out = 0;
+  std::uint64_t suppressed = 0;
 };
 
 static_assert(line_max <= PIPE_BUF);
 
-// stderr, only as far as it takes a line without waiting: it may be a pipe whose reader hangs.
-// (spdlog's own sinks wait.) A disk that is full loses lines, and nothing else.
+// Writes to stderr only if that does not block, unlike spdlog's own sinks. stderr may be a pipe
+// whose reader hangs. A full disk only loses lines.
 class StderrSink : public spdlog::sinks::base_sink<std::mutex> {
  public:
-  // Of the last line, since the last call.
+  // Returns whether the last line was written.
   [[nodiscard]] bool written() const { return written_; }
 
  protected:
@@ -58,16 +58,16 @@ class StderrSink : public spdlog::sinks::base_sink<std::mutex> {
   bool written_ = true;
 };
 
-// The one mutex of the agent: libvirt's threads log too.
+// The logger's state. It needs a mutex because libvirt's threads log too.
 struct State {
   std::mutex mutex;
   Level least = Level::info;
-  int journal = -1;  // A socket of our own: libsystemd's waits while journald does not read.
+  int journal = -1;  // Our own socket, because libsystemd blocks while journald does not read.
   std::shared_ptr<StderrSink> sink = std::make_shared<StderrSink>();
   Fields always;
-  std::uint64_t unwritten = 0;  // Lines that nobody took, since the last that somebody did.
+  std::uint64_t unwritten = 0;  // Lines dropped since the last successful write.
   std::shared_ptr<spdlog::logger> text;
-  std::map<std::pair<std::string, std::uint_least32_t>, Bucket> buckets;  // By place in the code.
+  std::map<std::pair<std::string, std::uint_least32_t>, Bucket> buckets;  // By call site.
 };
 
 State& state() {
@@ -81,8 +81,8 @@ State& state() {
   return *only;
 }
 
-// True where stderr is the journal's own stream: JOURNAL_STREAM alone would also be seen by
-// children whose stderr was put elsewhere. (systemd.exec(5))
+// Returns whether stderr is the journal's stream. JOURNAL_STREAM alone is not enough, because a
+// child with a redirected stderr inherits it. (systemd.exec(5))
 bool stderr_is_journal() {
   const char* named = std::getenv("JOURNAL_STREAM");
   struct stat found {};
@@ -107,17 +107,17 @@ std::string one_line(std::string_view text) {
   return out;
 }
 
-// How many lines of this place were left out before this one, or -1 when this one is left out too.
+// Returns how many lines of this call site were suppressed before this one, or -1 to suppress it.
 std::int64_t admit(Bucket& bucket, Clock::time_point now) {
   const double seconds = std::chrono::duration<double>(now - bucket.filled).count();
   bucket.tokens = std::min(lines_burst, bucket.tokens + seconds * lines_per_second);
   bucket.filled = now;
   if (bucket.tokens < 1) {
-    ++bucket.left_out;
+    ++bucket.suppressed;
     return -1;
   }
   bucket.tokens -= 1;
-  return static_cast<std::int64_t>(std::exchange(bucket.left_out, 0));
+  return static_cast<std::int64_t>(std::exchange(bucket.suppressed, 0));
 }
 
 // Both tables are indexed by Level.
@@ -125,8 +125,8 @@ constexpr int priorities[] = {LOG_DEBUG, LOG_INFO, LOG_WARNING, LOG_ERR};
 constexpr spdlog::level::level_enum text_levels[] = {spdlog::level::debug, spdlog::level::info,
                                                      spdlog::level::warn, spdlog::level::err};
 
-// journald's own protocol: a field a line, none of whose values has a newline. (systemd.io,
-// "Native Journal Protocol")
+// Sends an entry with one field per line, so no value may contain a newline. (systemd.io, "Native
+// Journal Protocol")
 bool to_journal(const State& s, Level level, const std::string& message, const Fields& own,
                 const std::source_location& at) {
   std::string entry =
@@ -187,16 +187,16 @@ void write(Level level, std::string_view message, const Fields& fields,
   State& s = state();
   const std::lock_guard lock(s.mutex);
   if (level < s.least) return;
-  const std::int64_t left_out = admit(s.buckets[{at.file_name(), at.line()}], Clock::now());
-  if (left_out < 0) return;
+  const std::int64_t suppressed = admit(s.buckets[{at.file_name(), at.line()}], Clock::now());
+  if (suppressed < 0) return;
   std::string line = one_line(message);
-  if (left_out > 0) line += " (" + std::to_string(left_out) + " similar lines were suppressed)";
+  if (suppressed > 0) line += " (" + std::to_string(suppressed) + " similar lines were suppressed)";
   if (s.unwritten > 0) {
     line += " (" + std::to_string(s.unwritten) +
             " earlier lines were dropped because the log was not writable)";
   }
   const bool journalled = s.journal >= 0 && to_journal(s, level, line, fields, at);
-  // A journald that does not read now reads later; one that has gone leaves its stream on stderr.
+  // A busy journald only loses this line. If journald is gone, stderr is the fallback.
   const bool waits = !journalled && s.journal >= 0 && (errno == EAGAIN || errno == EWOULDBLOCK);
   const bool written = journalled || (!waits && to_stderr(s, level, std::move(line), fields));
   s.unwritten = written ? 0 : s.unwritten + 1;

@@ -1,18 +1,13 @@
-// What the agent says while it runs: one line for each thing that happened, with fields for
-// machines.
+// The agent's log: one line for each event, with structured fields. Thread-safe.
 //
-//     log::info("myweb-server-2: booting => running", {{"instance", "myweb-server-2"}});
+//     log::info("myweb-server-2: running on node1", {{"instance", "myweb-server-2"}});
 //
-// Goes to the journal with its fields (CIERZO_INSTANCE=myweb-server-2) where systemd started the
-// program, else to stderr as text with the fields behind. From any thread. Never waits: the main
-// loop writes here, and an agent must not lose its leadership because nobody reads its log. What
-// cannot be written now is left out, and counted in the next line that can. A place in the code
-// that says too much is cut short (lines_burst, lines_per_second) and says later how many lines
-// were left out. What comes from outside is made one printable line, so a guest's output cannot
-// fake a line.
+// Under systemd a line goes to the journal (CIERZO_INSTANCE=myweb-server-2), and otherwise to
+// stderr. Logging never blocks, because a stalled reader must not cost the agent its leadership.
+// Lines that cannot be written or exceed the rate limit are dropped, and a later line reports their
+// number. Control characters are escaped, so a guest's output cannot forge a line.
 //
-// Secrets are never given to this: nothing here takes a Resource, a request's body or a script's
-// input, and no caller prints them.
+// Never log secrets: no Resource, request body or script input.
 #pragma once
 
 #include <source_location>
@@ -30,20 +25,20 @@ struct Field {
 };
 using Fields = std::vector<Field>;
 
-// For each place in the code: so many lines at once, and so many per second after that.
+// The rate limit of each call site: the burst size, and the rate after that.
 inline constexpr double lines_burst = 100;
 inline constexpr double lines_per_second = 10;
 
-// Of one line on stderr, in bytes: what a pipe takes as a whole (PIPE_BUF); the rest is cut off.
+// Longer lines on stderr are truncated. A pipe writes this many bytes atomically (PIPE_BUF).
 inline constexpr std::size_t line_max = 4096;
 
 inline constexpr const char* journal_socket = "/run/systemd/journal/socket";
 
-// Chooses where lines go, from the environment (JOURNAL_STREAM), and the least level that is said.
-// Before this call lines of level info and above go to stderr. `journal`: for tests.
+// Sets the lowest level, and selects the journal or stderr by JOURNAL_STREAM. Before this call,
+// lines of level info and above go to stderr. `journal` is for tests.
 void start(Level least = Level::info, const char* journal = journal_socket);
 
-// A field of all lines from now on, in the journal; stderr has it on none.
+// Adds a field to all further journal entries. Lines on stderr do not get it.
 void on_every_line(Field field);
 
 void write(Level level, std::string_view message, const Fields& fields,

@@ -1,5 +1,4 @@
-// How much the log says, as the configuration names it. Apart from log.hpp, so that who reads a
-// configuration needs no logging.
+// The log levels. They are separate from log.hpp, so that the configuration needs no logger.
 #pragma once
 
 namespace cierzo::log {

@@ -1,5 +1,5 @@
-// A share of somebody's time for those who ask him something: a tenth of it in the long run. So who
-// asks without end waits, and keeps him from nothing. Pure.
+// Rate limiter: caps request handling at 10 % of the main loop's time, so that one client cannot
+// starve the rest. Pure.
 #pragma once
 #include <algorithm>
 
@@ -9,23 +9,23 @@ namespace cierzo {
 
 class RateLimiter {
  public:
-  static constexpr int share = 10;                                  // One part in so many.
-  static constexpr Duration most = std::chrono::milliseconds(500);  // What can be saved up.
-  // What a question costs at least: he may have to ask others.
+  static constexpr int share = 10;  // Requests get 1/share of the time.
+  static constexpr Duration burst = std::chrono::milliseconds(500);  // The largest burst.
+  // The minimum charge for a request, which may also cause work on other hosts.
   static constexpr Duration cost_min = std::chrono::milliseconds(5);
 
-  // One took so long.
+  // Charges a request that took `time`.
   void spend(Time now, Duration time) {
-    left_ = std::min<Duration>(most, left_ + (now - since_) / share) - std::max(cost_min, time);
+    left_ = std::min<Duration>(burst, left_ + (now - since_) / share) - std::max(cost_min, time);
     since_ = now;
   }
-  // Before the next one.
+  // Returns how long the next request must wait.
   [[nodiscard]] Duration wait(Time now) const {
     return std::max<Duration>(Duration::zero(), -left_ * share - (now - since_));
   }
 
  private:
-  Duration left_ = most;
+  Duration left_ = burst;
   Time since_{};
 };
 

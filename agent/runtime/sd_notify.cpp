@@ -31,11 +31,11 @@ void notify(std::string_view state) {
   address.sun_family = AF_UNIX;
   if (path.empty() || path.size() >= sizeof address.sun_path) return;
   path.copy(address.sun_path, path.size());
-  if (path[0] == '@') address.sun_path[0] = '\0';  // Of the abstract ones.
+  if (path[0] == '@') address.sun_path[0] = '\0';  // An abstract socket.
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size());
   const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return;
-  // Lost ones are told again (WATCHDOG) or noticed by systemd, which ends the start or the stop.
+  // Errors are ignored: WATCHDOG is repeated, and systemd times out a start or a stop.
   (void)::sendto(fd, state.data(), state.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
                  reinterpret_cast<const sockaddr*>(&address), size);
   ::close(fd);

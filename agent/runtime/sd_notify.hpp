@@ -1,6 +1,5 @@
-// What the agent tells systemd (Type=notify, WatchdogSec=): a datagram to the socket that systemd
-// named, as sd_notify(3) describes it. By hand, as the log is: libsystemd would be one more library
-// in every agent for one line. Without systemd nothing happens. Main loop only; never waits.
+// The sd_notify(3) protocol for Type=notify and WatchdogSec=, without a dependency on libsystemd.
+// Does nothing outside systemd. Main loop only; never blocks.
 #pragma once
 #include <optional>
 #include <string_view>
@@ -9,10 +8,10 @@
 
 namespace cierzo::systemd {
 
-// "READY=1", "STOPPING=1", "WATCHDOG=1"
+// Sends a state such as "READY=1", "STOPPING=1" or "WATCHDOG=1".
 void notify(std::string_view state);
 
-// How often to say WATCHDOG=1, half of what is allowed; none: nobody waits for it.
+// Returns how often to send WATCHDOG=1 (half of the timeout), or nothing without a watchdog.
 [[nodiscard]] std::optional<Duration> watchdog_every();
 
 }  // namespace cierzo::systemd

@@ -18,10 +18,10 @@ namespace {
 
 constexpr int schema_version = 1;
 
-// Others may pass through to what they know the name of, not look around.
-constexpr mode_t folder_mode = S_IRWXU | S_IXGRP | S_IXOTH;
+// Other users may traverse the directory, but not list it.
+constexpr mode_t directory_mode = S_IRWXU | S_IXGRP | S_IXOTH;
 
-// What `meta` holds, by key.
+// The keys of the table `meta`.
 constexpr const char* key_schema = "schema";
 constexpr const char* key_record = "record";  // encode_record
 constexpr const char* key_catalog_stamp = "catalog_stamp";
@@ -35,9 +35,9 @@ CREATE TABLE unfinished(counter INTEGER, owner INTEGER, number INTEGER, command 
                         PRIMARY KEY(counter, owner, number)) WITHOUT ROWID;
 )";
 
-std::string because() { return std::strerror(errno); }
+std::string errno_text() { return std::strerror(errno); }
 
-// Stamps are text, "counter.owner.sequence": an administrator may look at them.
+// Formats a stamp as "counter.owner.sequence", so that an administrator can read it.
 std::string text_of(const Stamp& stamp) {
   return std::to_string(stamp.term.counter) + "." + std::to_string(stamp.term.owner.value) + "." +
          std::to_string(stamp.sequence);
@@ -56,74 +56,72 @@ Stamp stamp_of(const std::string& text) {
   return {{counter, HostId{owner}}, sequence};
 }
 
-// SQLite's integers are signed; as bits they hold every value of ours.
+// SQLite's integers are signed. The cast keeps all bits.
 std::int64_t bits(std::uint64_t number) { return static_cast<std::int64_t>(number); }
 
 template <class Value>
-Value sound(std::optional<Value> value, const std::string& error) {
+Value require(std::optional<Value> value, const std::string& error) {
   if (!value) throw StoreError(error);
   return std::move(*value);
 }
 
-// Ours alone, whatever mode it has: a copy that an administrator put back may be readable to all.
-void keep_to_ourselves(const std::string& path) {
+// Sets mode 0600 if the file exists, because a copied file may be world-readable.
+void make_private(const std::string& path) {
   if (::chmod(path.c_str(), S_IRUSR | S_IWUSR) != 0 && errno != ENOENT) {
-    throw StoreError("cannot set the permissions of " + path + ": " + because());
+    throw StoreError("cannot set the permissions of " + path + ": " + errno_text());
   }
 }
 
-[[noreturn]] void refuse_torn(const std::string& path, const std::string& why) {
+[[noreturn]] void refuse_corrupt(const std::string& path, const std::string& why) {
   throw StoreError(path + " cannot be used: " + why +
                    ". Do not restore an older copy, because the file records this host's votes. "
                    "Move the directory away; the host then rejoins with an empty state");
 }
 
-// The lock of rule 8: as long as it lives no other agent opens this state. flock, so it ends with
-// the process however that ends; close-on-exec, so no child keeps it. The file names the holder for
-// whoever is refused.
-// Makes the folder (0711), and the files in it that are there already 0600. Throws StoreError.
-UniqueFd lock_state(const std::string& folder) {
-  if (::mkdir(folder.c_str(), S_IRWXU) != 0 && errno != EEXIST) {
-    throw StoreError("cannot create the state directory " + folder + ": " + because());
+// Creates the directory (0711), sets its existing files to 0600, and takes the lock that keeps out
+// a second agent (rule 8). The flock ends with the process, and no child inherits it. The lock file
+// contains the holder's PID for the error message. Throws StoreError.
+UniqueFd lock_state(const std::string& directory) {
+  if (::mkdir(directory.c_str(), S_IRWXU) != 0 && errno != EEXIST) {
+    throw StoreError("cannot create the state directory " + directory + ": " + errno_text());
   }
-  // The database holds secrets of resources. The folder cannot keep them: QEMU runs as a user of
-  // its own and must pass through here to the disks. So the files do, and before the folder is
-  // opened.
+  // The database contains secrets, and QEMU's user must traverse this directory to reach the disks.
+  // The files are therefore protected before the directory is opened up.
   for (const char* file : {"/lock", "/state.db", "/state.db-wal", "/state.db-shm"}) {
-    keep_to_ourselves(folder + file);
+    make_private(directory + file);
   }
-  if (::chmod(folder.c_str(), folder_mode) != 0) {
-    throw StoreError("cannot set the permissions of " + folder + ": " + because());
+  if (::chmod(directory.c_str(), directory_mode) != 0) {
+    throw StoreError("cannot set the permissions of " + directory + ": " + errno_text());
   }
-  const std::string path = folder + "/lock";
+  const std::string path = directory + "/lock";
   UniqueFd lock(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));
-  if (!lock) throw StoreError("cannot open " + path + ": " + because());
+  if (!lock) throw StoreError("cannot open " + path + ": " + errno_text());
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
     char holder[32] = {};
     const ssize_t got = ::pread(lock.get(), holder, sizeof holder - 1, 0);
     const std::string pid = got > 0 ? std::string(holder, std::strcspn(holder, "\n")) : "unknown";
-    throw StoreError(folder + " is in use by process " + pid +
+    throw StoreError(directory + " is in use by process " + pid +
                      ": stop that agent, or give this one another `state` directory");
   }
   const std::string pid = std::to_string(::getpid()) + "\n";
   if (::ftruncate(lock.get(), 0) != 0 ||
       ::pwrite(lock.get(), pid.data(), pid.size(), 0) != static_cast<ssize_t>(pid.size())) {
-    throw StoreError("cannot write " + path + ": " + because());
+    throw StoreError("cannot write " + path + ": " + errno_text());
   }
   return lock;
 }
 
 }  // namespace
 
-bool Database::make(const std::string& folder) {
-  const std::string path = folder + "/state.db";
+bool Database::make(const std::string& directory) {
+  const std::string path = directory + "/state.db";
   const std::string fresh = path + ".new";
   if (::access(path.c_str(), F_OK) == 0) return false;
   try {
     ::unlink(fresh.c_str());
-    // Made here, not by SQLite, for its mode; the files that SQLite adds (-wal, -shm) take it over.
+    // Creating the file here sets its mode, which SQLite copies to the -wal and -shm files.
     const int fd = ::open(fresh.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    if (fd < 0) throw StoreError("cannot create " + fresh + ": " + because());
+    if (fd < 0) throw StoreError("cannot create " + fresh + ": " + errno_text());
     ::close(fd);
     SQLite::Database database(fresh, SQLite::OPEN_READWRITE);
     database.exec(tables);
@@ -134,23 +132,23 @@ bool Database::make(const std::string& folder) {
   } catch (const SQLite::Exception& error) {
     throw StoreError("cannot create " + fresh + ": " + error.what());
   }
-  const UniqueFd directory(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd parent(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   const bool named =
-      ::rename(fresh.c_str(), path.c_str()) == 0 && directory && ::fsync(directory.get()) == 0;
-  if (!named) throw StoreError("cannot create " + path + ": " + because());
+      ::rename(fresh.c_str(), path.c_str()) == 0 && parent && ::fsync(parent.get()) == 0;
+  if (!named) throw StoreError("cannot create " + path + ": " + errno_text());
   return true;
 }
 
-Database::Database(const std::string& folder)
-    : lock_(lock_state(folder)),
-      path_(folder + "/state.db"),
-      created_(make(folder)),
+Database::Database(const std::string& directory)
+    : lock_(lock_state(directory)),
+      path_(directory + "/state.db"),
+      created_(make(directory)),
       database_(open(path_)) {
   try {
     database_.exec("PRAGMA journal_mode=WAL");
-    database_.exec("PRAGMA synchronous=FULL");  // Each commit is synced before anybody is told.
+    database_.exec("PRAGMA synchronous=FULL");  // Each commit is synced before it returns.
     const std::string healthy = database_.execAndGet("PRAGMA integrity_check(1)").getString();
-    if (healthy != "ok") refuse_torn(path_, healthy);
+    if (healthy != "ok") refuse_corrupt(path_, healthy);
     const std::string version = get(key_schema);
     if (version != std::to_string(schema_version)) {
       throw StoreError(path_ + " has format version '" + version +
@@ -158,7 +156,7 @@ Database::Database(const std::string& folder)
                        "; use the agent that wrote it, or a newer one");
     }
   } catch (const SQLite::Exception& error) {
-    refuse_torn(path_, error.what());
+    refuse_corrupt(path_, error.what());
   }
 }
 
@@ -177,7 +175,7 @@ StoredState Database::read() {
   try {
     state.last_boot = get(key_last_boot);
     if (const std::string record = get(key_record); !record.empty()) {
-      state.durable.record = sound(decode_record(record, error), error);
+      state.durable.record = require(decode_record(record, error), error);
     }
     state.durable.catalog.stamp = stamp_of(get(key_catalog_stamp));
     SQLite::Statement entries(database_, "SELECT key, value FROM catalog");
@@ -189,12 +187,12 @@ StoredState Database::read() {
     SQLite::Statement commands(database_, "SELECT command FROM unfinished");
     while (commands.executeStep()) {
       state.unfinished.push_back(
-          sound(decode_command(commands.getColumn(0).getString(), error), error));
+          require(decode_command(commands.getColumn(0).getString(), error), error));
     }
   } catch (const SQLite::Exception& failure) {
-    refuse_torn(path_, failure.what());
+    refuse_corrupt(path_, failure.what());
   } catch (const StoreError& failure) {
-    refuse_torn(path_, failure.what());
+    refuse_corrupt(path_, failure.what());
   }
   std::sort(state.unfinished.begin(), state.unfinished.end(),
             [](const Command& a, const Command& b) { return a.id < b.id; });
@@ -228,7 +226,7 @@ void Database::write(const Batch& batch) {
     insert.bind(3, bits(command.id.sequence));
     insert.bind(4, bytes.data(), static_cast<int>(bytes.size()));
     insert.exec();
-    // The mark only rises, whatever order the caller has. (rule 17)
+    // The high-water mark never falls, whatever the order of the commands. (rule 17)
     if (stamp_of(get(key_command_high_water)) < command.id)
       set(key_command_high_water, text_of(command.id));
   }

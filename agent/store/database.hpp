@@ -1,5 +1,4 @@
-// The state database: one SQLite file, read once, then only written. Gate file: SQLite's types stay
-// in this folder.
+// The state database: one SQLite file that is read at the start and then only written.
 #pragma once
 #include <SQLiteCpp/Database.h>
 
@@ -13,21 +12,20 @@ namespace cierzo {
 
 class Database {
  public:
-  // Locks the folder, and opens or makes the file. Throws StoreError for what is torn, of a newer
-  // version, or another's.
-  explicit Database(const std::string& folder);
+  // Locks the directory, and opens or creates the file. Throws StoreError if it is locked, corrupt
+  // or of another version.
+  explicit Database(const std::string& directory);
 
   [[nodiscard]] StoredState read();
   void note_boot(const std::string& boot);
 
-  // All of the batches in one transaction; on disk when it returns. Throws std::exception and has
-  // written nothing.
+  // Writes all batches in one synced transaction, or throws std::exception and writes nothing.
   void write(const std::vector<Batch>& batches);
 
  private:
-  // Under another name first: whatever has the name is whole, so an empty or torn one was not left
-  // by making it. False: there is one already.
-  [[nodiscard]] static bool make(const std::string& folder);
+  // Creates the database under a temporary name and renames it, so that an empty or partial file
+  // always means corruption. Returns false if it already exists.
+  [[nodiscard]] static bool make(const std::string& directory);
   [[nodiscard]] static SQLite::Database open(const std::string& path);
   void write(const Batch& batch);
   void write_catalog(const election::CatalogDelta& delta);

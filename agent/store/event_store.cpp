@@ -11,7 +11,7 @@
 namespace cierzo {
 namespace {
 
-constexpr std::size_t waiting_max = 10'000;  // Events that the disk has not taken yet.
+constexpr std::size_t waiting_max = 10'000;  // The limit on events queued for writing.
 
 constexpr const char* table = R"(
 CREATE TABLE IF NOT EXISTS events(
@@ -20,13 +20,13 @@ CREATE TABLE IF NOT EXISTS events(
   UNIQUE(process, number));
 )";
 
-// Made here, not by SQLite, for its mode; the files that SQLite adds take it over.
+// Creates the file itself to set its mode, which SQLite copies to the -wal and -shm files.
 SQLite::Database open(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
   if (fd >= 0) ::close(fd);
   SQLite::Database database(path, SQLite::OPEN_READWRITE);
   database.exec("PRAGMA journal_mode=WAL");
-  database.exec("PRAGMA synchronous=NORMAL");  // Whole after a power cut, but for the last ones.
+  database.exec("PRAGMA synchronous=NORMAL");  // A power cut loses only the latest events.
   database.exec(table);
   return database;
 }
@@ -75,9 +75,9 @@ void write(SQLite::Database& database, const std::vector<Event>& events, std::si
 
 }  // namespace
 
-EventStore::EventStore(const std::string& folder, std::size_t rows_max,
+EventStore::EventStore(const std::string& directory, std::size_t rows_max,
                        std::function<void(const std::string&)> warn)
-    : path_(folder + "/events.db"), rows_max_(rows_max), warn_(std::move(warn)) {
+    : path_(directory + "/events.db"), rows_max_(rows_max), warn_(std::move(warn)) {
   try {
     begin();
   } catch (const std::exception& error) {
@@ -87,7 +87,7 @@ EventStore::EventStore(const std::string& folder, std::size_t rows_max,
     try {
       begin();
     } catch (const std::exception& again) {
-      give_up(again.what());
+      disable(again.what());
     }
   }
   writer_ = std::thread([this] { run(); });
@@ -117,7 +117,7 @@ void EventStore::begin() {
   loaded_ = read(*database_);
 }
 
-void EventStore::give_up(const std::string& why) {
+void EventStore::disable(const std::string& why) {
   database_.reset();
   warn_("cannot store events on this host: " + why);
 }
@@ -135,7 +135,7 @@ void EventStore::run() {
     try {
       write(*database_, taken, rows_max_);
     } catch (const std::exception& error) {
-      give_up(error.what());
+      disable(error.what());
     }
   }
 }

@@ -1,9 +1,7 @@
-// The events of the cluster on this host's disk: events.db, beside the state and apart from it.
-// What an agent promised must survive everything, and others wait for it; this is a history for
-// people. So it has a file and a writer of its own, syncs seldom, and whatever is wrong with it
-// costs the history and nothing else.
+// Stores the cluster's events in events.db. It has its own file and writer thread and rarely syncs,
+// so that it can neither delay nor damage the state database. A failure only loses history.
 //
-// An administrator may open it: sqlite3 events.db 'SELECT * FROM events'.
+// An administrator can read it with: sqlite3 events.db 'SELECT * FROM events'
 #pragma once
 #include <condition_variable>
 #include <functional>
@@ -25,11 +23,11 @@ namespace cierzo {
 
 class EventStore final : public EventArchive {
  public:
-  // Makes the file where there is none, and anew where it cannot be read. `warn` says what went
-  // wrong, once, from any thread; then nothing is kept any more. Keeps the newest `rows_max`.
-  EventStore(const std::string& folder, std::size_t rows_max,
+  // Opens the file, and recreates it if it is missing or unreadable. Keeps the newest `rows_max`
+  // events. `warn` reports an error, from any thread. After a write error nothing more is stored.
+  EventStore(const std::string& directory, std::size_t rows_max,
              std::function<void(const std::string&)> warn);
-  ~EventStore() override;  // Writes what it was given.
+  ~EventStore() override;  // Writes the queued events.
   EventStore(const EventStore&) = delete;
   EventStore& operator=(const EventStore&) = delete;
 
@@ -38,16 +36,16 @@ class EventStore final : public EventArchive {
 
  private:
   void begin();
-  void give_up(const std::string& why);
+  void disable(const std::string& why);
   void run();
 
   const std::string path_;
   const std::size_t rows_max_;
   const std::function<void(const std::string&)> warn_;
-  std::unique_ptr<SQLite::Database> database_;  // The writer's, once it runs.
+  std::unique_ptr<SQLite::Database> database_;  // Used only by the writer thread once it runs.
   std::vector<Event> loaded_;
 
-  std::mutex mutex_;  // Of what follows.
+  std::mutex mutex_;  // Guards the members below.
   std::condition_variable wake_;
   std::vector<Event> waiting_;
   bool closing_ = false;

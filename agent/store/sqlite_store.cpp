@@ -9,16 +9,16 @@
 namespace cierzo {
 namespace {
 
-// More than a loop can leave waiting for one sync: a bound, so that one transaction stays short.
+// Keeps a transaction short. The main loop rarely queues this many during one sync.
 constexpr std::size_t batches_in_transaction_max = 256;
 
 }  // namespace
 
-SqliteStore::SqliteStore(asio::io_context& io, const std::string& folder, const std::string& boot,
-                         Failed failed)
+SqliteStore::SqliteStore(asio::io_context& io, const std::string& directory,
+                         const std::string& boot, Failed failed)
     : io_(io),
       failed_(std::move(failed)),
-      database_(std::make_unique<Database>(folder)),
+      database_(std::make_unique<Database>(directory)),
       loaded_(database_->read()) {
   database_->note_boot(boot);
   writer_ = std::thread([this] { run(); });
@@ -42,7 +42,7 @@ void SqliteStore::commit(Batch batch, std::function<void()> done) {
   wake_.notify_one();
 }
 
-// The writer thread: alone with the database once the constructor is through.
+// The writer thread. After the constructor, only this thread uses the database.
 void SqliteStore::run() {
   while (true) {
     std::vector<Waiting> taken = take();
@@ -61,7 +61,7 @@ void SqliteStore::run() {
   }
 }
 
-// Waits for something to write; nothing: the store is closing and everything is written.
+// Waits for batches to write. Returns none once the store is closing and all are written.
 std::vector<SqliteStore::Waiting> SqliteStore::take() {
   std::unique_lock guard(mutex_);
   wake_.wait(guard, [this] { return closing_ || !waiting_.empty(); });

@@ -1,12 +1,8 @@
-// The store of a real host, in SQLite: WAL and synchronous=FULL, so that what was committed
-// survives a power cut, and what was torn is rolled back.
+// The Store of a real host. SQLite with WAL and synchronous=FULL makes each commit survive a power
+// cut, and rolls back a partial one. A lock keeps a second agent out of the directory. (rule 8)
 //
-// The folder also holds the lock of rule 8: as long as one agent lives, no other can open it. The
-// file is opened close-on-exec, so no child inherits it.
-//
-// Its mode is 0711, since the disks of VMs and by default the images lie below it, and Debian's
-// QEMU runs as libvirt-qemu, which must pass through. Every file of the store is 0600: they hold
-// secrets.
+// The directory has mode 0711, because QEMU's user must reach the disks and images below it. The
+// store's files have mode 0600, because they contain secrets.
 #pragma once
 #include <condition_variable>
 #include <functional>
@@ -30,17 +26,16 @@ class SqliteStore : public Store {
  public:
   using Failed = std::function<void(const std::string& reason)>;
 
-  // Makes the folder and the database where there are none, takes the lock, reads everything.
-  // `boot` is noted as the last one. Throws StoreError. `failed` is called at most once, on the
-  // loop: a commit was impossible (disk full, read-only), and the agent must stop: promises that
-  // cannot be kept must not be made.
-  SqliteStore(boost::asio::io_context& io, const std::string& folder, const std::string& boot,
+  // Creates the directory and the database if needed, takes the lock, loads the state and records
+  // `boot`. Throws StoreError. `failed` is called at most once, on the main loop, when a commit
+  // fails. The agent must then stop, because it can no longer persist its votes.
+  SqliteStore(boost::asio::io_context& io, const std::string& directory, const std::string& boot,
               Failed failed);
-  ~SqliteStore() override;  // Writes what was handed over, then gives the lock back.
+  ~SqliteStore() override;  // Writes the queued batches, then releases the lock.
 
   [[nodiscard]] const StoredState& loaded() const override { return loaded_; }
 
-  // By one writer thread; batches that queued up meanwhile share a sync.
+  // Queues the batch for the writer thread. Batches that are queued together share one sync.
   void commit(Batch batch, std::function<void()> done) override;
 
  private:
@@ -58,7 +53,7 @@ class SqliteStore : public Store {
   const std::unique_ptr<Database> database_;
   const StoredState loaded_;
 
-  std::mutex mutex_;  // Of what follows.
+  std::mutex mutex_;  // Guards the members below.
   std::condition_variable wake_;
   std::vector<Waiting> waiting_;
   bool closing_ = false;

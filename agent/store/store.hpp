@@ -1,6 +1,5 @@
-// What a host must still know after a crash: what it promised, the catalog, the commands it took.
-// The seam to the disk: agentd's is SQLite (sqlite_store.hpp), the simulation's can lose what was
-// not synced.
+// The interface to the state that must survive a crash: votes, the catalog and accepted commands.
+// agentd uses SQLite (sqlite_store.hpp). The simulation's store can lose unsynced writes.
 #pragma once
 #include <functional>
 #include <stdexcept>
@@ -13,26 +12,25 @@
 
 namespace cierzo {
 
-// The state cannot be used. One sentence, and what to do; main() prints it and exits. An agent
-// never goes on without its state by itself: what it promised is in it. (rule 22: amnesia must be
-// explicit)
+// The state is unusable; main() prints the message and exits. An agent never discards its state by
+// itself, because that would forget its votes. (rule 22)
 struct StoreError : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
 struct StoredState {
-  bool created = false;   // There was none: this host has no state. (rule 22)
-  std::string last_boot;  // Boot id of the run before this one; empty: none.
+  bool created = false;   // The host had no state before this run. (rule 22)
+  std::string last_boot;  // The boot ID of the previous run, or empty.
   election::Durable durable;
-  Stamp command_high_water;         // Commands up to here were accepted or will never be. (rule 17)
-  std::vector<Command> unfinished;  // By id.
+  Stamp command_high_water;         // No further command up to this ID is accepted. (rule 17)
+  std::vector<Command> unfinished;  // Sorted by ID.
 };
 
-// One transaction: all of it is on disk, or nothing.
+// Changes that are stored atomically.
 struct Batch {
   election::Persist persist;
-  std::vector<Command> received;  // Raises the mark and adds the unfinished entry. (rule 17)
-  std::vector<Stamp> finished;    // Takes the entry away.
+  std::vector<Command> received;  // Stored as unfinished; raises the high-water mark. (rule 17)
+  std::vector<Stamp> finished;    // Removed from the unfinished commands.
 };
 
 class Store {
@@ -42,12 +40,11 @@ class Store {
   Store& operator=(const Store&) = delete;
   virtual ~Store() = default;
 
-  // As it was when opened.
+  // Returns the state as it was when the store was opened.
   [[nodiscard]] virtual const StoredState& loaded() const = 0;
 
-  // Batches become durable in order. `done` is called on the loop, in order, later, when the batch
-  // would survive a power cut. Where that is impossible nothing after it is written and no `done`
-  // is called any more.
+  // Stores the batches in order. `done` is called later on the main loop, in order, once the batch
+  // is durable. After a failed write, nothing more is written and no `done` is called.
   virtual void commit(Batch batch, std::function<void()> done) = 0;
 };
 

@@ -11,25 +11,25 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration create_deadline = 120s;  // Copying nothing: an overlay, libvirt, QEMU's start.
-constexpr Duration call_deadline = 20s;     // Of any other call to the hypervisor.
+constexpr Duration create_deadline = 120s;  // For creating the overlay and starting QEMU.
+constexpr Duration call_deadline = 20s;     // For any other hypervisor call.
 constexpr Duration destroy_deadline = 60s;
-constexpr Duration gone_every = 250ms;  // How often a guest that shuts down is looked at.
-constexpr Duration press_every = 3s;    // A guest that still boots does not hear the power button.
-constexpr Duration set_clock_timeout = 5s;  // For a guest agent that has just woken up.
-constexpr Duration clock_again = 500ms;
+constexpr Duration shutdown_poll = 250ms;   // How often to check whether a guest has shut down.
+constexpr Duration press_every = 3s;        // A booting guest ignores the power button.
+constexpr Duration set_clock_timeout = 5s;  // A resumed guest agent needs a moment.
+constexpr Duration set_clock_retry = 500ms;
 constexpr Duration configure_timeout = 30s;
-constexpr Duration cloud_init_timeout = 90s;  // The script waits for a minute of it.
+constexpr Duration cloud_init_timeout = 90s;  // The script waits up to a minute for cloud-init.
 
 using Done = std::function<void(ActionResult)>;
 
-Outcome overdue(const std::string& what) {
+Outcome call_timed_out(const std::string& what) {
   return {FailureKind::timeout, what + " timed out, and its outcome is unknown"};
 }
 
-// "exit status 1: port 80 is in use", in one line of bounded length: it is kept, reported and
-// shown. The guest has the whole output.
-Outcome how_it_failed(const GuestProgress& progress, Duration limit) {
+// Returns a failure such as "exit status 1: port 80 is in use". The text goes into reports, so it
+// is one short line. The full output stays in the guest.
+Outcome script_failure_outcome(const GuestProgress& progress, Duration limit) {
   const std::string printed = brief(progress.last_lines);
   const std::string output = printed.empty() ? "no output" : printed;
   if (was_killed(progress)) {
@@ -55,7 +55,7 @@ void note_script(GuestMonitor& watch, const RunScript& run, bool ok) {
   }
 }
 
-// One action under way. Kept alive by the callbacks that it waits for.
+// One running action. Its pending callbacks keep it alive.
 class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
  public:
   ActionRunner(Action action, ActionContext context, Done done)
@@ -84,7 +84,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
             std::function<void(Outcome)> then) {
     offload<Outcome>(*context_.executor, action_.instance.value, deadline, std::move(function),
                      [what, then = std::move(then)](std::optional<Outcome> outcome) {
-                       then(outcome ? std::move(*outcome) : overdue(what));
+                       then(outcome ? std::move(*outcome) : call_timed_out(what));
                      });
   }
 
@@ -96,18 +96,18 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const Resume& resume);
   void begin(const Configure& configure);
   void begin(const RunScript& run);
-  void begin(const SetHealthChecks& attend);
-  // The worker keeps the counts: it forgets them when this is done.
+  void begin(const SetHealthChecks& checks);
+  // The worker has the failure counters, and clears them when this action ends.
   void begin(const ForgetFailures&) { finish({}); }
   void begin(const CopyImage& copy) { finish(context_.copy_image(copy)); }
   void begin(const MigrateVm& migrate) { context_.migrate(migrate, finisher()); }
 
-  void hand_over(const StartVm& start);
+  void register_with_guard(const StartVm& start);
   void undo(const StartVm& start, std::function<void()> then);
-  void let_run(const StartVm& start);
-  void go_on(const Resume& resume);
+  void start_cpus(const StartVm& start);
+  void resume_vm(const Resume& resume);
   void set_clock(const Resume& resume, Time give_up);
-  void press(const StopVm& stop, Time deadline, bool again);
+  void press_power_button(const StopVm& stop, Time deadline, bool again);
   void await_gone(const StopVm& stop, Time deadline, Time press_again);
   void destroy(const StopVm& stop);
   void remove_disk(const RemoveDisk& remove);
@@ -124,13 +124,13 @@ void ActionRunner::begin(const StartVm& start) {
       [compute = context_.compute, start] { return compute->create(start); },
       [self = shared_from_this(), start](Outcome outcome) {
         if (!outcome.ok()) return self->finish(std::move(outcome));
-        self->hand_over(start);
+        self->register_with_guard(start);
       });
 }
 
-// Rule 17: the VM exists and is paused. The guard gets its process before its CPUs run; so it
-// is stopped with the others if the permit ends from here on.
-void ActionRunner::hand_over(const StartVm& start) {
+// Registers the new, still paused VM with the guard before its CPUs run, so that self-fencing
+// covers it from its first instruction. (rule 17)
+void ActionRunner::register_with_guard(const StartVm& start) {
   call(
       "registering the VM with the guard", call_deadline,
       [compute = context_.compute, guard = context_.guard, start] {
@@ -143,12 +143,12 @@ void ActionRunner::hand_over(const StartVm& start) {
         return guard->manage(vm);
       },
       [self = shared_from_this(), start](Outcome outcome) {
-        if (outcome.ok()) return self->let_run(start);
+        if (outcome.ok()) return self->start_cpus(start);
         self->undo(start, [self, outcome] { self->finish(outcome); });
       });
 }
 
-// A VM that must not run after all.
+// Destroys a newly created VM that must not run.
 void ActionRunner::undo(const StartVm& start, std::function<void()> then) {
   call(
       "destroying the VM", destroy_deadline,
@@ -158,8 +158,8 @@ void ActionRunner::undo(const StartVm& start, std::function<void()> then) {
       [then = std::move(then)](const Outcome&) { then(); });
 }
 
-// And only if this is still allowed.
-void ActionRunner::let_run(const StartVm& start) {
+// Starts the VM's CPUs if the command is still valid.
+void ActionRunner::start_cpus(const StartVm& start) {
   const InstanceName name = start.instance.name;
   if (!context_.may_begin()) return undo(start, [self = shared_from_this()] { self->refuse(); });
   call(
@@ -171,13 +171,13 @@ void ActionRunner::let_run(const StartVm& start) {
 }
 
 void ActionRunner::begin(const StopVm& stop) {
-  // A stopped process hears nobody: what must go is killed. (rule 13)
+  // A VM that the guard has paused cannot shut down, so it is destroyed. (rule 13)
   const bool stopped = context_.guard->stopped_under(action_.instance) != 0;
   if (stop.grace <= Duration::zero() || stopped) return destroy(stop);
-  press(stop, context_.executor->now() + stop.grace, false);
+  press_power_button(stop, context_.executor->now() + stop.grace, false);
 }
 
-void ActionRunner::press(const StopVm& stop, Time deadline, bool again) {
+void ActionRunner::press_power_button(const StopVm& stop, Time deadline, bool again) {
   const Time press_again = context_.executor->now() + press_every;
   call(
       "shutting down the guest", call_deadline,
@@ -185,40 +185,40 @@ void ActionRunner::press(const StopVm& stop, Time deadline, bool again) {
         return compute->shutdown(name, stop.incarnation);
       },
       [self = shared_from_this(), stop, deadline, press_again, again](const Outcome& outcome) {
-        // A guest that cannot be asked is not waited for. One that was asked keeps its time: it may
-        // be powering off, whatever became of asking it once more.
+        // If the first request fails, the VM is destroyed. If a later one fails, the guest keeps
+        // its grace period, because it may be shutting down.
         if (!outcome.ok() && !again) return self->destroy(stop);
         self->await_gone(stop, deadline, press_again);
       });
 }
 
 void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_again) {
-  context_.executor->after(gone_every, [self = shared_from_this(), stop, deadline, press_again] {
+  context_.executor->after(shutdown_poll, [self = shared_from_this(), stop, deadline, press_again] {
     offload<HostPoll>(
         *self->context_.executor, self->action_.instance.value, call_deadline,
         [compute = self->context_.compute] { return compute->poll(); },
         [self, stop, deadline, press_again](std::optional<HostPoll> poll) {
-          bool there = true;  // Unknown is not gone. (rule 18)
+          bool running = true;  // A failed poll does not prove that the VM is gone. (rule 18)
           if (poll && poll->outcome.ok()) {
-            there = false;
+            running = false;
             for (const PolledVm& vm : poll->vms) {
               if (vm.metadata.instance != self->action_.instance) continue;
-              there = vm.run != RunState::shut_off && vm.run != RunState::crashed;
+              running = vm.run != RunState::shut_off && vm.run != RunState::crashed;
             }
           }
           const Time now = self->context_.executor->now();
-          if (!there || now >= deadline) return self->destroy(stop);
+          if (!running || now >= deadline) return self->destroy(stop);
           if (now >= press_again && self->context_.may_begin()) {
-            return self->press(stop, deadline, true);
+            return self->press_power_button(stop, deadline, true);
           }
           self->await_gone(stop, deadline, press_again);
         });
   });
 }
 
-// Also after a guest that powered itself off: destroy() is what sees it gone.
+// Also runs after the guest has powered off, because only destroy() confirms that the VM is gone.
 void ActionRunner::destroy(const StopVm& stop) {
-  // The guest had its time to power off; meanwhile another leader may want it to run. (rule 17)
+  // During the grace period a new leader may have decided to keep the VM. (rule 17)
   if (!context_.may_begin()) return refuse();
   call(
       "destroying the VM", destroy_deadline,
@@ -262,8 +262,8 @@ void ActionRunner::begin(const ResetVm& reset) {
       });
 }
 
-// The new incarnation is there before the copy runs: whoever sees it run sees which one it is, also
-// if this agent ends in between. (rule 16)
+// Writes the new incarnation before the VM runs, so that a running VM never shows the old one, even
+// if this agent crashes in between. (rule 16)
 void ActionRunner::begin(const Resume& resume) {
   call(
       "writing the new incarnation", call_deadline,
@@ -273,19 +273,20 @@ void ActionRunner::begin(const Resume& resume) {
       [self = shared_from_this(), resume](Outcome outcome) {
         if (!outcome.ok()) return self->finish(std::move(outcome));
         if (!self->context_.may_begin()) return self->refuse();
-        self->go_on(resume);
+        self->resume_vm(resume);
       });
 }
 
-// Only the guard continues a process, and only what this command is about. (rule 13)
-void ActionRunner::go_on(const Resume& resume) {
+// Resumes the VM. Only the guard may continue its process, and only from the pause that the command
+// names. (rule 13)
+void ActionRunner::resume_vm(const Resume& resume) {
   call(
       "resuming the VM", call_deadline,
       [compute = context_.compute, guard = context_.guard, name = action_.instance, resume] {
         Outcome outcome = guard->resume(name, resume.generation);
         if (outcome.kind == FailureKind::not_found && resume.generation == 0) {
-          // The guard has not paused it and does not hold it. That is right only for a VM without a
-          // process, as under libvirt's test driver. Any other is handed over by the next poll.
+          // The guard does not know the VM. That is correct only for a VM without a process, as
+          // under libvirt's test driver. The next poll registers any other VM.
           HypervisorProcess process;
           const bool found = compute->find_process(name, resume.incarnation, process).ok();
           if (found && process.pid == 0) outcome = {};
@@ -298,8 +299,8 @@ void ActionRunner::go_on(const Resume& resume) {
       });
 }
 
-// Its clock stood still. The VM runs, whatever becomes of this; a guest without an agent, or one
-// that is still booting, sets its clock by itself or not at all.
+// Corrects the guest's clock after a pause. The action succeeds even if this fails, since the guest
+// may be booting or have no guest agent.
 void ActionRunner::set_clock(const Resume& resume, Time give_up) {
   call(
       "setting the guest's clock", call_deadline,
@@ -307,7 +308,8 @@ void ActionRunner::set_clock(const Resume& resume, Time give_up) {
       [self = shared_from_this(), resume, give_up](const Outcome& outcome) {
         Executor& executor = *self->context_.executor;
         if (outcome.ok() || executor.now() >= give_up) return self->finish({});
-        executor.after(clock_again, [self, resume, give_up] { self->set_clock(resume, give_up); });
+        executor.after(set_clock_retry,
+                       [self, resume, give_up] { self->set_clock(resume, give_up); });
       });
 }
 
@@ -328,7 +330,8 @@ void ActionRunner::begin(const Configure& configure) {
   watch->run(std::move(command),
              [self = shared_from_this(), watch, configure, limit](const GuestProgress& progress) {
                if (!progress.outcome.ok()) return self->finish(progress.outcome);
-               if (progress.exit_code != 0) return self->finish(how_it_failed(progress, limit));
+               if (progress.exit_code != 0)
+                 return self->finish(script_failure_outcome(progress, limit));
                watch->configured(configure.digest);
                self->finish({});
              });
@@ -352,16 +355,16 @@ void ActionRunner::script_ended(const RunScript& run, const GuestProgress& progr
   if (outcome.ok() && !progress.finished) {
     outcome = {FailureKind::timeout, "the script did not finish"};
   } else if (outcome.ok() && progress.exit_code != 0) {
-    outcome = how_it_failed(progress, run.timeout);
+    outcome = script_failure_outcome(progress, run.timeout);
   }
   if (const auto watch = context_.watch()) note_script(*watch, run, outcome.ok());
   finish(std::move(outcome));
 }
 
-void ActionRunner::begin(const SetHealthChecks& attend) {
+void ActionRunner::begin(const SetHealthChecks& checks) {
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});
-  watch->set_checks(attend);
+  watch->set_checks(checks);
   finish({});
 }
 

@@ -1,6 +1,6 @@
-// Carries one action out on this host, step by step, through the drivers. Nothing is decided here
-// but what happens when a step fails; and before anything that lets a guest's CPUs run, term and
-// permit are asked for again (rule 17). Main loop only; blocking calls go through the executor.
+// Performs one action on this host through the drivers. The term and the host lease are checked
+// again before each step that lets a VM's CPUs run (rule 17). Main loop only; blocking calls go
+// through the executor.
 #pragma once
 #include <functional>
 #include <memory>
@@ -18,28 +18,28 @@
 namespace cierzo {
 
 struct ActionResult {
-  bool refused = false;  // The permit ended before it began: nothing was done.
+  bool refused = false;  // The term or the host lease ended, so the action was not performed.
   Outcome outcome;
 };
 
-// What a job needs of the worker.
+// The parts of the worker that an action needs.
 struct ActionContext {
   Executor* executor = nullptr;
   ComputeDriver* compute = nullptr;
   GuestChannel* guests = nullptr;
   Guard* guard = nullptr;
   std::vector<NetworkConfig> networks;
-  // May an effect of this command begin now? With a fresh clock.
+  // Returns whether the command's term and host lease are still valid at this instant.
   std::function<bool()> may_begin;
-  // The watch of the instance's guest; null while it has none.
+  // Returns the monitor of the instance's guest, or null.
   std::function<std::shared_ptr<GuestMonitor>()> watch;
-  // Begins to get an image from another host.
+  // Starts to copy an image from another host.
   std::function<Outcome(const CopyImage&)> copy_image;
-  // Moves the domain to another host while it runs; calls back when that has ended.
+  // Live-migrates the VM, and calls back when the migration has ended.
   std::function<void(const MigrateVm&, std::function<void(Outcome)>)> migrate;
 };
 
-// `done` is called exactly once, later or at once.
+// `done` is called exactly once, possibly before this function returns.
 void perform(const Action& action, ActionContext context, std::function<void(ActionResult)> done);
 
 }  // namespace cierzo

@@ -14,34 +14,34 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr int commands_max = 16;      // At once: each asks the guest agent again and again.
-constexpr Duration exec_usual = 60s;  // Where the request names no limit.
-constexpr Duration logs_limit = 10s;  // Of reading them in the guest.
+constexpr int commands_max = 16;  // Concurrent exec commands; each polls a guest agent.
+constexpr Duration exec_timeout_default = 60s;  // Applies if the request has no time limit.
+constexpr Duration logs_limit = 10s;            // For reading the logs in the guest.
 constexpr int lines_max = 10'000;
-constexpr Duration console_deadline = 8s;  // Of one call to the hypervisor.
-constexpr Duration console_look = 20ms;    // How often something new is looked for.
-constexpr Duration console_wait = 200ms;   // For it, before a question is answered with nothing.
-constexpr Duration console_idle = 30s;     // Then whoever had it has gone.
+constexpr Duration console_deadline = 8s;  // For one hypervisor call.
+constexpr Duration console_poll = 20ms;    // How often to check for new output.
+constexpr Duration console_wait = 200ms;   // How long a request waits for output.
+constexpr Duration console_idle = 30s;     // An idle session is closed after this time.
 
 api::ApiResponse ok(std::string body) { return {200, std::move(body)}; }
 
 std::string console_strand(const InstanceName& name) { return "console " + name.value; }
 
-api::ApiResponse silent(const InstanceName& name) {
+api::ApiResponse unresponsive(const InstanceName& name) {
   return api::refused(
       "the guest of " + name.value + " is not responding", {},
       "check its output: agentctl logs " + name.value + ", or agentctl console " + name.value);
 }
 
-api::ApiResponse not_yours(const InstanceName& name) {
+api::ApiResponse session_lost(const InstanceName& name) {
   return api::refused("the console of " + name.value +
                           " was taken over by another session, or was idle for " +
                           format_duration(console_idle),
                       {}, "open it again: agentctl console " + name.value);
 }
 
-// Cuts what the guest printed beyond the limit as a sign that there was more.
-bool cut(std::string& output) {
+// Truncates the output to the limit. Returns whether it was longer.
+bool truncate_output(std::string& output) {
   if (output.size() <= exec_output_max) return false;
   output.resize(exec_output_max);
   return true;
@@ -87,12 +87,12 @@ void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& reque
   std::string why;
   const auto guest = worker_.guest(name, why);
   if (!guest) return answer(api::refused(name.value + " " + why, {}, "see: agentctl status"));
-  if (!guest->answers()) return answer(silent(name));
+  if (!guest->answers()) return answer(unresponsive(name));
   if (commands_ >= commands_max) {
     return answer(
         api::refused("too many exec commands are running on " + host_, {}, "try again later"));
   }
-  const Duration limit = timeout > Duration::zero() ? timeout : exec_usual;
+  const Duration limit = timeout > Duration::zero() ? timeout : exec_timeout_default;
   GuestCommand command;
   command.script = exec_script({request.command().begin(), request.command().end()}, limit);
   command.timeout = limit;
@@ -111,8 +111,8 @@ void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& reque
     view.set_exit_code(progress.exit_code);
     view.set_output(std::move(progress.output));
     view.set_errors(std::move(progress.errors));
-    view.set_output_truncated(cut(*view.mutable_output()));
-    view.set_errors_truncated(cut(*view.mutable_errors()));
+    view.set_output_truncated(truncate_output(*view.mutable_output()));
+    view.set_errors_truncated(truncate_output(*view.mutable_errors()));
     view.set_timed_out(was_killed(progress) && executor_.now() - began >= limit);
     answer(ok(api::to_json(view)));
   });
@@ -186,10 +186,10 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
 void GuestSessions::console(const InstanceName& name, const api::ConsoleRequest& request,
                             const api::Answer& answer) {
   if (request.session().empty()) return open_console(name, request.force(), answer);
-  if (!is_open(name, request.session())) return answer(not_yours(name));
-  sessions_.at(name).heard = executor_.now();
+  if (!is_open(name, request.session())) return answer(session_lost(name));
+  sessions_.at(name).last_request = executor_.now();
   if (!request.close()) {
-    return talk(name, request.session(), request.input(), executor_.now() + console_wait, answer);
+    return relay(name, request.session(), request.input(), executor_.now() + console_wait, answer);
   }
   close_console(name);
   answer(console_response(request.session(), host_, {}));
@@ -217,8 +217,8 @@ void GuestSessions::open_console(const InstanceName& name, bool take, const api:
       });
 }
 
-void GuestSessions::talk(const InstanceName& name, const std::string& session,
-                         const std::string& input, Time until, const api::Answer& answer) {
+void GuestSessions::relay(const InstanceName& name, const std::string& session,
+                          const std::string& input, Time until, const api::Answer& answer) {
   struct Written {
     Outcome outcome;
     std::string output;
@@ -226,21 +226,21 @@ void GuestSessions::talk(const InstanceName& name, const std::string& session,
   offload<Written>(
       executor_, console_strand(name), console_deadline,
       [consoles = consoles_, name, input] {
-        Written said;
-        said.outcome = consoles->exchange(name, input, said.output);
-        return said;
+        Written result;
+        result.outcome = consoles->exchange(name, input, result.output);
+        return result;
       },
-      [this, name, session, until, answer](std::optional<Written> said) {
-        if (!said)
+      [this, name, session, until, answer](std::optional<Written> result) {
+        if (!result)
           return answer(api::refused("the console of " + name.value + " is not responding", {}));
-        if (!said->outcome.ok()) return answer(api::refused(said->outcome.text, {}));
-        if (said->output.empty() && executor_.now() < until) {
-          return executor_.after(console_look, [this, name, session, until, answer] {
-            if (!is_open(name, session)) return answer(not_yours(name));
-            talk(name, session, {}, until, answer);
+        if (!result->outcome.ok()) return answer(api::refused(result->outcome.text, {}));
+        if (result->output.empty() && executor_.now() < until) {
+          return executor_.after(console_poll, [this, name, session, until, answer] {
+            if (!is_open(name, session)) return answer(session_lost(name));
+            relay(name, session, {}, until, answer);
           });
         }
-        answer(console_response(session, host_, std::move(said->output)));
+        answer(console_response(session, host_, std::move(result->output)));
       });
 }
 
@@ -259,7 +259,8 @@ bool GuestSessions::is_open(const InstanceName& name, const std::string& session
 void GuestSessions::close_idle(const InstanceName& name, const std::string& session) {
   executor_.after(console_idle, [this, name, session] {
     if (!is_open(name, session)) return;
-    if (executor_.now() - sessions_.at(name).heard < console_idle) return close_idle(name, session);
+    if (executor_.now() - sessions_.at(name).last_request < console_idle)
+      return close_idle(name, session);
     close_console(name);
   });
 }

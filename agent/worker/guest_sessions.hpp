@@ -1,5 +1,4 @@
-// What people ask of the guests of this host: a command, its logs, its console. Each request is one
-// of the control socket's, wherever it came from (instances.cpp). Main loop only.
+// Serves `agentctl exec`, `logs` and `console` for the VMs of this host. Main loop only.
 #pragma once
 #include <functional>
 #include <map>
@@ -37,16 +36,16 @@ class GuestSessions {
                const api::Answer& answer);
 
  private:
-  // One person at a console. Each question is answered as soon as there is something to show.
+  // One client's console session. Each request is answered as soon as there is output.
   struct Session {
     std::string id;
-    Time heard{};
+    Time last_request{};
   };
 
   void script_logs(const api::LogsRequest& request, api::LogsView view, const api::Answer& answer);
   void open_console(const InstanceName& name, bool take, const api::Answer& answer);
-  void talk(const InstanceName& name, const std::string& session, const std::string& input,
-            Time until, const api::Answer& answer);
+  void relay(const InstanceName& name, const std::string& session, const std::string& input,
+             Time until, const api::Answer& answer);
   void close_console(const InstanceName& name);
   [[nodiscard]] bool is_open(const InstanceName& name, const std::string& session) const;
   void close_idle(const InstanceName& name, const std::string& session);
@@ -56,7 +55,7 @@ class GuestSessions {
   const std::string host_;
   const Worker& worker_;
   const std::function<std::string()> random_id_;  // Returns an ID that cannot be guessed.
-  int commands_ = 0;                              // Of people, under way.
+  int commands_ = 0;                              // The number of running exec commands.
   std::map<InstanceName, Session> sessions_;
 };
 

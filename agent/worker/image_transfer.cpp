@@ -9,22 +9,23 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Three strands, so that none waits for the other: a large image is read for minutes.
-constexpr const char* learning = "images learn";
-constexpr const char* writing = "images write";
-constexpr const char* reading = "images read";
+// Separate strands, because hashing a large image takes minutes and must not delay a copy.
+constexpr const char* hash_strand = "images learn";
+constexpr const char* write_strand = "images write";
+constexpr const char* read_strand = "images read";
 
-constexpr Duration disk_deadline = 30s;  // A disk that needs longer for so little is ill.
-constexpr Duration learn_pause = 50ms;   // Between two reads of some MiB: others need the disk too.
-constexpr Duration told_every = 1s;
-constexpr Duration seen_within = 5s;  // By a poll, of what has come.
-constexpr int reading_max = 16;  // Bits for others under way; who asks for more has to ask again.
+constexpr Duration disk_deadline = 30s;  // For one chunk; a slower disk is faulty.
+constexpr Duration hash_pause = 50ms;    // Between reads for hashing, to leave the disk to VMs.
+constexpr Duration report_interval = 1s;
+constexpr Duration seen_within = 5s;  // The time for a poll to list a finished copy.
+// Chunks in progress for other hosts. Further requests are dropped.
+constexpr int reading_max = 16;
 
 }  // namespace
 
-ImageCopier::ImageCopier(Executor& executor, ImageStore& folder, PeerSender& peers,
+ImageCopier::ImageCopier(Executor& executor, ImageStore& store, PeerSender& peers,
                          ReportTrigger& trigger, LogSink& log)
-    : executor_(executor), folder_(folder), peers_(peers), trigger_(trigger), log_(log) {}
+    : executor_(executor), store_(store), peers_(peers), trigger_(trigger), log_(log) {}
 
 template <class Result>
 void ImageCopier::call(const char* strand, std::function<Result()> work,
@@ -34,23 +35,23 @@ void ImageCopier::call(const char* strand, std::function<Result()> work,
 }
 
 void ImageCopier::learn() {
-  if (!std::exchange(learning_, true)) learn_on();
+  if (!std::exchange(hashing_, true)) hash_more();
 }
 
-void ImageCopier::learn_on() {
+void ImageCopier::hash_more() {
   call<bool>(
-      learning, [&folder = folder_] { return folder.hash_next(); },
+      hash_strand, [&store = store_] { return store.hash_next(); },
       [this](std::optional<bool> more) {
         if (more.value_or(false)) {
-          learned_ = true;
-          return executor_.after(learn_pause, lifetime_.bind([this] { learn_on(); }));
+          hashed_ = true;
+          return executor_.after(hash_pause, lifetime_.bind([this] { hash_more(); }));
         }
-        learning_ = false;
-        if (std::exchange(learned_, false)) trigger_.poll_soon();
+        hashing_ = false;
+        if (std::exchange(hashed_, false)) trigger_.poll_soon();
       });
 }
 
-// ---- The host that lacks the image
+// ---- Destination
 
 Outcome ImageCopier::begin(const CopyImage& order) {
   if (copy_ && copy_->order.image == order.image) return {};
@@ -60,17 +61,17 @@ Outcome ImageCopier::begin(const CopyImage& order) {
   const Time now = executor_.now();
   copy_ = Copy{order, digest_of(order.content), bytes_of(order.content), 0, 0, now, now, now, true};
   call<std::pair<Outcome, std::uint64_t>>(
-      writing,
-      [&folder = folder_, order] {
+      write_strand,
+      [&store = store_, order] {
         std::uint64_t done = 0;
-        Outcome outcome = folder.begin(order.image, order.content, done);
+        Outcome outcome = store.begin(order.image, order.content, done);
         return std::pair(std::move(outcome), done);
       },
       [this](std::optional<std::pair<Outcome, std::uint64_t>> begun) {
         if (!begun) return fail("writing to the image directory timed out");
         if (!begun->first.ok()) return fail(begun->first.text);
-        copy_->done = copy_->told = begun->second;
-        copy_->heard = executor_.now();
+        copy_->done = copy_->reported = begun->second;
+        copy_->last_data_at = executor_.now();
         ask();
       });
   trigger_.report_soon();
@@ -78,13 +79,13 @@ Outcome ImageCopier::begin(const CopyImage& order) {
 }
 
 void ImageCopier::ask() {
-  const std::uint64_t turn = ++turns_;
+  const std::uint64_t number = ++requests_;
   copy_->writing = false;
   (void)peers_.send(copy_->order.from,
                     ImageRequest{copy_->order.image, copy_->digest, copy_->done});
-  executor_.after(ask_again, lifetime_.bind([this, turn] {
-    if (turn != turns_ || !copy_ || copy_->writing) return;
-    if (executor_.now() - copy_->heard >= silence_timeout) {
+  executor_.after(ask_again, lifetime_.bind([this, number] {
+    if (number != requests_ || !copy_ || copy_->writing) return;
+    if (executor_.now() - copy_->last_data_at >= silence_timeout) {
       return fail(copy_->order.from_name + " sent no data for " + format_duration(silence_timeout));
     }
     ask();
@@ -100,7 +101,7 @@ void ImageCopier::received(HostId from, ImageBytes part) {
   if (part.bytes.empty() || part.bytes.size() > copy_->bytes - copy_->done) {
     return fail(copy_->order.from_name + " sent an invalid chunk");
   }
-  copy_->heard = executor_.now();
+  copy_->last_data_at = executor_.now();
   write(std::move(part.bytes));
 }
 
@@ -108,19 +109,19 @@ void ImageCopier::write(std::string bytes) {
   copy_->writing = true;
   const std::size_t size = bytes.size();
   call<Outcome>(
-      writing,
-      [&folder = folder_, image = copy_->order.image, bytes = std::move(bytes)] {
-        return folder.append(image, bytes);
+      write_strand,
+      [&store = store_, image = copy_->order.image, bytes = std::move(bytes)] {
+        return store.append(image, bytes);
       },
       [this, size](std::optional<Outcome> outcome) {
         if (!outcome) return fail("writing to the image directory timed out");
         if (!outcome->ok()) return fail(outcome->text);
         copy_->done += size;
-        copy_->heard = executor_.now();
+        copy_->last_data_at = executor_.now();
         if (copy_->done == copy_->bytes) return arrived();
-        if (copy_->heard - copy_->told_at >= told_every) {
-          copy_->told_at = copy_->heard;
-          copy_->told = copy_->done;
+        if (copy_->last_data_at - copy_->reported_at >= report_interval) {
+          copy_->reported_at = copy_->last_data_at;
+          copy_->reported = copy_->done;
           trigger_.report_soon();
         }
         ask();
@@ -133,21 +134,20 @@ void ImageCopier::arrived() {
   log_.info("copied image " + done.order.image + " from " + done.order.from_name + ": " +
             format_bytes(done.bytes) + " in " + std::to_string(took.count()) + " s, sha256 " +
             done.order.content.files.front().sha256);
-  // On its way for a moment longer, until a poll has seen it: or the leader would have it copied
-  // again.
-  past_[done.order.image] = {done.order.image,
-                             done.order.from,
-                             done.bytes,
-                             done.bytes,
-                             true,
-                             Failure{0, executor_.now(), ""}};
+  // The copy is reported as running until a poll lists the image, or the leader would repeat it.
+  ended_[done.order.image] = {done.order.image,
+                              done.order.from,
+                              done.bytes,
+                              done.bytes,
+                              true,
+                              Failure{0, executor_.now(), ""}};
   trigger_.poll_soon();
   trigger_.report_soon();
 }
 
 void ImageCopier::fail(const std::string& why) {
   const Copy failed = *std::exchange(copy_, std::nullopt);
-  ImageCopy& known = past_[failed.order.image];
+  ImageCopy& known = ended_[failed.order.image];
   known = {failed.order.image, failed.order.from, failed.bytes, failed.done, false, known.failure};
   ++known.failure.count;
   known.failure.last = executor_.now();
@@ -159,7 +159,7 @@ void ImageCopier::fail(const std::string& why) {
 
 void ImageCopier::tidy() {
   const Time now = executor_.now();
-  for (auto at = past_.begin(); at != past_.end();) {
+  for (auto at = ended_.begin(); at != ended_.end();) {
     const auto& [image, copy] = *at;
     const bool old = now - copy.failure.last >= (copy.in_progress ? seen_within : kept_for);
     if (!old || (copy_ && copy_->order.image == image)) {
@@ -168,37 +168,37 @@ void ImageCopier::tidy() {
     }
     if (!copy.in_progress) {
       executor_.offload(
-          writing, disk_deadline, [&folder = folder_, image = image] { folder.drop(image); },
+          write_strand, disk_deadline, [&store = store_, image = image] { store.drop(image); },
           [](bool) {});
     }
-    at = past_.erase(at);
+    at = ended_.erase(at);
   }
 }
 
 std::vector<ImageCopy> ImageCopier::copies() const {
-  std::map<std::string, ImageCopy> all = past_;
+  std::map<std::string, ImageCopy> all = ended_;
   for (auto& [image, copy] : all) copy.failure.last = executor_.now() - copy.failure.last;
   if (copy_) {
     ImageCopy& now = all[copy_->order.image];
-    now = {copy_->order.image, copy_->order.from, copy_->bytes, copy_->told, true, now.failure};
+    now = {copy_->order.image, copy_->order.from, copy_->bytes, copy_->reported, true, now.failure};
   }
   std::vector<ImageCopy> copies;
   for (auto& [image, copy] : all) copies.push_back(std::move(copy));
   return copies;
 }
 
-// ---- The host that has it
+// ---- Source
 
 void ImageCopier::asked(HostId by, const ImageRequest& request) {
   if (reading_ >= reading_max) return;
   ++reading_;
   using Read = std::pair<Outcome, std::string>;
   call<Read>(
-      reading,
-      [&folder = folder_, request] {
+      read_strand,
+      [&store = store_, request] {
         std::string bytes;
         Outcome outcome =
-            folder.read(request.image, request.digest, request.offset, image_bytes_max, bytes);
+            store.read(request.image, request.digest, request.offset, image_bytes_max, bytes);
         return Read(std::move(outcome), std::move(bytes));
       },
       [this, by, request](std::optional<Read> read) {

@@ -1,11 +1,9 @@
-// Images on their way between hosts, both ends of it. Main loop only.
+// Copies images between hosts, as the source and as the destination. Main loop only.
 //
-//   CopyImage -> begin() -> ImageRequest -> that host -> ImageBytes -> on disk -> the next request
+//   CopyImage -> begin() -> ImageRequest -> source -> ImageBytes -> disk -> next ImageRequest
 //
-// The host that lacks an image asks for it bit by bit, and for the next bit when the last is on its
-// disk. So at most one is under way, however slow the network or a disk is, and one that got lost
-// is asked for again. The host that has it spreads over time what it sends: all that others copy
-// from it takes a part of its network that leaves room for heartbeats.
+// The destination requests one chunk at a time, after it has written the previous one, and repeats
+// a lost request. The source limits its total rate to leave bandwidth for heartbeats.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -27,31 +25,32 @@ namespace cierzo {
 
 class ImageCopier {
  public:
-  // Of what a host sends to all others together: 200 Mbit/s.
+  // The rate limit of a source for all destinations together: 200 Mbit/s.
   static constexpr std::uint64_t bytes_per_second = 24 * 1024 * 1024;
   static constexpr Duration ask_again = std::chrono::seconds(2);
-  // Without a byte. Then the leader may name another host; what has come is kept for a while.
+  // A copy fails after this long without data. Its partial file is kept, so another source can
+  // resume.
   static constexpr Duration silence_timeout = std::chrono::seconds(10);
   static constexpr Duration kept_for = std::chrono::hours(1);
 
-  ImageCopier(Executor& executor, ImageStore& folder, PeerSender& peers, ReportTrigger& trigger,
+  ImageCopier(Executor& executor, ImageStore& store, PeerSender& peers, ReportTrigger& trigger,
               LogSink& log);
   ImageCopier(const ImageCopier&) = delete;
   ImageCopier& operator=(const ImageCopier&) = delete;
 
-  // Reads images whose content is not known yet, a little at a time, until all are.
+  // Hashes the images whose content is not known yet, in small steps.
   void learn();
-  // Clears away what has come of copies that nobody has gone on with. To be called now and then.
+  // Deletes the partial files of abandoned copies. Call it periodically.
   void tidy();
 
-  // ---- The host that lacks the image
+  // ---- Destination
 
-  // Refused while another one is on its way here. Success where this one is.
+  // Starts a copy. Fails while another image is being copied, and succeeds if this one already is.
   [[nodiscard]] Outcome begin(const CopyImage& copy);
   void received(HostId from, ImageBytes part);
-  [[nodiscard]] std::vector<ImageCopy> copies() const;  // By image; times are ages.
+  [[nodiscard]] std::vector<ImageCopy> copies() const;  // Sorted by image; times are ages.
 
-  // ---- The host that has it
+  // ---- Source
 
   void asked(HostId by, const ImageRequest& request);
 
@@ -59,32 +58,33 @@ class ImageCopier {
   struct Copy {
     CopyImage order;
     std::string digest;
-    std::uint64_t bytes = 0, done = 0, told = 0;
-    Time began{}, heard{}, told_at{};
-    bool writing = false;  // What comes now was asked for twice.
+    std::uint64_t bytes = 0, done = 0, reported = 0;
+    Time began{}, last_data_at{}, reported_at{};
+    bool writing = false;  // A chunk that arrives during a write is a duplicate.
   };
 
-  void learn_on();
+  void hash_more();
   void ask();
   void write(std::string bytes);
   void arrived();
   void fail(const std::string& why);
-  // Calls on the thread for images; `then` only while this copier lives.
+  // Runs `work` on an image thread, and calls `then` only if this object still exists.
   template <class Result>
   void call(const char* strand, std::function<Result()> work,
             std::function<void(std::optional<Result>)> then);
 
   Executor& executor_;
-  ImageStore& folder_;
+  ImageStore& store_;
   PeerSender& peers_;
   ReportTrigger& trigger_;
   LogSink& log_;
-  bool learning_ = false, learned_ = false;
+  bool hashing_ = false, hashed_ = false;
   std::optional<Copy> copy_;
-  std::uint64_t turns_ = 0;                // Of asking: an older timer means nothing.
-  std::map<std::string, ImageCopy> past_;  // By image: failed, or come and not polled yet.
-  int reading_ = 0;                        // For others, until it is sent.
-  Time sent_until_{};                      // When what is sent by now has had its time.
+  std::uint64_t requests_ = 0;  // Numbers the requests; only the latest timer counts.
+  // By image: failed copies, and finished ones before the next poll.
+  std::map<std::string, ImageCopy> ended_;
+  int reading_ = 0;    // Chunks that are being read or wait to be sent.
+  Time sent_until_{};  // When the rate limit has covered all chunks so far.
   Lifetime lifetime_;
 };
 

@@ -38,7 +38,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     }
   };
   if (const auto* start_vm = std::get_if<StartVm>(&action.work)) {
-    // A hypervisor that does not answer is no failure of this instance's, nor of its disk's.
+    // An unreachable hypervisor does not count against the instance or its disk.
     if (outcome.kind == FailureKind::unreachable) return;
     // Success clears the count only once the VM has lived for a while: see note_end().
     if (!outcome.ok() || early_ends == 0) note(start);
@@ -53,16 +53,16 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
       resets = 0;
     }
   } else if (const auto* resume_vm = std::get_if<Resume>(&action.work)) {
-    const bool says_nothing =
+    const bool inconclusive =
         outcome.kind == FailureKind::not_found || outcome.kind == FailureKind::unreachable;
-    if (outcome.ok() || says_nothing) return;
+    if (outcome.ok() || inconclusive) return;
     note(resume);
     stalled = resume_vm->incarnation;
   } else if (const auto* script = std::get_if<RunScript>(&action.work)) {
     note(script_failure(*this, *script));
     if (script->kind == ScriptKind::start) drains.erase(script->role);
   } else if (std::holds_alternative<RestoreDisk>(action.work) && outcome.ok()) {
-    // What was counted against the replaced disk must not condemn the restored one.
+    // Failures on the replaced disk must not count against the restored one.
     restarts.clear();
     resets = early_ends = 0;
     start = Failure{};
@@ -75,7 +75,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     restarts.erase(forget->role);
     restarted.erase(forget->role);
     std::erase_if(member_scripts, [&](const auto& one) { return one.first.first == forget->role; });
-    // What the VM was reset for may be another role, whose restart policy continues.
+    // The VM may have been reset for another role, whose restart policy continues.
     const auto counts = [](const auto& entry) { return entry.second > 0; };
     if (std::none_of(restarts.begin(), restarts.end(), counts)) resets = 0;
     if (watch) watch->forget_restarts(forget->role);
@@ -89,7 +89,8 @@ void LocalInstance::note_end(Time now) {
   const Duration lived = now - *started;
   started.reset();
   early_ends = lived < early_end ? early_ends + 1 : 0;
-  if (early_ends == 0) start = Failure{};  // It has lived: what was before is over.
+  // The VM ran long enough, so earlier failures are cleared.
+  if (early_ends == 0) start = Failure{};
   if (early_ends < 2) return;
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(lived).count();
   start = {early_ends - 1, now,
@@ -159,7 +160,7 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     for (const auto& [role, failure] : scripts) seen.roles[role].start = aged(failure);
     for (const auto& [role, failure] : stops) seen.roles[role].stop = aged(failure);
     for (const auto& [role, failure] : drains) seen.roles[role].drain = aged(failure);
-    // Also of one that the guest could not even write down: it must not be tried all the time.
+    // Failures that the guest could not record are reported too, so that their retries back off.
     for (const auto& [key, failure] : member_scripts) {
       if (failure.count == 0) continue;
       auto known = std::find_if(seen.joined.begin(), seen.joined.end(), [&](const Joined& one) {

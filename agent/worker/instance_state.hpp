@@ -1,5 +1,5 @@
-// What a worker remembers of one instance, in addition to what the hypervisor reports. Times are on
-// this host's clock. Main loop only.
+// A worker's state for one instance, in addition to the hypervisor's. Times are on this host's
+// clock. Main loop only.
 #pragma once
 #include <map>
 #include <memory>

@@ -1,10 +1,8 @@
-// The way between the hypervisors of two hosts, for a domain that moves while it runs (rule 24):
-// the seam. Its bytes are carried by the two agents. Main loop only; nothing here waits.
+// The interface to the migration tunnel, through which the agents connect two hypervisors for a
+// live migration (rule 24). Main loop only; never blocks.
 //
-//   source: Expect -> destination: Migration::expect(), admit() -> source: open(),
-//   Migration::migrate()
-//
-// The worker does all of this; both ends call close() when it is over, however it ended.
+// The destination calls admit(), and then the source calls open(). Both call close() at the end,
+// whatever the outcome.
 #pragma once
 #include <functional>
 
@@ -19,14 +17,14 @@ class MigrationTunnel {
   MigrationTunnel& operator=(const MigrationTunnel&) = delete;
   virtual ~MigrationTunnel() = default;
 
-  // Source: sockets here whose bytes come out at the other host, which has admitted this one.
-  // `opened` is called exactly once, later or at once, unless close() comes first.
-  virtual void open(HostId to, const InstanceName& who,
+  // On the source: creates local sockets that lead to the destination. `opened` is called exactly
+  // once, possibly before this returns, unless close() comes first.
+  virtual void open(HostId to, const InstanceName& instance,
                     std::function<void(Outcome, MigrationSockets)> opened) = 0;
-  // Destination: from now on lets in what that host sends for this instance, and nothing else.
-  virtual void admit(HostId from, const InstanceName& who) = 0;
-  // Either end. What still uses it breaks. Nothing where there is none.
-  virtual void close(const InstanceName& who) = 0;
+  // On the destination: accepts connections from that host for this instance only.
+  virtual void admit(HostId from, const InstanceName& instance) = 0;
+  // On either host: closes the tunnel and its connections, if there is one.
+  virtual void close(const InstanceName& instance) = 0;
 };
 
 }  // namespace cierzo

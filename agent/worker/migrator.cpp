@@ -10,33 +10,34 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration migration_call_deadline = 20s;
-constexpr Duration expect_deadline = 60s;  // Of making a disk.
+constexpr Duration expect_deadline = 60s;  // For creating the destination disk.
 constexpr Duration answer_deadline = expect_deadline + 10s;
 constexpr Duration ask_every = 1s;
-constexpr Duration look_every = 100ms;  // It stands still from its end until somebody has seen it.
-constexpr Duration stall = 2min;        // Without a byte.
+// Short, because the VM stays paused until the end is noticed.
+constexpr Duration progress_interval = 100ms;
+constexpr Duration stall_timeout = 2min;  // A migration without progress for this long is aborted.
 
 Outcome timed_out(const std::string& what) { return {FailureKind::timeout, what + " timed out"}; }
 
-// Not the instance's own: libvirt waits for ever for a process that the guard has stopped, and the
-// command that resumes it must not stand behind such a call.
-std::string leaving_strand(const InstanceName& name) { return "leaving " + name.value; }
+// Migration calls have their own strand. libvirt blocks indefinitely on a process that the guard
+// has paused, and the command that resumes it must not queue behind such a call.
+std::string migration_strand(const InstanceName& name) { return "leaving " + name.value; }
 
 }  // namespace
 
 template <class Callback>
 auto Migrator::while_current(const InstanceName& name, Callback callback) {
   return lifetime_.bind(
-      [this, name, id = moves_.at(name).id, then = std::move(callback)](const auto&... results) {
-        const auto move = moves_.find(name);
-        if (move != moves_.end() && move->second.id == id) then(results...);
+      [this, name, id = outgoing_.at(name).id, then = std::move(callback)](const auto&... results) {
+        const auto move = outgoing_.find(name);
+        if (move != outgoing_.end() && move->second.id == id) then(results...);
       });
 }
 
 template <class Result>
 void Migrator::call(const InstanceName& name, std::function<Result()> work,
                     std::function<void(std::optional<Result>)> then) {
-  offload<Result>(executor_, leaving_strand(name), migration_call_deadline, std::move(work),
+  offload<Result>(executor_, migration_strand(name), migration_call_deadline, std::move(work),
                   while_current(name, std::move(then)));
 }
 
@@ -46,11 +47,11 @@ void Migrator::later(const InstanceName& name, Duration delay, std::function<voi
 
 void Migrator::abort(const InstanceName& name) {
   executor_.offload(
-      leaving_strand(name), migration_call_deadline,
+      migration_strand(name), migration_call_deadline,
       [driver = driver_, name] { driver->abort(name); }, [](bool) {});
 }
 
-// ---- The host that it leaves
+// ---- Source
 
 void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
                      Done done) {
@@ -58,21 +59,21 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
   if (!able()) return done({FailureKind::other, "the source host does not support live migration"});
   Leave& leave = leaves_[name];
   leave = {Leave::State::in_progress, migrate.to, migrate.incarnation, 0, 0, leave.failure};
-  moves_[name] = {id, migrate, std::move(may_begin), std::move(done), {}, executor_.now()};
+  outgoing_[name] = {id, migrate, std::move(may_begin), std::move(done), {}, executor_.now()};
   auto bytes = std::make_shared<std::uint64_t>(0);
   call<Outcome>(
       name, [driver = driver_, name, bytes] { return driver->disk_size(name, *bytes); },
       [this, name, bytes](std::optional<Outcome> outcome) {
         if (!outcome) return end(name, timed_out("reading the disk size"));
         if (!outcome->ok()) return end(name, *outcome);
-        moves_.at(name).asked = executor_.now();
+        outgoing_.at(name).asked = executor_.now();
         ask(name, *bytes);
       });
 }
 
-// Again and again: the question or its answer is lost while the two hosts connect anew.
+// Repeats the request, because it or its answer is lost if the two hosts reconnect.
 void Migrator::ask(const InstanceName& name, std::uint64_t disk_bytes) {
-  const Move& move = moves_.at(name);
+  const Outgoing& move = outgoing_.at(name);
   if (!move.asked) return;
   if (executor_.now() - *move.asked >= answer_deadline) {
     return end(name, {FailureKind::timeout, move.order.to_name + " did not respond"});
@@ -85,9 +86,9 @@ void Migrator::ask(const InstanceName& name, std::uint64_t disk_bytes) {
 }
 
 void Migrator::received(HostId from, const VmExpected& answer) {
-  const auto found = moves_.find(answer.instance);
-  if (found == moves_.end()) return;
-  Move& move = found->second;
+  const auto found = outgoing_.find(answer.instance);
+  if (found == outgoing_.end()) return;
+  Outgoing& move = found->second;
   if (!move.asked || move.id != answer.id || move.order.to != from) return;
   move.asked.reset();
   if (!answer.error.empty()) {
@@ -98,68 +99,69 @@ void Migrator::received(HostId from, const VmExpected& answer) {
 }
 
 void Migrator::open(const InstanceName& name, const std::string& there) {
-  tunnel_->open(
-      moves_.at(name).order.to, name,
-      while_current(name, [this, name, there](const Outcome& outcome, const MigrationSockets& way) {
-        if (!outcome.ok()) return end(name, outcome);
-        migrate(name, way, there);
-      }));
+  tunnel_->open(outgoing_.at(name).order.to, name,
+                while_current(name, [this, name, there](const Outcome& outcome,
+                                                        const MigrationSockets& sockets) {
+                  if (!outcome.ok()) return end(name, outcome);
+                  migrate(name, sockets, there);
+                }));
 }
 
-void Migrator::migrate(const InstanceName& name, const MigrationSockets& way,
+void Migrator::migrate(const InstanceName& name, const MigrationSockets& sockets,
                        const std::string& there) {
-  const Move& move = moves_.at(name);
+  const Outgoing& move = outgoing_.at(name);
   if (!move.may_begin()) {
     return end(name, {FailureKind::other, "the host lease ended before the migration could begin"});
   }
   call<Outcome>(
       name,
-      [driver = driver_, name, copy = move.order.incarnation, way, there] {
-        return driver->migrate(name, copy, way, there);
+      [driver = driver_, name, incarnation = move.order.incarnation, sockets, there] {
+        return driver->migrate(name, incarnation, sockets, there);
       },
       [this, name](std::optional<Outcome> outcome) {
-        // One that did not return in time may have begun: it is asked.
+        // After a timeout the migration may have begun, so its progress is polled.
         if (outcome && !outcome->ok()) return end(name, *outcome);
         watch(name);
       });
 }
 
 void Migrator::watch(const InstanceName& name) {
-  later(name, look_every, [this, name] {
+  later(name, progress_interval, [this, name] {
     call<MigrationProgress>(
         name, [driver = driver_, name] { return driver->progress(name); },
         [this, name](std::optional<MigrationProgress> progress) {
-          // A hypervisor that hangs says nothing about what it does. (rule 18)
+          // A timeout leaves the migration's state unknown. (rule 18)
           if (!progress || progress->outcome.kind == FailureKind::timeout) return watch(name);
-          look(name, *progress);
+          take_progress(name, *progress);
         });
   });
 }
 
-void Migrator::look(const InstanceName& name, const MigrationProgress& progress) {
+void Migrator::take_progress(const InstanceName& name, const MigrationProgress& progress) {
   if (progress.finished || !progress.outcome.ok()) return end(name, progress.outcome);
-  Move& move = moves_.at(name);
+  Outgoing& move = outgoing_.at(name);
   Leave& leave = leaves_[name];
-  const auto hundredth = [](std::uint64_t done, std::uint64_t bytes) {
+  const auto percent = [](std::uint64_t done, std::uint64_t bytes) {
     return bytes == 0 ? 0 : done / std::max<std::uint64_t>(bytes / 100, 1);
   };
   const Time now = executor_.now();
-  if (progress.done != leave.done || progress.bytes != leave.bytes) move.moved = now;
-  if (now - move.moved >= stall) {
-    move.moved = now;
+  if (progress.done != leave.done || progress.bytes != leave.bytes) move.progressed_at = now;
+  if (now - move.progressed_at >= stall_timeout) {
+    move.progressed_at = now;
     abort(name);
   }
-  const bool told = hundredth(progress.done, progress.bytes) == hundredth(leave.done, leave.bytes);
+  const bool same_percent =
+      percent(progress.done, progress.bytes) == percent(leave.done, leave.bytes);
   leave.bytes = progress.bytes;
   leave.done = progress.done;
-  if (!told) owner_.report_soon();
+  if (!same_percent) owner_.report_soon();
   watch(name);
 }
 
 void Migrator::end(const InstanceName& name, const Outcome& outcome) {
-  const auto found = moves_.find(name);
-  const Move move = std::move(found->second);
-  moves_.erase(found);
+  const auto found = outgoing_.find(name);
+  const Outgoing move = std::move(found->second);
+  outgoing_.erase(found);
   tunnel_->close(name);
   Leave& leave = leaves_[name];
   leave.state = outcome.ok() ? Leave::State::left : Leave::State::none;
@@ -172,9 +174,9 @@ void Migrator::end(const InstanceName& name, const Outcome& outcome) {
   move.done(outcome);
 }
 
-// The hypervisor is not waited for: without its tunnel the migration fails as soon as it can.
+// Does not wait for the hypervisor, because the migration fails anyway without its tunnel.
 void Migrator::abandon(const InstanceName& name) {
-  if (moves_.contains(name)) {
+  if (outgoing_.contains(name)) {
     later(name, Duration::zero(), [this, name] {
       end(name, {FailureKind::other, "the VM was paused, because its host's lease expired"});
     });
@@ -188,14 +190,14 @@ const Leave* Migrator::leave(const InstanceName& name) const {
 }
 
 void Migrator::forget(const InstanceName& name) {
-  if (!moves_.contains(name)) leaves_.erase(name);
+  if (!outgoing_.contains(name)) leaves_.erase(name);
 }
 
-// ---- The host that it comes to
+// ---- Destination
 
 void Migrator::announced(const Command& order) {
   Announced& known = announced_[order.action.on];
-  // One that is repeated, or late, must not let anybody in a second time.
+  // A duplicate or late command must not admit the source a second time.
   if (known.id < order.id) known = {order.id, order.action.instance};
 }
 
@@ -207,7 +209,7 @@ void Migrator::answer(HostId to, const VmExpected& answer) {
   peers_.send(to, answer);
 }
 
-// Whoever is let in reaches this host's hypervisor: no host is on its own word.
+// An admitted host can reach this host's hypervisor, so the leader must have announced it.
 void Migrator::received(HostId from, const ExpectVm& wanted) {
   const InstanceName name = wanted.like.instance.name;
   const auto order = announced_.find(from);
@@ -247,7 +249,7 @@ void Migrator::tidy(const HostPoll& poll) {
   }
   for (auto at = admitted_.begin(); at != admitted_.end();) {
     const bool comes = coming.contains(at->first);
-    const bool is_over = at->second && !comes;  // A poll may have begun before it was expected.
+    const bool is_over = at->second && !comes;  // A poll may predate the admission.
     at->second = at->second || comes;
     if (is_over) tunnel_->close(at->first);
     at = is_over ? admitted_.erase(at) : std::next(at);

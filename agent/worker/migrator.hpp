@@ -1,12 +1,11 @@
-// VMs on their way to another host while they run, both ends of it (rule 24). Main loop only.
+// Runs live migrations, as the source and as the destination (rule 24). Main loop only.
 //
-//   MigrateVm -> begin() -> ExpectVm -> that host: Migration::expect(), MigrationTunnel::admit() ->
-//   VmExpected
-//             -> MigrationTunnel::open() -> Migration::migrate() -> asked how far it is, until it
-//             has ended
+//   source:       MigrateVm -> begin() -> ExpectVm
+//   destination:  Migration::expect(), MigrationTunnel::admit() -> VmExpected
+//   source:       MigrationTunnel::open() -> Migration::migrate() -> poll the progress
 //
-// Nothing is decided here: what arrives stays paused, and what becomes of both copies follows from
-// what the two hosts report. So either end may vanish at any point.
+// The VM arrives paused, and the leader decides from both hosts' reports which VM continues. Either
+// host may therefore fail at any point.
 #pragma once
 #include <functional>
 #include <map>
@@ -25,12 +24,12 @@
 
 namespace cierzo {
 
-// What a Migrator needs of its worker.
+// The parts of the worker that a Migrator needs.
 class MigratorOwner : public ReportTrigger {
  public:
   // Returns why this host cannot accept a VM of that name now, or an empty text when it can.
   [[nodiscard]] virtual std::string arrival_problem(const InstanceName& name) const = 0;
-  // The VM may arrive from now on.
+  // Called when the VM may arrive.
   virtual void arrival_expected(const InstanceName& name) = 0;
 };
 
@@ -47,47 +46,48 @@ class Migrator {
 
   [[nodiscard]] bool able() const { return driver_ != nullptr && tunnel_ != nullptr; }
 
-  // ---- The host that it leaves
+  // ---- Source
 
-  // `may_begin`: asked again when the other host is ready. (rule 17)
+  // `may_begin` is checked again when the destination is ready. (rule 17)
   void begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin, Done done);
   void received(HostId from, const VmExpected& answer);
-  // Ends what cannot go on: its VM is paused by the guard, or an earlier process has begun it.
+  // Aborts a migration whose VM the guard has paused, or that an earlier agent process began.
   void abandon(const InstanceName& name);
-  // What is known of its leaving; times are of this host's clock. Nullptr: nothing.
+  // Returns the state of the instance's outgoing migration, or null. Times are on this host's
+  // clock.
   [[nodiscard]] const Leave* leave(const InstanceName& name) const;
-  // It was started here anew, or is long gone.
+  // Drops the record of a finished migration.
   void forget(const InstanceName& name);
 
-  // ---- The host that it comes to
+  // ---- Destination
 
-  // The leader has told the other host to send it: that one is let in for it once, and is
-  // given the same answer however often it asks.
+  // Takes the leader's announcement of an incoming migration. The source is admitted once, and gets
+  // the same answer to each repeated request.
   void announced(const Command& order);
   void received(HostId from, const ExpectVm& wanted);
-  // After each poll: whoever has been let run here, or does not come any more, needs no tunnel.
+  // Closes the tunnels of incoming VMs that now run or will not arrive. Call it after each poll.
   void tidy(const HostPoll& poll);
 
  private:
-  struct Move {
+  struct Outgoing {
     Stamp id;
     MigrateVm order;
     std::function<bool()> may_begin;
     Done done;
-    std::optional<Time> asked;  // When the other host first was; none once it has answered.
-    Time moved{};               // When it was seen to go on.
+    std::optional<Time> asked;  // When the destination was first asked; empty once it has answered.
+    Time progressed_at{};       // The time of the last progress.
   };
   struct Announced {
     Stamp id;
     InstanceName name;
     bool asked = false;
-    std::optional<VmExpected> answer{};  // None while its disk is made.
+    std::optional<VmExpected> answer{};  // Empty while the disk is being created.
   };
   void ask(const InstanceName& name, std::uint64_t disk_bytes);
   void open(const InstanceName& name, const std::string& there);
-  void migrate(const InstanceName& name, const MigrationSockets& way, const std::string& there);
+  void migrate(const InstanceName& name, const MigrationSockets& sockets, const std::string& there);
   void watch(const InstanceName& name);
-  void look(const InstanceName& name, const MigrationProgress& progress);
+  void take_progress(const InstanceName& name, const MigrationProgress& progress);
   void end(const InstanceName& name, const Outcome& outcome);
   void answer(HostId to, const VmExpected& answer);
   void abort(const InstanceName& name);
@@ -105,11 +105,11 @@ class Migrator {
   MigrationTunnel* const tunnel_;
   PeerSender& peers_;
   MigratorOwner& owner_;
-  std::map<InstanceName, Move> moves_;
+  std::map<InstanceName, Outgoing> outgoing_;
   std::map<InstanceName, Leave> leaves_;
-  // By the host that it leaves, which sends one at a time.
+  // By source host, which migrates one VM at a time.
   std::map<HostId, Announced> announced_;
-  std::map<InstanceName, bool> admitted_;  // Seen by a poll?
+  std::map<InstanceName, bool> admitted_;  // The value is true once a poll has listed the VM.
   Lifetime lifetime_;
 };
 

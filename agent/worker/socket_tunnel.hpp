@@ -1,14 +1,11 @@
-// The passage of the real agent: streams between UNIX sockets of two hosts, carried by the agents'
-// own encrypted connection. No port, certificate or ssh key has to be set up.
+// The migration tunnel of agentd. It forwards UNIX sockets between two hosts over the agents'
+// encrypted connection, so live migration needs no further port, certificate or SSH key.
 //
-//   libvirtd, QEMU ──▶ a socket here ──▶ TunnelParts ──▶ the other agent ──▶ its libvirtd, its
-//   QEMU
+//   libvirtd, QEMU -> local socket -> TunnelPart -> other agent -> its libvirtd, QEMU
 //
-// Who connects to one of the three sockets here gets a connection to the same one there. Each is
-// like one of TCP: what was read is on its way until the other end has written it (`taken`), and no
-// more than `window` is; so a slow reader holds back a fast writer, and memory is bounded. What the
-// transport loses is not sent again: the numbers do not fit, the connection breaks at both ends,
-// and libvirt leaves the domain where it is.
+// Each connection has flow control: at most `window` bytes are unacknowledged, which bounds memory.
+// Lost parts are not retransmitted. A gap closes the connection on both hosts, and libvirt leaves
+// the VM on the source.
 #pragma once
 #include <functional>
 #include <map>
@@ -27,10 +24,10 @@ class io_context;
 namespace cierzo {
 
 struct SocketTunnelConfig {
-  // The same on every host, since libvirt has but one name for both ends of a socket. It is made
-  // here; who runs QEMU must be able to make sockets in it (factory.hpp).
-  std::string folder;
-  std::function<std::string()> hypervisor;  // The socket of this host's libvirtd, as it is now.
+  // The sockets' directory, created on demand. It must be the same on every host, because libvirt
+  // uses one path for both ends. QEMU's user must be able to create sockets in it (factory.hpp).
+  std::string directory;
+  std::function<std::string()> hypervisor;  // Returns the current socket of the local libvirtd.
 };
 
 // The connection between agents that carries a tunnel's bytes.
@@ -46,24 +43,24 @@ class TunnelCarrier {
 
 class SocketTunnel : public MigrationTunnel {
  public:
-  // Bytes of one connection on their way: at 1 Gbit/s, what is read within 16 ms.
+  // The limit on a connection's unacknowledged bytes: 16 ms at 1 Gbit/s.
   static constexpr std::size_t window = 2 * 1024 * 1024;
   // libvirt has one connection between the daemons, one for the memory, and one for each disk.
   static constexpr std::size_t connections_max = 8;
-  // Without a word from the other end, which speaks every second: a domain that was paused to be
-  // handed over waits no longer for an answer that does not come.
+  // A connection is closed after this long without a part; keepalives come every second. This
+  // limits how long a VM stays paused for a switchover that cannot finish.
   static constexpr std::chrono::seconds silence_timeout{5};
-  // Without any connection, who was admitted is admitted no longer.
-  static constexpr std::chrono::seconds admitted_for{60};
+  // An admission expires after this long without a connection.
+  static constexpr std::chrono::seconds admission_timeout{60};
 
   SocketTunnel(boost::asio::io_context& io, SocketTunnelConfig config, TunnelCarrier& carrier,
                LogSink& log);
   ~SocketTunnel() override;
 
-  void open(HostId to, const InstanceName& who,
+  void open(HostId to, const InstanceName& instance,
             std::function<void(Outcome, MigrationSockets)> opened) override;
-  void admit(HostId from, const InstanceName& who) override;
-  void close(const InstanceName& who) override;
+  void admit(HostId from, const InstanceName& instance) override;
+  void close(const InstanceName& instance) override;
 
   void received(HostId from, TunnelPart part);
 
@@ -72,9 +69,9 @@ class SocketTunnel : public MigrationTunnel {
   std::shared_ptr<Impl> impl_;
 };
 
-// The sockets of an instance. The name is one that Debian's AppArmor profile lets QEMU make:
-// /run/libvirt/**/*.tunnelmigrate.dest.DOMAIN.
-[[nodiscard]] MigrationSockets migration_sockets(const std::string& folder,
-                                                 const InstanceName& who);
+// Returns the socket paths of an instance. They match the pattern that Debian's AppArmor profile
+// allows QEMU: /run/libvirt/**/*.tunnelmigrate.dest.DOMAIN.
+[[nodiscard]] MigrationSockets migration_sockets(const std::string& directory,
+                                                 const InstanceName& instance);
 
 }  // namespace cierzo

@@ -11,7 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration identify_deadline = 5s;  // Storage that takes longer counts as missing.
-constexpr Duration purge_deadline = 2min;   // Deleting a large file takes its time.
+constexpr Duration purge_deadline = 2min;   // Deleting a large file can be slow.
 constexpr Duration purge_retry = 10min;
 
 // A mount that hangs holds up its strand, so sources are grouped by where they are likely to be

@@ -1,6 +1,6 @@
-// Looks after the storage of this host: reports what is behind external disks, and empties the
-// retention area by its policy. It needs no leader, so space is freed during a partition too.
-// Main loop only.
+// Monitors this host's storage: identifies the sources of external disks, and deletes retained
+// disks by the retention policy. It needs no leader, so space is freed during a partition too. Main
+// loop only.
 #pragma once
 #include <functional>
 #include <map>
@@ -55,13 +55,13 @@ class StorageMonitor {
   std::set<std::string> identifying_;       // Strands.
   StorageIdentities identities_;
   std::vector<RetainedDisk> retained_;
-  std::set<std::string> deleted_;  // Ids that a poll from before their deletion may still list.
-  std::map<std::string, Time> retry_at_;  // By id, after a deletion has failed.
+  std::set<std::string> deleted_;  // IDs that a poll from before their deletion may still list.
+  std::map<std::string, Time> retry_at_;  // By ID, after a deletion has failed.
   bool listed_ = false, evicting_ = false, shortage_reported_ = false;
   Lifetime lifetime_;
 };
 
-// "2026-03-01T17:04:05Z", from seconds since 1970.
+// Formats seconds since 1970 as "2026-03-01T17:04:05Z".
 [[nodiscard]] std::string format_wall_time(std::int64_t seconds);
 
 }  // namespace cierzo

@@ -8,22 +8,22 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration poll_every = 2s;     // A safety net: events tell at once.
-constexpr Duration poll_deadline = 5s;  // After which what runs here is unknown. (rule 18)
+constexpr Duration poll_every = 2s;     // A fallback; VM events trigger a poll at once.
+constexpr Duration poll_deadline = 5s;  // After this the state of the VMs is unknown. (rule 18)
 constexpr const char* no_reply = "no reply within 5 s";
-constexpr Duration coalesce = 10ms;  // Between two reports: several changes make one.
-constexpr std::uint64_t free_memory_step_kib = 64 * 1024;  // Reports do not follow every page.
-// That it ran here by a shared disk: its room is kept for it until it is started again.
-constexpr Duration end_kept = 24h;
+constexpr Duration coalesce = 10ms;                        // The shortest time between two reports.
+constexpr std::uint64_t free_memory_step_kib = 64 * 1024;  // Rounding avoids needless reports.
+// How long to report that a VM with a shared disk ran here, which reserves its capacity.
+constexpr Duration shared_disk_report_time = 24h;
 
-// What matters to a new leader of a command under way: never texts, inputs or secrets.
-Action without_texts(Action action) {
+// Returns the action without scripts, inputs and secrets, which must not appear in a report.
+Action without_secrets(Action action) {
   if (auto* run = std::get_if<RunScript>(&action.work)) {
     run->text.clear();
     run->input = ScriptInput{};
-  } else if (auto* attend = std::get_if<SetHealthChecks>(&action.work)) {
-    attend->checks.clear();
-    attend->metrics.clear();
+  } else if (auto* health = std::get_if<SetHealthChecks>(&action.work)) {
+    health->checks.clear();
+    health->metrics.clear();
   } else if (auto* start = std::get_if<StartVm>(&action.work)) {
     start->instance.domain_template.clear();
     start->instance.cloud_init = {};
@@ -52,9 +52,9 @@ bool supersedes_migration(const Action& action) {
          std::holds_alternative<RestoreDisk>(action.work);
 }
 
-// Gives the guard every process that it does not hold yet. False: there is one that it could not
-// take, or that is not known: whether that one runs nobody can say. (rule 18)
-bool hand_over(const HostPoll& poll, Guard& guard) {
+// Registers all VM processes with the guard. Returns false if one is unknown or was rejected, since
+// that VM might then run unguarded. (rule 18)
+bool register_with_guard(const HostPoll& poll, Guard& guard) {
   bool all = true;
   for (const PolledVm& vm : poll.vms) {
     if (vm.process.pid == 0) {
@@ -85,9 +85,9 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
       migrator_(deps_.executor, deps_.drivers.migration, config_.tunnel, deps_.peers, *this),
       storage_(deps_.executor, deps_.drivers.storage, config_.self, config_.name, config_.retention,
                *this, deps_.events) {
-  // What an earlier process had begun may still have an effect until the hypervisor was looked at.
+  // An earlier process's commands count as unfinished until a poll shows their effects.
   for (const Command& command : config_.unfinished) {
-    unfinished_.emplace(command.id, without_texts(command.action));
+    unfinished_.emplace(command.id, without_secrets(command.action));
     ended_.push_back({command.id, 0});
   }
 }
@@ -112,7 +112,7 @@ Worker::~Worker() {
 }
 
 void Worker::start() {
-  // Domains are transient: after a boot there is none that the guard could not know of. (rule 13)
+  // Domains are transient, so after a boot there is no VM for the guard to miss. (rule 13)
   if (config_.fresh_boot) deps_.guard.set_complete(deps_.guard.mapping_id());
   for (const Command& command : config_.unfinished) {
     if (std::holds_alternative<MigrateVm>(command.action.work)) {
@@ -140,7 +140,7 @@ void Worker::command(const Command& command) {
   if (retired_ && verdict == election::CommandVerdict::accepted) {
     verdict = election::CommandVerdict::no_host_lease;
   }
-  // A repeated one was answered, or will be by the report: silence is right.
+  // A duplicate needs no answer. The first result or the report covers it.
   if (verdict == election::CommandVerdict::repeated) return;
   if (verdict != election::CommandVerdict::accepted) {
     CommandResult refused;
@@ -152,7 +152,7 @@ void Worker::command(const Command& command) {
     return;
   }
   high_water_ = command.id;
-  unfinished_.emplace(command.id, without_texts(command.action));
+  unfinished_.emplace(command.id, without_secrets(command.action));
   locals_[command.action.instance].queue.push_back({command});
   Batch batch;
   batch.received.push_back(command);
@@ -174,36 +174,36 @@ void Worker::run_next(const InstanceName& name) {
   const Command command = next.command;
   if (std::holds_alternative<StopVm>(command.action.work) ||
       std::holds_alternative<MigrateVm>(command.action.work)) {
-    found->second.started.reset();  // Its end will be no surprise.
+    found->second.started.reset();  // The VM's exit is expected, so it is not counted as a crash.
   }
   const auto* run = std::get_if<RunScript>(&command.action.work);
   if (run != nullptr && run->kind == ScriptKind::start && found->second.watch &&
       found->second.watch->role_failing(run->role)) {
     found->second.restarted[run->role] = deps_.executor.now();
   }
-  ActionContext job;
-  job.executor = &deps_.executor;
-  job.compute = &deps_.drivers.compute;
-  job.guests = &deps_.drivers.guests;
-  job.guard = &deps_.guard;
-  job.networks = config_.networks;
-  job.may_begin = [this, command] {
+  ActionContext action_context;
+  action_context.executor = &deps_.executor;
+  action_context.compute = &deps_.drivers.compute;
+  action_context.guests = &deps_.drivers.guests;
+  action_context.guard = &deps_.guard;
+  action_context.networks = config_.networks;
+  action_context.may_begin = [this, command] {
     return election::check_at_begin(header(command), context(), config_.mutations) ==
            election::CommandVerdict::accepted;
   };
-  job.watch = [this, name]() -> std::shared_ptr<GuestMonitor> {
+  action_context.watch = [this, name]() -> std::shared_ptr<GuestMonitor> {
     const auto local = locals_.find(name);
     return local == locals_.end() ? nullptr : local->second.watch;
   };
-  job.copy_image = [this](const CopyImage& copy) { return copier_.begin(copy); };
-  job.migrate = [this, id = command.id, may_begin = job.may_begin](const MigrateVm& migrate,
-                                                                   Migrator::Done done) {
+  action_context.copy_image = [this](const CopyImage& copy) { return copier_.begin(copy); };
+  action_context.migrate = [this, id = command.id, may_begin = action_context.may_begin](
+                               const MigrateVm& migrate, Migrator::Done done) {
     migrator_.begin(id, migrate, may_begin, std::move(done));
   };
   deps_.log.info(to_string(command.action, "this host"));
-  perform(command.action, std::move(job), [this, name, command](const ActionResult& result) {
-    action_ended(name, command, result);
-  });
+  perform(
+      command.action, std::move(action_context),
+      [this, name, command](const ActionResult& result) { action_ended(name, command, result); });
 }
 
 void Worker::action_ended(const InstanceName& name, const Command& command,
@@ -221,7 +221,7 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   if (!answer.ok)
     deps_.log.info("failed to " + to_string(command.action, "this host") + ": " + answer.error);
   if (loads_host(command.action.work)) {
-    // Only a poll that begins from now on shows what it did; until then it is under way.
+    // The command stays unfinished until a poll that begins after now shows its effect.
     ended_.push_back({command.id, polls_ + 1});
     poll_soon();
   } else {
@@ -257,8 +257,8 @@ void Worker::event(const VmEvent& event) {
   poll_soon();
 }
 
-// Reported at once, not with the next poll: a poll waits for the daemon, which is busy with the
-// very VM that died, or hangs. That one frees the name and the rest.
+// Reports the exit at once. A poll would wait for libvirtd, which is busy with that VM or hangs.
+// The next poll does the remaining cleanup.
 void Worker::process_died(const InstanceName& name, const Incarnation& incarnation) {
   const auto found = locals_.find(name);
   if (found == locals_.end()) return;
@@ -266,7 +266,7 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   local.died = incarnation;
   if (!local.vm || local.vm->metadata.incarnation != incarnation) return;
   deps_.log.info("the hypervisor process of " + name.value + " has exited");
-  // What it took is free: the plan that starts it again must not find the host full of it.
+  // The VM's resources are freed now, so that the next plan can restart it on this host.
   HostPoll& poll = last_poll_;
   poll.memory_used_kib -= std::min(poll.memory_used_kib, local.vm->memory_kib);
   poll.capacity.memory_returning_kib += local.vm->memory_kib;
@@ -274,7 +274,7 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   local.note_end(deps_.executor.now());
   local.vm.reset();
   local.since = deps_.executor.now();
-  keep_watch(name, local);
+  update_monitor(name, local);
   report_soon();
 }
 
@@ -292,7 +292,7 @@ void Worker::poll() {
       [drivers = deps_.drivers, &guard = deps_.guard, asked = images_asked_] {
         const std::uint64_t mapping_id = guard.mapping_id();
         HostPoll poll = drivers.compute.poll();
-        if (poll.outcome.ok() && hand_over(poll, guard)) guard.set_complete(mapping_id);
+        if (poll.outcome.ok() && register_with_guard(poll, guard)) guard.set_complete(mapping_id);
         for (const std::string& path : asked) {
           auto& digests = poll.images.digests;
           if (!digests.contains(path) && drivers.images.has_path(path)) digests[path] = path;
@@ -308,7 +308,7 @@ void Worker::poll() {
 void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   poll_running_ = false;
   copier_.tidy();
-  note_answer(poll ? poll->outcome : Outcome{FailureKind::timeout, no_reply}, number);
+  note_poll_outcome(poll ? poll->outcome : Outcome{FailureKind::timeout, no_reply}, number);
   disks_unreadable_ = poll && poll->disks_unreadable;
   if (hypervisor_answers_) {
     polled_ = true;
@@ -326,8 +326,8 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
     end_commands_shown_by(number);
   } else if (config_.fresh_boot && !polled_ && poll && poll->disks_known) {
     disks_polled_ = true;
-    take_vms(*poll);           // None, and the disks.
-    end_commands_shown_by(0);  // Those of the boot before have left nothing else.
+    take_vms(*poll);           // The poll lists only disks.
+    end_commands_shown_by(0);  // The previous boot's commands can have left only disks.
   }
   if (poll && poll->disks_known) storage_.update(poll->disks);
   report_soon();
@@ -338,12 +338,12 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   }));
 }
 
-void Worker::note_answer(const Outcome& outcome, unsigned poll) {
+void Worker::note_poll_outcome(const Outcome& outcome, unsigned poll) {
   hypervisor_answers_ = outcome.ok();
   hypervisor_error_ = outcome.text;
-  // The first one finds a connection that is not open yet, also where all is well.
-  if (told_ == outcome.text || (poll == 1 && !outcome.ok())) return;
-  told_ = outcome.text;
+  // The first poll may fail only because the connection is not open yet.
+  if (logged_error_ == outcome.text || (poll == 1 && !outcome.ok())) return;
+  logged_error_ = outcome.text;
   if (outcome.ok()) return deps_.log.info("the hypervisor is responding");
   deps_.log.warn("the hypervisor is not responding: " + outcome.text +
                  ". The state of this host's VMs is unknown, and no VM starts here. Check "
@@ -356,7 +356,7 @@ void Worker::take_vms(const HostPoll& poll) {
   for (const PolledVm& vm : poll.vms) {
     const VmMetadata& metadata = vm.metadata;
     const auto known = locals_.find(metadata.instance);
-    // A poll that began before its process died does not bring it back.
+    // A poll that began before the process exited is outdated.
     if (known != locals_.end() && known->second.died == metadata.incarnation) continue;
     vms[metadata.instance] = &vm;
   }
@@ -378,24 +378,24 @@ void Worker::take_vms(const HostPoll& poll) {
       const VmMetadata& metadata = found->second->metadata;
       local.shared = storage_traits(metadata.disk).managed ? Incarnation{} : metadata.incarnation;
       local.shared_disk = metadata.disk;
-    } else if (now - local.since > end_kept) {
+    } else if (now - local.since > shared_disk_report_time) {
       local.shared = {};
     }
     local.unarrived = unarrived.contains(name);
     note_disk(name, local);
     note_run(name, local);
-    keep_watch(name, local);
+    update_monitor(name, local);
   }
   std::erase_if(locals_, [&](const auto& entry) {
-    const bool over =
+    const bool obsolete =
         entry.second.queue.empty() && entry.second.is_obsolete(migrator_.leave(entry.first), now);
-    if (over) migrator_.forget(entry.first);
-    return over;
+    if (obsolete) migrator_.forget(entry.first);
+    return obsolete;
   });
 }
 
-// Whoever deletes the file of a disk in use ends nothing: it is gone with the process that has it
-// open. One poll alone may have seen a VM that was just being removed.
+// Warns if the disk file of a running VM was deleted; the data lasts only as long as the process.
+// It takes two polls, because one may have seen a VM that was being removed.
 void Worker::note_disk(const InstanceName& name, Local& local) {
   const bool has_own = local.vm && storage_traits(local.vm->metadata.disk).managed &&
                        local.vm->arrival == Arrival::no;
@@ -407,21 +407,21 @@ void Worker::note_disk(const InstanceName& name, Local& local) {
                  name.value + " -- COMMAND");
 }
 
-// libvirt does not notice that a process is stopped: for it the VM runs. (rule 16)
+// Updates the run state. libvirt shows a VM that the guard has paused as running. (rule 16)
 void Worker::note_run(const InstanceName& name, Local& local) {
   if (!local.vm) return;
   const bool stopped = deps_.guard.stopped_under(name) != 0;
-  // A stopped process sends nothing, and is not resumed while a command for it is under way.
+  // A paused VM cannot finish its migration, and the pending command would block its resume.
   const Leave* leave = stopped ? migrator_.leave(name) : nullptr;
   if (leave != nullptr && leave->state == Leave::State::in_progress) migrator_.abandon(name);
   const RunState run = stopped ? RunState::paused : local.vm->run;
   const Time now = deps_.executor.now();
   if (local.run == RunState::running && now - local.since > early_end) local.resume = Failure{};
   if (std::exchange(local.run, run) != run) local.since = now;
-  // Its hypervisor has paused it, and will at its next write again: it is let go on ever more
-  // rarely, until it has run for a while.
-  const Incarnation& copy = local.vm->metadata.incarnation;
-  if (!local.vm->disk_fails || std::exchange(local.stalled, copy) == copy) return;
+  // The hypervisor paused the VM after a disk error and will do so again. Counting a failure makes
+  // the resumes back off until the VM has run for a while.
+  const Incarnation& current = local.vm->metadata.incarnation;
+  if (!local.vm->disk_fails || std::exchange(local.stalled, current) == current) return;
   local.resume = {local.resume.count + 1, now,
                   "a disk write failed; check the free space on the host"};
 }
@@ -429,12 +429,12 @@ void Worker::note_run(const InstanceName& name, Local& local) {
 void Worker::guard_changed() {
   for (auto& [name, local] : locals_) {
     note_run(name, local);
-    keep_watch(name, local);
+    update_monitor(name, local);
   }
   report_soon();
 }
 
-void Worker::keep_watch(const InstanceName& name, Local& local) {
+void Worker::update_monitor(const InstanceName& name, Local& local) {
   const bool runs = local.vm && local.run == RunState::running;
   const bool other = local.watch && runs && local.watched != local.vm->metadata.incarnation;
   if (local.watch && (!runs || other)) {
@@ -451,7 +451,7 @@ void Worker::keep_watch(const InstanceName& name, Local& local) {
 void Worker::report_soon() {
   if (changed_pending_) return;
   changed_pending_ = true;
-  // At once where nothing was told lately: a single change must not wait for company.
+  // Without a recent report, the change is reported at once.
   const Duration pause = changed_at_ + coalesce - deps_.executor.now();
   deps_.executor.after(std::max(pause, Duration::zero()), lifetime_.bind([this] {
     changed_pending_ = false;
@@ -494,7 +494,7 @@ Report Worker::report() const {
   report.lease_epoch = host_lease.lease_epoch;
   report.executed = high_water_;
   for (const auto& [id, action] : unfinished_) report.unfinished.push_back({id, action});
-  // After a boot no VM of ours can be there, seen or not; but disks can.
+  // After a boot there can be no VMs, so the list of disks is a complete inventory.
   report.surveyed = polled_ || disks_polled_;
   report.hypervisor_answers = hypervisor_answers_;
   if (!hypervisor_answers_) report.hypervisor_error = hypervisor_error_;
@@ -510,7 +510,7 @@ Report Worker::report() const {
     if (!poll.bridges_missing.contains(network.bridge)) report.networks.push_back(network.cidr);
   }
   if (report.networks.empty() && !config_.networks.empty()) {
-    report.networks.emplace_back("none");  // Without any it would take every address.
+    report.networks.emplace_back("none");  // An empty list would accept every address.
   }
   report.migrates = migrator_.able() && poll.migrates;
   report.migration_problem = poll.migration_problem;

@@ -1,8 +1,8 @@
-// A host's duties: obey commands (rule 17), look after what runs here, and report it. Main loop
-// only.
+// Performs the leader's commands on this host (rule 17), monitors the local VMs and builds the
+// host's report. Main loop only.
 //
-//   command -> judged -> written down -> action on the drivers -> poll -> report
-//   VM event, time -> poll -> report;   guest, checks -> report
+//   command -> validate -> persist -> action on the drivers -> poll -> report
+//   VM event or timer -> poll -> report;   guest state, health checks -> report
 #pragma once
 #include <deque>
 #include <functional>
@@ -38,26 +38,26 @@ struct WorkerConfig {
   HostId self;
   std::string boot, state_id, process;
   std::vector<NetworkConfig> networks;
-  // The host was booted since the state was last used: no VM of ours can run here, whatever the
-  // hypervisor says later, since VMs are transient. (rule 14: a new boot id proves it)
+  // The host has rebooted since the last run. VMs are transient, so none can be running, even if
+  // the hypervisor does not respond. (rule 14)
   bool fresh_boot = false;
-  Stamp high_water;  // As it was on disk.
-  std::vector<Command>
-      unfinished;  // The same: accepted by an earlier process, and cut short with it.
+  Stamp high_water;  // The stored ID of the last accepted command.
+  // The commands that an earlier process accepted and did not finish.
+  std::vector<Command> unfinished;
   election::Mutations mutations{};    // For tests only.
   MigrationTunnel* tunnel = nullptr;  // Without it there is no live migration.
-  std::string name{};                 // Of this host.
+  std::string name{};                 // The name of this host.
   RetentionPolicy retention{};
 };
 
-// What a worker needs of its agent.
+// The parts of the agent that a worker needs.
 class WorkerOwner {
  public:
   virtual ~WorkerOwner() = default;
 
-  // Returns the term and the state of the host lease, by a fresh clock. The worker adds the rest.
+  // Returns the term and the state of the host lease at this instant. The worker adds the rest.
   [[nodiscard]] virtual election::CommandContext host_lease() const = 0;
-  // Worker::report() has changed.
+  // Called when Worker::report() may have changed.
   virtual void report_changed() = 0;
 };
 
@@ -83,19 +83,19 @@ class Worker final : private MigratorOwner {
   void start();
   void command(const Command& command);
   void event(const VmEvent& event);
-  // The guard has stopped or continued some of them, or lives or does not live now.
+  // Call when the guard has paused or resumed VMs, or its health has changed.
   void guard_changed();
-  // From now on every command is refused: the agent is about to stop.
+  // Refuses all further commands, because the agent is stopping.
   void retire() { retired_ = true; }
-  // A leader wants to know whether this host has these images too: absolute paths.
+  // Sets the absolute paths of further images that the report should cover.
   void ask_images(std::vector<std::string> paths);
-  // What other hosts send and ask for.
+  // These handle the messages of other hosts.
   [[nodiscard]] ImageCopier& copier() { return copier_; }
   [[nodiscard]] Migrator& migrator() { return migrator_; }
   [[nodiscard]] StorageMonitor& storage() { return storage_; }
 
-  // The guest of an instance whose machine runs here. Null: `why` says why not, as the end of
-  // "myweb-server-1 ...".
+  // Returns the guest monitor of a running VM. Otherwise returns null and sets `why` to a phrase
+  // that follows the instance's name, such as "is paused".
   [[nodiscard]] std::shared_ptr<GuestMonitor> guest(const InstanceName& name,
                                                     std::string& why) const;
 
@@ -105,15 +105,15 @@ class Worker final : private MigratorOwner {
  private:
   struct Queued {
     Command command;
-    bool durable = false;  // Written down: it may begin. (rule 17)
+    bool durable = false;  // The command is on disk, so it may begin. (rule 17)
     bool begun = false;
   };
   struct Local : LocalInstance {
-    std::deque<Queued> queue;  // One job at a time: the first.
+    std::deque<Queued> queue;  // Only the first command runs.
   };
-  struct Ended {  // A command whose effect the next poll will show.
+  struct Ended {  // A finished command whose effect no poll has shown yet.
     Stamp id;
-    unsigned after_poll = 0;  // 0: it is of an earlier process.
+    unsigned after_poll = 0;  // The first poll that shows it; 0 for an earlier process's command.
   };
 
   void report_soon() override;
@@ -124,11 +124,11 @@ class Worker final : private MigratorOwner {
   void process_died(const InstanceName& name, const Incarnation& incarnation);
   void poll();
   void take_poll(std::optional<HostPoll> poll, unsigned number);
-  void note_answer(const Outcome& outcome, unsigned poll);
+  void note_poll_outcome(const Outcome& outcome, unsigned poll);
   void take_vms(const HostPoll& poll);
   void note_run(const InstanceName& name, Local& local);
   void note_disk(const InstanceName& name, Local& local);
-  void keep_watch(const InstanceName& name, Local& local);
+  void update_monitor(const InstanceName& name, Local& local);
   void run_next(const InstanceName& name);
   void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
   void end_command(Stamp id);
@@ -145,14 +145,15 @@ class Worker final : private MigratorOwner {
   std::map<Stamp, Action> unfinished_;
   std::vector<Ended> ended_;
   HostPoll last_poll_;
-  // Sorted. What the leader wants to know, and what the last poll has looked for: until it has,
-  // an image is unknown, not absent.
+  // The images that the leader asked for, and those that the last poll checked. Both are sorted. An
+  // image that was not checked is unknown, not absent.
   std::vector<std::string> images_asked_, images_looked_for_;
   bool retired_ = false;
   bool polled_ = false, hypervisor_answers_ = false, disks_unreadable_ = false;
-  bool disks_polled_ = false;  // Of a host that was booted: all there can be. (WorkerConfig)
+  bool disks_polled_ = false;  // The disks were listed after a boot; see fresh_boot.
   std::string hypervisor_error_ = "not polled yet";
-  std::optional<std::string> told_;  // The error that a person was told last; empty: none any more.
+  // The hypervisor error that was logged last; empty after a recovery.
+  std::optional<std::string> logged_error_;
   bool poll_wanted_ = false, poll_running_ = false, changed_pending_ = false;
   unsigned polls_ = 0, poll_turns_ = 0;
   Time changed_at_{};  // The last call of report_changed().

@@ -1,5 +1,4 @@
-// The wiring of one agent, where it meets what outlives it. What agents do together is the
-// simulation's to show.
+// Tests an agent's lifetime against its dependencies. The simulation tests several agents together.
 #include "agent/agent.hpp"
 
 #include <gtest/gtest.h>
@@ -12,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Everything is on disk at once.
+// A store whose commits succeed at once.
 class MemoryStore : public Store {
  public:
   explicit MemoryStore(Executor& executor) : executor_(executor) {}
@@ -24,7 +23,7 @@ class MemoryStore : public Store {
   StoredState state_;
 };
 
-// Knows whether somebody would be called.
+// Records whether a listener is set.
 class WatchedProvider : public FakeProvider {
  public:
   using FakeProvider::FakeProvider;
@@ -43,8 +42,8 @@ class LoneProcess : public PeerNetwork, public AgentProcess {
   void agent_stopped() override {}
 };
 
-// The provider's threads go on when the agent ends: what they tell then must not reach it.
-TEST(AgentTest, EndsItsListeningWhenItEnds) {
+// The provider's threads outlive the agent, so their events must no longer reach it.
+TEST(AgentTest, RemovesItsListenerWhenDestroyed) {
   VirtualExecutor executor;
   MemoryStore store(executor);
   WatchedProvider provider({}, [&] { return executor.now(); });

@@ -18,7 +18,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration off_limit = 60s, status_limit = 20s;
-constexpr int status_off = 2;  // fence-agents: 0 it is on, 2 it is off, anything else: not known.
+// The exit status for "off". 0 means on, and any other value unknown.
+constexpr int status_off = 2;
 constexpr Duration first_pause = 5s, longest_pause = 5min;
 
 // Hides the secret, since devices often echo their input.

@@ -36,7 +36,7 @@ class FenceTargets {
 
   // Returns null if the host has no fence device.
   [[nodiscard]] virtual const FenceDevice* device_of(HostId host) const = 0;
-  // Is asked immediately before each attempt.
+  // Called immediately before each attempt.
   [[nodiscard]] virtual bool may_fence(HostId host) const = 0;
   virtual void fencing_began(HostId host) = 0;
   virtual void fencing_succeeded(HostId host) = 0;
@@ -57,7 +57,7 @@ class Fencer {
 
   // Sets the hosts to fence, as of the last plan. The attempts for any other host are forgotten.
   void want(const std::set<HostId>& hosts);
-  // Returns a text such as "fence_ipmilan is cutting its power", or nothing.
+  // Returns a text such as "fence_ipmilan is powering the host off", or an empty one.
   [[nodiscard]] std::string progress(HostId host) const;
 
  private:

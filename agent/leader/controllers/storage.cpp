@@ -11,9 +11,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration report_timeout = 3s;     // Placement waits so long for all hosts to report.
-constexpr Duration probe_timeout = 1500ms;  // Less than a request may wait for its turn.
-constexpr Duration probe_lifetime = 1min;   // From `plan` to `apply`.
+constexpr Duration report_timeout = 3s;     // How long placement waits for all hosts to report.
+constexpr Duration probe_timeout = 1500ms;  // Shorter than a request may stay queued.
+constexpr Duration probe_lifetime = 1min;   // Long enough for `plan` and then `apply`.
 
 }  // namespace
 

@@ -1,5 +1,5 @@
-// The cluster's history: what one agent tells, every voter knows, also after a restart and under
-// the next leader; once, and in the order of time.
+// Tests that every voter has each event exactly once and in order, also after a restart or an
+// election.
 #include "agent/cluster/event_replication.hpp"
 
 #include <gtest/gtest.h>
@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Voters 1 to 3, and 4 without a vote; each with a disk that outlives its agent.
+// Hosts 1 to 3 are voters, and host 4 is not. Each has a disk that outlives its agent.
 class ReplicatedLogs : public ::testing::Test, public MemberSource {
  protected:
   struct Host : PeerSender, EventArchive {
@@ -75,7 +75,7 @@ class ReplicatedLogs : public ::testing::Test, public MemberSource {
   int sent_ = 0;
 };
 
-TEST_F(ReplicatedLogs, EveryVoterKnowsWhatWasToldOnce) {
+TEST_F(ReplicatedLogs, EveryVoterGetsEachEventOnce) {
   hosts_[1].events->add("host", "node3", "node3 is lost");
   hosts_[2].events->add("start", "node2", "node2 received the cluster's state");
   hosts_[4].events->add("start", "node4", "node4 received the cluster's state");
@@ -84,13 +84,14 @@ TEST_F(ReplicatedLogs, EveryVoterKnowsWhatWasToldOnce) {
       "node1: node3 is lost\nnode2: node2 received the cluster's state\n"
       "node4: node4 received the cluster's state\n";
   for (const std::uint32_t id : {1U, 2U, 3U}) EXPECT_EQ(history(id), all) << id;
-  EXPECT_EQ(history(4), "node4: node4 received the cluster's state\n") << "it never leads";
+  EXPECT_EQ(history(4), "node4: node4 received the cluster's state\n")
+      << "a non-voter gets no events of other hosts";
   const int sent = sent_;
   executor_.run_for(60s);
-  EXPECT_EQ(sent_, sent) << "and nothing is repeated";
+  EXPECT_EQ(sent_, sent) << "no event is sent twice";
 }
 
-TEST_F(ReplicatedLogs, NotesStayWhereTheyAre) {
+TEST_F(ReplicatedLogs, NotesAreNotReplicated) {
   hosts_[1].events->note("leader", "node1", "node1 has no leader");
   executor_.run_for(1s);
   EXPECT_EQ(history(1) + history(2), "");
@@ -101,7 +102,7 @@ TEST_F(ReplicatedLogs, NotesStayWhereTheyAre) {
   EXPECT_TRUE(hosts_[1].disk.empty());
 }
 
-TEST_F(ReplicatedLogs, ARestartKeepsWhatWasTold) {
+TEST_F(ReplicatedLogs, EventsSurviveARestart) {
   hosts_[1].events->add("host", "node3", "node3 is lost");
   executor_.run_for(1s);
   for (const std::uint32_t id : {1U, 2U}) {
@@ -111,12 +112,11 @@ TEST_F(ReplicatedLogs, ARestartKeepsWhatWasTold) {
   hosts_[1].events->add("host", "node3", "node3 is online");
   executor_.run_for(1s);
   EXPECT_EQ(history(2), "node1: node3 is lost\nnode1: node3 is online\n");
-  EXPECT_EQ(hosts_[2].disk.size(), 2U) << "and nothing is written twice";
+  EXPECT_EQ(hosts_[2].disk.size(), 2U) << "no event is stored twice";
 }
 
-// A voter that was away is told what it missed by whoever leads; where it leads itself, by those
-// that follow it.
-TEST_F(ReplicatedLogs, WhatWasMissedIsAskedForWhenTheLeaderChanges) {
+// A voter and the new leader exchange the events that each has missed.
+TEST_F(ReplicatedLogs, MissedEventsAreRequestedAfterAnElection) {
   hosts_[1].events->add("host", "node2", "one");
   executor_.run_for(1s);
   hosts_[3].away = true;
@@ -131,10 +131,10 @@ TEST_F(ReplicatedLogs, WhatWasMissedIsAskedForWhenTheLeaderChanges) {
   hosts_[3].history->leader_changed(HostId{1});
   executor_.run_for(1s);
   EXPECT_EQ(history(3), "node1: one\nnode1: two\nnode3: three\nnode1: four\n");
-  EXPECT_EQ(history(1), history(3)) << "and the leader knows what it had missed itself";
+  EXPECT_EQ(history(1), history(3)) << "the leader gets its missed events too";
 }
 
-TEST_F(ReplicatedLogs, AHostWithoutAVoteSpeaksForItselfAlone) {
+TEST_F(ReplicatedLogs, ANonVoterCannotForgeEventsOfOthers) {
   const Event forged{"node1-run1", 7, "node1", 1s, "host", "node2", "node2 is lost"};
   const Event own{"node4-run1", 7, "node4", 1s, "start", "node4", "hello"};
   hosts_[1].history->receive(HostId{4}, {{forged, own}, {}, false});

@@ -1,4 +1,4 @@
-// Hosts that come by a token: who may, who may not, and who votes then.
+// Tests joining with a token, and the promotion of joined hosts to voters.
 #include "agent/cluster/join_tokens.hpp"
 
 #include "agent/config/host_keys.hpp"
@@ -26,7 +26,7 @@ Members cluster(std::size_t hosts, std::size_t voters) {
   return Members(all, {}, Stamp{});
 }
 
-// ---- What the leader answers, step by step
+// ---- Join requests
 
 class Joining : public test::RouterTest {
  protected:
@@ -56,7 +56,7 @@ class Joining : public test::RouterTest {
     return answer.value_or(api::ApiResponse{0, "no answer"});
   }
 
-  // The public half of a new invitation.
+  // Creates an invitation and returns its public key.
   std::string invite(const std::string& name = "", std::uint32_t seconds = 3600) {
     const std::string key = generate_keys().public_key;
     const auto answer =
@@ -78,59 +78,60 @@ class Joining : public test::RouterTest {
   int changes_of_members_ = 0;
   WriteOutcome outcome_ = WriteOutcome::committed;
 
-  const std::string machine_ = generate_keys().public_key;
+  const std::string host_key_ = generate_keys().public_key;
 };
 
-TEST_F(Joining, a_host_with_a_token_becomes_a_member_without_a_vote_and_learns_all_it_needs) {
-  const auto answer = join(invite(), "node2", machine_);
+TEST_F(Joining, a_token_makes_a_host_a_non_voter_and_returns_the_settings) {
+  const auto answer = join(invite(), "node2", host_key_);
   ASSERT_EQ(answer.status, 200) << answer.body;
   const auto view = std::get<api::JoinView>(api::from_json<api::JoinView>(answer.body));
   EXPECT_EQ(view.id(), 2U);
   ASSERT_EQ(view.members().size(), 2);
-  EXPECT_EQ(view.members()[1].key(), machine_);
+  EXPECT_EQ(view.members()[1].key(), host_key_);
   EXPECT_FALSE(view.members()[1].voter());
   EXPECT_EQ(view.networks().at(0).bridge(), "br0");
-  EXPECT_EQ(catalog_.entries.at(vote_key(HostId{2})), machine_) << "it waits for its vote";
+  EXPECT_EQ(catalog_.entries.at(vote_key(HostId{2})), host_key_) << "it waits for its vote";
 }
 
-// The answer may be lost on its way: the same machine is told again, and nothing is done twice.
-TEST_F(Joining, who_asks_again_is_answered_again) {
+// The answer may be lost, so a repeated request must be idempotent.
+TEST_F(Joining, a_repeated_request_gets_the_same_answer) {
   const std::string invitation = invite();
-  const auto first = join(invitation, "node2", machine_);
-  const auto again = join(invitation, "node2", machine_);
+  const auto first = join(invitation, "node2", host_key_);
+  const auto again = join(invitation, "node2", host_key_);
   EXPECT_EQ(again.status, 200);
   EXPECT_EQ(again.body, first.body);
   EXPECT_EQ(changes_of_members_, 1);
 }
 
-TEST_F(Joining, a_token_lets_in_one_machine) {
+TEST_F(Joining, a_token_admits_only_one_host) {
   const std::string invitation = invite();
-  ASSERT_EQ(join(invitation, "node2", machine_).status, 200);
+  ASSERT_EQ(join(invitation, "node2", host_key_).status, 200);
   expect_refused(join(invitation, "node3", generate_keys().public_key, "10.0.0.10"),
                  "used by another host");
   EXPECT_EQ(members_.all().size(), 2U);
 }
 
-// It was taken before its machine had become a member: a second one is refused all the same.
-TEST_F(Joining, a_token_that_was_taken_stays_taken) {
+// The first host has claimed the invitation but is not a member yet.
+TEST_F(Joining, a_claimed_token_is_refused_to_other_hosts) {
   const std::string invitation = invite();
   catalog_.entries[invitation_key(invitation)] =
-      encode_invitation({today + 60, "", machine_, false});
+      encode_invitation({today + 60, "", host_key_, false});
   expect_refused(join(invitation, "node2", generate_keys().public_key), "used by another host");
-  EXPECT_EQ(join(invitation, "node2", machine_).status, 200) << "the first goes on where it was";
+  EXPECT_EQ(join(invitation, "node2", host_key_).status, 200)
+      << "the first host can finish its join";
 }
 
-TEST_F(Joining, an_expired_and_a_guessed_token_are_nothing) {
+TEST_F(Joining, expired_and_unknown_tokens_are_refused) {
   const std::string invitation = invite("", 60);
   wall_seconds_ += 60;
-  expect_refused(join(invitation, "node2", machine_), "expired");
-  expect_refused(join(generate_keys().public_key, "node2", machine_), "is unknown");
+  expect_refused(join(invitation, "node2", host_key_), "expired");
+  expect_refused(join(generate_keys().public_key, "node2", host_key_), "is unknown");
   EXPECT_EQ(members_.all().size(), 1U);
 }
 
-TEST_F(Joining, what_nobody_has_used_is_taken_back) {
+TEST_F(Joining, unused_invitations_can_be_revoked) {
   const std::string used = invite(), named = invite("node7"), open = invite();
-  ASSERT_EQ(join(used, "node2", machine_).status, 200);
+  ASSERT_EQ(join(used, "node2", host_key_).status, 200);
   const auto take_back = [this](const std::string& name) {
     const auto answer =
         post("/v1/cluster/invite", test::json<api::InviteRequest>("", name, 0, true));
@@ -143,53 +144,54 @@ TEST_F(Joining, what_nobody_has_used_is_taken_back) {
   expect_refused(join(named, "node7", other, "10.0.0.7"), "is unknown");
   EXPECT_EQ(take_back("").size(), 1);
   expect_refused(join(open, "node8", other, "10.0.0.8"), "is unknown");
-  EXPECT_EQ(join(used, "node2", machine_).status, 200) << "it may ask again";
+  EXPECT_EQ(join(used, "node2", host_key_).status, 200) << "a joined host may repeat its request";
 }
 
-TEST_F(Joining, nobody_takes_the_name_or_the_address_of_a_host) {
+TEST_F(Joining, a_duplicate_name_or_address_is_refused) {
   const std::string invitation = invite();
-  expect_refused(join(invitation, "node1", machine_), "a host named node1 already exists");
-  expect_refused(join(invitation, "node2", machine_, "10.0.0.1"), "address of node1");
-  expect_refused(join(invitation, "node 2\nx", machine_), "letters, digits");
-  EXPECT_EQ(join(invitation, "node2", machine_).status, 200) << "no refusal costs the token";
+  expect_refused(join(invitation, "node1", host_key_), "a host named node1 already exists");
+  expect_refused(join(invitation, "node2", host_key_, "10.0.0.1"), "address of node1");
+  expect_refused(join(invitation, "node 2\nx", host_key_), "letters, digits");
+  EXPECT_EQ(join(invitation, "node2", host_key_).status, 200)
+      << "a refusal does not use up the token";
 }
 
-TEST_F(Joining, a_token_for_one_name_lets_in_no_other) {
-  expect_refused(join(invite("node7"), "node2", machine_), "for a host named node7");
+TEST_F(Joining, a_named_token_admits_no_other_name) {
+  expect_refused(join(invite("node7"), "node2", host_key_), "for a host named node7");
 }
 
-TEST_F(Joining, a_host_that_was_taken_out_does_not_come_back_by_its_old_token) {
+TEST_F(Joining, a_removed_host_cannot_reuse_its_token) {
   const std::string invitation = invite();
-  ASSERT_EQ(join(invitation, "node2", machine_).status, 200);
+  ASSERT_EQ(join(invitation, "node2", host_key_).status, 200);
   members_ = cluster(1, 1);
-  expect_refused(join(invitation, "node2", machine_), "removed from the cluster");
+  expect_refused(join(invitation, "node2", host_key_), "removed from the cluster");
 }
 
-// Whoever lost only his configuration gets it back.
+// A member that lost only its configuration gets it back.
 TEST_F(Joining, a_member_may_ask_with_a_new_token_under_its_own_name) {
-  ASSERT_EQ(join(invite(), "node2", machine_).status, 200);
-  EXPECT_EQ(join(invite(), "node2", machine_).status, 200);
-  expect_refused(join(invite(), "node3", machine_), "already a cluster member, named node2");
+  ASSERT_EQ(join(invite(), "node2", host_key_).status, 200);
+  EXPECT_EQ(join(invite(), "node2", host_key_).status, 200);
+  expect_refused(join(invite(), "node3", host_key_), "already a cluster member, named node2");
   EXPECT_EQ(changes_of_members_, 1);
 }
 
-TEST_F(Joining, what_is_not_stored_is_not_done) {
+TEST_F(Joining, no_member_is_added_unless_the_claim_is_stored) {
   const std::string invitation = invite();
   outcome_ = WriteOutcome::unknown;
-  EXPECT_EQ(join(invitation, "node2", machine_).status, 504);
+  EXPECT_EQ(join(invitation, "node2", host_key_).status, 504);
   EXPECT_EQ(changes_of_members_, 0);
 }
 
-TEST_F(Joining, invitations_are_bounded_and_the_old_ones_go) {
+TEST_F(Joining, invitations_are_limited_and_expired_ones_are_deleted) {
   for (std::size_t i = 0; i < invitations_max; ++i) invite("", 60);
-  const auto request = test::make<api::InviteRequest>(machine_, "", 60);
+  const auto request = test::make<api::InviteRequest>(host_key_, "", 60);
   expect_refused(post("/v1/cluster/invite", api::to_json(request)), "invitations are already open");
   wall_seconds_ += 61;
   invite();
   EXPECT_EQ(catalog_.entries.size(), 1U);
 }
 
-TEST_F(Joining, an_invitation_is_judged) {
+TEST_F(Joining, an_invalid_invitation_is_refused) {
   const auto request = test::make<api::InviteRequest>("short", "node1", 0);
   const auto answer = post("/v1/cluster/invite", api::to_json(request));
   for (const char* why : {"40 characters", "node1 already", "7 days"}) expect_refused(answer, why);
@@ -205,7 +207,8 @@ TEST(Votes, grow_with_the_cluster_and_stay_an_odd_number) {
 
 TEST(Votes, are_given_in_pairs) {
   const HostId two{2}, three{3}, four{4};
-  EXPECT_EQ(next_vote(cluster(2, 1), {two}), std::nullopt) << "two voters survive less than one";
+  EXPECT_EQ(next_vote(cluster(2, 1), {two}), std::nullopt)
+      << "two voters are less available than one";
   EXPECT_EQ(next_vote(cluster(3, 1), {three}), std::nullopt) << "node2 does not answer";
   EXPECT_EQ(next_vote(cluster(3, 1), {two, three}), two);
   EXPECT_EQ(next_vote(cluster(3, 2), {three}), three);
@@ -226,7 +229,7 @@ api::JoinToken token() {
       test::make<api::MemberRow>(0, "node1", "192.0.2.11:7400", generate_keys().public_key));
 }
 
-TEST(JoinToken, is_one_word_and_says_the_same_when_read) {
+TEST(JoinToken, is_one_word_and_round_trips) {
   const api::JoinToken made = token();
   const std::string text = encode_token(made);
   EXPECT_EQ(
@@ -241,14 +244,14 @@ TEST(JoinToken, is_one_word_and_says_the_same_when_read) {
   EXPECT_EQ(read->members().at(0).key(), made.members().at(0).key());
 }
 
-TEST(JoinToken, that_was_not_copied_whole_is_refused_and_not_quoted) {
+TEST(JoinToken, a_damaged_token_is_refused_without_being_quoted) {
   const std::string text = encode_token(token());
   std::string error;
   for (std::size_t length = 0; length < text.size(); length += 7) {
     EXPECT_FALSE(decode_token(text.substr(0, length), error)) << length;
     EXPECT_EQ(error.find(text.substr(8, 12)), std::string::npos);
   }
-  // Of the last character not every bit counts.
+  // The last character is skipped, because not all of its bits are significant.
   for (std::size_t at = text.find('_') + 1; at + 1 < text.size(); ++at) {
     std::string changed = text;
     changed[at] = changed[at] == 'A' ? 'B' : 'A';

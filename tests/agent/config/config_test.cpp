@@ -1,4 +1,4 @@
-// The configuration: a whole one, and every kind of mistake with its place.
+// Tests the configuration parser, including each kind of error and its position.
 #include "agent/config/config.hpp"
 
 #include <gtest/gtest.h>
@@ -25,7 +25,7 @@ std::string host_line(int id, const std::string& more = {}) {
          ", key: '" + keys(static_cast<std::size_t>(id)).public_key + "'" + more + "}\n";
 }
 
-// Lines 1 to 6; the tests add to it.
+// Returns lines 1 to 6 of a valid file. Tests append to it.
 std::string cluster() {
   return "host: {id: 1, name: node1}\n"
          "secret_key_file: /etc/cierzo/secret.key\n"
@@ -45,15 +45,15 @@ std::string errors_of(const ConfigRead& read) {
 
 std::string errors_of(const std::string& text) { return errors_of(read(text)); }
 
-// Found by fuzzing: the first wrote to the last of no networks.
-TEST(Config, a_key_as_the_table_writes_it_is_unknown) {
+// The reader of "networks[].bridge" would write to the last entry of an empty list.
+TEST(Config, a_dotted_key_is_unknown) {
   for (const std::string key : {"networks[].bridge", "hosts[].id", "host.id"}) {
     const std::string why = errors_of(cluster() + key + ": 1\n");
     EXPECT_NE(why.find(key + ": unknown key"), std::string::npos) << why;
   }
 }
 
-TEST(Config, who_may_use_the_control_socket) {
+TEST(Config, control_socket_groups_are_read) {
   const ConfigRead least = read(cluster());
   ASSERT_TRUE(least.config) << errors_of(least);
   EXPECT_EQ(least.config->operators, std::vector<std::string>{"cierzo"});
@@ -68,7 +68,7 @@ TEST(Config, who_may_use_the_control_socket) {
   EXPECT_EQ(errors_of(cluster() + "control: {writers: staff}\n").find("agentd.yaml:7:11: "), 0U);
 }
 
-TEST(Config, the_least_file_has_defaults_for_everything_else) {
+TEST(Config, a_minimal_file_gets_the_defaults) {
   const ConfigRead got = read(cluster());
   ASSERT_TRUE(got.config) << errors_of(got);
   EXPECT_EQ(errors_of(got), "");
@@ -81,7 +81,7 @@ TEST(Config, the_least_file_has_defaults_for_everything_else) {
   EXPECT_EQ(got.config->state, "/var/lib/cierzo");
   EXPECT_EQ(got.config->socket, "/run/cierzo/agent.sock");
   EXPECT_EQ(got.config->guard.shared_memory, "/run/cierzo/guard.shm");
-  EXPECT_TRUE(got.config->guard.require) << "safe unless told otherwise";
+  EXPECT_TRUE(got.config->guard.require) << "the default must be safe";
   EXPECT_EQ(got.config->timing, election::default_timing());
   EXPECT_EQ(got.config->resync_interval, 30s);
   EXPECT_EQ(got.config->virtualization, "auto");
@@ -89,7 +89,7 @@ TEST(Config, the_least_file_has_defaults_for_everything_else) {
   EXPECT_FALSE(got.config->capacity.memory_kib);
 }
 
-TEST(Config, fence_programs_get_their_options_and_no_secrets) {
+TEST(Config, fence_options_are_read_and_secrets_refused) {
   const auto with = [](const std::string& fence) {
     std::string text = cluster();
     const std::size_t at = text.rfind("}");
@@ -107,7 +107,7 @@ TEST(Config, fence_programs_get_their_options_and_no_secrets) {
   EXPECT_NE(errors_of(with("{agent: a, options: {snmp_auth_password: s3cret}}"))
                 .find("secrets are not allowed"),
             std::string::npos);
-  EXPECT_EQ(secret.find("s3cret"), std::string::npos) << "nor in what is said about it";
+  EXPECT_EQ(secret.find("s3cret"), std::string::npos) << "the error must not quote the secret";
   EXPECT_NE(errors_of(with("{options: {ip: a}}")).find("fence.agent: required"), std::string::npos);
   EXPECT_NE(errors_of(with("{agent: a, options: {action: on}}")).find("action: is set by Cierzo"),
             std::string::npos);
@@ -122,7 +122,7 @@ TEST(Config, recovery_has_defaults_and_bounds) {
   ASSERT_TRUE(got.config) << errors_of(got);
   EXPECT_EQ(got.config->mass_failure_share, 0.5);
   EXPECT_EQ(got.config->starts_max, 0);
-  EXPECT_FALSE(got.config->reserve) << "by the number of hosts";
+  EXPECT_FALSE(got.config->reserve) << "the default depends on the number of hosts";
   const ConfigRead set = read(
       cluster() +
       "recovery: {mass_failure_threshold: 40%, max_concurrent_starts: 8, failover_capacity: 0}\n");
@@ -136,17 +136,17 @@ TEST(Config, recovery_has_defaults_and_bounds) {
             std::string::npos);
 }
 
-// systemd checks before each start: only what the agent cannot start without may be an error.
-TEST(Config, what_this_host_lacks_is_told) {
+// systemd runs the check before each start, so only problems that prevent the start are errors.
+TEST(Config, missing_groups_and_files_are_reported) {
   Config config;
   config.images = "/no/such/images";
   config.operators = {"no-such-group"};
   EXPECT_TRUE(missing_prerequisites(config).groups.empty()) << "the default need not exist";
   config.readers = {"no-such-readers"};
-  const MissingPrerequisites lacks = missing_prerequisites(config);
-  ASSERT_EQ(lacks.groups.size(), 1U);
-  EXPECT_NE(lacks.groups[0].find("control.readers"), std::string::npos) << lacks.groups[0];
-  EXPECT_EQ(lacks.files,
+  const MissingPrerequisites missing = missing_prerequisites(config);
+  ASSERT_EQ(missing.groups.size(), 1U);
+  EXPECT_NE(missing.groups[0].find("control.readers"), std::string::npos) << missing.groups[0];
+  EXPECT_EQ(missing.files,
             std::vector<std::string>{"images: directory /no/such/images does not exist"});
 }
 
@@ -192,7 +192,7 @@ TEST(Config, every_key_is_read) {
   EXPECT_EQ(config.log_level, LogLevel::debug);
 }
 
-TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
+TEST(Config, http_beyond_loopback_needs_tls_and_tokens) {
   const auto http = [](const std::string& keys) {
     return read(cluster() + "http: {" + keys + "}\n");
   };
@@ -205,9 +205,9 @@ TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
   EXPECT_EQ(http("listen: 127.0.0.2").config->http.port, 7480);
   EXPECT_TRUE(http("listen: 'off'").config->http.address.empty());
 
-  const std::string proof = "certificate: /c.pem, key: /k.pem, tokens: /t";
+  const std::string tls = "certificate: /c.pem, key: /k.pem, tokens: /t";
   for (const std::string address : {"0.0.0.0", "'*:80'", "10.77.0.11:7480", "'[fd00::1]:7480'"}) {
-    EXPECT_TRUE(http("listen: " + address + ", " + proof).config) << address;
+    EXPECT_TRUE(http("listen: " + address + ", " + tls).config) << address;
     const std::string why = errors_of(http("listen: " + address));
     EXPECT_NE(why.find("agentd.yaml:7:8: http.listen: "), std::string::npos) << why;
     EXPECT_NE(why.find("is reachable from other hosts: set http.certificate, http.key and "
@@ -221,7 +221,7 @@ TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
   EXPECT_FALSE(http("listen: node1:7480").config) << "a name may come to mean another address";
 }
 
-TEST(Config, what_the_host_keeps_is_a_part_or_all_is_given) {
+TEST(Config, reserved_and_total_capacity_exclude_each_other) {
   const Capacity kept = read(cluster() + "capacity: {reserved_memory: 0, reserved_cpus: 1}\n")
                             .config.value()
                             .capacity;
@@ -233,7 +233,7 @@ TEST(Config, what_the_host_keeps_is_a_part_or_all_is_given) {
             "remove one of them\n");
 }
 
-TEST(Config, all_mistakes_are_told_at_once_where_they_are) {
+TEST(Config, all_errors_are_reported_with_their_positions) {
   EXPECT_EQ(
       errors_of("host: {id: 0, name: -x}\n"
                 "secret_key_file: secret.key\n"
@@ -256,22 +256,22 @@ TEST(Config, all_mistakes_are_told_at_once_where_they_are) {
       "(accepted: auto, kvm, qemu)\n");
 }
 
-TEST(Config, what_is_missing_is_named) {
-  const std::string told = errors_of("hosts: [{id: 1}]\n");
+TEST(Config, missing_required_keys_are_reported) {
+  const std::string errors = errors_of("hosts: [{id: 1}]\n");
   for (const char* path :
        {"hosts[0].name: required", "hosts[0].address: required", "hosts[0].key: required",
         "secret_key_file: required", "host: required"}) {
-    EXPECT_NE(told.find(path), std::string::npos) << path << " in\n" << told;
+    EXPECT_NE(errors.find(path), std::string::npos) << path << " in\n" << errors;
   }
 }
 
-TEST(Config, hosts_share_nothing) {
-  const std::string told = errors_of(cluster() + host_line(3));
-  EXPECT_NE(told.find("agentd.yaml:7:6: hosts[3].id: 3 is already used by hosts[2]"),
+TEST(Config, duplicate_host_values_are_errors) {
+  const std::string errors = errors_of(cluster() + host_line(3));
+  EXPECT_NE(errors.find("agentd.yaml:7:6: hosts[3].id: 3 is already used by hosts[2]"),
             std::string::npos)
-      << told;
+      << errors;
   for (const char* path : {"hosts[3].name", "hosts[3].key", "hosts[3].address"}) {
-    EXPECT_NE(told.find(path), std::string::npos) << path << " in\n" << told;
+    EXPECT_NE(errors.find(path), std::string::npos) << path << " in\n" << errors;
   }
 }
 
@@ -287,7 +287,7 @@ TEST(Config, this_host_is_in_the_list_under_its_name) {
             std::string::npos);
 }
 
-TEST(Config, the_own_key_belongs_to_the_secret_one) {
+TEST(Config, the_public_key_must_match_the_secret_key) {
   const ConfigRead got =
       read_config(cluster(), "agentd.yaml", [](const std::string&) { return keys(2).secret_key; });
   EXPECT_FALSE(got.config);
@@ -298,7 +298,7 @@ TEST(Config, the_own_key_belongs_to_the_secret_one) {
       << errors_of(got);
 }
 
-TEST(Config, a_secret_key_that_cannot_be_read_is_a_mistake_with_a_place) {
+TEST(Config, an_unreadable_secret_key_is_an_error_with_a_position) {
   const ConfigRead got = read_config(
       cluster(), "agentd.yaml",
       [](const std::string& path) -> std::string { throw KeyError(path + ": cannot be opened"); });
@@ -306,14 +306,14 @@ TEST(Config, a_secret_key_that_cannot_be_read_is_a_mistake_with_a_place) {
             "agentd.yaml:2:1: secret_key_file: /etc/cierzo/secret.key: cannot be opened\n");
 }
 
-TEST(Config, a_key_of_the_manual_page_is_refused) {
+TEST(Config, a_published_example_key_is_refused) {
   std::string text = cluster();
   text.replace(text.find(keys(2).public_key), key_characters,
                "Yne@$w-vo<fVvi]a<NY6T1ed:M$fCG*[IaLV{hID");
   EXPECT_NE(errors_of(text).find("hosts[1].key: is a public example"), std::string::npos);
 }
 
-TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
+TEST(Config, an_even_number_of_voters_is_only_a_warning) {
   std::string text = cluster();
   text.replace(text.find(host_line(3)), host_line(3).size(), host_line(3, ", voter: false"));
   const ConfigRead got = read(text);
@@ -324,19 +324,19 @@ TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
       << errors_of(got);
 }
 
-TEST(Config, timing_that_promises_too_much_is_refused) {
-  const std::string told =
+TEST(Config, inconsistent_timing_is_refused) {
+  const std::string errors =
       errors_of(cluster() + "timing: {host_lease: 1s, resync_interval: 100ms}\n");
-  EXPECT_NE(told.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 times leader_lease"),
+  EXPECT_NE(errors.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 times leader_lease"),
             std::string::npos)
-      << told;
-  EXPECT_NE(told.find("timing.resync_interval: must not be shorter than leader_lease"),
+      << errors;
+  EXPECT_NE(errors.find("timing.resync_interval: must not be shorter than leader_lease"),
             std::string::npos)
-      << told;
+      << errors;
 }
 
-TEST(Config, networks_are_networks) {
-  const std::string told =
+TEST(Config, invalid_networks_are_refused) {
+  const std::string errors =
       errors_of(cluster() +
                 "networks:\n"
                 "  - {name: a, cidr: 10.78.0.0, bridge: br0}\n"
@@ -349,7 +349,7 @@ TEST(Config, networks_are_networks) {
         "networks[2].cidr: has host bits set; use 10.81.0.0/16",
         "networks[2].gateway: 10.81.0.0 is the address of the network c itself",
         "networks[3].gateway: 10.82.255.255 is the broadcast address of the network d"}) {
-    EXPECT_NE(told.find(path), std::string::npos) << path << " in\n" << told;
+    EXPECT_NE(errors.find(path), std::string::npos) << path << " in\n" << errors;
   }
 }
 
@@ -361,7 +361,7 @@ TEST(Config, the_help_names_every_key_with_its_default) {
   }
 }
 
-TEST(Config, a_file_that_is_not_there_is_a_mistake) {
+TEST(Config, a_missing_file_is_an_error) {
   const ConfigRead got = load_config("/nonexistent/agentd.yaml");
   EXPECT_FALSE(got.config);
   EXPECT_EQ(errors_of(got),

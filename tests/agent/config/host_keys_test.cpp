@@ -1,4 +1,4 @@
-// Keys, addresses and the clock.
+// Tests key files, addresses and the clock.
 #include "agent/config/host_keys.hpp"
 
 #include <gtest/gtest.h>
@@ -19,16 +19,16 @@ using namespace std::chrono_literals;
 class KeyFile : public testing::Test {
  protected:
   KeyFile() {
-    char name[] = "/tmp/cierzo-keys-XXXXXX";  // mkdtemp() wants these.
-    folder_ = mkdtemp(name);
+    char name[] = "/tmp/cierzo-keys-XXXXXX";
+    directory_ = mkdtemp(name);
   }
-  ~KeyFile() override { std::filesystem::remove_all(folder_); }
+  ~KeyFile() override { std::filesystem::remove_all(directory_); }
 
   void write(const std::string& text, mode_t mode = 0600) {
     std::ofstream(path()) << text;
     ASSERT_EQ(chmod(path().c_str(), mode), 0);
   }
-  [[nodiscard]] std::string path() const { return folder_ + "/secret.key"; }
+  [[nodiscard]] std::string path() const { return directory_ + "/secret.key"; }
   [[nodiscard]] std::string refusal() const {
     try {
       (void)read_secret_key(path());
@@ -38,11 +38,11 @@ class KeyFile : public testing::Test {
     return {};
   }
 
-  std::string folder_;
+  std::string directory_;
   KeyPair keys_ = generate_keys();
 };
 
-TEST_F(KeyFile, what_is_written_is_read_again_and_gives_the_public_key) {
+TEST_F(KeyFile, a_written_key_is_read_back_and_never_overwritten) {
   write_secret_key(path(), keys_);
   EXPECT_EQ(read_secret_key(path()), keys_.secret_key);
   EXPECT_EQ(public_key_of(keys_.secret_key), keys_.public_key);
@@ -70,12 +70,12 @@ TEST_F(KeyFile, a_file_with_no_key_two_keys_or_half_a_key_is_refused) {
   EXPECT_NE(refusal(), "");
 }
 
-TEST_F(KeyFile, keys_that_everybody_has_are_refused) {
+TEST_F(KeyFile, published_example_keys_are_refused) {
   write("JTKVSB%%)wK0E.X)V>+}o?pNmC{O&4W4b!Ni{Lh6\n");
   EXPECT_NE(refusal().find("is a public example"), std::string::npos);
 }
 
-TEST(Address, is_written_as_people_do) {
+TEST(Address, is_parsed_in_all_common_forms) {
   EXPECT_EQ(endpoint_of("10.77.0.11"), "tcp://10.77.0.11:7400");
   EXPECT_EQ(endpoint_of("10.77.0.11:1"), "tcp://10.77.0.11:1");
   EXPECT_EQ(endpoint_of("tcp://node1.example:7401"), "tcp://node1.example:7401");
@@ -94,14 +94,14 @@ TEST(Address, is_written_as_people_do) {
 
 TEST(Clock, does_not_step_back_when_it_is_interrupted_between_two_readings) {
   const Duration known = 5s;
-  // Interrupted for a second before the boot time was read, and after it.
+  // The process is preempted for a second, before or after it reads the boot time.
   EXPECT_EQ(suspended({100s, 106s, 101s, 0s}, known), known);
   EXPECT_EQ(suspended({100s, 105s, 101s, 0s}, known), known);
-  // Suspended for a minute.
+  // The host is suspended for a minute.
   EXPECT_EQ(suspended({100s, 165s, 100s, 0s}, known), 65s);
 }
 
-TEST(Clock, rises) {
+TEST(Clock, is_monotonic) {
   Clock clock;
   Time before = clock.now();
   for (int i = 0; i < 100000; ++i) {
@@ -111,7 +111,7 @@ TEST(Clock, rises) {
   }
 }
 
-TEST(Clock, people_get_rfc_3339) {
+TEST(Clock, formats_wall_time_as_rfc_3339) {
   const auto at = std::chrono::system_clock::time_point(std::chrono::milliseconds(1772384645007));
   EXPECT_EQ(wall_clock(at), "2026-03-01T17:04:05.007Z");
   EXPECT_EQ(boot_id().size(), 36U);

@@ -1,4 +1,4 @@
-// When which fence program is run, in virtual time; and what one reads and answers, with real ones.
+// Tests the scheduling of fence agents in virtual time, and their protocol with real programs.
 #include "agent/leader/controllers/fence_agent.hpp"
 
 #include <gtest/gtest.h>
@@ -33,24 +33,24 @@ class FencerTest : public testing::Test, public FenceTargets {
   bool may_fence(HostId host) const override { return !forbidden_.contains(host); }
   void fencing_began(HostId) override {}
   void fencing_succeeded(HostId host) override { off_.push_back(host); }
-  void fencing_failed(HostId, const std::string& message) override { told_.push_back(message); }
+  void fencing_failed(HostId, const std::string& message) override { failures_.push_back(message); }
 
   VirtualExecutor executor_;
   std::map<HostId, FenceDevice> devices_ = {
       {n2, {"fence_2", {}}}, {n3, {"fence_3", {}}}, {n4, {"fence_4", {}}}};
   std::set<HostId> forbidden_;
   FenceResult end_{true, {}};
-  std::vector<std::string> ran_, told_;
+  std::vector<std::string> ran_, failures_;
   std::vector<HostId> off_;
   std::unique_ptr<Fencer> fencer_;
 };
 
-TEST_F(FencerTest, RunsAHostsProgramOnceForAProof) {
+TEST_F(FencerTest, RunsTheFenceAgentOnce) {
   fencer_->want({n2});
   fencer_->want({n2});
   EXPECT_EQ(fencer_->progress(n2), "fence_2 is powering the host off");
   executor_.run_for(1s);
-  fencer_->want({n2});  // Its mark is being stored.
+  fencer_->want({n2});  // The fencing record is being stored.
   executor_.run_for(1s);
   EXPECT_EQ(ran_, std::vector<std::string>{"fence_2"});
   EXPECT_EQ(off_, std::vector<HostId>{n2});
@@ -59,16 +59,16 @@ TEST_F(FencerTest, RunsAHostsProgramOnceForAProof) {
   EXPECT_EQ(ran_.size(), 1U);
 }
 
-TEST_F(FencerTest, RunsNothingForWhoHasNoProgramOrMayNotBeFenced) {
+TEST_F(FencerTest, SkipsHostsWithoutADeviceOrThatMayNotBeFenced) {
   devices_.erase(n3);
-  forbidden_.insert(n2);  // It was heard again meanwhile.
+  forbidden_.insert(n2);  // The host has responded again.
   fencer_->want({n2, n3});
   executor_.run_for(1min);
   EXPECT_TRUE(ran_.empty());
   EXPECT_TRUE(off_.empty());
 }
 
-TEST_F(FencerTest, TriesAgainEverMoreRarelyAndGivesUpAloud) {
+TEST_F(FencerTest, RetriesWithBackoffAndReportsGivingUp) {
   end_ = {false, "no route to host"};
   const Time began = executor_.now();
   fencer_->want({n2});
@@ -80,38 +80,38 @@ TEST_F(FencerTest, TriesAgainEverMoreRarelyAndGivesUpAloud) {
   executor_.run_for(1h);
   EXPECT_EQ(ran_.size(), static_cast<std::size_t>(fence_tries_max));
   EXPECT_EQ(fencer_->progress(n2), "fence_2 failed 6 times, giving up: no route to host");
-  EXPECT_EQ(told_.back(), fencer_->progress(n2));
+  EXPECT_EQ(failures_.back(), fencer_->progress(n2));
   EXPECT_TRUE(off_.empty());
   EXPECT_GT(executor_.now() - began, fence_pause(1) + fence_pause(2));
   EXPECT_EQ(fence_pause(1), 5s);
   EXPECT_EQ(fence_pause(3), 20s);
   EXPECT_EQ(fence_pause(100), 5min);
-  fencer_->want({});  // It came back, and was lost again: from the beginning.
+  fencer_->want({});  // The host returns and is lost again, which resets the attempts.
   fencer_->want({n2});
   executor_.run_for(1s);
   EXPECT_EQ(ran_.size(), static_cast<std::size_t>(fence_tries_max) + 1);
 }
 
-TEST_F(FencerTest, LeavesAProgramThatHangs) {
+TEST_F(FencerTest, TimesOutAHangingFenceAgent) {
   executor_.hanging.insert("fence 2");
   fencer_->want({n2});
   executor_.run_for(fence_deadline + 1s);
-  EXPECT_EQ(told_.size(), 1U);
-  EXPECT_NE(told_[0].find("timed out"), std::string::npos) << told_[0];
+  EXPECT_EQ(failures_.size(), 1U);
+  EXPECT_NE(failures_[0].find("timed out"), std::string::npos) << failures_[0];
   EXPECT_TRUE(off_.empty());
 }
 
-TEST_F(FencerTest, DoesNotFenceMoreThanAFewAtOnce) {
+TEST_F(FencerTest, LimitsConcurrentFenceAgents) {
   executor_.call_takes = 10s;
   fencer_->want({n2, n3, n4});
   executor_.run_for(9s);
-  EXPECT_TRUE(fencer_->progress(n4).empty()) << "its turn comes";
+  EXPECT_TRUE(fencer_->progress(n4).empty()) << "node4 waits for a free slot";
   executor_.run_for(15s);
   EXPECT_EQ(ran_.size(), 3U);
 }
 
-// It is not wanted any more when its program ends: it came back. Nothing is said about it.
-TEST_F(FencerTest, ForgetsWhoCameBackMeanwhile) {
+// The host returns while its fence agent runs, so the result is ignored.
+TEST_F(FencerTest, IgnoresTheResultForAHostThatReturned) {
   executor_.call_takes = 10s;
   fencer_->want({n2});
   executor_.run_for(5s);
@@ -129,34 +129,34 @@ TEST(FenceInput, HasTheActionTheOptionsAndThePassword) {
   EXPECT_EQ(fence_input(device, "status", ""), "action=status\nip=192.0.2.1\nplug=4\n");
 }
 
-// With real programs, as the package fence-agents has them.
+// Runs scripts with the interface of the package fence-agents.
 class RunFenceTest : public testing::Test {
  protected:
   FenceDevice device(const std::string& script) {
-    const std::string path = folder_.path + "/fence_toy";
-    std::ofstream(path) << "#!/bin/sh\ninput=$(cat)\necho \"$input\" >>" << folder_.path
-                        << "/read\necho \"$# $*\" >>" << folder_.path << "/arguments\n"
+    const std::string path = directory_.path + "/fence_fake";
+    std::ofstream(path) << "#!/bin/sh\ninput=$(cat)\necho \"$input\" >>" << directory_.path
+                        << "/read\necho \"$# $*\" >>" << directory_.path << "/arguments\n"
                         << "case $input in *action=off*) action=off;; *) action=status;; esac\n"
                         << script << "\n";
     std::filesystem::permissions(path, std::filesystem::perms::owner_all);
-    std::ofstream(folder_.path + "/secret") << "s3cret\n";
-    return {path, {{"ip", "192.0.2.1"}, {fence_password_file, folder_.path + "/secret"}}};
+    std::ofstream(directory_.path + "/secret") << "s3cret\n";
+    return {path, {{"ip", "192.0.2.1"}, {fence_password_file, directory_.path + "/secret"}}};
   }
   std::string read(const std::string& name) {
     std::ostringstream text;
-    text << std::ifstream(folder_.path + "/" + name).rdbuf();
+    text << std::ifstream(directory_.path + "/" + name).rdbuf();
     return text.str();
   }
-  test::ScratchFolder folder_;
+  test::ScratchFolder directory_;
 };
 
-TEST_F(RunFenceTest, IsProofOnlyWhereTheDeviceSaysThatItIsOff) {
+TEST_F(RunFenceTest, SucceedsOnlyIfTheDeviceReportsOff) {
   const FenceResult off = run_fence(device("[ $action = off ] && exit 0; exit 2"));
   EXPECT_TRUE(off.off) << off.error;
   EXPECT_EQ(read("read"),
             "action=off\nip=192.0.2.1\npasswd=s3cret\naction=status\nip=192.0.2.1\n"
             "passwd=s3cret\n");
-  EXPECT_EQ(read("arguments"), "0 \n0 \n") << "nothing that others see among the arguments";
+  EXPECT_EQ(read("arguments"), "0 \n0 \n") << "arguments would be visible to other users";
   const FenceResult on = run_fence(device("exit 0"));
   EXPECT_FALSE(on.off);
   EXPECT_NE(on.error.find("still on"), std::string::npos) << on.error;
@@ -166,13 +166,13 @@ TEST_F(RunFenceTest, IsProofOnlyWhereTheDeviceSaysThatItIsOff) {
 }
 
 TEST_F(RunFenceTest, ASecretMayBeMadeOfAsterisks) {
-  const FenceDevice toy = device("echo 'login failed: *'; exit 1");
-  std::ofstream(folder_.path + "/secret") << "*\n";
-  const FenceResult end = run_fence(toy);
+  const FenceDevice fake = device("echo 'login failed: *'; exit 1");
+  std::ofstream(directory_.path + "/secret") << "*\n";
+  const FenceResult end = run_fence(fake);
   EXPECT_NE(end.error.find("login failed: ***"), std::string::npos) << end.error;
 }
 
-TEST_F(RunFenceTest, SaysWhyItFailedWithoutTheSecret) {
+TEST_F(RunFenceTest, ReportsTheErrorWithoutTheSecret) {
   const FenceResult failed = run_fence(device("echo login with s3cret failed; exit 1"));
   EXPECT_FALSE(failed.off);
   EXPECT_NE(failed.error.find("action=off: login with *** failed"), std::string::npos)

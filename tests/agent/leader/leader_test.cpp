@@ -1,4 +1,4 @@
-// The leader's duties on reports made by hand: no host, no network, virtual time.
+// Tests the leader with handwritten reports, in virtual time.
 #include "agent/leader/leader.hpp"
 
 #include <gtest/gtest.h>
@@ -11,9 +11,9 @@
 namespace cierzo::leader_test {
 namespace {
 
-// Hosts say of an absolute image only when asked whether they have it. The first one to answer must
-// not get everything, and one that never does must not hold up the rest.
-TEST_F(LeaderTest, WaitsAMomentForEveryHostToSayWhetherItHasAnImage) {
+// Hosts report an image with an absolute path only on request. The first host to answer must not
+// get all VMs, and a host that never answers must not block placement.
+TEST_F(LeaderTest, WaitsBrieflyForAllHostsToReportAnImage) {
   const std::string image = "/srv/app.qcow2";
   std::string error;
   auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
@@ -37,13 +37,13 @@ TEST_F(LeaderTest, WaitsAMomentForEveryHostToSayWhetherItHasAnImage) {
   EXPECT_NE(starts()[0].action.on, starts()[1].action.on);
 }
 
-// A report may overtake the acknowledgement that tells of the permit it was made under, and may be
-// the last for long. What was withheld meanwhile must not wait for the next look in half a minute.
-TEST_F(LeaderTest, SendsWhatItWithheldAsSoonAsTheHostAcknowledgesAPermit) {
+// A report may arrive before the acknowledgment that shows the host's lease. The withheld commands
+// must not wait for the next resync.
+TEST_F(LeaderTest, SendsWithheldCommandsOnceTheHostHasALease) {
   for (std::uint32_t id : {1U, 2U, 3U}) without_lease_.insert(HostId{id});
   all_report_nothing();
   executor_.run_for(1s);
-  EXPECT_TRUE(starts().empty()) << "a command without a permit would be refused";
+  EXPECT_TRUE(starts().empty()) << "a host without a lease would refuse the command";
   without_lease_.clear();
   for (std::uint32_t id : {1U, 2U, 3U}) {
     const Report report = empty_report(id);
@@ -53,7 +53,7 @@ TEST_F(LeaderTest, SendsWhatItWithheldAsSoonAsTheHostAcknowledgesAPermit) {
   EXPECT_EQ(starts().size(), 1U);
 }
 
-// Rule 15: nothing that a silent host may hold is started.
+// Rule 15: a host that has not reported may be running any VM.
 TEST_F(LeaderTest, StartsNothingBeforeEveryHostHasReported) {
   leader_->report(empty_report(1));
   leader_->report(empty_report(2));
@@ -68,8 +68,8 @@ TEST_F(LeaderTest, StartsNothingBeforeEveryHostHasReported) {
   EXPECT_EQ(std::get<StartVm>(start.action.work).incarnation.term, term);
 }
 
-// Rules 16, 17: a report of an older term may have been overtaken by commands of that term.
-TEST_F(LeaderTest, DoesNotBelieveReportsOfAnotherTerm) {
+// Rules 16, 17: a report of an older term may miss commands of that term.
+TEST_F(LeaderTest, IgnoresReportsOfAnotherTerm) {
   for (std::uint32_t id : {1U, 2U, 3U}) {
     Report report = empty_report(id);
     report.term = {4, HostId{2}};
@@ -79,8 +79,8 @@ TEST_F(LeaderTest, DoesNotBelieveReportsOfAnotherTerm) {
   EXPECT_TRUE(starts().empty());
 }
 
-// Messages may be overtaken: the older report does not list what a command has started since.
-TEST_F(LeaderTest, DoesNotBelieveAReportThatWasOvertaken) {
+// Messages may be reordered, and the older report misses the VM that was started since.
+TEST_F(LeaderTest, IgnoresAnOvertakenReport) {
   all_report_nothing();
   executor_.run_for(100ms);
   ASSERT_EQ(starts().size(), 1U);
@@ -98,7 +98,7 @@ TEST_F(LeaderTest, DoesNotBelieveAReportThatWasOvertaken) {
 }
 
 // Rule 10.
-TEST_F(LeaderTest, DoesNothingWithoutAuthority) {
+TEST_F(LeaderTest, DoesNothingWithoutTheLeaderLease) {
   leader_lease_ = false;
   all_report_nothing();
   executor_.run_for(60s);
@@ -106,8 +106,7 @@ TEST_F(LeaderTest, DoesNothingWithoutAuthority) {
   EXPECT_TRUE(written_.empty());
 }
 
-// Rule 17: a command counts as executed until the host's report says otherwise, and is never sent
-// under a new number.
+// Rule 17: a command is pending until the host's report covers it, and it keeps its number.
 TEST_F(LeaderTest, SendsALostCommandAgainUnderItsOwnNumber) {
   all_report_nothing();
   executor_.run_for(5s);
@@ -120,11 +119,11 @@ TEST_F(LeaderTest, SendsALostCommandAgainUnderItsOwnNumber) {
   leader_->report(known);
   const std::size_t before = starts().size();
   executor_.run_for(20s);
-  EXPECT_EQ(starts().size(), before) << "the host has it and is at work";
+  EXPECT_EQ(starts().size(), before) << "the host is running the command";
 }
 
-// Rule 17: executed without a trace means that it failed; then it is tried again, as a new command.
-TEST_F(LeaderTest, PlansAgainWhenACommandWasExecutedInVain) {
+// Rule 17: a finished command without an effect has failed, and is retried as a new command.
+TEST_F(LeaderTest, RetriesACommandThatHadNoEffect) {
   all_report_nothing();
   executor_.run_for(100ms);
   ASSERT_EQ(starts().size(), 1U);
@@ -137,8 +136,8 @@ TEST_F(LeaderTest, PlansAgainWhenACommandWasExecutedInVain) {
   EXPECT_GT(starts()[1].id, first.id);
 }
 
-// Rule 17: what an earlier leader had begun is still under way.
-TEST_F(LeaderTest, WaitsForWhatAnEarlierLeaderHadBegun) {
+// Rule 17: an earlier leader's commands may still be running.
+TEST_F(LeaderTest, WaitsForAnEarlierLeadersCommands) {
   Report busy = empty_report(2);
   Unfinished unfinished;
   unfinished.id = {{4, HostId{3}}, 9};
@@ -156,8 +155,8 @@ TEST_F(LeaderTest, WaitsForWhatAnEarlierLeaderHadBegun) {
   EXPECT_EQ(starts().size(), 1U);
 }
 
-// Rule 14, and the reason for everything: what a lost host ran is started elsewhere, once.
-TEST_F(LeaderTest, ReplacesWhatALostHostRan) {
+// Rule 14: the VMs of a lost host are started elsewhere, exactly once.
+TEST_F(LeaderTest, FailsOverTheVmsOfALostHost) {
   leader_->report(empty_report(1));
   leader_->report(empty_report(2));
   leader_->report(report_with(3, {{4, HostId{3}}, 1}));
@@ -166,7 +165,7 @@ TEST_F(LeaderTest, ReplacesWhatALostHostRan) {
   hosts_[2].state = HostState::unreachable;
   leader_->host_changed(HostId{3}, HostState::unreachable);
   executor_.run_for(10s);
-  EXPECT_TRUE(starts().empty()) << "suspect is not lost";
+  EXPECT_TRUE(starts().empty()) << "an unreachable host is not lost yet";
   hosts_[2].state = HostState::lost;
   leader_->host_changed(HostId{3}, HostState::lost);
   executor_.run_for(100ms);
@@ -174,9 +173,8 @@ TEST_F(LeaderTest, ReplacesWhatALostHostRan) {
   EXPECT_NE(starts()[0].action.on, HostId{3});
 }
 
-// Rule 16: of two copies the one with the higher incarnation is right; the other is ended, not the
-// right one.
-TEST_F(LeaderTest, EndsTheOlderOfTwoCopies) {
+// Rule 16: of two VMs for one instance, the one with the lower incarnation is stopped.
+TEST_F(LeaderTest, StopsTheOlderOfTwoDuplicateVms) {
   leader_->report(report_with(1, {{3, HostId{2}}, 1}));
   leader_->report(report_with(2, {{4, HostId{2}}, 1}));
   leader_->report(empty_report(3));
@@ -192,7 +190,7 @@ TEST_F(LeaderTest, EndsTheOlderOfTwoCopies) {
   }
 }
 
-TEST_F(LeaderTest, ForgetsADeletedResourceOnlyWhenNothingOfItIsLeft) {
+TEST_F(LeaderTest, RemovesADeletedResourceOnlyAfterItsVmsAndDisks) {
   std::string error;
   auto resource = decode_resource(catalog_.entries.at("resource/shop"), error);
   ASSERT_TRUE(resource) << error;
@@ -202,7 +200,7 @@ TEST_F(LeaderTest, ForgetsADeletedResourceOnlyWhenNothingOfItIsLeft) {
   leader_->report(empty_report(1));
   leader_->report(empty_report(2));
   executor_.run_for(1s);
-  EXPECT_TRUE(written_.empty()) << "node3 may still have some of it";
+  EXPECT_TRUE(written_.empty()) << "node3 may still have a VM or a disk";
   leader_->report(report_with(3, {{4, HostId{3}}, 1}));
   executor_.run_for(1s);
   EXPECT_TRUE(written_.empty());
@@ -215,8 +213,8 @@ TEST_F(LeaderTest, ForgetsADeletedResourceOnlyWhenNothingOfItIsLeft) {
   EXPECT_FALSE(written_[0].value);
 }
 
-// What people are told of the brake is what plans go by.
-TEST_F(LeaderTest, CountsNobodyInMaintenanceForTheBrake) {
+// The displayed state of mass-failure protection must match the planner's.
+TEST_F(LeaderTest, MassFailureProtectionIgnoresHostsInMaintenance) {
   hosts_[1].state = hosts_[2].state = HostState::lost;
   EXPECT_TRUE(leader_->mass_failure().on);
   catalog_.entries[maintenance_key(HostId{2})] = encode_maintenance({});
@@ -225,8 +223,8 @@ TEST_F(LeaderTest, CountsNobodyInMaintenanceForTheBrake) {
   EXPECT_FALSE(leader_->mass_failure().on);
 }
 
-// Decided only on what is committed: an apply under way may want it again.
-TEST_F(LeaderTest, ForgetsNothingWhileSomethingIsStored) {
+// A pending write may declare the resource again.
+TEST_F(LeaderTest, RemovesNoResourceDuringAPendingWrite) {
   std::string error;
   auto resource = decode_resource(catalog_.entries.at("resource/shop"), error);
   ASSERT_TRUE(resource) << error;
@@ -239,7 +237,7 @@ TEST_F(LeaderTest, ForgetsNothingWhileSomethingIsStored) {
   EXPECT_TRUE(written_.empty());
 }
 
-// A command that its host refuses was planned from what is out of date: no storm of the same again.
+// A refused command was planned from an outdated report. Repeating it would flood the host.
 TEST_F(LeaderTest, PlansNothingMoreForAHostThatRefusedUntilItReports) {
   all_report_nothing();
   executor_.run_for(100ms);
@@ -255,8 +253,8 @@ TEST_F(LeaderTest, PlansNothingMoreForAHostThatRefusedUntilItReports) {
   EXPECT_EQ(for_it, 1U);
 }
 
-// Rules 14, 17: another boot under the same id has nothing of what the earlier one reported.
-TEST_F(LeaderTest, BelievesNothingOfAnEarlierBoot) {
+// Rules 14, 17: a reboot invalidates the host's earlier report.
+TEST_F(LeaderTest, DiscardsTheReportOfAnEarlierBoot) {
   leader_->report(report_with(1, {{4, HostId{3}}, 1}));
   leader_->report(empty_report(2));
   leader_->report(empty_report(3));
@@ -271,8 +269,8 @@ TEST_F(LeaderTest, BelievesNothingOfAnEarlierBoot) {
   EXPECT_EQ(starts().size(), 1U);
 }
 
-// What this version cannot read is declared all the same.
-TEST_F(LeaderTest, LeavesAloneWhatItCannotRead) {
+// A resource that this version cannot decode is still declared.
+TEST_F(LeaderTest, KeepsTheVmsOfAnUnreadableResource) {
   catalog_.entries["resource/shop"] = "of another version";
   leader_->catalog_changed(catalog_);
   Report report = report_with(1, {{4, HostId{3}}, 1});
@@ -288,8 +286,8 @@ TEST_F(LeaderTest, LeavesAloneWhatItCannotRead) {
   EXPECT_TRUE(sent_.empty()) << to_string(sent_[0].second.action, "a host");
 }
 
-// Rule 19: two of three hosts at once are more likely a switch. Told once; gone with its cause.
-TEST_F(LeaderTest, PullsTheBrakeAndSaysSoOnce) {
+// Rule 19: losing two of three hosts at once suggests a network failure.
+TEST_F(LeaderTest, ReportsMassFailureProtectionOnce) {
   leader_->report(empty_report(1));
   leader_->report(empty_report(2));
   leader_->report(report_with(3, {{4, HostId{3}}, 1}));
@@ -300,27 +298,27 @@ TEST_F(LeaderTest, PullsTheBrakeAndSaysSoOnce) {
   leader_->host_changed(HostId{3}, HostState::lost);
   executor_.run_for(60s);
   EXPECT_TRUE(starts().empty());
-  const auto told = [this](const std::string& what) {
+  const auto event_count = [this](const std::string& what) {
     return std::count_if(events_.begin(), events_.end(), [&](const std::string& text) {
-      return text.find(what) != std::string::npos;
+      return text.starts_with("mass-failure protection") && text.find(what) != std::string::npos;
     });
   };
-  EXPECT_EQ(told("2 of 3 hosts are lost or unreachable. If they are powered off, run: agentctl "
+  EXPECT_EQ(event_count("2 of 3 hosts are lost or unreachable. If they are powered off, run: agentctl "
                  "confirm-lost node2 node3"),
             1);
   EXPECT_FALSE(leader_->mass_failure().reason.empty());
-  EXPECT_EQ(told("protection has ended"), 0);
+  EXPECT_EQ(event_count("protection has ended"), 0);
   hosts_[1].state = HostState::online;
   leader_->host_changed(HostId{2}, HostState::online);
   executor_.run_for(100ms);
-  EXPECT_EQ(told("protection has ended"), 1);
+  EXPECT_EQ(event_count("protection has ended"), 1);
   ASSERT_EQ(starts().size(), 1U);
   EXPECT_TRUE(leader_->mass_failure().reason.empty());
 }
 
-// A new leader that never heard the lost hosts comes to the same answer; a word of an
-// administrator frees what they may have run.
-TEST_F(LeaderTest, PullsTheBrakeForHostsItNeverHeard) {
+// A new leader that never saw the lost hosts decides the same. An administrator's confirmation then
+// allows the failover.
+TEST_F(LeaderTest, MassFailureProtectionCoversHostsItNeverSaw) {
   leader_->report(empty_report(1));
   for (HostFacts& host : hosts_) {
     if (host.id != HostId{1}) host.state = HostState::lost;
@@ -330,8 +328,8 @@ TEST_F(LeaderTest, PullsTheBrakeForHostsItNeverHeard) {
   executor_.run_for(60s);
   EXPECT_TRUE(starts().empty());
   const Plan without = leader_->plan_without({HostId{2}, HostId{3}});
-  EXPECT_EQ(without.actions.size(), 1U) << "what agentctl confirm-lost shows before it asks";
-  EXPECT_TRUE(starts().empty()) << "a question changes nothing";
+  EXPECT_EQ(without.actions.size(), 1U) << "the preview of agentctl confirm-lost";
+  EXPECT_TRUE(starts().empty()) << "a preview has no effect";
   for (HostFacts& host : hosts_) {
     if (host.id == HostId{1}) continue;
     host.fencing_status = FencingStatus::proven;
@@ -342,7 +340,7 @@ TEST_F(LeaderTest, PullsTheBrakeForHostsItNeverHeard) {
   EXPECT_EQ(starts().size(), 1U);
 }
 
-// A leader that follows must know where data may have been written, also if that host is lost.
+// The next leader must know where data may have been written, even if that host is lost.
 TEST_F(LeaderTest, StoresWhereAStatefulVmStartsBeforeItSendsTheStart) {
   std::string error;
   auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
@@ -359,8 +357,8 @@ TEST_F(LeaderTest, StoresWhereAStatefulVmStartsBeforeItSendsTheStart) {
   EXPECT_EQ(leader_->desired().disk_records().at(app1).next_host, starts()[0].action.on);
 }
 
-// Rule 14: a shared disk is free by time alone, and nothing but the plan itself looks again then.
-TEST_F(LeaderTest, StartsWhatHasASharedDiskWhenTheTimeHasCome) {
+// Rule 14: a shared disk is released by a timeout, so the plan must schedule its own requeue.
+TEST_F(LeaderTest, FailsOverASharedDiskOnceItIsReleased) {
   std::string error;
   auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
   Resource resource = decode_resource(entry, error).value();
@@ -384,12 +382,13 @@ TEST_F(LeaderTest, StartsWhatHasASharedDiskWhenTheTimeHasCome) {
   executor_.run_for(5900ms);
   EXPECT_TRUE(starts().empty());
   executor_.run_for(200ms);
-  ASSERT_EQ(starts().size(), 1U) << "long before everything is looked at again";
+  ASSERT_EQ(starts().size(), 1U) << "the start must not wait for the resync";
   EXPECT_FALSE(std::get<StartVm>(starts()[0].action.work).new_disk);
 }
 
-// Rule 14: another boot is proof at once, also of what runs on when isolated.
-TEST_F(LeaderTest, TakesAnotherBootForProofAtOnce) {
+// Rule 14: a new boot ID proves at once that the old VMs are gone, even those that ignore
+// isolation.
+TEST_F(LeaderTest, TreatsARebootAsFencing) {
   Report before = report_with(3, {{4, HostId{3}}, 1});
   before.instances[0].on_isolation = OnIsolation::ignore;
   leader_->report(empty_report(1));
@@ -404,7 +403,7 @@ TEST_F(LeaderTest, TakesAnotherBootForProofAtOnce) {
   leader_->host_acknowledged(HostId{3}, "boot of later", "state3", "run");
   leader_->host_changed(HostId{3}, HostState::online);
   executor_.run_for(1s);
-  EXPECT_TRUE(starts().empty()) << "it has not said yet what it has";
+  EXPECT_TRUE(starts().empty()) << "the host has not reported since its boot";
   Report after = empty_report(3);
   after.boot = "boot of later";
   Observed disk;
@@ -419,8 +418,8 @@ TEST_F(LeaderTest, TakesAnotherBootForProofAtOnce) {
   EXPECT_EQ(starts()[0].action.on, HostId{3}) << "its disk is there";
 }
 
-// Rules 16, 17: a result that comes late, twice, or for a command of another term changes nothing.
-TEST_F(LeaderTest, IsNotMovedByLateAndRepeatedResults) {
+// Rules 16, 17: a late or duplicate result, or one of another term, changes nothing.
+TEST_F(LeaderTest, IgnoresLateAndDuplicateResults) {
   all_report_nothing();
   executor_.run_for(100ms);
   ASSERT_EQ(starts().size(), 1U);
@@ -490,7 +489,7 @@ TEST_F(DesiredTest, NamesAResourceWhoseTypeIsMissingOrRefused) {
   EXPECT_EQ(desired_.unreadable(), cluster_);
 }
 
-// Its instances would be named after another resource than the one that is deleted with the entry.
+// The instances would otherwise be named after a different resource than the entry's key.
 TEST_F(DesiredTest, RefusesAnEntryUnderAnotherName) {
   catalog_.entries["resource/other"] = catalog_.entries["resource/shop"];
   desired_.update(catalog_);
@@ -498,7 +497,7 @@ TEST_F(DesiredTest, RefusesAnEntryUnderAnotherName) {
   EXPECT_EQ(desired_.resources().size(), 1U);
 }
 
-TEST(Telling, NamesBadHealthUntilACheckPassesAgain) {
+TEST(EventStateTest, KeepsBadHealthUntilACheckPasses) {
   InstanceStatus status;
   status.state = InstanceState::running;
   status.health = Health::unknown;
@@ -507,7 +506,7 @@ TEST(Telling, NamesBadHealthUntilACheckPassesAgain) {
   status.health = Health::failing;
   EXPECT_EQ(event_state(status, {InstanceState::running}),
             (EventState{InstanceState::running, Health::failing}));
-  status.health = Health::unknown;  // `start` was run again; nothing was checked since.
+  status.health = Health::unknown;  // The service was restarted and not checked yet.
   EXPECT_EQ(event_state(status, {InstanceState::running, Health::failing}),
             (EventState{InstanceState::running, Health::failing}));
   status.health = Health::flapping;
@@ -522,14 +521,14 @@ TEST(Telling, NamesBadHealthUntilACheckPassesAgain) {
             (EventState{InstanceState::unknown}));
 }
 
-TEST_F(LeaderTest, TellsEveryTransitionOnce) {
+TEST_F(LeaderTest, EmitsEachTransitionOnce) {
   all_report_nothing();
   executor_.run_for(3s);
-  const auto told = std::count_if(events_.begin(), events_.end(), [](const std::string& text) {
-    return text.starts_with("shop-app-1: ");
-  });
-  EXPECT_GE(told, 1);
-  EXPECT_LE(told, 3);
+  const auto event_count =
+      std::count_if(events_.begin(), events_.end(),
+                    [](const std::string& text) { return text.starts_with("shop-app-1: "); });
+  EXPECT_GE(event_count, 1);
+  EXPECT_LE(event_count, 3);
 }
 
 }  // namespace

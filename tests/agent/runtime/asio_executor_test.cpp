@@ -1,4 +1,4 @@
-// Calls on real threads. What they do is decided by promises, not by time.
+// Tests the executor with real threads, synchronized by promises instead of sleeps.
 #include "agent/runtime/asio_executor.hpp"
 
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 class AsioExecutorTest : public ::testing::Test {
  protected:
-  // Runs the loop until it holds; false: it did not within ten seconds.
+  // Runs the loop until the condition holds. Returns false after ten seconds.
   bool eventually(const std::function<bool()>& holds) {
     const auto deadline = std::chrono::steady_clock::now() + 10s;
     while (!holds() && std::chrono::steady_clock::now() < deadline) {
@@ -49,20 +49,20 @@ TEST_F(AsioExecutorTest, BeginsNoCallWhoseDeadlinePassedWhileEveryThreadWasBusy)
   std::optional<bool> in_time, next_in_time;
   executor_.offload(
       "late", 10ms, [&] { begun = true; }, [&](bool is) { in_time = is; });
-  const bool told = eventually([&] { return in_time.has_value(); });
-  release.set_value();  // Also where it was not told, or the executor would wait for ever.
-  ASSERT_TRUE(told);
+  const bool reported = eventually([&] { return in_time.has_value(); });
+  release.set_value();  // Before the assertion, or a failure would block the executor forever.
+  ASSERT_TRUE(reported);
   EXPECT_FALSE(*in_time);
 
-  // The next of its strand begins when the late one's turn is over.
+  // The strand's next call runs once the expired one was skipped.
   executor_.offload(
       "late", 1h, [] {}, [&](bool is) { next_in_time = is; });
   ASSERT_TRUE(eventually([&] { return next_in_time && ended == pool_threads; }));
   EXPECT_TRUE(*next_in_time);
-  EXPECT_FALSE(begun) << "long after somebody was told that it never began";
+  EXPECT_FALSE(begun) << "an expired call must never begin";
 }
 
-// As many as README's limits say.
+// docs/reference/limits.md states this number.
 TEST_F(AsioExecutorTest, SevenGuestsThatHangHoldUpNoOther) {
   std::promise<void> release;
   const std::shared_future<void> released = release.get_future().share();
@@ -78,11 +78,11 @@ TEST_F(AsioExecutorTest, SevenGuestsThatHangHoldUpNoOther) {
   release.set_value();
 }
 
-// Begun in time, it is left to end by itself; that it was late is told once, and before it ends.
-TEST_F(AsioExecutorTest, TellsOfACallThatOverrunsBeforeItEnds) {
+// An overrunning call continues. Its timeout is reported once, before it ends.
+TEST_F(AsioExecutorTest, ReportsAnOverrunBeforeTheCallEnds) {
   std::promise<void> release;
   std::atomic<bool> begun = false, ended = false;
-  std::vector<bool> told;
+  std::vector<bool> reported;
   bool next = false;
   executor_.offload(
       "slow", 200ms,
@@ -91,17 +91,17 @@ TEST_F(AsioExecutorTest, TellsOfACallThatOverrunsBeforeItEnds) {
         released.wait();
         ended = true;
       },
-      [&](bool in_time) { told.push_back(in_time); });
+      [&](bool in_time) { reported.push_back(in_time); });
   executor_.offload(
       "slow", 1h, [&] { EXPECT_TRUE(ended); }, [&](bool) { next = true; });
-  const bool late = eventually([&] { return !told.empty(); });
+  const bool late = eventually([&] { return !reported.empty(); });
   EXPECT_FALSE(ended);
   EXPECT_FALSE(next);
   release.set_value();
   ASSERT_TRUE(late);
   ASSERT_TRUE(eventually([&] { return next; }));
   EXPECT_TRUE(begun && ended);
-  EXPECT_EQ(told, std::vector<bool>{false});
+  EXPECT_EQ(reported, std::vector<bool>{false});
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Lines of the log: one each, whatever is in them, and not too many of one kind.
+// Tests the log's escaping, its rate limit, and that it never blocks.
 #include "agent/runtime/log.hpp"
 
 #include <fcntl.h>
@@ -31,7 +31,7 @@ TEST(Log, WritesFieldsBehindTheMessage) {
       << text;
 }
 
-TEST(Log, KeepsALineALine) {
+TEST(Log, EscapesControlCharacters) {
   CaptureStderr();
   log::warning("check failed: a\n2024-01-01 error forged\x1b[2J", {{"output", "x\r\ny"}});
   const std::string text = GetCapturedStderr();
@@ -40,7 +40,7 @@ TEST(Log, KeepsALineALine) {
       << text;
 }
 
-TEST(Log, SaysNothingBelowItsLevel) {
+TEST(Log, DropsLinesBelowItsLevel) {
   CaptureStderr();
   log::debug("hidden");
   log::start(log::Level::debug);
@@ -49,8 +49,8 @@ TEST(Log, SaysNothingBelowItsLevel) {
   EXPECT_EQ(lines_in(GetCapturedStderr()), 1u);
 }
 
-// Somebody else's JOURNAL_STREAM (of a parent whose stderr was the journal) must not swallow lines.
-TEST(Log, BelievesTheEnvironmentOnlyWhereItNamesItsOwnStderr) {
+// A JOURNAL_STREAM that is inherited from a parent must not divert the lines.
+TEST(Log, IgnoresAnInheritedJournalStream) {
   ::setenv("JOURNAL_STREAM", "1:2", 1);
   CaptureStderr();
   log::start();
@@ -59,13 +59,13 @@ TEST(Log, BelievesTheEnvironmentOnlyWhereItNamesItsOwnStderr) {
   EXPECT_EQ(lines_in(GetCapturedStderr()), 1u);
 }
 
-TEST(Log, CutsAFloodShortAndSaysSo) {
+TEST(Log, RateLimitsAFloodAndCountsTheSuppressedLines) {
   using Clock = std::chrono::steady_clock;
   const auto begin = Clock::now();
   const auto deadline = begin + std::chrono::seconds(30);
   std::string all;
   std::size_t written = 0;
-  // One place in the code: floods until a token comes back, and with it the note.
+  // Floods from one call site until the rate limit admits a line with the count.
   while (all.find("similar lines were suppressed)") == std::string::npos &&
          Clock::now() < deadline) {
     CaptureStderr();
@@ -79,11 +79,11 @@ TEST(Log, CutsAFloodShortAndSaysSo) {
             log::lines_burst + seconds * log::lines_per_second + 2);
   EXPECT_GT(static_cast<double>(written), log::lines_burst);
   CaptureStderr();
-  log::info("another place is heard");
+  log::info("another call site is not limited");
   EXPECT_EQ(lines_in(GetCapturedStderr()), 1u);
 }
 
-// stderr on a descriptor of the test's, until the end of it.
+// Redirects stderr to a descriptor while this object exists.
 class Redirected {
  public:
   explicit Redirected(int to) : saved_(::dup(STDERR_FILENO)) { ::dup2(to, STDERR_FILENO); }
@@ -106,15 +106,15 @@ std::string drain(int fd) {
   return all;
 }
 
-// Else an agent whose log's reader hangs would hang, too, and lose what it leads.
-TEST(Log, NeverWaitsForWhoReadsIt) {
+// A hanging log reader must not block the agent, which would lose its leadership.
+TEST(Log, NeverWaitsForAStalledReader) {
   int pipes[2];
   ASSERT_EQ(::pipe(pipes), 0);
   ASSERT_EQ(::fcntl(pipes[0], F_SETFL, O_NONBLOCK), 0);
   {
     const Redirected redirected(pipes[1]);
-    ::alarm(30);                                                     // Where it waits after all.
-    for (int i = 0; i < 90; ++i) log::info(std::string(3000, 'x'));  // A pipe takes 64 KiB.
+    ::alarm(30);  // Ends the test if logging blocks.
+    for (int i = 0; i < 90; ++i) log::info(std::string(3000, 'x'));  // A pipe buffers 64 KiB.
     ::alarm(0);
     EXPECT_LE(drain(pipes[0]).size(), 64u * 1024u);
     log::info("somebody reads again");
@@ -141,11 +141,11 @@ TEST(Log, SurvivesAClosedStderrAndAFullDisk) {
   EXPECT_NE(GetCapturedStderr().find("(1 earlier lines were dropped"), std::string::npos);
 }
 
-// A journald that is stopped takes some datagrams and then none.
+// A stopped journald's socket accepts a few datagrams and is then full.
 TEST(Log, NeverWaitsForTheJournal) {
-  char folder[] = "/tmp/cierzo-log-XXXXXX";  // mkdtemp() wants these.
-  ASSERT_NE(::mkdtemp(folder), nullptr);
-  const std::string path = std::string(folder) + "/journal";
+  char directory[] = "/tmp/cierzo-log-XXXXXX";
+  ASSERT_NE(::mkdtemp(directory), nullptr);
+  const std::string path = std::string(directory) + "/journal";
   const int journal = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK, 0);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -181,7 +181,7 @@ TEST(Log, NeverWaitsForTheJournal) {
   log::start();
   for (const int fd : {journal, pipes[0], pipes[1]}) ::close(fd);
   ::unlink(path.c_str());
-  ::rmdir(folder);
+  ::rmdir(directory);
 }
 
 }  // namespace

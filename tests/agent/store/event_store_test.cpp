@@ -1,4 +1,4 @@
-// The history on a host's disk: kept across restarts, bounded, and never worth more than the agent.
+// Tests that stored events survive restarts, are bounded, and cannot make the agent fail.
 #include "agent/store/event_store.hpp"
 
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@ namespace {
 class EventFileTest : public testing::Test {
  protected:
   std::vector<Event> loaded(std::size_t rows_max = 100) {
-    return EventStore(folder_.path, rows_max, warn()).loaded();
+    return EventStore(directory_.path, rows_max, warn()).loaded();
   }
   std::function<void(const std::string&)> warn() {
     return [this](const std::string& line) { warnings_.push_back(line); };
@@ -30,13 +30,13 @@ class EventFileTest : public testing::Test {
             "message " + std::to_string(number)};
   }
 
-  test::ScratchFolder folder_;
+  test::ScratchFolder directory_;
   std::vector<std::string> warnings_;
 };
 
 TEST_F(EventFileTest, KeepsTheNewestAcrossRestarts) {
   {
-    EventStore file(folder_.path, 3, warn());
+    EventStore file(directory_.path, 3, warn());
     for (std::uint64_t number = 1; number <= 5; ++number) file.keep({event(number)});
     file.keep({event(5)});
   }
@@ -47,15 +47,15 @@ TEST_F(EventFileTest, KeepsTheNewestAcrossRestarts) {
   EXPECT_EQ(kept.back().at, Duration(5));
   EXPECT_TRUE(warnings_.empty());
   struct stat found {};
-  ASSERT_EQ(::stat((folder_.path + "/events.db").c_str(), &found), 0);
+  ASSERT_EQ(::stat((directory_.path + "/events.db").c_str(), &found), 0);
   EXPECT_EQ(found.st_mode & 0777, 0600U) << "scripts may have printed anything";
 }
 
-TEST_F(EventFileTest, ATornFileCostsTheHistoryAlone) {
-  std::ofstream(folder_.path + "/events.db")
+TEST_F(EventFileTest, ACorruptFileLosesOnlyTheHistory) {
+  std::ofstream(directory_.path + "/events.db")
       << "this is no database, and longer than a header is: " << std::string(200, 'x');
   {
-    EventStore file(folder_.path, 3, warn());
+    EventStore file(directory_.path, 3, warn());
     EXPECT_TRUE(file.loaded().empty());
     file.keep({event(1)});
   }
@@ -64,8 +64,8 @@ TEST_F(EventFileTest, ATornFileCostsTheHistoryAlone) {
   EXPECT_EQ(loaded().size(), 1U);
 }
 
-TEST_F(EventFileTest, WithoutADiskItGoesOn) {
-  EventStore file(folder_.path + "/nowhere", 3, warn());
+TEST_F(EventFileTest, AMissingDirectoryOnlyCausesWarnings) {
+  EventStore file(directory_.path + "/nowhere", 3, warn());
   file.keep({event(1)});
   EXPECT_EQ(warnings_.size(), 2U);
 }

@@ -1,4 +1,4 @@
-// Stands in for the agent around a worker, and records what the worker does.
+// A fake of the agent around a worker. It records the worker's calls.
 #pragma once
 #include <string>
 #include <utility>

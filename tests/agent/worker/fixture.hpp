@@ -1,4 +1,4 @@
-// A host's duties, with a simulated hypervisor and virtual time.
+// A worker with a fake hypervisor, in virtual time.
 #pragma once
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// What a host does in guests, and says of them: scripts, checks, loads, drains, members, silence.
+// Tests a worker's actions in guests: scripts, health checks, loads, drains, members and hangs.
 #include "tests/agent/worker/fixture.hpp"
 
 namespace cierzo {
@@ -30,11 +30,11 @@ TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
   ASSERT_TRUE(executor_.run_until(
       [this] { return seen()->roles[RoleName{"app"}].configured_digest == "inputs"; }, 20s));
 
-  SetHealthChecks attend;
-  attend.incarnation = {term, 1};
-  attend.digest = "checks";
-  attend.checks.push_back({RoleName{"app"}, "", {}, 2s, 1s, 3});
-  worker_->command(command(4, attend));
+  SetHealthChecks order;
+  order.incarnation = {term, 1};
+  order.digest = "checks";
+  order.checks.push_back({RoleName{"app"}, "", {}, 2s, 1s, 3});
+  worker_->command(command(4, order));
   EXPECT_TRUE(executor_.run_until(
       [this] { return seen()->roles[RoleName{"app"}].health == Health::passing; }, 10s));
 
@@ -45,40 +45,40 @@ TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
   EXPECT_EQ(seen()->roles[RoleName{"app"}].error, "port 80 is closed");
 }
 
-// How busy a role says it is; what a run that fails, or another boot, has said is not known.
+// A role's load is unknown before its start and after a failed metrics script.
 TEST_F(WorkerTest, ReportsLoads) {
   const RoleName app{"app"};
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
-  SetHealthChecks attend{{term, 1}, {}, "checks", {{app, "", {}, 2s, 1s, 1}}};
-  worker_->command(command(2, attend));
+  SetHealthChecks order{{term, 1}, {}, "checks", {{app, "", {}, 2s, 1s, 1}}};
+  worker_->command(command(2, order));
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app, {0, "jobs=2\nload=4", 10ms});
   executor_.run_for(10s);
   EXPECT_EQ(seen()->roles[app].load, std::nullopt) << "it has not started";
   RunScript run{{term, 1}, app, ScriptKind::start, "", {}, 10s, {}};
   run.input.digest = "inputs";
   worker_->command(command(3, run));
-  const auto says = [&](std::optional<int> load) {
+  const auto reports = [&](std::optional<int> load) {
     return executor_.run_until([&] { return seen()->roles[app].load == load; }, 10s);
   };
-  EXPECT_TRUE(says(4));
-  EXPECT_EQ(seen()->roles[app].health, Health::unknown) << "it is no check";
+  EXPECT_TRUE(reports(4));
+  EXPECT_EQ(seen()->roles[app].health, Health::unknown) << "a metrics script is not a health check";
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app, {1, "load=5", 10ms});
-  EXPECT_TRUE(says(std::nullopt));
+  EXPECT_TRUE(reports(std::nullopt));
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app, {0, "load=0", 10ms});
-  EXPECT_TRUE(says(0));
-  // One that is under way while the role is drained says what is no more.
+  EXPECT_TRUE(reports(0));
+  // A metrics script that runs during the drain returns an outdated load.
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app, {0, "load=7", 900ms});
-  EXPECT_TRUE(says(7));
+  EXPECT_TRUE(reports(7));
   executor_.run_for(2200ms);
   worker_->command(command(4, RunScript{{term, 1}, app, ScriptKind::drain, "", {}, 10s, {}}));
   executor_.run_for(5s);
   EXPECT_EQ(seen()->roles[app].draining, Draining::done);
-  EXPECT_EQ(seen()->roles[app].load, std::nullopt) << "it does not serve any more";
+  EXPECT_EQ(seen()->roles[app].load, std::nullopt) << "a drained role has no load";
 }
 
-// What was counted against a role is kept until it is forgotten by command.
-TEST_F(WorkerTest, ForgetsFailuresWhenToldTo) {
+// A role's failures are kept until a command clears them.
+TEST_F(WorkerTest, ClearsFailuresOnCommand) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
   provider_.set_script(app1, ScriptPurpose::Kind::start, RoleName{"app"}, {1, "no licence", 10ms});
@@ -94,7 +94,7 @@ TEST_F(WorkerTest, ForgetsFailuresWhenToldTo) {
   executor_.run_for(1s);
   worker_->command(command(4, ForgetFailures{{term, 1}, RoleName{"other"}}));
   executor_.run_for(1s);
-  EXPECT_EQ(failed(), 2) << "of another role";
+  EXPECT_EQ(failed(), 2) << "the command named another role";
   worker_->command(command(5, ForgetFailures{{term, 1}, RoleName{"app"}}));
   executor_.run_for(1s);
   EXPECT_EQ(failed(), 0);
@@ -102,7 +102,7 @@ TEST_F(WorkerTest, ForgetsFailuresWhenToldTo) {
   EXPECT_TRUE(answers_[4].ok);
 }
 
-// What a guest has noted of drains and members is reported, and what has failed with it.
+// The report has the drains and members that the guest recorded, and their failures.
 TEST_F(WorkerTest, ReportsDrainsAndMembers) {
   const RoleName app{"app"};
   worker_->command(command(1, start_vm(1)));
@@ -125,7 +125,7 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
     ASSERT_TRUE(executor_.run_until([&] { return answers_.size() == number; }, 10s));
     const auto at_once = digests();
     executor_.run_for(20s);
-    EXPECT_EQ(digests(), at_once) << "probes say the same";
+    EXPECT_EQ(digests(), at_once) << "later probes confirm the state";
   };
   EXPECT_EQ(seen()->roles[app].draining, Draining::no);
   run(ScriptKind::drain, 1);
@@ -138,7 +138,7 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
   EXPECT_NEAR(std::chrono::duration<double>(seen()->roles[app].drain_since).count(), 40, 2);
 
   run(ScriptKind::join, 1);
-  ASSERT_EQ(seen()->joined.size(), 1U) << "told, though the guest has noted nothing";
+  ASSERT_EQ(seen()->joined.size(), 1U) << "a failed join is reported without a guest record";
   EXPECT_EQ(seen()->joined[0].failure.count, 1);
   EXPECT_EQ(seen()->joined[0].digest, "");
   run(ScriptKind::join, 0);
@@ -148,13 +148,13 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
   EXPECT_EQ(seen()->joined[0].failure.count, 0);
   run(ScriptKind::leave, 1);
   EXPECT_EQ(seen()->joined.at(0).failure.count, 1);
-  EXPECT_EQ(seen()->joined.at(0).digest, "") << "half of a leave undoes the join";
+  EXPECT_EQ(seen()->joined.at(0).digest, "") << "a failed leave invalidates the join";
   run(ScriptKind::leave, 0);
   EXPECT_TRUE(seen()->joined.empty());
 }
 
-// Its guest hangs: asked where it holds up only its like, and told since when.
-TEST_F(WorkerTest, AsksAGuestThatHangsApartFromTheOthers) {
+// A hanging guest is probed on a separate strand, and the report shows for how long it has hung.
+TEST_F(WorkerTest, ProbesAHangingGuestOnItsOwnStrand) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
   executor_.hanging = {guest_strand(app1), unresponsive_guest_strand(app1)};
@@ -163,14 +163,14 @@ TEST_F(WorkerTest, AsksAGuestThatHangsApartFromTheOthers) {
   EXPECT_NEAR(std::chrono::duration<double>(seen()->since).count(), 60, 1);
   executor_.hanging = {unresponsive_guest_strand(app1)};
   executor_.run_for(60s);
-  EXPECT_FALSE(seen()->guest_answers) << "it is not asked beside those that answer";
+  EXPECT_FALSE(seen()->guest_answers) << "the guest is probed on the separate strand";
   executor_.hanging.clear();
   EXPECT_TRUE(executor_.run_until([this] { return seen()->guest_answers; }, 30s));
   EXPECT_LT(seen()->since, 1s);
 }
 
-// A question that waits for its time-out is asked again only after twice as long.
-TEST_F(WorkerTest, AsksAGuestThatHangsMoreAndMoreRarely) {
+// After a probe times out, the next one waits twice as long.
+TEST_F(WorkerTest, ProbesAHangingGuestWithBackoff) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
   executor_.hanging = {guest_strand(app1), unresponsive_guest_strand(app1)};
@@ -180,7 +180,7 @@ TEST_F(WorkerTest, AsksAGuestThatHangsMoreAndMoreRarely) {
   EXPECT_LE(executor_.hung - before, 10) << "8 s each, and 16 s between two";
 }
 
-// A guest that reboots from the inside has forgotten what it was told, and says so by itself.
+// A guest that reboots by itself loses its configuration, and the report shows that.
 TEST_F(WorkerTest, NoticesAGuestThatRebooted) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
@@ -195,10 +195,8 @@ TEST_F(WorkerTest, NoticesAGuestThatRebooted) {
       [this] { return seen()->guest_answers && seen()->network_digest.empty(); }, 30s));
 }
 
-// Commands that an earlier process had accepted stay under way until the hypervisor was looked at.
-// No event tells it; the check that is not answered while the guest boots does, long before the
-// probe that would have been next.
-TEST_F(WorkerTest, NoticesASilentRebootByTheCheckThatIsNotAnswered) {
+// Without a VM event, the unanswered health check reveals the reboot long before the next probe.
+TEST_F(WorkerTest, NoticesARebootByAnUnansweredHealthCheck) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
   RunScript run;
@@ -207,24 +205,24 @@ TEST_F(WorkerTest, NoticesASilentRebootByTheCheckThatIsNotAnswered) {
   run.input.digest = "inputs";
   run.timeout = 10s;
   worker_->command(command(2, run));
-  SetHealthChecks attend;
-  attend.incarnation = {term, 1};
-  attend.digest = "checks";
-  attend.checks.push_back({RoleName{"app"}, "", {}, 2s, 1s, 3});
-  worker_->command(command(3, attend));
-  executor_.run_for(17s);  // Until the probes are seldom.
+  SetHealthChecks order;
+  order.incarnation = {term, 1};
+  order.digest = "checks";
+  order.checks.push_back({RoleName{"app"}, "", {}, 2s, 1s, 3});
+  worker_->command(command(3, order));
+  executor_.run_for(17s);  // Waits until the probes are infrequent.
   ASSERT_EQ(seen()->roles[RoleName{"app"}].health, Health::passing);
   const auto probes = [this] {
     const auto calls = provider_.calls();
     return std::count(calls.begin(), calls.end(),
-                      "start_command " + app1.value + " ");  // Without a log.
+                      "start_command " + app1.value + " ");  // A probe has no log name.
   };
   const auto before = probes();
   executor_.run_for(30s);
-  EXPECT_LE(probes() - before, 3) << "checks that pass say that it answers";
+  EXPECT_LE(probes() - before, 3) << "passing health checks replace probes";
   const auto last = probes();
   ASSERT_TRUE(executor_.run_until([&] { return probes() > last; }, 20s));
-  executor_.run_for(1s);  // The next one is far.
+  executor_.run_for(1s);  // The next probe is far off.
   provider_.listen([](const VmEvent&) {});
   provider_.reboot_guest(app1);
   EXPECT_TRUE(executor_.run_until(

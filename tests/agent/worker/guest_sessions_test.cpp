@@ -1,4 +1,4 @@
-// What people ask of a host's guests, with a simulated hypervisor and virtual time.
+// Tests exec, logs and console with a fake hypervisor, in virtual time.
 #include "agent/worker/guest_sessions.hpp"
 
 #include "agent/proto/json.hpp"
@@ -54,7 +54,7 @@ class GuestsTest : public test::WorkerTest {
   int ids_ = 0;
 };
 
-TEST_F(GuestsTest, ACommandSaysWhatItPrintedAndHowItEnded) {
+TEST_F(GuestsTest, ExecReturnsOutputAndExitCode) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {3, "hello ", 1s});
   const auto view =
@@ -65,7 +65,7 @@ TEST_F(GuestsTest, ACommandSaysWhatItPrintedAndHowItEnded) {
   EXPECT_FALSE(view.timed_out() || view.output_truncated());
 }
 
-TEST_F(GuestsTest, ACommandEndsAfterItsTime) {
+TEST_F(GuestsTest, ExecTimesOut) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {0, "", 1h});
   const auto view =
@@ -74,7 +74,7 @@ TEST_F(GuestsTest, ACommandEndsAfterItsTime) {
   EXPECT_EQ(view.exit_code(), 137);
 }
 
-TEST_F(GuestsTest, AGuestThatCannotBeAskedIsToldWithTheNextStep) {
+TEST_F(GuestsTest, ExecExplainsWhyAGuestIsUnavailable) {
   const auto body = test::make<api::ExecRequest>(test::Texts{"id"}, "");
   EXPECT_NE(ask(body).body.find("shop-app-1 has no VM on this host"), std::string::npos);
   worker_->command(command(1, start_vm(1)));
@@ -107,25 +107,25 @@ TEST_F(GuestsTest, LogsAreTheConsoleAndTheScripts) {
   EXPECT_NE(silent.warning().find("the guest is not responding"), std::string::npos);
 }
 
-TEST_F(GuestsTest, AConsoleIsOnePersonsUntilAnotherTakesIt) {
+TEST_F(GuestsTest, AConsoleIsExclusiveUntilTakenOver) {
   boot();
-  const auto say = [&](const api::ConsoleRequest& request) { return ask(request); };
-  const auto mine = read<api::ConsoleView>(say({}));
+  const auto call = [&](const api::ConsoleRequest& request) { return ask(request); };
+  const auto mine = read<api::ConsoleView>(call({}));
   EXPECT_EQ(read<api::ConsoleView>(
-                say(test::make<api::ConsoleRequest>(mine.session(), "ls\r", false, false)))
+                call(test::make<api::ConsoleRequest>(mine.session(), "ls\r", false, false)))
                 .output(),
             "ls\r");
-  const auto refused = say({});
+  const auto refused = call({});
   EXPECT_EQ(refused.status, 409);
   EXPECT_NE(refused.body.find("agentctl console --force shop-app-1"), std::string::npos);
   const auto other =
-      read<api::ConsoleView>(say(test::make<api::ConsoleRequest>("", "", true, false)));
-  EXPECT_EQ(say(test::make<api::ConsoleRequest>(mine.session(), "x", false, false)).status, 409)
-      << "it is somebody else's now";
-  read<api::ConsoleView>(say(test::make<api::ConsoleRequest>(other.session(), "", false, true)));
-  EXPECT_EQ(say({}).status, 200) << "it was closed";
+      read<api::ConsoleView>(call(test::make<api::ConsoleRequest>("", "", true, false)));
+  EXPECT_EQ(call(test::make<api::ConsoleRequest>(mine.session(), "x", false, false)).status, 409)
+      << "another session has taken the console";
+  read<api::ConsoleView>(call(test::make<api::ConsoleRequest>(other.session(), "", false, true)));
+  EXPECT_EQ(call({}).status, 200) << "it was closed";
   executor_.run_for(60s);
-  EXPECT_EQ(say({}).status, 200) << "who says nothing for long has gone";
+  EXPECT_EQ(call({}).status, 200) << "an idle session is closed";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// An image on its way from one host to another, with simulated folders and virtual time.
+// Tests image copies between hosts with fake image stores, in virtual time.
 #include "agent/worker/image_transfer.hpp"
 
 #include <gtest/gtest.h>
@@ -18,8 +18,8 @@ class ImageCopierTest : public ::testing::Test {
  protected:
   struct Host : PeerSender, ReportTrigger, LogSink {
     Host(ImageCopierTest& test, std::uint32_t number, std::map<std::string, std::string> images)
-        : network(test), id{number}, folder(std::move(images), image_bytes) {
-      copier = std::make_unique<ImageCopier>(test.executor_, folder, *this, *this, *this);
+        : network(test), id{number}, directory(std::move(images), image_bytes) {
+      copier = std::make_unique<ImageCopier>(test.executor_, directory, *this, *this, *this);
     }
     bool send(HostId to, const PeerMessage& message) override {
       return network.carry(id, to, message);
@@ -30,7 +30,7 @@ class ImageCopierTest : public ::testing::Test {
 
     ImageCopierTest& network;
     HostId id;
-    FakeImageStore folder;
+    FakeImageStore directory;
     std::unique_ptr<ImageCopier> copier;
     int changes = 0, arrivals = 0;
   };
@@ -52,9 +52,9 @@ class ImageCopierTest : public ::testing::Test {
 
   [[nodiscard]] CopyImage order(std::uint32_t from) const {
     return {"web.qcow2", HostId{from}, "node" + std::to_string(from),
-            hosts_[from - 1]->folder.contents().at("web.qcow2")};
+            hosts_[from - 1]->directory.contents().at("web.qcow2")};
   }
-  [[nodiscard]] bool is_there() const { return hosts_[2]->folder.has("web.qcow2"); }
+  [[nodiscard]] bool is_there() const { return hosts_[2]->directory.has("web.qcow2"); }
   [[nodiscard]] ImageCopy copy() const { return hosts_[2]->copier->copies().at(0); }
 
   VirtualExecutor executor_;
@@ -71,31 +71,31 @@ class ImageCopierTest : public ::testing::Test {
   }();
 };
 
-TEST_F(ImageCopierTest, it_comes_whole_and_not_faster_than_it_may) {
+TEST_F(ImageCopierTest, a_copy_is_complete_and_rate_limited) {
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
   EXPECT_TRUE(copy().in_progress);
   executor_.run_for(1500ms);
   EXPECT_FALSE(is_there());
   EXPECT_GT(copy().done, 0U);
-  EXPECT_LE(hosts_[2]->changes, 3) << "progress is told once a second";
+  EXPECT_LE(hosts_[2]->changes, 3) << "progress is reported once a second";
   executor_.run_for(400ms);
   EXPECT_FALSE(is_there()) << "48 MiB take two seconds";
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 3s));
   executor_.run_for(10ms);
   EXPECT_EQ(hosts_[2]->arrivals, 1);
-  EXPECT_TRUE(copy().in_progress) << "until somebody has seen it";
+  EXPECT_TRUE(copy().in_progress) << "the copy counts as running until a poll lists the image";
   executor_.run_for(5s);
   hosts_[2]->copier->tidy();
   EXPECT_TRUE(hosts_[2]->copier->copies().empty());
 }
 
-TEST_F(ImageCopierTest, what_gets_lost_is_asked_for_again) {
+TEST_F(ImageCopierTest, lost_chunks_are_requested_again) {
   lose_every_ = 50;
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
   EXPECT_TRUE(executor_.run_until([this] { return is_there(); }, 2min));
 }
 
-TEST_F(ImageCopierTest, another_host_goes_on_where_the_first_was_lost) {
+TEST_F(ImageCopierTest, another_source_resumes_the_copy) {
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
   executor_.run_for(1s);
   cut_.insert(HostId{1});
@@ -110,48 +110,48 @@ TEST_F(ImageCopierTest, another_host_goes_on_where_the_first_was_lost) {
       << "not from the start";
 }
 
-TEST_F(ImageCopierTest, what_is_wrong_is_not_put_in_its_place) {
-  hosts_[0]->folder.set_corrupt(true);
+TEST_F(ImageCopierTest, a_corrupt_copy_is_discarded) {
+  hosts_[0]->directory.set_corrupt(true);
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
   executor_.run_for(5s);
   EXPECT_FALSE(is_there());
   EXPECT_EQ(copy().failure.error, "the copy of web.qcow2 has the wrong SHA-256 checksum");
 }
 
-TEST_F(ImageCopierTest, an_image_that_was_changed_meanwhile_is_another_one) {
+TEST_F(ImageCopierTest, a_copy_fails_if_the_source_image_changed) {
   const CopyImage before = order(1);
-  hosts_[0]->folder.set({{"web.qcow2", "b"}});
+  hosts_[0]->directory.set({{"web.qcow2", "b"}});
   ASSERT_TRUE(hosts_[2]->copier->begin(before).ok());
   executor_.run_for(1s);
   EXPECT_FALSE(is_there());
   EXPECT_EQ(copy().failure.error, "node1: image web.qcow2 is not on this host");
 }
 
-TEST_F(ImageCopierTest, one_at_a_time_and_nothing_that_was_not_asked_for) {
+TEST_F(ImageCopierTest, a_second_copy_and_unrequested_chunks_are_refused) {
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
   CopyImage other = order(2);
   other.image = "other.qcow2";
   EXPECT_FALSE(hosts_[2]->copier->begin(other).ok());
-  EXPECT_TRUE(hosts_[2]->copier->begin(order(2)).ok()) << "it is on its way already";
-  // Somebody else sends what only node1 was asked for.
+  EXPECT_TRUE(hosts_[2]->copier->begin(order(2)).ok()) << "the same image is already being copied";
+  // Another host sends the chunk that was requested from node1.
   const std::string digest = digest_of(order(1).content);
   hosts_[2]->copier->received(HostId{2}, {"web.qcow2", digest, 0, std::string(100, '?'), ""});
   EXPECT_TRUE(executor_.run_until([this] { return is_there(); }, 10s));
 }
 
-// Two that copy share what one host may send.
-TEST_F(ImageCopierTest, a_host_sends_to_all_together_only_so_much) {
-  hosts_[1]->folder.set({});
+// Two destinations share the source's rate limit.
+TEST_F(ImageCopierTest, all_destinations_share_the_rate_limit) {
+  hosts_[1]->directory.set({});
   const CopyImage wanted = order(1);
   ASSERT_TRUE(hosts_[1]->copier->begin(wanted).ok());
   ASSERT_TRUE(hosts_[2]->copier->begin(wanted).ok());
   executor_.run_for(3900ms);
-  EXPECT_FALSE(is_there() && hosts_[1]->folder.has("web.qcow2"));
-  EXPECT_TRUE(
-      executor_.run_until([this] { return is_there() && hosts_[1]->folder.has("web.qcow2"); }, 3s));
+  EXPECT_FALSE(is_there() && hosts_[1]->directory.has("web.qcow2"));
+  EXPECT_TRUE(executor_.run_until(
+      [this] { return is_there() && hosts_[1]->directory.has("web.qcow2"); }, 3s));
 }
 
-TEST_F(ImageCopierTest, what_nobody_goes_on_with_is_cleared_away) {
+TEST_F(ImageCopierTest, an_abandoned_copy_is_deleted) {
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
   executor_.run_for(1s);
   cut_.insert(HostId{1});

@@ -1,5 +1,4 @@
-// Two agents' ends of a passage, real sockets, and between the two a network that does as it is
-// told.
+// Tests both ends of a migration tunnel with real sockets and a fake network.
 #include "agent/worker/socket_tunnel.hpp"
 
 #include <gtest/gtest.h>
@@ -18,11 +17,11 @@ using namespace std::chrono_literals;
 using Local = asio::local::stream_protocol;
 
 const InstanceName web{"web-server-1"};
-constexpr HostId source_host{1}, there_host{2}, stranger_host{3};
+constexpr HostId source_host{1}, destination_host{2}, stranger_host{3};
 
-// Who uses a socket: writes what it is told, and reads unless it is lazy.
-struct User {
-  explicit User(asio::io_context& io) : socket(io) {}
+// A client of a socket. It reads only after read() is called.
+struct Client {
+  explicit Client(asio::io_context& io) : socket(io) {}
   void read() {
     reading = true;
     socket.async_read_some(asio::mutable_buffer(buffer.data(), buffer.size()),
@@ -74,61 +73,62 @@ class SocketTunnelTest : public testing::Test {
       return network->carry(id, to, part);
     }
     void set_tunnel_open(HostId, bool is_open) override { passing += is_open ? 1 : -1; }
-    void info(const std::string& line) override { said.push_back(line); }
+    void info(const std::string& line) override { logged.push_back(line); }
 
     SocketTunnelTest* network = nullptr;
     HostId id;
-    std::string folder;
+    std::string directory;
     std::unique_ptr<SocketTunnel> tunnel;
-    std::vector<std::string> said;
+    std::vector<std::string> logged;
     int passing = 0;
   };
 
   SocketTunnelTest() {
-    std::string made = (fs::temp_directory_path() / "tunnel-XXXXXX").string();  // For mkdtemp().
-    folder_ = mkdtemp(made.data());
+    std::string made = (fs::temp_directory_path() / "tunnel-XXXXXX").string();
+    directory_ = mkdtemp(made.data());
     make(source_host, source_);
-    make(there_host, there_);
-    listen(there_.folder + "/libvirt-sock");
+    make(destination_host, destination_);
+    listen(destination_.directory + "/libvirt-sock");
   }
   ~SocketTunnelTest() override {
     source_.tunnel.reset();
-    there_.tunnel.reset();
-    fs::remove_all(folder_);
+    destination_.tunnel.reset();
+    fs::remove_all(directory_);
   }
 
   void make(HostId id, Host& host) {
-    host.folder = folder_ + "/" + std::to_string(id.value);
-    fs::create_directories(host.folder);
+    host.directory = directory_ + "/" + std::to_string(id.value);
+    fs::create_directories(host.directory);
     host.network = this;
     host.id = id;
     host.tunnel = std::make_unique<SocketTunnel>(
-        io_, SocketTunnelConfig{host.folder, [&host] { return host.folder + "/libvirt-sock"; }},
+        io_,
+        SocketTunnelConfig{host.directory, [&host] { return host.directory + "/libvirt-sock"; }},
         host, host);
   }
 
   bool carry(HostId from, HostId to, const TunnelPart& part) {
-    if (cut_) return true;  // Taken, and never seen again.
+    if (cut_) return true;  // The part is accepted and lost.
     if (!part.bytes.empty() && lose_ == ++carried_) return true;
-    if (under_way_ >= room_) return false;
-    ++under_way_;
+    if (in_flight_ >= queue_max_) return false;
+    ++in_flight_;
     asio::post(io_, [this, from, to, part] {
-      --under_way_;
-      Host& host = to == source_host ? source_ : there_;
+      --in_flight_;
+      Host& host = to == source_host ? source_ : destination_;
       if (host.tunnel) host.tunnel->received(from, part);
     });
     return true;
   }
 
-  // Somebody who waits for connections there: libvirtd, or QEMU.
+  // Listens on the destination, in place of libvirtd or QEMU.
   void listen(const std::string& path) {
-    doors_.push_back(std::make_unique<Local::acceptor>(io_, Local::endpoint(path)));
-    accept(*doors_.back());
+    acceptors_.push_back(std::make_unique<Local::acceptor>(io_, Local::endpoint(path)));
+    accept(*acceptors_.back());
   }
   void accept(Local::acceptor& endpoint) {
     endpoint.async_accept([this, &endpoint](boost::system::error_code error, Local::socket socket) {
       if (error) return;
-      inside_.push_back(std::make_unique<User>(io_));
+      inside_.push_back(std::make_unique<Client>(io_));
       inside_.back()->socket = std::move(socket);
       accept(endpoint);
     });
@@ -136,178 +136,182 @@ class SocketTunnelTest : public testing::Test {
 
   MigrationSockets open() {
     Outcome outcome{FailureKind::other, "not called"};
-    MigrationSockets way;
-    source_.tunnel->open(there_host, web, [&](Outcome said, MigrationSockets made) {
-      outcome = std::move(said);
-      way = std::move(made);
+    MigrationSockets sockets;
+    source_.tunnel->open(destination_host, web, [&](Outcome logged, MigrationSockets made) {
+      outcome = std::move(logged);
+      sockets = std::move(made);
     });
     EXPECT_TRUE(outcome.ok()) << outcome.text;
-    return way;
+    return sockets;
   }
-  std::unique_ptr<User> connect(const std::string& path) {
-    auto user = std::make_unique<User>(io_);
-    user->socket.connect(Local::endpoint(path));
-    return user;
+  std::unique_ptr<Client> connect(const std::string& path) {
+    auto client = std::make_unique<Client>(io_);
+    client->socket.connect(Local::endpoint(path));
+    return client;
   }
 
   asio::io_context io_;
-  std::string folder_;
-  Host source_, there_;
+  std::string directory_;
+  Host source_, destination_;
   bool cut_ = false;
-  int lose_ = 0, carried_ = 0;  // Which part with bytes in it is lost.
-  int under_way_ = 0, room_ = 64;
-  std::vector<std::unique_ptr<Local::acceptor>> doors_;
-  std::vector<std::unique_ptr<User>> inside_;
+  int lose_ = 0, carried_ = 0;  // The number of the data part to lose.
+  int in_flight_ = 0, queue_max_ = 64;
+  std::vector<std::unique_ptr<Local::acceptor>> acceptors_;
+  std::vector<std::unique_ptr<Client>> inside_;
 };
 
-TEST_F(SocketTunnelTest, what_one_end_says_comes_out_at_the_other_whole_and_in_order) {
-  there_.tunnel->admit(source_host, web);
-  const auto user = connect(open().hypervisor);
-  ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; })) << "before a word is said";
-  User& inside = *inside_.front();
+TEST_F(SocketTunnelTest, data_arrives_complete_and_in_order) {
+  destination_.tunnel->admit(source_host, web);
+  const auto client = connect(open().hypervisor);
+  ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }))
+      << "the connection opens without any data";
+  Client& inside = *inside_.front();
   const std::string much = noise(20 * 1024 * 1024), more = noise(300'000);
-  room_ = 3;  // The transport has no room now and then.
-  user->read();
+  queue_max_ = 3;  // The transport's queue is sometimes full.
+  client->read();
   inside.read();
-  user->write(much, true);
+  client->write(much, true);
   inside.write(more);
-  ASSERT_TRUE(eventually(io_, [&] { return inside.over && user->got.size() == more.size(); }));
+  ASSERT_TRUE(eventually(io_, [&] { return inside.over && client->got.size() == more.size(); }));
   EXPECT_TRUE(inside.clean);
   EXPECT_TRUE(inside.got == much);
-  EXPECT_TRUE(user->got == more);
-  EXPECT_FALSE(user->over) << "one way has ended, the other has not";
+  EXPECT_TRUE(client->got == more);
+  EXPECT_FALSE(client->over) << "only one direction has ended";
 
   inside.write("last words", true);
-  ASSERT_TRUE(eventually(io_, [&] { return user->over; }));
-  EXPECT_TRUE(user->clean);
-  EXPECT_TRUE(user->got.ends_with("last words"));
-  EXPECT_TRUE(source_.said.empty() && there_.said.empty());
+  ASSERT_TRUE(eventually(io_, [&] { return client->over; }));
+  EXPECT_TRUE(client->clean);
+  EXPECT_TRUE(client->got.ends_with("last words"));
+  EXPECT_TRUE(source_.logged.empty() && destination_.logged.empty());
 }
 
-TEST_F(SocketTunnelTest, each_door_leads_to_its_like) {
-  const MigrationSockets there = migration_sockets(there_.folder, web);
-  there_.tunnel->admit(source_host, web);
-  listen(there.memory);  // As QEMU does once libvirt has told it to.
+TEST_F(SocketTunnelTest, each_socket_leads_to_its_counterpart) {
+  const MigrationSockets there = migration_sockets(destination_.directory, web);
+  destination_.tunnel->admit(source_host, web);
+  listen(there.memory);  // QEMU listens here during a migration.
   listen(there.disks);
-  const MigrationSockets way = open();
-  const auto memory = connect(way.memory);
+  const MigrationSockets sockets = open();
+  const auto memory = connect(sockets.memory);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
   EXPECT_EQ(inside_[0]->socket.local_endpoint().path(), there.memory);
-  const auto disk = connect(way.disks), other_disk = connect(way.disks);
+  const auto disk = connect(sockets.disks), other_disk = connect(sockets.disks);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 3; }));
   EXPECT_EQ(inside_[2]->socket.local_endpoint().path(), there.disks);
-  // Only whoever is root here gets at the other host's hypervisor.
-  EXPECT_EQ(fs::status(way.hypervisor).permissions(), fs::perms(0600));
+  // Only root may reach the other host's hypervisor.
+  EXPECT_EQ(fs::status(sockets.hypervisor).permissions(), fs::perms(0600));
 }
 
 TEST_F(SocketTunnelTest, a_slow_reader_holds_the_writer_back) {
-  there_.tunnel->admit(source_host, web);
-  const auto user = connect(open().hypervisor);
+  destination_.tunnel->admit(source_host, web);
+  const auto client = connect(open().hypervisor);
   const std::size_t size = 20 * 1024 * 1024;
-  user->write(noise(size));
+  client->write(noise(size));
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
   (void)eventually(
       io_, [] { return false; }, 300ms);
-  // Beside the window what the kernel has in its buffers.
-  EXPECT_LE(size - user->left.size(), SocketTunnel::window + 1024 * 1024);
-  EXPECT_GT(size - user->left.size(), SocketTunnel::window / 2);
+  // The kernel's socket buffers add to the window.
+  EXPECT_LE(size - client->left.size(), SocketTunnel::window + 1024 * 1024);
+  EXPECT_GT(size - client->left.size(), SocketTunnel::window / 2);
   inside_.front()->read();
   EXPECT_TRUE(eventually(io_, [&] { return inside_.front()->got.size() == size; }));
 }
 
-// Better no migration than a memory with a hole in it.
+// A gap must abort the migration, since it would corrupt the VM's memory.
 TEST_F(SocketTunnelTest, a_part_that_is_lost_ends_the_connection_at_both_ends) {
-  there_.tunnel->admit(source_host, web);
-  const auto user = connect(open().hypervisor);
+  destination_.tunnel->admit(source_host, web);
+  const auto client = connect(open().hypervisor);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
   const std::string much = noise(3 * 1024 * 1024);
   lose_ = 20;
-  user->read();
+  client->read();
   inside_.front()->read();
-  user->write(much);
-  ASSERT_TRUE(eventually(io_, [&] { return user->over && inside_.front()->over; }));
+  client->write(much);
+  ASSERT_TRUE(eventually(io_, [&] { return client->over && inside_.front()->over; }));
   EXPECT_LT(inside_.front()->got.size(), much.size());
   EXPECT_TRUE(much.starts_with(inside_.front()->got));
-  ASSERT_EQ(there_.said.size(), 1U);
-  EXPECT_NE(there_.said[0].find("lost in transit"), std::string::npos) << there_.said[0];
+  ASSERT_EQ(destination_.logged.size(), 1U);
+  EXPECT_NE(destination_.logged[0].find("lost in transit"), std::string::npos)
+      << destination_.logged[0];
 }
 
-TEST_F(SocketTunnelTest, silence_ends_it_also_where_nobody_waits_for_bytes) {
-  there_.tunnel->admit(source_host, web);
-  const auto user = connect(open().hypervisor);
+TEST_F(SocketTunnelTest, an_idle_connection_closes_only_without_keepalives) {
+  destination_.tunnel->admit(source_host, web);
+  const auto client = connect(open().hypervisor);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
-  user->read();
+  client->read();
   inside_.front()->read();
   (void)eventually(
       io_, [] { return false; }, SocketTunnel::silence_timeout + 1500ms);
-  EXPECT_FALSE(user->over || inside_.front()->over) << "both ends speak, if only that they live";
+  EXPECT_FALSE(client->over || inside_.front()->over) << "keepalives hold an idle connection open";
   cut_ = true;
   EXPECT_TRUE(eventually(
-      io_, [&] { return user->over && inside_.front()->over; },
+      io_, [&] { return client->over && inside_.front()->over; },
       SocketTunnel::silence_timeout + 3s));
 }
 
-TEST_F(SocketTunnelTest, nobody_comes_in_who_is_not_expected) {
+TEST_F(SocketTunnelTest, connections_without_an_admission_are_refused) {
   const auto refused = [&](const char* why) {
-    const auto user = connect(open().hypervisor);
-    user->read();
-    EXPECT_TRUE(eventually(io_, [&] { return user->over; })) << why;
+    const auto client = connect(open().hypervisor);
+    client->read();
+    EXPECT_TRUE(eventually(io_, [&] { return client->over; })) << why;
     EXPECT_TRUE(inside_.empty()) << why;
   };
-  refused("nobody is expected");
-  there_.tunnel->admit(stranger_host, web);
+  refused("no host is admitted");
+  destination_.tunnel->admit(stranger_host, web);
   refused("it is expected from another host");
-  there_.tunnel->admit(source_host, {"web-server-2"});
+  destination_.tunnel->admit(source_host, {"web-server-2"});
   refused("another instance is expected");
-  there_.tunnel->admit(source_host, web);
-  there_.tunnel->close(web);
+  destination_.tunnel->admit(source_host, web);
+  destination_.tunnel->close(web);
   refused("it was expected");
-  there_.tunnel->admit(source_host, web);
-  doors_.clear();
+  destination_.tunnel->admit(source_host, web);
+  acceptors_.clear();
   refused("its libvirtd is not there");
 }
 
-TEST_F(SocketTunnelTest, whoever_is_expected_gets_no_further_than_the_sockets_of_a_leaving_one) {
-  // An open way out of this host is none into it.
+TEST_F(SocketTunnelTest, an_outgoing_tunnel_admits_no_connections) {
+  // An outgoing tunnel must not admit incoming connections.
   (void)open();
   TunnelPart part;
   part.stream = 7;
   part.instance = web;
-  source_.tunnel->received(there_host, part);
-  ASSERT_TRUE(eventually(io_, [&] { return under_way_ == 0; }));
+  source_.tunnel->received(destination_host, part);
+  ASSERT_TRUE(eventually(io_, [&] { return in_flight_ == 0; }));
   EXPECT_TRUE(inside_.empty());
 }
 
-TEST_F(SocketTunnelTest, closing_ends_what_is_open_and_leaves_nothing) {
-  there_.tunnel->admit(source_host, web);
-  const MigrationSockets way = open();
-  const auto user = connect(way.hypervisor);
+TEST_F(SocketTunnelTest, close_ends_all_connections_and_removes_the_sockets) {
+  destination_.tunnel->admit(source_host, web);
+  const MigrationSockets sockets = open();
+  const auto client = connect(sockets.hypervisor);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
   EXPECT_EQ(source_.passing, 1);
-  EXPECT_EQ(there_.passing, 1);
-  user->read();
+  EXPECT_EQ(destination_.passing, 1);
+  client->read();
   inside_.front()->read();
   source_.tunnel->close(web);
-  EXPECT_TRUE(eventually(io_, [&] { return user->over && inside_.front()->over; }));
-  there_.tunnel->close(web);
+  EXPECT_TRUE(eventually(io_, [&] { return client->over && inside_.front()->over; }));
+  destination_.tunnel->close(web);
   EXPECT_EQ(source_.passing, 0);
-  EXPECT_EQ(there_.passing, 0);
-  EXPECT_FALSE(fs::exists(way.hypervisor) || fs::exists(way.memory) || fs::exists(way.disks));
+  EXPECT_EQ(destination_.passing, 0);
+  EXPECT_FALSE(fs::exists(sockets.hypervisor) || fs::exists(sockets.memory) ||
+               fs::exists(sockets.disks));
 }
 
-TEST_F(SocketTunnelTest, what_a_killed_agent_has_left_is_in_nobodys_way) {
-  const std::string left = migration_sockets(source_.folder, web).memory;
+TEST_F(SocketTunnelTest, stale_sockets_are_replaced) {
+  const std::string left = migration_sockets(source_.directory, web).memory;
   Local::acceptor(io_, Local::endpoint(left)).close();
   ASSERT_TRUE(fs::exists(left));
-  there_.tunnel->admit(source_host, web);
-  const auto user = connect(open().hypervisor);
+  destination_.tunnel->admit(source_host, web);
+  const auto client = connect(open().hypervisor);
   EXPECT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
 }
 
-TEST_F(SocketTunnelTest, a_name_that_is_too_long_for_a_socket_is_said) {
+TEST_F(SocketTunnelTest, a_socket_path_that_is_too_long_is_reported) {
   Outcome outcome;
-  source_.tunnel->open(there_host, {std::string(150, 'x')},
-                       [&](Outcome said, const MigrationSockets&) { outcome = std::move(said); });
+  source_.tunnel->open(
+      destination_host, {std::string(150, 'x')},
+      [&](Outcome logged, const MigrationSockets&) { outcome = std::move(logged); });
   EXPECT_FALSE(outcome.ok());
   EXPECT_NE(outcome.text.find("cannot open the migration tunnel"), std::string::npos)
       << outcome.text;

@@ -1,4 +1,4 @@
-// A host's duties, on the simulated provider and in virtual time.
+// Tests a worker with a fake hypervisor, in virtual time.
 #include "tests/agent/worker/fixture.hpp"
 
 namespace cierzo {
@@ -9,14 +9,14 @@ using test::app1;
 using test::WorkerTest;
 const Term term = test::worker_term;
 
-TEST_F(WorkerTest, OfAnImageThatItHasNotLookedForYetItSaysNothing) {
+TEST_F(WorkerTest, DoesNotReportAnImageBeforeCheckingIt) {
   worker_->ask_images({"/var/tmp/a.img"});
   EXPECT_TRUE(worker_->report().images_asked.empty());
   executor_.run_for(1s);
   EXPECT_EQ(worker_->report().images_asked, (std::vector<std::string>{"/var/tmp/a.img"}));
 }
 
-TEST_F(WorkerTest, StartsADomainAndReportsItUntilItsGuestAnswers) {
+TEST_F(WorkerTest, StartsAVmAndReportsWhenItsGuestAnswers) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(1s);
   ASSERT_TRUE(running());
@@ -27,8 +27,9 @@ TEST_F(WorkerTest, StartsADomainAndReportsItUntilItsGuestAnswers) {
   EXPECT_TRUE(answers_[0].ok);
 }
 
-// Whatever became of the agent and of the host's power meanwhile: another disk may be an older one.
-TEST_F(WorkerTest, SaysWhichCopyADiskHadLastAlsoAfterARestart) {
+// The disk's last incarnation must survive a power cut, so that the leader can find the newest
+// disk.
+TEST_F(WorkerTest, ReportsTheLastIncarnationOfADiskAfterARestart) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(5s);
   provider_.lose_power();
@@ -46,11 +47,11 @@ TEST_F(WorkerTest, SaysWhichCopyADiskHadLastAlsoAfterARestart) {
   make_worker({});
   ASSERT_TRUE(seen());
   EXPECT_EQ(seen()->incarnation, Incarnation{});
-  EXPECT_TRUE(seen()->disk_unused) << "it was made, and nothing ran on it";
+  EXPECT_TRUE(seen()->disk_unused) << "the disk was created, but no VM ran on it";
 }
 
-// The process has it open, and serves as before.
-TEST_F(WorkerTest, TellsOnceThatADiskWasDeletedWhileItsVmRuns) {
+// The process still has the file open, so the VM keeps running.
+TEST_F(WorkerTest, WarnsOnceIfTheDiskOfARunningVmIsDeleted) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(20s);
   EXPECT_TRUE(warnings_.empty());
@@ -61,8 +62,8 @@ TEST_F(WorkerTest, TellsOnceThatADiskWasDeletedWhileItsVmRuns) {
   EXPECT_NE(warnings_[0].find("was deleted while the VM is running"), std::string::npos);
 }
 
-// Rule 17: mark and entry are on disk before anything happens.
-TEST_F(WorkerTest, BeginsNothingBeforeItIsWrittenDown) {
+// Rule 17: a command is on disk before it has any effect.
+TEST_F(WorkerTest, BeginsNoCommandBeforeItIsStored) {
   disk_takes_ = 2s;
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(1900ms);
@@ -72,8 +73,8 @@ TEST_F(WorkerTest, BeginsNothingBeforeItIsWrittenDown) {
   EXPECT_TRUE(running());
 }
 
-// The same for a command that waited behind another.
-TEST_F(WorkerTest, BeginsNoWaitingCommandBeforeItIsWrittenDown) {
+// This also holds for a command that was queued behind another.
+TEST_F(WorkerTest, BeginsNoQueuedCommandBeforeItIsStored) {
   worker_->command(command(1, start_vm(1)));
   disk_takes_ = 5s;
   worker_->command(command(2, ResetVm{{term, 1}}));
@@ -85,8 +86,8 @@ TEST_F(WorkerTest, BeginsNoWaitingCommandBeforeItIsWrittenDown) {
   EXPECT_EQ(std::count(calls.begin(), calls.end(), "reset " + app1.value), 1);
 }
 
-// Rule 17: what is not above the mark is refused; a repeated command does nothing.
-TEST_F(WorkerTest, ObeysACommandOnce) {
+// Rule 17: a command that is not above the high-water mark has no effect.
+TEST_F(WorkerTest, PerformsACommandOnce) {
   worker_->command(command(2, start_vm(1)));
   worker_->command(command(2, start_vm(1)));
   worker_->command(command(1, StopVm{{term, 1}, 0ms, false}));
@@ -95,7 +96,7 @@ TEST_F(WorkerTest, ObeysACommandOnce) {
   EXPECT_TRUE(running());
 }
 
-TEST_F(WorkerTest, RefusesAnotherBootStateTermOrSpell) {
+TEST_F(WorkerTest, RefusesAnotherBootStateTermOrLeaseEpoch) {
   std::vector<Command> wrong(4, command(1, start_vm(1)));
   wrong[0].boot = "before";
   wrong[1].state_id = "another";
@@ -109,8 +110,8 @@ TEST_F(WorkerTest, RefusesAnotherBootStateTermOrSpell) {
   for (const CommandResult& answer : answers_) EXPECT_TRUE(answer.refused);
 }
 
-// Rule 17: the permit is asked for again when the call begins, and once more before the CPUs run.
-TEST_F(WorkerTest, DoesNotBeginWithoutAPermit) {
+// Rule 17: the host lease is checked when the action begins, and again before the CPUs run.
+TEST_F(WorkerTest, DoesNotBeginWithoutAHostLease) {
   disk_takes_ = 1s;
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(500ms);
@@ -122,10 +123,10 @@ TEST_F(WorkerTest, DoesNotBeginWithoutAPermit) {
   EXPECT_TRUE(answers_[0].refused);
 }
 
-TEST_F(WorkerTest, LetsNoCpuRunWhenThePermitEndsWhileTheDomainIsCreated) {
+TEST_F(WorkerTest, StartsNoCpuIfTheHostLeaseEndsDuringCreation) {
   executor_.call_takes = 300ms;
   worker_->command(command(1, start_vm(1)));
-  executor_.run_for(100ms);  // Written down; creating is under way.
+  executor_.run_for(100ms);  // The command is stored, and the VM is being created.
   host_lease_.host_lease_valid = false;
   host_lease_.lease_epoch = 0;
   executor_.run_for(5s);
@@ -134,9 +135,9 @@ TEST_F(WorkerTest, LetsNoCpuRunWhenThePermitEndsWhileTheDomainIsCreated) {
   EXPECT_TRUE(!now || now->presence == Presence::absent);
 }
 
-// Rule 17: a command is under way until a survey that began after it shows what it did.
+// Rule 17: a command is unfinished until a later poll shows its effect.
 TEST_F(WorkerTest, ReportsACommandUntilItsEffectIsSeen) {
-  provider_.listen([](const VmEvent&) {});  // No event makes a survey sooner.
+  provider_.listen([](const VmEvent&) {});  // No VM event triggers an earlier poll.
   executor_.call_takes = 5ms;
   worker_->command(command(1, start_vm(1)));
   bool effect_without_end = true;
@@ -153,22 +154,22 @@ TEST_F(WorkerTest, ReportsACommandUntilItsEffectIsSeen) {
   EXPECT_EQ(ended_, (std::vector<Stamp>{{term, 1}}));
 }
 
-// Rule 18: a hypervisor that does not answer says nothing about what runs.
-TEST_F(WorkerTest, KeepsWhatItKnewWhileTheHypervisorIsSilent) {
+// Rule 18: a hanging hypervisor leaves the state of the VMs unknown.
+TEST_F(WorkerTest, KeepsItsLastInventoryWhileTheHypervisorHangs) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
   executor_.hanging.insert(poll_strand);
   executor_.run_for(30s);
   EXPECT_FALSE(worker_->report().hypervisor_answers);
-  EXPECT_TRUE(running()) << "listed as it was; the leader takes it as unknown";
+  EXPECT_TRUE(running()) << "the last state is kept; the leader treats it as unknown";
   executor_.hanging.clear();
   executor_.run_for(30s);
   EXPECT_TRUE(worker_->report().hypervisor_answers);
 }
 
-// Its reason goes with the report, and a person is told once, not with every survey.
-TEST_F(WorkerTest, TellsOnceWhyTheHypervisorDoesNotAnswer) {
+// The error is in the report, and is logged once instead of with every poll.
+TEST_F(WorkerTest, LogsAHypervisorErrorOnce) {
   provider_.set_hypervisor_answers(false);
   executor_.run_for(30s);
   EXPECT_FALSE(worker_->report().hypervisor_answers);
@@ -180,8 +181,8 @@ TEST_F(WorkerTest, TellsOnceWhyTheHypervisorDoesNotAnswer) {
   EXPECT_EQ(worker_->report().hypervisor_error, "");
 }
 
-// Rule 18: before the hypervisor was seen once, what is not listed is not absent.
-TEST_F(WorkerTest, IsNoInventoryBeforeTheHypervisorAnsweredOnce) {
+// Rule 18: before the first successful poll, an unlisted VM is not absent.
+TEST_F(WorkerTest, HasNoInventoryBeforeTheFirstSuccessfulPoll) {
   provider_.set_hypervisor_answers(false);
   make_worker({});
   executor_.run_for(10s);
@@ -191,12 +192,12 @@ TEST_F(WorkerTest, IsNoInventoryBeforeTheHypervisorAnsweredOnce) {
   EXPECT_TRUE(worker_->report().surveyed);
   provider_.set_hypervisor_answers(false);
   executor_.run_for(5s);
-  EXPECT_TRUE(worker_->report().surveyed) << "what it knew then is listed, and uncertain";
+  EXPECT_TRUE(worker_->report().surveyed) << "the last inventory is still reported";
 }
 
-// After a boot no domain can be there, but a disk can: it must not be made anew elsewhere because
-// libvirtd is late.
-TEST_F(WorkerTest, AfterABootItsDisksAreTheInventoryAlsoBeforeTheHypervisorAnswers) {
+// After a boot there are no VMs, but there may be disks. A late libvirtd must not make the VM
+// restart elsewhere on an empty disk.
+TEST_F(WorkerTest, AfterABootTheDisksAloneAreAnInventory) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(2s);
   provider_.set_hypervisor_answers(false);
@@ -209,7 +210,8 @@ TEST_F(WorkerTest, AfterABootItsDisksAreTheInventoryAlsoBeforeTheHypervisorAnswe
   EXPECT_TRUE(seen()->overlay);
 }
 
-// Or its instance would wait for a libvirtd that may never come. In the same boot it has to.
+// After a reboot the instance must not wait for a libvirtd that may never start. In the same boot
+// it must wait.
 TEST_F(WorkerTest, NoCommandOutlivesABoot) {
   provider_.set_hypervisor_answers(false);
   for (const bool booted : {false, true}) {
@@ -217,14 +219,15 @@ TEST_F(WorkerTest, NoCommandOutlivesABoot) {
     executor_.hanging.insert(poll_strand);
     make_worker({command(1, start_vm(1))});
     executor_.run_for(20s);
-    EXPECT_EQ(worker_->report().unfinished.size(), 1U) << "the disk that it made is not seen yet";
+    EXPECT_EQ(worker_->report().unfinished.size(), 1U)
+        << "no poll has listed the command's disk yet";
     executor_.hanging.clear();
     executor_.run_for(20s);
     EXPECT_EQ(worker_->report().unfinished.size(), booted ? 0U : 1U);
   }
 }
 
-TEST_F(WorkerTest, AfterABootItIsNoInventoryBeforeTheDisksWereSeen) {
+TEST_F(WorkerTest, AfterABootHasNoInventoryUntilTheDisksAreListed) {
   executor_.hanging.insert(poll_strand);
   fresh_boot_ = true;
   make_worker({});
@@ -232,8 +235,8 @@ TEST_F(WorkerTest, AfterABootItIsNoInventoryBeforeTheDisksWereSeen) {
   EXPECT_FALSE(worker_->report().surveyed);
 }
 
-// A process that has ended is proof: no survey is waited for, and the host has room again.
-TEST_F(WorkerTest, ReportsADeathWhileTheHypervisorHangs) {
+// A process exit is reported without a poll, and frees the VM's capacity.
+TEST_F(WorkerTest, ReportsAProcessExitWhileTheHypervisorHangs) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
@@ -242,15 +245,15 @@ TEST_F(WorkerTest, ReportsADeathWhileTheHypervisorHangs) {
   changes_ = 0;
   provider_.crash(app1);
   executor_.run_for(1ms);
-  EXPECT_EQ(changes_, 1) << "told at once, not after others might have come";
+  EXPECT_EQ(changes_, 1) << "the exit is reported without delay";
   ASSERT_TRUE(seen());
   EXPECT_EQ(seen()->presence, Presence::absent);
   EXPECT_TRUE(seen()->overlay);
   EXPECT_EQ(worker_->report().capacity.cpus_free, cpus_free + 1);
 }
 
-// The end of an earlier copy says nothing about the one that runs now.
-TEST_F(WorkerTest, TakesADeathForThatIncarnationOnly) {
+// The exit of an earlier incarnation does not affect the current VM.
+TEST_F(WorkerTest, AppliesAProcessExitToItsIncarnationOnly) {
   worker_->command(command(1, start_vm(2)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
@@ -260,8 +263,8 @@ TEST_F(WorkerTest, TakesADeathForThatIncarnationOnly) {
   EXPECT_TRUE(running());
 }
 
-// A survey that still lists what has died (libvirt does, for a while) does not bring it back.
-TEST_F(WorkerTest, BelievesADeathRatherThanAnOlderList) {
+// libvirt lists an exited VM for a while, which must not make it present again.
+TEST_F(WorkerTest, PrefersAProcessExitToAnOutdatedPoll) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
@@ -270,7 +273,7 @@ TEST_F(WorkerTest, BelievesADeathRatherThanAnOlderList) {
   EXPECT_EQ(seen()->presence, Presence::absent);
 }
 
-// Nor is it a failure of the instance: when the hypervisor is back it is started at once.
+// The instance must start without backoff once the hypervisor is back.
 TEST_F(WorkerTest, DoesNotCountAStartThatTheHypervisorDidNotAnswer) {
   provider_.fail_next("create", {FailureKind::unreachable, "libvirtd hangs"}, 1);
   worker_->command(command(1, start_vm(1)));
@@ -280,23 +283,23 @@ TEST_F(WorkerTest, DoesNotCountAStartThatTheHypervisorDidNotAnswer) {
   for (const Observed& observed : worker_->report().instances) EXPECT_EQ(observed.start.count, 0);
 }
 
-TEST_F(WorkerTest, CountsStartsThatFailAndTellsWhy) {
-  provider_.fail_next("create", {FailureKind::no_capacity, "no room"}, 2);
+TEST_F(WorkerTest, CountsFailedStartsAndReportsTheError) {
+  provider_.fail_next("create", {FailureKind::no_capacity, "out of memory"}, 2);
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(1s);
   worker_->command(command(2, start_vm(2)));
   executor_.run_for(1s);
   ASSERT_TRUE(seen());
   EXPECT_EQ(seen()->start.count, 2);
-  EXPECT_EQ(seen()->start.error, "no room");
+  EXPECT_EQ(seen()->start.error, "out of memory");
   worker_->command(command(3, start_vm(3)));
   executor_.run_for(1s);
   EXPECT_EQ(seen()->start.count, 0);
 }
 
-// Forgotten, it makes the plan stop the VM where it runs, to try it here again.
+// Once the failure is forgotten, the planner stops the VM elsewhere to try this host again.
 TEST_F(WorkerTest, RemembersForADayThatAStartFailed) {
-  provider_.fail_next("create", {FailureKind::no_capacity, "no room"}, 1);
+  provider_.fail_next("create", {FailureKind::no_capacity, "out of memory"}, 1);
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(23h);
   ASSERT_TRUE(seen());
@@ -305,7 +308,7 @@ TEST_F(WorkerTest, RemembersForADayThatAStartFailed) {
   EXPECT_FALSE(seen());
 }
 
-TEST_F(WorkerTest, ReportsWhatAnEarlierProcessHadBegun) {
+TEST_F(WorkerTest, ReportsTheCommandsOfAnEarlierProcess) {
   ended_.clear();
   executor_.hanging.insert(poll_strand);
   make_worker({command(7, start_vm(1))});
@@ -316,8 +319,8 @@ TEST_F(WorkerTest, ReportsWhatAnEarlierProcessHadBegun) {
   EXPECT_EQ(ended_.size(), 1U);
 }
 
-// What matters to a new leader of a command under way is never a text that may hold a secret.
-TEST_F(WorkerTest, ReportsNoTextsOfCommands) {
+// Script texts and inputs may contain secrets, and a new leader does not need them.
+TEST_F(WorkerTest, ReportsNoScriptsOrSecrets) {
   disk_takes_ = 10s;
   RunScript run;
   run.text = "secret text";
@@ -331,18 +334,19 @@ TEST_F(WorkerTest, ReportsNoTextsOfCommands) {
   EXPECT_TRUE(reported.input.environment.empty());
 }
 
-// A guest that boots does not hear the power button yet: it is pressed again.
-TEST_F(WorkerTest, PressesThePowerButtonAgainUntilItIsHeard) {
+// A booting guest ignores the power button.
+TEST_F(WorkerTest, RepeatsTheShutdownRequest) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return running(); }, 5s));
   provider_.set_ignores_shutdown(app1, true);
   worker_->command(command(2, StopVm{{term, 1}, 30s, false}));
   executor_.run_for(2s);
   provider_.set_ignores_shutdown(app1, false);
-  EXPECT_TRUE(executor_.run_until([this] { return !running(); }, 10s)) << "long before its time";
+  EXPECT_TRUE(executor_.run_until([this] { return !running(); }, 10s))
+      << "the VM stops before the grace period ends";
 }
 
-TEST_F(WorkerTest, EndsAtOnceAGuestThatCannotBeAskedToPowerOff) {
+TEST_F(WorkerTest, DestroysAVmIfTheShutdownRequestFails) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return running(); }, 5s));
   provider_.fail_next("shutdown", {FailureKind::other, "no power button"}, 1);
@@ -350,8 +354,8 @@ TEST_F(WorkerTest, EndsAtOnceAGuestThatCannotBeAskedToPowerOff) {
   EXPECT_TRUE(executor_.run_until([this] { return !running(); }, 2s));
 }
 
-// It was asked once and may be powering off: asking once more, in vain, does not cost it its time.
-TEST_F(WorkerTest, LeavesAGuestItsTimeThoughItCannotBeAskedAgain) {
+// The guest may be shutting down after the first request, so a failed repeat must not destroy it.
+TEST_F(WorkerTest, KeepsTheGracePeriodIfARepeatedRequestFails) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return running(); }, 5s));
   const auto count = [this](const std::string& call) {
@@ -366,33 +370,34 @@ TEST_F(WorkerTest, LeavesAGuestItsTimeThoughItCannotBeAskedAgain) {
   executor_.run_for(28s);
   EXPECT_TRUE(running());
   EXPECT_EQ(count("destroy"), 0);
-  EXPECT_GT(count("shutdown"), 3) << "it is asked again after those that failed";
-  EXPECT_TRUE(executor_.run_until([this] { return !running(); }, 5s)) << "its time is over";
+  EXPECT_GT(count("shutdown"), 3) << "the request is repeated after failures";
+  EXPECT_TRUE(executor_.run_until([this] { return !running(); }, 5s))
+      << "the grace period has ended";
 }
 
-// Whoever is let in reaches this host's hypervisor: no host is on its own word. (rule 24)
-TEST_F(WorkerTest, ExpectsAVmOnceAndAsTheLeaderHasAnnouncedIt) {
-  struct Doors : MigrationTunnel {
+// Rule 24: an admitted host can reach this host's hypervisor, so the leader must announce it.
+TEST_F(WorkerTest, AdmitsAMigrationOnceAndOnlyIfAnnounced) {
+  struct CountingTunnel : MigrationTunnel {
     void open(HostId, const InstanceName&,
               std::function<void(Outcome, MigrationSockets)>) override {}
     void admit(HostId, const InstanceName&) override { ++admitted; }
     void close(const InstanceName&) override {}
     int admitted = 0;
-  } doors;
-  tunnel_ = &doors;
+  } tunnel;
+  tunnel_ = &tunnel;
   make_worker({});
   const auto ask = [&](HostId from, Stamp id) {
     worker_->migrator().received(from, ExpectVm{id, start_vm(1), 0});
     executor_.run_for(1s);
-    return doors.admitted;
+    return tunnel.admitted;
   };
   Command order = command(7, MigrateVm{start_vm(1).instance, {term, 1}, HostId{2}, "node2"});
   order.action.on = HostId{3};
-  EXPECT_EQ(ask(HostId{3}, order.id), 0) << "nobody has announced it";
+  EXPECT_EQ(ask(HostId{3}, order.id), 0) << "the leader has not announced the migration";
   Command late = order;
   late.id.term = {2, HostId{1}};
   worker_->command(late);
-  EXPECT_EQ(ask(HostId{3}, late.id), 0) << "that one leads no more";
+  EXPECT_EQ(ask(HostId{3}, late.id), 0) << "the announcement is from an old term";
   worker_->command(order);
   EXPECT_EQ(ask(HostId{4}, order.id), 0) << "it comes from another host";
   EXPECT_EQ(ask(HostId{3}, order.id), 1);

@@ -1,4 +1,4 @@
-// What a worker takes for a host whose guard holds everything: no stamp leaves before. (rule 13)
+// Tests when a worker reports that the guard has all VMs. The host gets no lease before. (rule 13)
 #include <gtest/gtest.h>
 
 #include <set>
@@ -15,17 +15,17 @@ using namespace std::chrono_literals;
 
 const Term term{3, HostId{1}};
 
-// Of some domains the process cannot be told, as where libvirt's NAME.pid cannot be read.
+// Hides the processes of some VMs, as if libvirt's NAME.pid were unreadable.
 class Unreadable : public FakeProvider {
  public:
   using FakeProvider::FakeProvider;
   [[nodiscard]] HostPoll poll() override {
-    HostPoll survey = FakeProvider::poll();
-    survey.has_processes = has_processes;
-    for (PolledVm& domain : survey.vms) {
+    HostPoll result = FakeProvider::poll();
+    result.has_processes = has_processes;
+    for (PolledVm& domain : result.vms) {
       if (unreadable.contains(domain.metadata.instance)) domain.process = {};
     }
-    return survey;
+    return result;
   }
   std::set<InstanceName> unreadable;
   bool has_processes = true;
@@ -34,20 +34,20 @@ class Unreadable : public FakeProvider {
 class Recorder : public NoGuard {
  public:
   [[nodiscard]] Outcome manage(const ManagedVm& domain) override {
-    held.insert(domain.name);
+    registered.insert(domain.name);
     return {};
   }
   [[nodiscard]] bool complete() const override { return complete_; }
   void set_complete(std::uint64_t) override { complete_ = true; }
-  std::set<InstanceName> held;
+  std::set<InstanceName> registered;
 
  private:
   bool complete_ = false;
 };
 
-class HandOver : public ::testing::Test, protected test::FakeAgent {
+class GuardRegistration : public ::testing::Test, protected test::FakeAgent {
  protected:
-  HandOver() : provider_({}, [this] { return executor_.now(); }) {
+  GuardRegistration() : provider_({}, [this] { return executor_.now(); }) {
     for (const char* name : {"shop-app-1", "shop-app-2"}) {
       StartVm start;
       start.instance.name = InstanceName{name};
@@ -70,17 +70,17 @@ class HandOver : public ::testing::Test, protected test::FakeAgent {
   std::unique_ptr<Worker> worker_;
 };
 
-TEST_F(HandOver, IsCompleteOnceEveryProcessIsHeld) {
+TEST_F(GuardRegistration, IsCompleteOnceEveryProcessIsRegistered) {
   start();
-  EXPECT_EQ(guard_.held.size(), 2U);
+  EXPECT_EQ(guard_.registered.size(), 2U);
   EXPECT_TRUE(guard_.complete());
 }
 
-// A process that nobody can name may run all the same: unknown is not absent. (rule 18)
-TEST_F(HandOver, IsNotCompleteWhileAProcessCannotBeTold) {
+// A VM whose process is unknown may still be running. (rule 18)
+TEST_F(GuardRegistration, IsIncompleteWhileAProcessIsUnknown) {
   provider_.unreadable = {InstanceName{"shop-app-2"}};
   start();
-  EXPECT_EQ(guard_.held, std::set<InstanceName>{InstanceName{"shop-app-1"}});
+  EXPECT_EQ(guard_.registered, std::set<InstanceName>{InstanceName{"shop-app-1"}});
   executor_.run_for(1min);
   EXPECT_FALSE(guard_.complete());
   provider_.unreadable.clear();
@@ -88,8 +88,8 @@ TEST_F(HandOver, IsNotCompleteWhileAProcessCannotBeTold) {
   EXPECT_TRUE(guard_.complete());
 }
 
-// libvirt's test driver invents its domains: there is nothing that could run on.
-TEST_F(HandOver, IsCompleteWhereDomainsHaveNoProcesses) {
+// The VMs of libvirt's test driver have no processes, so there is nothing to guard.
+TEST_F(GuardRegistration, IsCompleteIfVmsHaveNoProcesses) {
   provider_.unreadable = {InstanceName{"shop-app-1"}, InstanceName{"shop-app-2"}};
   provider_.has_processes = false;
   start();
