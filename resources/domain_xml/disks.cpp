@@ -15,12 +15,12 @@ using pugi::xml_node;
 
 std::string attribute(xml_node node, const char* name) { return node.attribute(name).value(); }
 
-// Gives a source that is no absolute path the form that marks it as local to its host.
+// Marks a source that is not an absolute path as local to its host.
 std::string host_path(const std::string& path) {
   return path.empty() || path.starts_with('/') ? path : "path:/" + path;
 }
 
-// The attributes of an element and of its children, which together name a device of the host.
+// Names a host device by the attributes of its source element and of that element's children.
 std::string describe_device(const std::string& kind, xml_node source) {
   std::string text = kind + ":";
   const auto add = [&](xml_node node) {
@@ -31,8 +31,7 @@ std::string describe_device(const std::string& kind, xml_node source) {
   return text.ends_with(':') ? "" : text;
 }
 
-// A server that each host reaches through a socket or its loopback interface may be a different one
-// on every host.
+// Names a network disk. A server on a Unix socket or on loopback may differ from host to host.
 std::string network_source(xml_node source) {
   std::string servers;
   bool local = false;
@@ -69,7 +68,7 @@ void add_devices(xml_node devices, std::vector<ExternalDisk>& disks) {
         (name == "hostdev" && type.starts_with("scsi"))) {
       disk.source = source_of(type, device.child("source"));
     } else if (name == "filesystem" && type != "ram") {
-      // The host's file system orders the writes of several guests to one directory.
+      // The host's file system serializes the writes of several guests to one directory.
       const bool is_image = type == "file" || type == "block";
       disk = {source_of("filesystem", device.child("source")), !is_image};
     } else if (name == "memory") {
@@ -116,7 +115,7 @@ std::vector<ExternalDisk> find_external_disks(const Instance& instance) {
   const bool shared = !storage_traits(instance.disk).managed;
   if (shared) disks.push_back({instance.image, false});
   if (instance.domain_template.empty()) return disks;
-  // The UUID and the path of a local disk are known on the host alone. They differ for each VM.
+  // Only the host knows the UUID and the path of a local disk. Both differ for each VM.
   const std::string& name = instance.name.value;
   const PlaceholderValues values = placeholder_values(
       instance, "UUID-of-" + name, shared ? instance.image : "disks/" + name + ".qcow2");

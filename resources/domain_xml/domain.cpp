@@ -15,8 +15,8 @@ namespace {
 
 using pugi::xml_node;
 
-// Q35 has PCIe hotplug and is what libvirt gives new machines. No graphics: nobody looks, and a
-// port would be open. A guest that powers off or crashes is gone: the leader starts it again.
+// The default template. Q35 supports PCIe hotplug. There are no graphics, which would open a port.
+// A VM that powers off or crashes is destroyed, and the leader restarts it.
 constexpr const char* built_in_template = R"(<domain>
   <os><type arch="x86_64" machine="q35">hvm</type></os>
   <features><acpi/><apic/></features>
@@ -30,9 +30,9 @@ constexpr const char* built_in_template = R"(<domain>
   </devices>
 </domain>)";
 
-// Version 5 in form: derived from the name and the incarnation, so the same start gives the same
-// XML, and two copies of an instance are never one machine. With a secret of the host in it
-// a guest proves by it that it is this machine: all the rest can be guessed.
+// Derives a version 5 UUID from the name and the incarnation, so that one start always gives the
+// same XML and two starts never share a UUID. With the host's secret the UUID cannot be guessed,
+// and a guest can prove its identity with it.
 std::string uuid_of(const DomainInput& input) {
   const Incarnation& i = input.incarnation;
   std::string hex = sha256_of({"cierzo domain" + input.secret, input.instance.name.value,
@@ -44,8 +44,8 @@ std::string uuid_of(const DomainInput& input) {
          hex.substr(16, 4) + "-" + hex.substr(20, 12);
 }
 
-// Only the leader starts machines (rule 13): a guest that powered off or crashed must be gone, or a
-// stop would never end.
+// Only the leader starts VMs (rule 13). A VM that powers off or crashes must disappear, or a stop
+// would never finish.
 void set_lifecycle(xml_node domain) {
   set_text(domain, "on_poweroff", "destroy");
   set_text(domain, "on_crash", "destroy");
@@ -55,8 +55,8 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   const bool changed = domain.attribute("type").value() != virtualization;
   set_attribute(domain, "type", virtualization);
   if (!changed && domain.child("cpu")) return;
-  // A CPU model of KVM cannot be had from TCG, and the other way round; nor can its emulator
-  // (/usr/bin/kvm insists on KVM): libvirt knows the right one.
+  // KVM and TCG differ in their CPU models and emulators (/usr/bin/kvm requires KVM). libvirt
+  // chooses the right emulator if none is named.
   remove_all(domain, "cpu");
   if (changed) remove_all(domain.child("devices"), "emulator");
   if (virtualization != "kvm") forget_kvm(domain);
@@ -64,8 +64,8 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   set_attribute(cpu, "mode", virtualization == "kvm" ? "host-passthrough" : "maximum");
 }
 
-// Others are kept as they are. Of this one what the guest sees is kept, and how it is driven; not
-// what belongs to the old medium.
+// Points the boot disk at the instance's disk. Its guest-visible and driver settings stay, and the
+// settings of the template's medium are removed. Other disks are unchanged.
 void set_disk(xml_node devices, const DomainInput& input) {
   xml_node disk = own_disk(devices);
   if (!disk) disk = devices.append_child("disk");
@@ -85,9 +85,9 @@ void set_disk(xml_node devices, const DomainInput& input) {
   }
 }
 
-// On the bus of the machine's own disk, so that whatever boots from that one can read it: kernels
-// made for clouds often know of no other. Behind all disks that are there, or the machine might
-// boot from it. IDE and SATA have no disks that are read-only, but CD-ROMs.
+// Attaches the cloud-init seed on the boot disk's bus, because cloud kernels often support no
+// other. It comes after all other disks, so that the VM does not boot from it. IDE and SATA have no
+// read-only disks, so it is a CD-ROM there.
 void set_seed(xml_node devices, const std::string& path) {
   const xml_node own = own_disk(devices).child("target");
   const std::string bus = own.attribute("bus").value();
@@ -112,17 +112,17 @@ void set_seed(xml_node devices, const std::string& path) {
   disk.append_child("readonly");
 }
 
-// The first interface has the instance's MAC; libvirt makes new ones for the others.
+// Gives the first interface the instance's MAC address. libvirt generates the others.
 void set_interfaces(xml_node devices, const DomainInput& input) {
   xml_node first = devices.child("interface");
   if (!first) {
-    // libvirt would say that it cannot get the MTU of ''.
+    // libvirt's own error would be about the MTU of ''.
     if (input.bridge.empty()) throw std::invalid_argument(no_network(input.instance.address));
     first = devices.append_child("interface");
     set_attribute(first, "type", "bridge");
     set_attribute(first.append_child("source"), "bridge", input.bridge);
     set_attribute(first.append_child("model"), "type", "virtio");
-    set_attribute(first.append_child("rom"), "enabled", "no");  // nothing boots from the network
+    set_attribute(first.append_child("rom"), "enabled", "no");  // No network boot.
   }
   for (xml_node interface : devices.children("interface")) remove_all(interface, "mac");
   set_attribute(first.append_child("mac"), "address", input.instance.mac);
@@ -146,10 +146,10 @@ void set_guest_agent(xml_node devices) {
 
 void set_console(xml_node devices, const std::string& log) {
   if (log.empty()) return;
-  remove_all(devices, "console");  // libvirt makes the one that belongs to the serial port
+  remove_all(devices, "console");  // libvirt recreates it for the serial port.
   remove_all(devices, "serial");
   xml_node serial = devices.append_child("serial");
-  // A terminal that whoever types may open, and a file that has everything whoever looks.
+  // The pty serves interactive sessions, and the log file records all output.
   set_attribute(serial, "type", "pty");
   xml_node file = serial.append_child("log");
   set_attribute(file, "file", log);
@@ -168,7 +168,7 @@ void set_kernel(xml_node domain, const DirectKernel& kernel) {
   if (!kernel.cmdline.empty()) set_text(os, "cmdline", kernel.cmdline);
 }
 
-// The variables of UEFI are a file of the machine's own, which libvirt makes where it is missing.
+// Gives a UEFI VM its own file of variables. libvirt creates the file if it is missing.
 void set_nvram(xml_node domain, const std::string& path) {
   xml_node os = domain.child("os");
   const bool has_variables =
@@ -176,10 +176,10 @@ void set_nvram(xml_node domain, const std::string& path) {
                             !os.child("loader").attribute("stateless").as_bool());
   if (!has_variables) return;
   set_text(os, "nvram", path);
-  os.child("nvram").remove_attribute("type");  // Of the source that was in it.
+  os.child("nvram").remove_attribute("type");  // It described the removed <source>.
 }
 
-// Fills an element with what VmMetadata says; its name and namespace are the caller's.
+// Writes the metadata into an element. The caller sets the element's name and namespace.
 void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string& prefix) {
   set_attribute(node, "name", metadata.instance.value);
   set_attribute(node, "resource", metadata.resource.value);

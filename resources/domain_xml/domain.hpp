@@ -1,5 +1,5 @@
-// The libvirt XML of an instance. Set structurally, never by formatting strings: names and paths
-// are data, and XML by string formatting is an injection. (RESOURCES.md, `vm_domain`; TRAPS L11)
+// Builds the libvirt XML of an instance. It edits a tree and never formats strings, so that names
+// and paths cannot inject XML. (docs/design/PITFALLS.md, L11)
 #pragma once
 #include <optional>
 #include <string>
@@ -15,32 +15,31 @@ struct DomainInput {
   Incarnation incarnation;
   bool new_disk = false;
   std::string disk_path,
-      disk_format;  // The overlay (qcow2), or the image itself on shared storage (qcow2 or raw).
-  std::string nvram_path;  // For the variables of UEFI, where the template has it.
-  std::string seed_path;   // Of the disk that the image's cloud-init reads; empty: there is none.
-  std::string bridge;      // Where the template has no interface of its own.
-  std::string virtualization;  // "kvm" or "qemu": what this host really can.
-  // Of its host alone; goes into its UUID, which then nobody can guess. Empty: anybody may.
+      disk_format;  // The overlay (qcow2), or the shared image (qcow2 or raw).
+  std::string nvram_path;  // The UEFI variables, if the template uses UEFI.
+  std::string seed_path;   // The cloud-init seed; empty if there is none.
+  std::string bridge;      // Used if the template has no interface.
+  std::string virtualization;  // "kvm" or "qemu", whichever this host supports.
+  // A secret of the host that makes the VM's UUID unguessable. It may be empty.
   std::string secret;
-  std::string console_log;  // File for the serial console; empty: as the template says.
+  std::string console_log;  // The serial console's log file; empty keeps the template's console.
   std::optional<DirectKernel> kernel;
 };
 
-// Our element in the domain's metadata. Only domains that carry it are ever touched.
+// Cierzo's element in a domain's metadata. Domains without it are never touched.
 inline constexpr const char* metadata_uri = "https://cierzo.org/xmlns/instance/1";
 inline constexpr const char* metadata_prefix = "cierzo";
 
-// Text of the domain. Throws std::invalid_argument where the template cannot be used, which
-// template_errors() found when it was applied.
+// Throws std::invalid_argument if the template is unusable. template_errors() finds such templates
+// when a manifest is applied.
 [[nodiscard]] std::string domain_xml(const DomainInput& input);
 
-// The metadata element as text (no namespace prefix of its own, as virDomainSetMetadata wants it)
-// and back; reading accepts it with or without a prefix.
+// Convert the metadata element to and from text. It is written without a namespace prefix, as
+// virDomainSetMetadata requires, and read with or without one.
 [[nodiscard]] std::string metadata_xml(const VmMetadata& metadata);
 [[nodiscard]] std::optional<VmMetadata> read_metadata(const std::string& xml);
 
-// The terminal device of the serial console, from the text of a running domain: "/dev/pts/3".
-// Empty: it has none.
+// Returns the serial console's device ("/dev/pts/3") from the XML of a running domain, or "".
 [[nodiscard]] std::string console_device(const std::string& xml);
 
 }  // namespace cierzo

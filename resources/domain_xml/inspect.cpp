@@ -13,7 +13,7 @@ std::vector<BridgePort> bridge_ports(const std::string& xml) {
        document.document_element().child("devices").children("interface")) {
     const std::string name = one.child("target").attribute("dev").value();
     const std::string bridge = one.child("source").attribute("bridge").value();
-    // An Open vSwitch has its own ways.
+    // Open vSwitch ports are not attached like bridge ports.
     if (!name.empty() && !bridge.empty() && !one.child("virtualport"))
       plugs.push_back({name, bridge});
   }

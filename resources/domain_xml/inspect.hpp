@@ -1,17 +1,17 @@
-// What libvirt says of a domain that runs, in its XML.
+// Reads facts from the XML of a running domain.
 #pragma once
 #include <string>
 #include <vector>
 
 namespace cierzo {
 
-struct BridgePort {  // An interface of the host that a guest has, and the bridge it belongs on.
+struct BridgePort {  // The host's end of a VM's interface, and its bridge.
   std::string interface, bridge;
 };
 [[nodiscard]] std::vector<BridgePort> bridge_ports(const std::string& xml);
 
-// Has the guest's agent opened its channel? True where that is not said. Whoever asks an agent that
-// has not fills the log of libvirtd with it.
+// True unless the XML shows the guest agent's channel as disconnected. Calls to a disconnected
+// agent flood the log of libvirtd.
 [[nodiscard]] bool guest_agent_connected(const std::string& xml);
 
 }  // namespace cierzo

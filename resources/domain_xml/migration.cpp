@@ -27,7 +27,7 @@ xml_node disk_of(xml_node devices, std::string_view target) {
   return {};
 }
 
-// The first child of that name is the other's; where that has none, there is none.
+// Replaces the children of that name with the first such child of `from`, if there is one.
 void take(xml_node node, xml_node from, const char* name) {
   remove_all(node, name);
   if (from.child(name)) node.prepend_copy(from.child(name));
@@ -42,7 +42,7 @@ void take_disks(xml_node devices, xml_node there) {
     }
     take(disk, other, "source");
     set_attribute(disk, "type", other.attribute("type").value());
-    remove_all(disk, "backingStore");  // libvirt finds out.
+    remove_all(disk, "backingStore");  // libvirt detects it.
   }
 }
 
@@ -54,7 +54,7 @@ void take_interfaces(xml_node devices, xml_node there) {
           "the VM has more network interfaces than its definition on the destination");
     take(interface, other, "source");
     set_attribute(interface, "type", other.attribute("type").value());
-    interface.remove_child("target");  // The host's end of it: it gets a new name.
+    interface.remove_child("target");  // The destination names its own tap device.
     other = other.next_sibling("interface");
   }
 }
@@ -93,7 +93,7 @@ std::string migrated_xml(const std::string& running, const std::string& there,
   take(domain, domain_there, "metadata");
   const std::string ours = std::string(metadata_prefix) + ":instance";
   set_attribute(domain.child("metadata").child(ours.c_str()), "disk_id", disk_id);
-  domain.remove_child("seclabel");  // Of the user that runs QEMU here.
+  domain.remove_child("seclabel");  // It names the source's QEMU user.
   return printed(domain);
 }
 

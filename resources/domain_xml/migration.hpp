@@ -1,29 +1,29 @@
-// The XML of a domain that moves to another host while it runs. What its guest sees must stay as it
-// is, to the last address on a bus; where its files, bridges and terminals are is the other host's.
+// The XML of a domain for live migration. The virtual hardware must stay identical, down to the bus
+// addresses. Files, bridges and terminals are those of the destination.
 #pragma once
 #include <string>
 
 namespace cierzo {
 
-// `running`: what libvirt says of the domain here. `there`: what domain_xml() made of the instance
-// on the other host. From that one are the sources of disks and interfaces, the kernel, the log of
-// the console, and our metadata, which gets the name of the disk here. Throws std::invalid_argument
-// where the two do not belong together.
+// Merges `running`, libvirt's XML on the source, with `there`, the result of domain_xml() on the
+// destination. `there` supplies the sources of disks and interfaces, the kernel, the console log
+// and Cierzo's metadata, to which `disk_id` is added. Throws std::invalid_argument if their devices
+// do not match.
 [[nodiscard]] std::string migrated_xml(const std::string& running, const std::string& there,
                                        const std::string& disk_id);
-// From the metadata of one that has arrived.
+// Reads the disk ID from the metadata of a migrated domain.
 [[nodiscard]] std::string migrated_disk_id(const std::string& metadata);
 
-// As libvirt calls the disk with this source: "vda". Empty: there is none.
+// Returns the target name ("vda") of the disk with this source file, or "".
 [[nodiscard]] std::string disk_target(const std::string& xml, const std::string& path);
 
-// Its guest sees the processor of this host as it is, and would not bear another one.
+// True when the guest sees the host's CPU unchanged, so that it cannot move to a different one.
 [[nodiscard]] bool uses_host_passthrough(const std::string& xml);
 
 struct QemuUser {
   unsigned user = 0, group = 0;
 };
-// Whom QEMU runs as, from what libvirt says of the host's capabilities. Root where it is not said.
+// Reads QEMU's user and group from libvirt's host capabilities. The default is root.
 [[nodiscard]] QemuUser qemu_user(const std::string& capabilities);
 
 }  // namespace cierzo

@@ -1,4 +1,4 @@
-// Small edits of a domain's XML. Used by domain_xml*.cpp alone.
+// Helpers for editing a domain's XML. Only this directory uses them.
 #pragma once
 #include <string>
 
@@ -8,9 +8,9 @@ class xml_node;
 
 namespace cierzo {
 
-// The first child of that name; made where there is none.
+// Returns the first child of that name, and creates it if there is none.
 pugi::xml_node child(pugi::xml_node parent, const char* name);
-// That child has this text and nothing else.
+// Replaces the content of that child with the text.
 void set_text(pugi::xml_node parent, const char* name, const std::string& text);
 void set_attribute(pugi::xml_node node, const char* name, const std::string& value);
 void remove_all(pugi::xml_node parent, const char* name);

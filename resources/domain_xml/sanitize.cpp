@@ -27,7 +27,7 @@ void forget_interface(xml_node interface) {
   if (attribute_text(interface, "type") == "network") source.remove_attribute("bridge");
 }
 
-// Ports and sockets of that host: libvirt finds free ones.
+// Removes the ports and sockets of the original host. libvirt assigns free ones.
 void forget_graphics(xml_node graphics) {
   const std::string_view type = attribute_text(graphics, "type");
   if (type != "vnc" && type != "spice" && type != "rdp") return;
@@ -64,16 +64,16 @@ void forget_vm(xml_node domain) {
     remove_all(domain, name);
   }
   for (const char* name : {"emulatorpin", "iothreadpin"}) remove_all(domain.child("cputune"), name);
-  // Its uuid stands there once more, and libvirt wants both to be the same.
+  // sysinfo repeats the UUID, and libvirt requires the two to match.
   xml_node system = domain.child("sysinfo").child("system");
   system.remove_child(system.find_child_by_attribute("entry", "name", "uuid"));
-  // The firmware that libvirt once chose stands beside the wish: not every libvirt takes both.
+  // Some libvirt versions reject automatic firmware selection next to an explicit loader.
   xml_node os = domain.child("os");
   if (!os.child("loader").text().empty()) {
     os.remove_attribute("firmware");
     remove_all(os, "firmware");
   }
-  // Of a machine that runs it is the processor as it came out there, bit for bit.
+  // The dump of a running VM demands exactly the CPU that it had.
   if (attribute_text(domain.child("cpu"), "check") == "full") {
     set_attribute(domain.child("cpu"), "check", "partial");
   }
@@ -100,7 +100,7 @@ void set_size(xml_node domain, const Instance& instance) {
   }
   xml_node cpu = domain.child("cpu");
   cpu.remove_child("topology");
-  // Folders of the host (virtiofs) need memory that is shared, which may be said of the cells.
+  // virtiofs needs shared memory, which the NUMA cells may have specified.
   const xml_node cells = cpu.child("numa");
   if (cells.find_child_by_attribute("cell", "memAccess", "shared")) {
     set_attribute(child(child(domain, "memoryBacking"), "access"), "mode", "shared");

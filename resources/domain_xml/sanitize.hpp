@@ -1,5 +1,5 @@
-// Templates are mostly what `virsh dumpxml` printed of a machine, often while it ran. Used by
-// domain.cpp alone.
+// Adapts a domain template to a new VM. Most templates are the `virsh dumpxml` output of another
+// VM, often a running one. Only domain.cpp uses this.
 #pragma once
 #include "resources/model/instance.hpp"
 
@@ -9,16 +9,15 @@ class xml_node;
 
 namespace cierzo {
 
-// Takes out what belongs to the machine the XML was dumped from, and would clash or point nowhere
-// here: its id, labels and aliases, where its parts ran on that host, and the host's ends of its
-// interfaces, sockets and terminals.
+// Removes the settings of the original VM that would clash or dangle: its ID, labels, aliases and
+// CPU pinning, and the host's ends of its interfaces, sockets and terminals.
 void forget_vm(pugi::xml_node domain);
 
-// Memory and processors of the instance. What divides the old ones up goes: NUMA cells, modules of
-// memory, states and places of single processors.
+// Sets the instance's memory and vCPUs, and removes the settings that depend on the old sizes: NUMA
+// cells, memory modules, and the states and pinning of single vCPUs.
 void set_size(pugi::xml_node domain, const Instance& instance);
 
-// What only KVM can give a guest, where there is none: QEMU would not start.
+// Removes the features that need KVM. Without KVM, QEMU would not start with them.
 void forget_kvm(pugi::xml_node domain);
 
 }  // namespace cierzo

@@ -11,8 +11,8 @@ namespace cierzo {
 namespace {
 
 struct Placeholder {
-  std::size_t begin, end;  // of the whole of it; end is npos where "%>" is missing
-  std::string key;         // empty: it is no vm[:key]
+  std::size_t begin, end;  // Includes the delimiters; `end` is npos if "%>" is missing.
+  std::string key;         // Empty unless the placeholder has the form vm[:key].
 };
 
 std::vector<Placeholder> placeholders_of(std::string_view text) {
@@ -43,8 +43,8 @@ std::string escaped(std::string_view text) {
   return out;
 }
 
-// The placeholders become as many characters, so that a place in the result is one in the text; and
-// such as no name may have: a value that is filled in there would not be one either.
+// Replaces each character of a placeholder with '#'. Positions stay the same, and a placeholder
+// inside an XML name is an error, as its value would be.
 std::string without_placeholders(std::string_view text, const std::vector<Placeholder>& all) {
   std::string xml(text);
   for (const Placeholder& each : all) {
@@ -115,7 +115,7 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
     return found;
   }
   const pugi::xml_node domain = document.document_element();
-  const auto place = [&](const pugi::xml_node& node) {  // the name's, less the '<'
+  const auto place = [&](const pugi::xml_node& node) {  // The position of the element's '<'.
     return source.at(static_cast<std::size_t>(std::max<std::ptrdiff_t>(1, node.offset_debug())) -
                      1);
   };

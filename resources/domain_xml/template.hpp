@@ -1,5 +1,4 @@
-// The text of a domain template before it is XML: the placeholders of the original's ERB templates,
-// and what makes a template unusable. Pure.
+// Fills in and validates domain templates, which use ERB-style placeholders. Pure.
 #pragma once
 
 #include <map>
@@ -11,20 +10,21 @@
 
 namespace cierzo {
 
-// The placeholders are `<%= vm[:name] %>`, and likewise uuid, mem, ncpu, disk and mac.
+// The placeholders have the form `<%= vm[:name] %>`. The keys are name, uuid, mem, ncpu, disk and
+// mac.
 using PlaceholderValues = std::map<std::string, std::string>;
 
 [[nodiscard]] PlaceholderValues placeholder_values(const Instance& instance,
                                                    const std::string& uuid,
                                                    const std::string& disk);
 
-// Puts the values in, escaped as XML. Throws std::invalid_argument for a placeholder without a
-// value, or one without an end.
+// Inserts the values, escaped for XML. Throws std::invalid_argument for a placeholder that is
+// unterminated or has no value.
 [[nodiscard]] std::string fill_placeholders(const std::string& text,
                                             const PlaceholderValues& values);
 
-// Everything that is wrong with a template, with places in `file`; `where` names the attribute in
-// messages. Empty: domain_xml() can use it. Not checked: what libvirt will say to its content.
+// Returns all errors of a template, with positions in `file`. `where` names the attribute in the
+// messages. It does not check whether libvirt accepts the content.
 [[nodiscard]] std::vector<manifests::Diagnostic> template_errors(const std::string& text,
                                                                  const std::string& file,
                                                                  const std::string& where);

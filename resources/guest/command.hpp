@@ -12,32 +12,32 @@ namespace cierzo {
 struct GuestCommand {
   std::string script;                              // For /bin/sh in the guest.
   std::map<std::string, std::string> environment;  // PATH is added.
-  // Base name of the file under /run/cierzo/log that keeps its output. Empty: none does, and
-  // nothing but the host's patience ends it; for scripts that start no process.
+  // The name of its log file in /run/cierzo/log. If empty, there is no log and only the host's
+  // timeout applies, which suits scripts that start no process.
   std::string log;
-  // After which the guest itself kills it with all that it has started (status 124 or 137).
+  // After this time the guest kills the command and its children (status 124 or 137).
   Duration timeout{};
-  // Without a log only: its standard output and error are wanted apart, as they are; and what it
-  // reads from its standard input.
+  // Only for commands without a log: return standard output and error separately and unchanged, and
+  // supply standard input.
   bool separate_streams = false;
   std::string input{};
 };
 
 struct GuestHandle {  // A command that runs in a guest.
   std::int64_t pid = 0;
-  std::string token{};  // What the command prints first: a rebooted guest gives pids again.
-  bool whole = false;   // All that it prints is wanted: nothing keeps it in the guest.
-  bool separate_streams = false;  // GuestCommand::separate_streams
+  std::string token{};  // The command prints it first, because a rebooted guest reuses pids.
+  bool whole = false;   // The command has no log, so its whole output is returned.
+  bool separate_streams = false;  // As in GuestCommand.
 };
 
 struct GuestProgress {
   Outcome
-      outcome;  // Not ok: the guest or its agent does not answer, or knows nothing of the command.
+      outcome;  // A failure means that the guest is unreachable or does not know the command.
   bool finished = false;
-  int exit_code = 0;  // 128 + signal where it was killed.
-  // Of its output: at most 20 lines and 4 KiB, of a command without a log 64 KiB; valid UTF-8.
+  int exit_code = 0;  // 128 + signal if it was killed.
+  // The end of the output as valid UTF-8: at most 20 lines and 4 KiB, or 64 KiB without a log.
   std::string last_lines;
-  std::string output{}, errors{};  // Of a command that wants them apart: any bytes.
+  std::string output{}, errors{};  // Arbitrary bytes; set with `separate_streams`.
 };
 
 // True when the guest killed the command, after its time limit or for lack of memory.

@@ -8,11 +8,10 @@
 namespace cierzo {
 namespace {
 
-// The output goes through pipes that the guest agent does not hold: a daemon that the command
-// leaves behind would keep it waiting. Whoever reads them keeps the beginning in a file whose size
-// is limited for it alone (`cat`, since others would hold back what they have read), throws away
-// the rest, and goes on with that as long as the daemon writes. It is waited for two seconds beyond
-// the command's end: a signal that is trapped ends a `wait`.
+// Runs the command with its output in FIFOs, because a daemon that inherited the guest agent's
+// pipes would keep the agent waiting. Each reader saves the start of its stream in a size-limited
+// file and discards the rest. It uses `cat`, which does not buffer. The script waits for the
+// readers at most two seconds after the command ends: a trapped signal interrupts `wait`.
 constexpr std::string_view around_command = R"sh(
 here=$(umask 077; mkdir -p /run/cierzo && mktemp -d /run/cierzo/exec.XXXXXX) &&  # for mktemp
   mkfifo "$here/1" "$here/2" || exit 125
@@ -34,8 +33,8 @@ rm -rf "$here"
 exit $status
 )sh";
 
-// Of each file: a line with the token, its name and what is known of it afterwards, then its text.
-// `size` is taken once, so that what is written meanwhile is told next time.
+// For each file, prints a line with the token, the name and the new offset, and then the text.
+// `size` is read once, so that concurrent writes appear in the next call.
 constexpr std::string_view around_logs = R"sh(
 cd /run/cierzo/log 2>/dev/null || exit 0
 for file in $(ls -tr); do
@@ -59,12 +58,12 @@ std::string set(const char* name, std::string_view value) {
   return std::string(name) + "=" + shell_quote(value) + "\n";
 }
 
-// The end of a sequence that begins with an escape character at `at`.
+// Returns the end of the escape sequence that starts at `at`.
 std::size_t sequence_end(std::string_view text, std::size_t at) {
   constexpr char bell = '\a', escape = '\x1b';
   std::size_t end = at + 1;
   if (end >= text.size()) return end;
-  if (text[end] == ']') {  // A title or the like: up to a bell, or an escape and a backslash.
+  if (text[end] == ']') {  // An OSC sequence, such as a title, ends with BEL or ESC \.
     while (end < text.size() && text[end] != bell && text[end] != escape) ++end;
     return std::min(text.size(), end + (end < text.size() && text[end] == escape ? 2 : 1));
   }

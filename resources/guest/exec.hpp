@@ -1,5 +1,4 @@
-// What people run in a guest, beside the scripts of its roles: a command of theirs, and what reads
-// the logs that scripts have left. Texts for /bin/sh and what they print. Pure.
+// Shell scripts for `agentctl exec` and `agentctl logs`, and parsers for their output. Pure.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -11,43 +10,42 @@
 
 namespace cierzo {
 
-// Of each of a command's standard output and error: what is beyond is thrown away.
+// The limit for each of a command's standard output and error, in bytes. The rest is discarded.
 inline constexpr std::size_t exec_output_max = 256 * 1024;
 
-// Runs program and arguments as they are, with the standard input that the script has; prints the
-// beginning of its output and errors, one byte more than exec_output_max where there was more. Exit
-// status: the command's; 137 where `limit` ended it, 125 where the guest cannot run anything. What
-// the command leaves running in the background is not waited for.
+// Returns a script that runs the command verbatim, with the script's standard input. It prints up
+// to exec_output_max + 1 bytes of each stream, so that truncation shows. It exits with the
+// command's status, with 137 after `limit`, or with 125 if the guest cannot run commands. It does
+// not wait for background processes.
 [[nodiscard]] std::string exec_script(const std::vector<std::string>& command, Duration limit);
 
-// ---- Logs of scripts, /run/cierzo/log in the guest
+// ---- Script logs, which are in /run/cierzo/log in the guest
 
-inline constexpr std::size_t log_part_max = 16 * 1024;  // bytes, of each file
+inline constexpr std::size_t log_part_max = 16 * 1024;  // Bytes per file.
 
 struct LogQuery {
-  RoleName role;  // Empty: all.
-  int lines = 0;  // The last so many of each; of files that `offsets` knows what came since.
-  std::map<std::string, std::uint64_t> offsets;  // File -> bytes of it that are known.
-  // Going on from a former answer: a file that `offsets` does not know is new, and wanted whole.
+  RoleName role;  // Empty selects all roles.
+  int lines = 0;  // Lines from the end of each file that has no entry in `offsets`.
+  std::map<std::string, std::uint64_t> offsets;  // The bytes already read, by file.
+  // This continues an earlier query, so a file that is not in `offsets` is new and read in full.
   bool continues = false;
 };
 
 struct GuestLog {
   std::string file;  // "server-start"
   std::string text;
-  std::uint64_t next = 0;  // Bytes of it that are known now.
+  std::uint64_t next = 0;  // The offset for the next query.
 };
 
-// `token`: nobody can guess it, so no log can pretend to be another.
+// `token` separates the files. It must be unguessable, so that no log can forge another.
 [[nodiscard]] std::string logs_script(const LogQuery& wanted, const std::string& token);
-// The one that was written last is the last.
+// Returns the logs in the order of their last modification.
 [[nodiscard]] std::vector<GuestLog> read_logs(std::string_view printed, const std::string& token);
 
 // The last `lines` lines.
 [[nodiscard]] std::string_view tail_of(std::string_view text, int lines);
 
-// As a person can read it on a terminal: without the sequences that move its cursor or change its
-// colours, and without other control characters. Lines end with a newline alone.
+// Removes escape sequences and all control characters except newline and tab.
 [[nodiscard]] std::string strip_control_characters(std::string_view bytes);
 
 }  // namespace cierzo

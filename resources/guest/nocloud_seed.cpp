@@ -10,8 +10,8 @@ namespace {
 
 constexpr const char* no_user_data = "#cloud-config\n{}\n";
 
-// Run once for each disk, in the last stage of its first boot and before what user-data runs there.
-// A mirror may be out of reach for a moment, and nobody would run this again.
+// Installs the guest agent. cloud-init runs it once per disk, in the last stage of the first boot
+// and before the scripts of user-data. It retries, because a mirror may be briefly unreachable.
 constexpr const char* agent_script = R"sh(#!/bin/sh
 # Cierzo configures and monitors this VM through the QEMU guest agent.
 there() {
@@ -47,9 +47,9 @@ elif there rc-service; then
 fi
 )sh";
 
-// At every boot, before sshd is started, so that a key also gets onto a disk that is older than it:
-// meta-data's are taken in once for a disk. Those are for its first boot, where cloud-init makes
-// its own user after this has run.
+// Authorizes the SSH key. It runs at every boot, before sshd starts, because cloud-init reads the
+// keys of meta-data only once per disk. Those keys cover the first boot, in which cloud-init
+// creates its user after this script has run.
 constexpr const char* key_script = R"sh(home=/root
 [ "$user" = root ] || home=$(getent passwd "$user" | cut -d: -f6)
 if [ -n "$home" ]; then
@@ -89,7 +89,7 @@ std::string meta_data(const Instance& instance, const std::string& disk_id,
   return keys.empty() ? text : text + "public-keys: " + json_list(keys) + "\n";
 }
 
-// A route to 0.0.0.0/0 and not `gateway4`, which newer netplans call out of date.
+// Uses a route to 0.0.0.0/0, because newer versions of netplan deprecate `gateway4`.
 std::string network_config(const Instance& instance, const GuestNetwork& network) {
   std::string text =
       "version: 2\nethernets:\n  eth0:\n    match: {macaddress: " + json_string(instance.mac) +

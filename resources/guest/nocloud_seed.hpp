@@ -1,6 +1,5 @@
-// What the cloud-init of an ordinary cloud image is told when a machine boots: the files of a
-// NoCloud seed, a small disk that it finds by its label. Pure: nocloud_image.hpp makes the
-// disk.
+// The files of a NoCloud seed: the small disk, found by its label, from which cloud-init configures
+// a VM. Pure. storage/local/nocloud_image.hpp creates the disk.
 #pragma once
 #include <map>
 #include <string>
@@ -12,14 +11,15 @@ namespace cierzo {
 
 inline constexpr const char* seed_label = "CIDATA";
 
-// By name: meta-data (who it is), network-config (version 2: the interface with the instance's MAC
-// gets its address and the name eth0), user-data (the manifest's, as it was written) and
-// vendor-data (a script that installs the QEMU guest agent where the image has none; with `channel:
-// ssh` one that lets `ssh_key`, a public key, in). What user-data says goes before vendor-data, by
-// cloud-init's own rules.
+// Returns the files by name:
+// - meta-data: the VM's identity.
+// - network-config: version 2. The interface with the instance's MAC becomes eth0, with its
+//   address.
+// - user-data: the manifest's, verbatim. cloud-init gives it precedence over vendor-data.
+// - vendor-data: installs the guest agent or, with `channel: ssh`, authorizes the public `ssh_key`.
 //
-// `disk_id` must stay while the disk does: for another one cloud-init begins anew, with new host
-// keys and user-data run once more.
+// `disk_id` must not change while the disk exists. For a new ID, cloud-init creates new host keys
+// and runs user-data again.
 [[nodiscard]] std::map<std::string, std::string> seed_files(const Instance& instance,
                                                             const GuestNetwork& network,
                                                             const std::string& disk_id,

@@ -16,23 +16,23 @@ using Json = nlohmann::json;
 
 constexpr std::size_t lines_kept = 20, bytes_kept = 4096, bytes_kept_whole = 65536;
 
-// Linux takes at most 128 KiB in one string of the environment; a script may be longer.
+// Linux limits one environment string to 128 KiB, so a longer script is split.
 constexpr std::size_t part_size = 112 * 1024;
 static_assert(request_max < 2 * (part_size - 4), "the wrapper knows of two parts");
 
-// What the guest's shell does around the script.
+// The shell wrapper around every script in a guest.
 //
-// The script travels in the environment: process arguments are readable by every user of the
-// guest, and a script's text may hold secrets. `eval` in a shell of its own, so no file is left.
-// Its output goes to a file, not to the agent's pipe: a daemon that the script leaves behind would
-// hold the pipe open, and the agent would never see the end. (The shell's descriptor 3 is that
-// pipe: closed for the script.) At the end the file's last lines are printed for the agent. Where
-// the file cannot be written the script runs all the same, and what was in the way is printed: a
-// check's verdict is its exit status. Without a name for the file the script prints to the pipe.
+// The script is passed in the environment, because it may contain secrets and every user can read
+// process arguments. It runs by `eval` in a shell of its own, which leaves no file.
 //
-// `timeout` of coreutils kills the process group, busybox's only its child: the kill after it makes
-// them alike. What has left the group (setsid, a double fork) is known by a variable in its
-// environment that no other run has. Where a guest has no `timeout`, the host's deadline is all.
+// Output goes to a log file, whose end is printed afterwards. A daemon that inherited the agent's
+// pipe (descriptor 3) would hide the script's end from the agent. If the log cannot be written, the
+// wrapper prints why and still runs the script, because a health check depends only on its exit
+// status. A script without a log name prints to the pipe.
+//
+// The `timeout` of coreutils kills the process group and busybox's only its child, so the wrapper
+// kills the group itself. It finds processes that left the group (setsid, a double fork) by
+// CIERZO_RUN in their environment. In a guest without `timeout`, only the host's deadline applies.
 constexpr std::string_view wrapper = R"sh(
 name=$CIERZO_LOG limit=$CIERZO_LIMIT token=$CIERZO_TOKEN folder=/run/cierzo/log
 apart=$CIERZO_APART
@@ -96,7 +96,7 @@ std::optional<std::int64_t> integer_field(const Json& object, const char* name) 
   const auto field = object.find(name);
   if (field == object.end() || !field->is_number_integer()) return std::nullopt;
   const auto value = field->get<std::int64_t>();
-  if (field->is_number_unsigned() && value < 0) return std::nullopt;  // It does not fit.
+  if (field->is_number_unsigned() && value < 0) return std::nullopt;  // Overflow.
   return value;
 }
 
@@ -123,7 +123,7 @@ std::string last_lines(std::string_view output, bool whole) {
   while (!output.empty() && output.back() == '\n') output.remove_suffix(1);
   if (output.size() > kept) {
     output.remove_prefix(output.size() - kept);
-    // Not in the middle of a character: continuation bytes at the front belong to one cut off.
+    // Drop the continuation bytes of a character that was cut.
     while (!output.empty() && (static_cast<unsigned char>(output.front()) & 0xc0) == 0x80) {
       output.remove_prefix(1);
     }
@@ -160,7 +160,8 @@ std::optional<std::string> command_error(const GuestCommand& command) {
       return "the environment variable " + name + " is longer than 112 KiB";
   }
   if (!text) return "the script or its environment contains a NUL byte or is not UTF-8";
-  // Most are far shorter: no byte becomes more than six in JSON, and a sixth is left for the rest.
+  // Encode only if the limit is within reach: JSON turns a byte into at most six, and a sixth of
+  // the limit covers the wrapper.
   std::size_t bytes = command.script.size() + command.input.size() * 4 / 3;
   for (const auto& [name, value] : command.environment) bytes += name.size() + value.size() + 8;
   if (6 * bytes > request_max / 6 * 5 && exec_request(command, {}).size() > request_max) {
@@ -171,7 +172,7 @@ std::optional<std::string> command_error(const GuestCommand& command) {
 
 namespace {
 
-// What the wrapper is told, and the command's own environment: the guest adds nothing to it.
+// Returns the complete environment: the command's variables and the wrapper's parameters.
 std::map<std::string, std::string> environment_of(const GuestCommand& command,
                                                   std::string_view token) {
   using std::chrono::seconds;
@@ -186,7 +187,7 @@ std::map<std::string, std::string> environment_of(const GuestCommand& command,
   int part = 0;
   for (std::string_view rest = command.script; !rest.empty(); ++part) {
     auto length = std::min(part_size, rest.size());
-    // Not in the middle of a character: each part is a JSON string of its own.
+    // Split between characters, because each part must be a valid JSON string.
     while (length < rest.size() && (static_cast<unsigned char>(rest[length]) & 0xc0) == 0x80) {
       --length;
     }
@@ -211,8 +212,8 @@ std::string exec_request(const GuestCommand& command, std::string_view token) {
   return agent_request("guest-exec", std::move(arguments));
 }
 
-// In braces, so that the shell reads it to its end before it does anything. No value of it is in an
-// argument of a process, which every user of the guest may read.
+// The braces make the shell read all of the input before it runs any. No value appears in process
+// arguments, which every user of the guest can read.
 std::string shell_input(const GuestCommand& command, std::string_view token) {
   std::string text = "{\n";
   for (const auto& [name, value] : environment_of(command, token)) {
@@ -242,8 +243,8 @@ std::optional<ExecStatus> read_status(std::string_view text) {
   ExecStatus status;
   status.exited = answer["exited"] == true;
   if (!status.exited) return status;
-  // Whoever owns the guest may say anything: what no process can end with is no answer. Cut down to
-  // an int, 4294967296 would be a success.
+  // The guest is untrusted, so impossible statuses are rejected. Truncated to an int, 4294967296
+  // would mean success.
   const auto signal = integer_field(answer, "signal");
   const auto code = integer_field(answer, "exitcode");
   if (signal && *signal > 0 && *signal < 128) {

@@ -13,15 +13,15 @@
 namespace cierzo {
 namespace {
 
-// Facts are kept in files of one line: "BOOT DIGEST" and "KIND BOOT DIGEST". A file that is empty
-// or half written (the guest was killed meanwhile) reads as no fact, so the work is done again.
+// The start of every script that records state. Each fact is a file of one line, "BOOT DIGEST" or
+// "KIND BOOT DIGEST". An empty or partial file counts as no fact, so the work is repeated.
 constexpr std::string_view prelude = R"sh(umask 022
 cd /
 [ -d /run/cierzo/roles ] || mkdir -p /run/cierzo/roles || exit 1
 read -r cierzo_boot </proc/sys/kernel/random/boot_id || exit 1
 )sh";
 
-// How the script wants to be run: the words after `#!`, none for a POSIX shell.
+// Returns the quoted words after `#!`, or "" for a POSIX shell.
 std::string interpreter_of(const std::string& text) {
   if (!text.starts_with("#!")) return {};
   std::istringstream in(text.substr(2, text.find_first_of("\r\n") - 2));
@@ -33,8 +33,8 @@ std::string interpreter_of(const std::string& text) {
   return shell_quote(program) + (argument.empty() ? "" : " " + shell_quote(argument));
 }
 
-// Runs the text in a process of its own. It is no operand of || or `if`, because `set -e` has no
-// effect inside those.
+// Runs the text in a process of its own. The result must not be an operand of || or `if`, because
+// `set -e` has no effect there.
 std::string run_text(const std::string& text, const std::string& file) {
   const std::string interpreter = interpreter_of(text);
   if (interpreter.empty()) return "(eval " + shell_quote(text) + ")\n";
@@ -42,17 +42,16 @@ std::string run_text(const std::string& text, const std::string& file) {
          file + "\n";
 }
 
-// An agent that was restarted, or another leader, does not know that a script still runs here: the
-// second run waits for the first, and has nothing to do where the first did the same work. The lock
-// names the last run that had it: its process, and the variable that only this run has in its
-// environment (qemu_agent_protocol.cpp). So it counts only while that process lives: not after a
-// kill, nor because of what the script left behind. (No flock: Debian's busybox has none.)
+// Serializes the scripts of one role, because a restarted agent or a new leader does not know that
+// a script is still running. The second run waits, and exits if the first did the same work. The
+// lock file names its last holder by pid and CIERZO_RUN (qemu_agent_protocol.cpp), so the lock is
+// held only while that very process lives. Debian's busybox has no flock.
 //
-// The lock is never removed and never half written. Who finds the last run ended claims to be the
-// next after *that* run, by `ln`, which only one can; then it looks whether the lock still names
-// that run, and puts its own name there, by `mv`. A claim is removed only after the lock was
-// changed, so whoever gets a claim that was free again sees that. A run that was killed with a
-// claim, and is not the last yet, is followed like any other.
+// The lock file is never removed or partly written. A run that finds the holder dead claims to
+// succeed that holder with `ln`, which only one run can do. It then checks that the lock still
+// names that holder, and replaces it with `mv`. Claims are removed only after the lock has changed,
+// so a run that gets a freed claim notices. A run that was killed with a claim is succeeded like a
+// holder.
 constexpr std::string_view lock_part = R"sh(mine=$lock.new.$$
 name_in() {
   name=
@@ -120,20 +119,20 @@ std::string first_line(std::string_view kind, std::string_view role, std::string
   return line + "\n";
 }
 
-// As it is written down: "f-node-2 node 10.0.0.12 2".
+// Formats a member for its record: "f-node-2 node 10.0.0.12 2".
 std::string words_of(const Member& member) {
   return member.name.value + " " + member.role.value + " " + member.address + " " +
          std::to_string(member.index);
 }
 
-// What is done before and after the text of each kind of script.
+// The shell code before and after the text of one kind of script.
 struct Around {
   std::string_view before, after;
 };
 
-// Where systemd looks after services all that the guest agent has begun ends with it, also when a
-// package brings a new one. What a start leaves behind is to live on: it gets a scope of its own,
-// together with the `timeout` above it. Where there is none to be had it runs all the same.
+// Moves a start script, with its parent `timeout`, into a systemd scope of its own. Otherwise its
+// daemons would die whenever the guest agent restarts, for example in a package upgrade. If no
+// scope can be created, the script still runs.
 constexpr std::string_view scope_part = R"sh(if [ -d /run/systemd/system ]; then
   read -r up rest </proc/uptime
   scope=cierzo-${fact##*/}-$$-${up%.*}.scope
@@ -148,8 +147,8 @@ constexpr std::string_view scope_part = R"sh(if [ -d /run/systemd/system ]; then
 fi
 )sh";
 
-// From here on it is not stopped or drained any more, whatever comes of it. What it says about
-// itself counts when it has worked: only root reads it, since it may be a secret.
+// A start clears the stopped or drained state, even if it fails. Its outputs count only after
+// success. Only root can read them, because they may be secrets.
 constexpr Around around_start{
     R"sh([ -f "$fact" ] && read -r kind rest <"$fact" && [ "$kind" != start ] && : >"$fact"
 (umask 077; mkdir -p /run/cierzo/outputs && : >"$said.new") || exit 1
@@ -177,7 +176,8 @@ printf '%s\n' "start $cierzo_boot $inputs" >"$fact"
 constexpr Around around_stop{"", R"sh(printf '%s\n' "stop $cierzo_boot $inputs" >"$fact"
 )sh"};
 
-// It is not started any more: its checks end, and where it is wanted again it is started again.
+// A drain clears the started state: health checks end, and the role needs a new start to serve
+// again.
 constexpr Around around_drain{R"sh(read -r since rest </proc/uptime
 since=${since%%.*}
 if [ -f "$fact" ] && read -r kind when asked <"$fact" && [ "$when" = "$cierzo_boot" ]; then
@@ -188,7 +188,7 @@ printf '%s\n' "drain $cierzo_boot $since" >"$fact" || exit 1
                               R"sh(printf '%s\n' "drained $cierzo_boot $since" >"$fact"
 )sh"};
 
-// Written down before it is tried: what half of a join has made is undone by `leave` as well.
+// A join is recorded before it runs, so that `leave` also undoes a partial join.
 constexpr Around around_join{R"sh(keep() {
   printf '%s\n' "$cierzo_boot $1 $member" >"$folder/.new" && mv -f "$folder/.new" "$folder/$name"
 }
@@ -198,7 +198,8 @@ mkdir -p "$folder" && keep - || exit 1
                              R"sh(keep "$inputs"
 )sh"};
 
-// Likewise: half of a leave may have given the member's work to others, so its join counts no more.
+// A leave invalidates the join first, because a partial leave may have reassigned the member's
+// work.
 constexpr Around around_leave{R"sh(folder=/var/lib/cierzo/members/$role
 if [ -f "$folder/$name" ]; then
   printf '%s\n' "$cierzo_boot - $member" >"$folder/.new" &&
@@ -230,7 +231,7 @@ std::string lower(std::string text) {
   return text;
 }
 
-// Finds $dev, gives it $address/$prefix and the route.
+// Finds $dev, and gives it $address/$prefix and the default route.
 constexpr std::string_view network_part = R"sh(
 dev=
 devices=
@@ -265,9 +266,8 @@ if [ -n "$gateway" ]; then
 fi
 )sh";
 
-// Until its last stage has ended it may still install what the roles need, and it writes /etc/hosts
-// at each boot. Whoever asks again waits on; what is asked only now and then may be undone
-// meanwhile.
+// Waits for cloud-init, which may still be installing packages and rewrites /etc/hosts at each
+// boot. After a timeout, the next attempt continues to wait.
 constexpr std::string_view cloud_init_part = R"sh(
 if ! command -v cloud-init >/dev/null; then
   echo "cloud-init is not installed in this image; set \`network: agent\` in the manifest"
@@ -381,7 +381,7 @@ std::string check_script(const RoleCheck& check) { return watching_script("check
 std::string metrics_script(const RoleCheck& metrics) { return watching_script("metrics", metrics); }
 
 std::string probe_script() {
-  // The boot id comes last: of long outputs the last lines are kept, and without it nothing counts.
+  // The boot ID comes last, because long output is cut at the front and is void without the ID.
   return first_line("probe", "", "") + R"sh(read -r boot </proc/sys/kernel/random/boot_id || exit 1
 read -r up rest </proc/uptime
 for record in /var/lib/cierzo/members/*/*; do
@@ -409,7 +409,7 @@ echo "boot $boot"
 
 namespace {
 
-// Digits, as many as a number of seconds can have; none otherwise.
+// Parses a non-negative decimal int.
 std::optional<int> whole_number(const std::string& text) {
   int value = 0;
   const char* const end = text.data() + text.size();
@@ -418,8 +418,7 @@ std::optional<int> whole_number(const std::string& text) {
   return value;
 }
 
-// A guest is not trusted: what it says travels in the report of its host, which must not be refused
-// for it.
+// Validates a word from the untrusted guest. It goes into the host's report, which must stay valid.
 bool is_plain(const std::string& word) {
   constexpr std::size_t word_max = 128;
   constexpr std::string_view others = "-_.:";
@@ -456,8 +455,8 @@ void read_fact(const std::vector<std::string>& words, ProbeResult& knowledge) {
   }
 }
 
-// "output ROLE KEY=VALUE", the value being the rest of the line as it is. Of what a guest says more
-// than its start may have said is not believed.
+// Parses "output ROLE KEY=VALUE", where the value is the rest of the line. Outputs beyond the
+// limits of a start script are ignored.
 void read_output(const std::string& line, ProbeResult& knowledge) {
   const std::size_t role = line.find(' ') + 1;
   const std::size_t key = line.find(' ', role) + 1;
@@ -495,7 +494,7 @@ ProbeResult read_probe(std::string_view printed) {
     const std::vector<std::string> words{std::istream_iterator<std::string>(in), {}};
     if (!words.empty()) read_fact(words, knowledge);
   }
-  if (knowledge.boot.empty()) return {};  // Not a probe's, or cut short: it says nothing.
+  if (knowledge.boot.empty()) return {};  // The text is truncated or not a probe's.
   return knowledge;
 }
 

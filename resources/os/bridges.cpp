@@ -14,7 +14,7 @@ namespace cierzo {
 namespace {
 
 bool has(const std::string& interface, const char* what) {
-  std::error_code ignored;  // What is not there has nothing.
+  std::error_code ignored;  // An error counts as "no".
   return std::filesystem::exists("/sys/class/net/" + interface + "/" + what, ignored);
 }
 

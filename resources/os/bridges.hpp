@@ -1,4 +1,4 @@
-// The host's bridges, and what guests have on them.
+// The host's network bridges, and the VM interfaces attached to them.
 #pragma once
 #include <string>
 
@@ -6,12 +6,12 @@
 
 namespace cierzo {
 
-// Is there an interface of that name? An Open vSwitch has one, too.
+// True when the host has an interface of that name. An Open vSwitch bridge has one too.
 [[nodiscard]] bool is_interface(const std::string& name);
 
-// True: the interface was on no bridge, and is on its own again. Whoever makes a bridge anew, as
-// `systemctl restart networking` does, leaves guests without a network that notice nothing of it;
-// libvirt mends that only when it starts itself.
+// Reattaches an interface that is on no bridge, and returns true if it did. Recreating a bridge, as
+// `systemctl restart networking` does, silently disconnects its VMs. libvirt repairs that only when
+// it starts.
 [[nodiscard]] bool attach_to_bridge(const BridgePort& plug);
 
 }  // namespace cierzo

@@ -1,4 +1,5 @@
-// The exception inside a provider: the world said no. It leaves the provider as an Outcome.
+// The exception with which a driver reports a failure internally. It leaves the driver as an
+// Outcome.
 #pragma once
 #include <exception>
 #include <string>
@@ -18,7 +19,7 @@ struct Refused {
 
 [[noreturn]] inline void refuse(std::string text) { refuse(FailureKind::other, std::move(text)); }
 
-// Where exceptions end.
+// Runs `work` and converts its exceptions into an Outcome.
 template <class Call>
 Outcome guarded(Call work) {
   try {

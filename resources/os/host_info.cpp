@@ -22,7 +22,7 @@ std::uint64_t memory_available_kib() {
 Processor host_processor() {
   Processor found;
   std::ifstream in("/proc/cpuinfo");
-  for (std::string line; std::getline(in, line) && !line.empty();) {  // Of the first of them.
+  for (std::string line; std::getline(in, line) && !line.empty();) {  // The first CPU only.
     const std::size_t colon = line.find(": ");
     if (colon == std::string::npos) continue;
     const std::string value = line.substr(colon + 2);

@@ -1,4 +1,4 @@
-// What the machine is and has, as its kernel says it.
+// Facts about this host, mostly from its kernel.
 #pragma once
 #include <cstdint>
 #include <set>
@@ -6,21 +6,21 @@
 
 namespace cierzo {
 
-// Memory that could be given away now.
+// MemAvailable of /proc/meminfo, or 0 if it cannot be read.
 [[nodiscard]] std::uint64_t memory_available_kib();
 
-// What a guest relies on that was given the host's own processor.
+// The CPU properties on which a guest with host-passthrough depends.
 struct Processor {
   std::string kind;  // Vendor, family and model.
   std::set<std::string> flags;
 };
 [[nodiscard]] Processor host_processor();
 
-// The socket of the daemon behind that URI: another host's daemon speaks to it when a domain comes
-// from there. Of a host with one daemon for each kind of hypervisor it is QEMU's.
+// Returns the socket of the libvirt daemon behind the URI, to which the source of a live migration
+// connects. With modular daemons it is the socket of virtqemud.
 [[nodiscard]] std::string hypervisor_socket(const std::string& uri);
 
-// What `auto` comes to on this machine: "kvm" or "qemu".
+// Resolves `auto` for this host to "kvm" or "qemu".
 [[nodiscard]] std::string detect_virtualization();
 
 }  // namespace cierzo

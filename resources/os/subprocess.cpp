@@ -33,9 +33,8 @@ bool is_over(int cancel_fd) {
   return poll(&asked, 1, 0) > 0;
 }
 
-// What it prints, until it has ended; what is left in the pipe then is read as well. False: the
-// time was over first. Somebody that it has started may hold the pipe for longer: nobody waits for
-// that.
+// Collects the output until the program has ended and the pipe is empty. Returns false on a timeout
+// or cancellation. It does not wait for children that still hold the pipe.
 bool follow(int process, int output_end, Time until, int cancel_fd, std::string& output) {
   std::array<char, 1024> buffer{};
   std::array<pollfd, 3> waiting{
@@ -45,18 +44,18 @@ bool follow(int process, int output_end, Time until, int cancel_fd, std::string&
     if (left <= 0) return false;
     if (poll(waiting.data(), waiting.size(), static_cast<int>(left)) <= 0) continue;
     if (waiting[2].revents != 0) return false;
-    if (waiting[0].revents == 0) return true;  // Only the other: it has ended, and all is read.
+    if (waiting[0].revents == 0) return true;  // The program has ended, and the pipe is empty.
     const auto got = read(output_end, buffer.data(), buffer.size());
     if (got < 0 && errno == EINTR) continue;
-    if (got <= 0) waiting[0].fd = -1;  // Closed; it may go on without.
+    if (got <= 0) waiting[0].fd = -1;  // The program may run on with its output closed.
     const auto room = output_max - std::min(output_max, output.size());
     output.append(buffer.data(),
                   std::min(room, static_cast<std::size_t>(std::max<ssize_t>(got, 0))));
   }
 }
 
-// The program's standard input, in memory: it may be read or not, nobody waits for that. Secrets
-// are in it, so it is on no disk.
+// Puts the standard input into a memory file: it may contain secrets, and unlike a pipe the file
+// never blocks the writer.
 UniqueFd input_of(const std::string& text) {
   UniqueFd file(memfd_create("input", MFD_CLOEXEC));
   const auto size = static_cast<ssize_t>(text.size());
@@ -71,8 +70,8 @@ std::vector<char*> pointers(const std::vector<std::string>& words) {
   return made;
 }
 
-// In a group of its own, with the signals of a fresh process, and no descriptor of ours but the
-// three.
+// Starts the program in its own process group, with default signals and only the standard
+// descriptors.
 int spawn(pid_t& pid, int in, int out, const std::vector<std::string>& words,
           const std::vector<std::string>& environment) {
   posix_spawn_file_actions_t actions;
@@ -127,7 +126,7 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
     end.timed_out = true;
     end.output = is_over(options.cancel_fd) ? "killed because the agent is stopping" : "timed out";
   }
-  // Before it is reaped: its number is nobody else's yet. What it has left behind goes as well.
+  // Kill the whole group before reaping, while the pid cannot be reused.
   kill(-pid, SIGKILL);
   int status = 0;
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {

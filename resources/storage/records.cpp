@@ -110,7 +110,7 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
 }
 
 void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecord& record) const {
-  // While the host of a newer VM is silent, a disk on another host may be out of date.
+  // While the host of a newer VM is unreachable, a disk on another host may be out of date.
   const HostId writer = record.next_host != nobody ? record.next_host
                         : record.abandoned         ? nobody
                                                    : record.host;
@@ -131,7 +131,7 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
     record.abandoned = false;
   }
   for (const Observed* seen : reports) {
-    // Without a stored record, nobody has noted these steps before they were taken.
+    // Without a stored record, these steps were not written ahead.
     if (stored || seen->incarnation < record.incarnation || is_being_erased(cluster_, *seen))
       continue;
     if (seen->leave.state == Leave::State::left) record.next_host = seen->leave.to;
@@ -141,7 +141,7 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
   const HostView* host = index_.host(record.host);
   if (host == nullptr) return;
   // A VM that runs with another template or image does not have the declared disks. The last report
-  // of a silent host must not bring back storage that an administrator has given up.
+  // of an unreachable host must not bring back storage that an administrator has given up.
   const bool has_declared_disks = newest && newest->host == record.host &&
                                   (!stored || newest->presence == Presence::present) &&
                                   (newest->presence == Presence::absent ||
@@ -173,7 +173,7 @@ void DiskRecords::end_finished_steps(DiskRecord& record) const {
   if (record.host == nobody) record.storage.clear();
 }
 
-// The record of an instance that is not wanted lasts as long as the data that it points to.
+// The record of a surplus instance lasts as long as the data that it points to.
 DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
   record.restore.clear();
   record.restore_host = nobody;

@@ -10,9 +10,9 @@
 
 namespace cierzo {
 
-// The records as they are now; the catalog may be behind. The world and its index must outlive this
-// object, and instances must be the world's. Records are computed on first use, so one object
-// belongs to one thread.
+// The current records, which may be ahead of the catalog. The cluster state and its index must
+// outlive this object, and instances must come from that state. Records are computed on first use,
+// so the object is not thread-safe.
 class DiskRecords {
  public:
   DiskRecords(const ClusterState& cluster, const StateIndex& index)

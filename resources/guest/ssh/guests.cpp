@@ -25,11 +25,11 @@ using namespace std::chrono_literals;
 using std::chrono::steady_clock;
 
 constexpr auto answer_limit = 1s, start_limit = 5s, power_off_limit = 1s;
-constexpr auto connect_limit = 15s;  // In all: an emulated guest may need seconds for its part.
-constexpr std::size_t host_keys_max = 4;  // Of the last disks: an image may be gone back to.
+constexpr auto connect_limit = 15s;  // In total; an emulated guest may need several seconds.
+constexpr std::size_t host_keys_max = 4;  // One per recent disk, since a rollback reuses a disk.
 
-// The user's own shell reads this, whichever it is. What a login has in its environment is not for
-// scripts.
+// Returns the command for the user's login shell, whichever shell that is. It starts /bin/sh as
+// root, without the login's environment.
 std::string shell_of(const std::string& user) {
   const std::string shell =
       "env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin /bin/sh -s";
@@ -51,13 +51,13 @@ std::string new_token() {
 
 struct SshGuests::Guest {
   std::timed_mutex mutex;
-  // As prepare() has noted it.
+  // The login that prepare() recorded.
   std::string address, user, disk, private_key;
-  // The connection; what follows is of it.
+  // The connection and its state.
   std::unique_ptr<SshSession> link;
   std::string machine;
   Until begun;
-  std::int64_t question = 0;  // What asks it which machine it is; 0: not yet.
+  std::int64_t question = 0;  // The command that reads the VM's UUID; 0 before it starts.
   bool is_proven = false;
 };
 
@@ -119,10 +119,10 @@ std::shared_ptr<SshGuests::Guest> SshGuests::find(const InstanceName& name) {
 
 bool SshGuests::has(const InstanceName& name) { return find(name) != nullptr; }
 
-// Goes on where the last call has left it. Throws where it needs more time.
+// Continues to connect from where the last call stopped. Throws if it needs more time.
 void SshGuests::connect(const InstanceName& name, Guest& guest, const std::string& machine,
                         Until until) {
-  if (guest.machine != machine) guest.link.reset();  // Of the domain there was before.
+  if (guest.machine != machine) guest.link.reset();  // It led to the previous VM.
   const std::string known_path = folder_ + "/" + name.value + ".hostkeys";
   if (!guest.link) {
     SshTarget target{guest.address, guest.user, guest.private_key, {}, known_path};
@@ -145,7 +145,7 @@ void SshGuests::connect(const InstanceName& name, Guest& guest, const std::strin
          "ssh to " + guest.address + ": no response yet; check that this host can reach the VM");
 }
 
-// Its host key is kept once it has proven to be the machine that is meant.
+// Checks the guest's UUID, and records its host key if the UUID matches.
 void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
   if (guest.question == 0) {
     guest.question =
@@ -177,8 +177,8 @@ void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
   write_whole_file(path, text);
 }
 
-// A connection that has failed is given up, with the commands on it; one that is only slow or full
-// is not.
+// Runs `work` on a verified connection. A failed connection is closed with its commands, but one
+// that is only slow or full is kept.
 template <class Call>
 void SshGuests::with(const InstanceName& name, const std::string& machine, Until until, Call work) {
   const auto guest = find(name);
@@ -228,7 +228,7 @@ GuestProgress SshGuests::progress(const InstanceName& name, const GuestHandle& h
   }
 }
 
-// Busybox's `date` knows no parts of a second.
+// The second command is for busybox's `date`, which does not accept fractions of a second.
 void SshGuests::set_clock(const InstanceName& name, const std::string& machine) {
   const Until until = steady_clock::now() + start_limit;
   with(name, machine, until, [&](Guest& guest) {
@@ -256,7 +256,7 @@ void SshGuests::request_power_off(const InstanceName& name, const std::string& m
                               "{ poweroff || shutdown -h now; } >/dev/null 2>&1 </dev/null\n",
                               until);
     });
-  } catch (const Refused&) {  // The power button is pressed as well.
+  } catch (const Refused&) {  // The caller also presses the ACPI power button.
   }
 }
 

@@ -1,16 +1,14 @@
-// Commands in guests that have an sshd and no guest agent: `channel: ssh`.
+// Runs commands over SSH in guests without a guest agent (`channel: ssh`).
 //
-// How to get into a guest is known to the host that runs it, in files that root alone may read, so
-// an agent that is restarted goes on, and no leader needs to know it:
+// The VM's host keeps the logins in root-only files. They survive a restart of the agent, and the
+// leader does not need them:
+// - NAME: the address, user and disk ID, then the private key if the manifest gives one.
+// - NAME.hostkeys: the host key that each recent disk presented at its first boot.
+// - host.key: this host's own private key, created on first use.
 //
-//   NAME            address, user and disk; then the private key, where the manifest gives one
-//   NAME.hostkeys   the host key that each of its last disks has shown at its first boot
-//   host.key        this host's own private key, made when it is first needed
-//
-// A guest is believed when it has the host key of its disk, and says that it is the machine that
-// its domain is (the UUID that the hypervisor gives it, made with secret()): addresses are taken
-// over by replacements, or by whoever answers first, and images may be copied with their host keys.
-// Any thread; all waiting is bounded.
+// A guest is trusted when it has the host key of its disk and reports the UUID of its VM, which is
+// derived from secret(). Both are needed: another system can take over the address, and images may
+// be copied with their host keys. Any thread may call, and all waits are bounded.
 #pragma once
 #include <map>
 #include <memory>
@@ -30,27 +28,27 @@ class SshGuests {
   SshGuests& operator=(const SshGuests&) = delete;
   ~SshGuests();
 
-  // The public key that the guest has to let in. Throws Refused.
+  // Returns the public key that the guest must authorize. Throws Refused.
   [[nodiscard]] std::string public_key(const Ssh& ssh);
-  // For the UUID of their domains, which a guest proves with who it is. The same for ever, and
-  // nobody else's. Throws Refused.
+  // Returns this host's permanent secret, which makes the UUIDs of its VMs unguessable. Throws
+  // Refused.
   [[nodiscard]] std::string secret();
-  // To be called before its domain is started, on the disk of that id: notes how to get into it, or
-  // that it is not by ssh. Throws Refused.
+  // Records the login of a VM, or that it does not use SSH. Call it before the VM starts on that
+  // disk. Throws Refused.
   void prepare(const Instance& instance, const std::string& disk_id);
-  // Its disk is removed.
+  // Deletes the login and the host keys. Call it when the disk is removed.
   void forget(const InstanceName& name);
 
   [[nodiscard]] bool has(const InstanceName& name);
 
-  // The operations behind SshChannel, for a guest that has() knows. They throw Refused. `machine`
-  // is the UUID of the guest's VM.
+  // The operations behind SshChannel, for a guest that has() knows. They throw Refused. `uuid` is
+  // that of the guest's VM.
   void answer(const InstanceName& name, const std::string& machine);
   [[nodiscard]] GuestHandle start(const InstanceName& name, const std::string& machine,
                                   const GuestCommand& command);
   [[nodiscard]] GuestProgress progress(const InstanceName& name, const GuestHandle& handle);
   void set_clock(const InstanceName& name, const std::string& machine);
-  // Does not say whether it heard.
+  // Reports no result.
   void request_power_off(const InstanceName& name, const std::string& machine);
 
  private:
@@ -64,7 +62,7 @@ class SshGuests {
 
   const std::string folder_;
   std::mutex mutex_;
-  // As far as they were asked for; null: it is got into otherwise.
+  // A cache of the login files. Null means that the guest does not use SSH.
   std::map<InstanceName, std::shared_ptr<Guest>> guests_;
 };
 

@@ -26,9 +26,9 @@ using namespace std::chrono_literals;
 using std::chrono::steady_clock;
 
 constexpr std::uint16_t port = 22;
-constexpr auto look_again = 20ms;  // libssh may hold what the socket has no more.
+constexpr auto look_again = 20ms;  // libssh may have buffered data while the socket is idle.
 constexpr std::size_t commands_max = 64;
-constexpr auto forgotten_after = 60s;  // Whoever has started a command asks far more often.
+constexpr auto forgotten_after = 60s;  // Callers poll their commands far more often.
 
 template <auto free>
 struct Free {
@@ -65,8 +65,8 @@ Key read_key(const std::string& text) {
   return Key(key);
 }
 
-// A guest has keys of several kinds and shows the one that is asked for first: the kind that is
-// known. The others come after it, so that a guest without it is told by the key it has.
+// Lists the host key algorithms, with that of the known key first, because a guest presents the
+// first that it has. The others follow, so that a changed key is reported as such.
 std::string wanted_kinds(const std::string& known) {
   const std::string all =
       "ssh-ed25519,ecdsa-sha2-nistp256,ecdsa-sha2-nistp384,ecdsa-sha2-nistp521,"
@@ -102,7 +102,7 @@ struct SshSession::State {
   [[noreturn]] void lost() const {
     refuse(FailureKind::unreachable, where() + ": " + readable(ssh_get_error(session.get())));
   }
-  // Until the socket is ready, or libssh should be asked in any case. False: the time is over.
+  // Waits until the socket is ready or poll_interval has passed. Returns false after the deadline.
   [[nodiscard]] bool wait(Until until) const {
     const auto left = until - steady_clock::now();
     if (left <= 0ms) return false;
@@ -127,7 +127,7 @@ struct SshSession::State {
   const SshTarget target;
   Stage stage = Stage::begin;
   int file = -1;
-  bool owns_file = true;  // Until libssh has it, which closes it: twice would be another's.
+  bool owns_file = true;  // libssh takes over the descriptor, which must not be closed twice.
   Session session;
   Key key;
   std::string host_key;
@@ -169,7 +169,7 @@ void SshSession::State::greet() {
     }
   };
   const bool no = false;
-  set(SSH_OPTIONS_PROCESS_CONFIG, &no);  // What root has in ~/.ssh/config is not for guests.
+  set(SSH_OPTIONS_PROCESS_CONFIG, &no);  // Ignore root's ~/.ssh/config.
   set(SSH_OPTIONS_HOST, target.address.c_str());
   set(SSH_OPTIONS_USER, target.user.c_str());
   set(SSH_OPTIONS_HOSTKEYS, wanted_kinds(target.host_key).c_str());
@@ -214,7 +214,7 @@ bool SshSession::connect(Until until) {
     const int answer = ssh_connect(it.session.get());
     if (answer == SSH_ERROR) it.lost();
     if (answer == SSH_OK) {
-      it.look_at_host_key();  // Before anything is said that is not for everybody.
+      it.look_at_host_key();  // Before any credentials are sent.
       it.key = read_key(it.target.private_key);
       it.stage = Stage::proving;
     } else if (!it.wait(until)) {
@@ -236,7 +236,8 @@ bool SshSession::connect(Until until) {
   return true;
 }
 
-// An sshd takes but some channels at once (MaxSessions, 10): then one that ends makes place.
+// Opens a channel. If sshd is at its limit (MaxSessions, 10 by default), waits for a command to
+// end.
 Channel SshSession::State::open(Until until) {
   for (;;) {
     Channel channel(ssh_channel_new(session.get()));
@@ -288,7 +289,7 @@ std::int64_t SshSession::start(const std::string& command, const std::string& in
 void SshSession::State::read(Command& command, bool errors) const {
   std::string& kept = errors ? command.output.errors : command.output.output;
   std::array<char, 16 * 1024> part{};
-  // So much at most in one call: a guest that prints for ever must not hold up who looks.
+  // The limit keeps a guest that prints without end from blocking the caller.
   for (std::size_t total = 0; total < ssh_output_max;) {
     const int count = ssh_channel_read_nonblocking(command.channel.get(), part.data(), part.size(),
                                                    errors ? 1 : 0);
@@ -299,15 +300,15 @@ void SshSession::State::read(Command& command, bool errors) const {
   }
 }
 
-// Reads what there is. One that has ended gives its channel back, which sshd counts until then.
+// Reads the available output. Closes the channel of a finished command, since sshd counts it.
 void SshSession::State::gather(Command& command) const {
   if (command.output.ended) return;
   read(command, false);
   read(command, true);
   const ssh_channel channel = command.channel.get();
-  const int status = ssh_channel_get_exit_status(channel);  // Does not wait: nothing here does.
+  const int status = ssh_channel_get_exit_status(channel);  // Does not block.
   const bool drained = ssh_channel_poll(channel, 0) <= 0 && ssh_channel_poll(channel, 1) <= 0;
-  // Closed without a status: by a signal, or with the whole connection.
+  // A channel closes without a status after a signal, or with the connection.
   const bool ended =
       status >= 0 ? ssh_channel_is_eof(channel) != 0 : ssh_channel_is_closed(channel) != 0;
   if ((!ended || status < 0) && ssh_is_connected(session.get()) == 0) lost();

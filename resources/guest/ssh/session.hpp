@@ -1,7 +1,7 @@
-// One connection to one guest's sshd, kept open: a check costs a channel of it, no new handshake.
+// A persistent connection to one guest's sshd, so that a health check needs no new handshake.
 //
-// Nothing of libssh is in this header; session.cpp is its gate file. No call waits beyond the time
-// it is given, whatever the other side does. Not thread-safe: whoever has it has a mutex, too.
+// Only session.cpp includes libssh. No call waits past its deadline, whatever the guest does. The
+// class is not thread-safe.
 #pragma once
 #include <chrono>
 #include <cstdint>
@@ -15,15 +15,15 @@ using Until = std::chrono::steady_clock::time_point;
 struct SshTarget {
   std::string address;  // IPv4
   std::string user;
-  std::string private_key;  // As ssh-keygen writes it.
-  std::string host_key;     // That it must have, "ssh-ed25519 AAAA..."; empty: it is not known yet.
-  std::string host_key_from{};  // The file that says so, for people.
+  std::string private_key;  // In the format of ssh-keygen.
+  std::string host_key;     // The expected key, "ssh-ed25519 AAAA..."; empty if not yet known.
+  std::string host_key_from{};  // The file with that key, for error messages.
 };
 
-// Of a command; what is beyond ssh_output_max of either is thrown away.
+// The output of a command. Each stream is truncated to ssh_output_max.
 struct SshOutput {
   bool ended = false;
-  int exit_code = 0;  // 137 where a signal ended it.
+  int exit_code = 0;  // 137 if a signal ended it.
   std::string output, errors;
 };
 inline constexpr std::size_t ssh_output_max = 1024 * 1024;  // bytes
@@ -35,21 +35,21 @@ class SshSession {
   SshSession& operator=(const SshSession&) = delete;
   ~SshSession();
 
-  // Goes on with connecting, where the last call has left it. False: it needs more time. Throws
-  // Refused and is of no use any more: `unreachable` where nobody answers, `other` where the host
-  // key is another one, or the user and key are not accepted.
+  // Continues to connect from where the last call stopped, and returns false if it needs more time.
+  // Throws Refused, after which the session is unusable: `unreachable` if the guest does not
+  // respond, `other` if the host key differs or the login is denied.
   [[nodiscard]] bool connect(Until until);
-  // Its host key; known once it is connected.
+  // The guest's host key, once connected.
   [[nodiscard]] const std::string& host_key() const;
 
-  // Runs a command of the user's shell, with that on its standard input. Its number is no other
-  // command's of this process. Throws Refused; one that was not taken in time may run all the same.
+  // Runs a command in the user's shell with that standard input, and returns a number that is
+  // unique in this process. Throws Refused. After a timeout the command may still run.
   [[nodiscard]] std::int64_t start(const std::string& command, const std::string& input,
                                    Until until);
-  // What it has printed by now; an end is told once. Throws Refused: `not_found` where it is not
-  // known here, `unreachable` where the connection is gone.
+  // Returns the output once the command has ended, and then forgets the command. Throws Refused:
+  // `not_found` for an unknown command, `unreachable` if the connection is lost.
   [[nodiscard]] SshOutput look(std::int64_t command);
-  // The same, once it has ended or the time is over.
+  // Like poll_command(), but waits for the command's end or the deadline.
   [[nodiscard]] SshOutput wait(std::int64_t command, Until until);
 
   struct State;
@@ -59,7 +59,7 @@ class SshSession {
 };
 
 struct SshKey {
-  std::string private_key;  // As ssh-keygen writes it.
+  std::string private_key;  // In the format of ssh-keygen.
   std::string public_key;   // "ssh-ed25519 AAAA..."
 };
 // Throws Refused.

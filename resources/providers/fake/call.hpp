@@ -8,14 +8,14 @@
 
 namespace cierzo {
 
-// Around every call of a simulated provider: the mutex, what is due, a failure that was ordered;
-// and the events afterwards, when the listener may call back.
+// Locks the host, advances it to the current time and applies an injected failure. Delivers the
+// events after unlocking, so that the listener may call back.
 class FakeProvider::Call {
  public:
   explicit Call(FakeProvider& provider, const std::string& call = {}, const std::string& about = {})
       : provider_(provider), lock_(provider.mutex_) {
     provider_.settle();
-    if (call.empty()) return;  // Something that befalls the host.
+    if (call.empty()) return;  // A test's own call, not a driver's.
     if (!provider_.hypervisor_answers_) {
       failure_ = {FailureKind::unreachable, "there is no connection to libvirtd"};
       return;

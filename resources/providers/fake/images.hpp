@@ -1,5 +1,5 @@
-// The images of a simulated host. Each has one file, all of whose bytes are the first letter of its
-// digest: enough to see whether the right one came, and whole.
+// The images of a fake host. Each is one file that repeats the first letter of its digest, which is
+// enough to detect a wrong or incomplete copy.
 #pragma once
 #include <map>
 #include <mutex>
@@ -11,7 +11,7 @@ namespace cierzo {
 
 class FakeImageStore : public ImageStore {
  public:
-  // Name or path -> digest; each is so long.
+  // `images` maps names or paths to digests. Each image has the size `bytes`.
   FakeImageStore(std::map<std::string, std::string> images, std::uint64_t bytes)
       : images_(std::move(images)), bytes_(bytes) {}
 
@@ -20,7 +20,7 @@ class FakeImageStore : public ImageStore {
   [[nodiscard]] std::map<std::string, ImageContent> contents() const;
 
   void set(std::map<std::string, std::string> images);
-  void set_corrupt(bool is);  // What is read of them is not what they should have.
+  void set_corrupt(bool is);  // Reads return wrong bytes.
 
   [[nodiscard]] ImageInventory list() const override { return {all(), contents(), false}; }
   // All hosts have mounted /shared/, and every file below it exists.

@@ -89,7 +89,7 @@ void FakeMigration::fail(Transfer& migration, Outcome outcome) {
 }
 
 void FakeMigration::settle() {
-  std::erase_if(host_.vms_, [&](const auto& entry) {  // The other end of what is broken.
+  std::erase_if(host_.vms_, [&](const auto& entry) {  // Incoming VMs whose migration failed.
     const bool stale = entry.second.arrival == Arrival::coming && !*entry.second.flows;
     if (stale) host_.remember(What::stopped, entry.first);
     return stale;
@@ -107,7 +107,7 @@ void FakeMigration::settle() {
       fail(migration, {FailureKind::unreachable, "the migration tunnel failed"});
       continue;
     }
-    if (vm->stopped) continue;  // It sends nothing.
+    if (vm->stopped) continue;  // A stopped process sends nothing.
     const auto part = static_cast<double>((now - migration.begun).count()) /
                       static_cast<double>((migration.ends - migration.begun).count());
     migration.progress.done = static_cast<std::uint64_t>(
@@ -121,7 +121,7 @@ void FakeMigration::hand_over(const InstanceName& name, Transfer& migration, Fak
   const Outcome arrived = there.end_arrival(
       name, host_.vms_.at(name), host_.now_(),
       disk == host_.disks_.overlays.end() ? std::vector<std::uint64_t>{} : disk->second.data);
-  if (arrived.kind == FailureKind::timeout) return;  // It is waited for.
+  if (arrived.kind == FailureKind::timeout) return;  // Try again later.
   if (!arrived.ok()) return fail(migration, arrived);
   if (auto& ordered = host_.failures_["hand_over"]; !ordered.empty()) {
     there.note_outrun(name);
@@ -140,7 +140,7 @@ void FakeMigration::lose_power() {
   migrations_.clear();
 }
 
-// ---- At the other host, while this one holds its own mutex.
+// ---- Calls on the destination, while the source holds its own mutex
 
 Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
                                      const std::shared_ptr<bool>& flows) {

@@ -22,7 +22,7 @@ class FakeMigration : public Migration {
   void abort(const InstanceName& name) override;
 
   // The host calls these two with its mutex held.
-  void settle();  // Carries out what is due by now.
+  void settle();  // Advances the migrations to the current time.
   void lose_power();
 
  private:
@@ -32,7 +32,7 @@ class FakeMigration : public Migration {
     Incarnation copy;
     std::string way;
     Time begun{}, ends{};
-    std::shared_ptr<bool> flows;  // False: it is over.
+    std::shared_ptr<bool> flows;  // False once the migration has ended.
     MigrationProgress progress;
   };
 

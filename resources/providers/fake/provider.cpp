@@ -125,7 +125,7 @@ void FakeProvider::remember(What what, const InstanceName& name, const Incarnati
   events_.push_back({what, name, incarnation});
 }
 
-// ---- Looking
+// ---- Queries
 
 FakeProvider::Vm* FakeProvider::find(const InstanceName& name) {
   const auto found = vms_.find(name);
@@ -228,7 +228,7 @@ Outcome FakeProvider::find_process(const InstanceName& name, const Incarnation& 
   return outcome;
 }
 
-// What a stopped process is asked waits in its socket: it happens once the process goes on.
+// A request to a stopped process waits in its socket, and takes effect when the process continues.
 Outcome FakeProvider::run(const InstanceName& name, const Incarnation& incarnation) {
   const Call call(*this, "run", name.value);
   if (call.failed()) return call.failure();
@@ -285,7 +285,7 @@ Outcome FakeProvider::shutdown(const InstanceName& name, const Incarnation& inca
 Outcome FakeProvider::destroy(const InstanceName& name, const Incarnation& incarnation) {
   const Call call(*this, "destroy", name.value);
   if (call.failed()) return call.failure();
-  Outcome nobody;  // A VM that is not there is success.
+  Outcome nobody;  // Destroying an absent VM succeeds.
   if (find(name, incarnation, nobody) == nullptr) return {};
   vms_.erase(name);
   remember(What::stopped, name);
@@ -419,7 +419,7 @@ GuestProgress FakeProvider::command_progress(const InstanceName& name, const Gue
   progress.exit_code = command.result.exit_code;
   progress.last_lines = last_lines(command.result.output, handle.whole);
   if (handle.separate_streams) progress.output = command.result.output + command.command.input;
-  vm->guest.commands.erase(handle.pid);  // The guest agent, too, says it once.
+  vm->guest.commands.erase(handle.pid);  // The real guest agent also reports the end only once.
   return progress;
 }
 
@@ -464,7 +464,7 @@ void FakeProvider::listen(std::function<void(VmEvent)> listener) {
   listener_ = std::move(listener);
 }
 
-// ---- What befalls the host
+// ---- Fault injection
 
 void FakeProvider::tick() { const Call call(*this); }
 

@@ -1,9 +1,8 @@
-// A host that exists in memory only, with all of its drivers, for tests.
-// Deterministic: it does what it was told, at the time it is told. No thread, no clock.
+// An in-memory host with all of its drivers, for tests. It is deterministic, and has no thread or
+// clock of its own.
 //
-// Guests are simulated as far as anybody outside can tell: they boot, answer, know what was
-// configured in this boot, and forget it with the next one. No shell is run: the scripts of
-// scripts.hpp say in their first line what they are for, and that is done.
+// Guests boot, respond, and remember their configuration until the next boot. No shell runs: the
+// fake reads a script's purpose from its first line (scripts.hpp) and simulates its effect.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -26,7 +25,7 @@ namespace cierzo {
 struct ScriptResult {
   int exit_code = 0;
   std::string output;
-  Duration takes = std::chrono::milliseconds(100);  // At the command's timeout it is killed: 137.
+  Duration takes = std::chrono::milliseconds(100);  // Past the timeout it exits with 137.
 };
 
 class FakeMigration;
@@ -34,14 +33,15 @@ class FakeProvider;
 
 struct FakeConfig {
   std::map<std::string, std::string> images = {{"mini.qcow2", "1"}};  // Name or path -> digest.
-  std::uint64_t image_bytes = 64ULL * 1024 * 1024;                    // Of each of them.
+  std::uint64_t image_bytes = 64ULL * 1024 * 1024;                    // The size of each image.
   std::uint64_t memory_total_kib = 16ULL * 1024 * 1024;
   int cpus_total = 16;
-  Duration boot = std::chrono::seconds(3);      // From run() until the guest agent answers.
+  Duration boot = std::chrono::seconds(3);      // From run() until the guest agent responds.
   Duration shutdown = std::chrono::seconds(1);  // From shutdown() until the VM is gone.
   Duration migration = std::chrono::seconds(4);
-  // Where MigrationSockets::hypervisor leads to; null: it is broken. Empty: no VM ever leaves. One
-  // thread only, then: a call here may do something there.
+  // Resolves MigrationSockets::hypervisor to the destination, or to null if the tunnel is broken.
+  // If empty, there is no live migration. If set, use one thread only, because hosts call each
+  // other.
   std::function<FakeProvider*(const std::string& way)> reach{};
 };
 
@@ -56,7 +56,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] HostDrivers drivers();
   [[nodiscard]] FakeImageStore& image_store() { return images_; }
 
-  // ---- The drivers. Each call first carries out what is due by now.
+  // ---- The drivers. Each call first advances the host to the current time.
   [[nodiscard]] HostPoll poll() override;
   [[nodiscard]] Outcome create(const StartVm& start) override;
   [[nodiscard]] Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
@@ -84,67 +84,67 @@ class FakeProvider : public ComputeDriver,
   void close(const InstanceName& name) override;
   void listen(std::function<void(VmEvent)> listener) override;
 
-  // ---- What befalls the host. Any thread.
+  // ---- Fault injection, from any thread
 
-  // Lets what is due by now happen, events included.
+  // Advances the host to the current time and delivers its events.
   void tick();
 
-  // The next `times` calls of that name ("create", "start_command", ...) end so and do nothing.
-  // ping says no, poll and command_progress carry the outcome. "hand_over": a VM has
-  // arrived whole at the other host, which this one does not hear: it runs on here.
+  // Makes the next `times` calls of that name ("create", "start_command", ...) fail without effect.
+  // With "hand_over", a migration completes on the destination, but the source misses the
+  // acknowledgment and keeps the VM running.
   void fail_next(const std::string& call, Outcome outcome, int times);
-  void forget_failures();  // That were ordered and have not come.
+  void forget_failures();  // Cancels the pending failures of fail_next().
 
-  void set_hypervisor_answers(bool answers);  // No: every call is `unreachable`.
-  void set_disk_full(bool is);                // No disk of an instance can be made.
-  void lose_disks();                          // With what is on them. After lose_power().
-  void lose_power();                          // All VMs are gone, without a word; disks stay.
+  void set_hypervisor_answers(bool answers);  // If false, every call is `unreachable`.
+  void set_disk_full(bool is);                // If true, no disk can be created.
+  void lose_disks();                          // Deletes all disks. Call lose_power() first.
+  void lose_power();                          // Ends all VMs without events; disks stay.
   // Sets the space that is free without retained disks.
   void set_free_space(std::uint64_t bytes);
-  // What this host has at the source of an external disk. By default all hosts share it.
+  // Sets the identity of the storage at an external disk's source. By default all hosts share it.
   void set_storage(const std::string& source, const std::string& identity);
   void add_foreign_vm(std::uint64_t memory_kib, int vcpus);
-  void set_name_taken(const InstanceName& name, bool is);  // By a VM that is not ours.
+  void set_name_taken(const InstanceName& name, bool is);  // By a foreign VM.
 
-  void crash(const InstanceName& name);                      // Its process dies.
-  void pause(const InstanceName& name);                      // Its CPUs, as a person does it.
-  void reboot_guest(const InstanceName& name);               // From inside: what it knew is gone.
-  void set_guest_silent(const InstanceName& name, bool is);  // Its agent hangs.
+  void crash(const InstanceName& name);                      // Kills the VM's process.
+  void pause(const InstanceName& name);  // Pauses its CPUs, like `virsh suspend`.
+  void reboot_guest(const InstanceName& name);  // From inside; the guest's state is lost.
+  void set_guest_silent(const InstanceName& name, bool is);  // Its guest agent hangs.
   void set_ignores_shutdown(const InstanceName& name, bool is);
-  void set_disk_fails(const InstanceName& name, bool is);  // It is paused, however often it is run.
+  void set_disk_fails(const InstanceName& name, bool is);  // It pauses again on each run().
 
-  // Signals to a process: SIGSTOP and SIGCONT, and SIGKILL. Where it has ended: nothing.
+  // Send SIGSTOP or SIGCONT, and SIGKILL. They have no effect if the process has ended.
   void set_stopped(const InstanceName& name, const HypervisorProcess& process, bool is);
   void kill(const InstanceName& name, const HypervisorProcess& process);
 
-  // How a role's scripts end from now on, in one instance or (empty name) in all of them. A check
-  // passes and a start works where nothing is said. What a start that works prints are its outputs,
-  // KEY=VALUE, one a line.
+  // Sets the result of a role's scripts in one instance or, with an empty name, in all. Scripts
+  // succeed by default. A successful start prints its outputs as KEY=VALUE lines.
   void set_script(const InstanceName& name, ScriptPurpose::Kind kind, const RoleName& role,
                   ScriptResult result);
 
-  // ---- What happened, for assertions: one line a call that came through, "create web-server-1".
+  // ---- For assertions: one line for each call that reached the host, such as "create
+  // web-server-1"
   [[nodiscard]] std::vector<std::string> calls() const;
 
-  // ---- What is really there, for checkers: nobody asks the hypervisor, so it cannot hang.
+  // ---- The true state, for checkers. It is available even when the hypervisor does not respond.
   struct VmSnapshot {
     Incarnation incarnation;
     HypervisorProcess process;
-    bool runs = false;       // Its CPUs do: neither they nor its process are stopped.
-    bool new_disk = false;   // It was started on a disk that the start made, and says so.
-    std::uint64_t disk = 0;  // Which one it has; 0: a shared one.
+    bool runs = false;       // Neither its CPUs are paused nor its process is stopped.
+    bool new_disk = false;   // Its metadata says that it started on a new disk.
+    std::uint64_t disk = 0;  // The number of its disk; 0 for a shared disk.
     Arrival arrival = Arrival::no;
-    bool source_kept_running = false;  // It came from another host, where it ran on after that.
+    bool source_kept_running = false;  // It was migrated here, but also ran on at the source.
   };
   [[nodiscard]] std::map<InstanceName, VmSnapshot> vms() const;
-  // Disks of instances, by their number; not those of what has yet to arrive.
+  // The number of each instance's disk, without the disks of incomplete migrations.
   [[nodiscard]] std::map<InstanceName, std::uint64_t> overlays() const;
   // The application's data on an instance's disk, as a list of writes. A write goes to the disk of
   // a VM whose CPUs run, and returns false if there is none. Data moves with a live migration.
   bool write_data(const InstanceName& name, std::uint64_t write);
   [[nodiscard]] std::vector<std::uint64_t> data(const InstanceName& name) const;
-  // Rises with every VM or disk that comes or goes, is paused or let run, but for those that
-  // end by themselves: these go when the next call looks.
+  // Increases when a VM or disk appears or disappears, or a VM is paused or resumed. A VM that
+  // powers off counts only at the next call.
   [[nodiscard]] std::uint64_t changes() const;
 
  private:
@@ -155,14 +155,14 @@ class FakeProvider : public ComputeDriver,
     Time ends{};
     bool ended = false;
   };
-  struct Guest {  // One boot of it.
+  struct Guest {  // The state of one boot.
     std::string boot;
     std::string network_digest;
     Time booted{};
     std::map<RoleName, std::string> facts;    // Role -> "start ROLE DIGEST", and the like.
-    std::map<RoleName, std::string> outputs;  // What its last start has printed.
-    // By role, and the other's name and role: "DIGEST NAME ROLE ADDRESS INDEX". Forgotten with the
-    // boot, as where no disk keeps it.
+    std::map<RoleName, std::string> outputs;  // The output of each role's last start.
+    // "DIGEST NAME ROLE ADDRESS INDEX", by role, member name and member role. Unlike a real guest,
+    // the fake forgets it at a reboot.
     std::map<std::tuple<RoleName, InstanceName, RoleName>, std::string> joined;
     std::map<std::int64_t, Command> commands;
   };
@@ -172,14 +172,14 @@ class FakeProvider : public ComputeDriver,
     int vcpus = 0;
     HypervisorProcess process;
     bool paused = true;
-    bool stopped = false;              // The process: what libvirt asks of it waits.
-    bool connected = false;            // The guest agent.
+    bool stopped = false;              // By SIGSTOP, so libvirt's requests wait.
+    bool connected = false;            // The guest agent is connected.
     std::optional<Time> answers_from;  // Set by the first run().
     std::optional<Time> gone_at;       // Set by shutdown().
     Guest guest;
     Arrival arrival = Arrival::no;
     bool source_kept_running = false;
-    std::shared_ptr<bool> flows;  // Of one that is coming: its source still sends.
+    std::shared_ptr<bool> flows;  // For an incoming VM: the source is still sending.
   };
   struct Faults {
     bool silent = false, ignores_shutdown = false, disk_fails = false;
@@ -208,7 +208,7 @@ class FakeProvider : public ComputeDriver,
   const std::function<Time()> now_;
   mutable std::mutex mutex_;
   std::function<void(VmEvent)> listener_;
-  std::vector<VmEvent> events_;  // Sent when the call that found them lets go of the mutex.
+  std::vector<VmEvent> events_;  // Delivered when the current call releases the mutex.
   std::vector<std::string> calls_;
   std::map<std::string, std::vector<Outcome>> failures_;
   FakeImageStore images_;
@@ -222,7 +222,7 @@ class FakeProvider : public ComputeDriver,
   bool hypervisor_answers_ = true;
   std::uint64_t boots_ = 0, changes_ = 0;
   FakeDisks disks_{now_, changes_};
-  std::int64_t next_pid_ = 100;  // Of commands in guests.
+  std::int64_t next_pid_ = 100;  // For commands in guests.
   std::int64_t next_process_ = 1000;
 };
 

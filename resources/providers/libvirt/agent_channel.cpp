@@ -18,7 +18,7 @@ Text ask(const DomainFound& domain, const std::string& request, int seconds) {
   return Text(virDomainQemuAgentCommand(domain.handle.get(), request.c_str(), seconds, 0));
 }
 
-// Tells one command's output from another's; no secret.
+// Returns a token that distinguishes one command's output from another's. It is not secret.
 std::string new_token() {
   std::random_device random;
   return "cierzo-" + std::to_string(random()) + "-" + std::to_string(random());
@@ -30,7 +30,7 @@ bool guest_answers(const DomainFound& domain) {
   return ask(domain, R"({"execute":"guest-ping"})", ping_seconds) != nullptr;
 }
 
-// Says the time in the request, not "read your hardware clock": that one stood still as well.
+// Sends the time explicitly, because the guest's hardware clock also stood still during the pause.
 bool set_guest_clock(const DomainFound& domain) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto nanoseconds = std::chrono::duration_cast<std::chrono::nanoseconds>(now).count();
@@ -39,8 +39,8 @@ bool set_guest_clock(const DomainFound& domain) {
 
 }  // namespace
 
-// The agent answers only failures, and virDomainShutdownFlags would wait for the end of the guest:
-// a minute, where it does not end.
+// The agent responds only on failure. virDomainShutdownFlags would wait up to a minute for the
+// guest to stop.
 void request_power_off(const DomainFound& domain) {
   (void)ask(domain, R"({"execute":"guest-shutdown","arguments":{"mode":"powerdown"}})",
             power_off_seconds);
@@ -53,7 +53,7 @@ DomainFound AgentChannel::require_guest(const Connection& connection, const Inst
 }
 
 Outcome AgentChannel::ping(const InstanceName& name) {
-  Outcome outcome{FailureKind::unreachable, {}};  // Also when libvirtd does not answer.
+  Outcome outcome{FailureKind::unreachable, {}};  // Also if libvirtd is unreachable.
   (void)guarded([&] {
     const auto connection = hypervisor_.link.get();
     if (guest_answers(require_guest(connection, name))) outcome = {};
@@ -85,8 +85,8 @@ GuestProgress AgentChannel::command_progress(const InstanceName& name, const Gue
     if (!answer) {
       Outcome failure =
           outcome_of(hypervisor_.link, connection, last_error(), "polling a command in the guest");
-      // An agent that answers everything else has refused this: it does not know the command,
-      // because the guest has rebooted. Its words are not looked at; whether it answers is.
+      // If the agent still responds to a ping, it does not know the command, because the guest has
+      // rebooted. This avoids parsing its error text.
       if (failure.kind == FailureKind::other) {
         failure.kind = guest_answers(domain) ? FailureKind::not_found : FailureKind::unreachable;
       }

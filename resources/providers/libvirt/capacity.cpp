@@ -9,7 +9,7 @@ namespace cierzo::libvirt {
 void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connection,
                       const std::vector<DomainRow>& rows) {
   {
-    // The machine does not grow while a daemon lives: asked once for each.
+    // The host's size is queried once per connection to libvirtd.
     const std::lock_guard lock(mutex_);
     const unsigned opened = link.opened();
     if (asked_ != opened && virNodeGetInfo(connection.get(), &machine_) == 0) {
@@ -20,14 +20,14 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     poll.capacity.memory_reserved_kib = share.memory_reserved_kib;
     poll.capacity.cpus_total = share.cpus;
   }
-  for (const auto& row : rows) {  // Of anybody: what is not ours takes room all the same.
+  for (const auto& row : rows) {  // Foreign domains use capacity too.
     poll.memory_used_kib += row.memory_kib;
     poll.cpus_used += row.vcpus;
   }
   const std::uint64_t machine = poll.capacity.memory_total_kib + poll.capacity.memory_reserved_kib;
   poll.capacity.memory_returning_kib = machine - std::min(machine, poll.memory_used_kib);
   if (invented_) return;
-  // Never more left than what is really free: other programs need memory too.
+  // Report no more than is really free, because other programs use memory too.
   const auto available = memory_available_kib();
   poll.capacity.memory_returning_kib = std::min(poll.capacity.memory_returning_kib, available);
   if (poll.capacity.memory_total_kib > available) {

@@ -1,4 +1,4 @@
-// How much memory and how many processors VMs may have of a host, and how much of it is taken.
+// Computes the memory and CPUs of a host that are available to VMs, and how much of them is in use.
 #pragma once
 #include <mutex>
 #include <vector>
@@ -11,9 +11,9 @@ namespace cierzo::libvirt {
 
 class HostMemory {
  public:
-  // `invented`: the host of libvirt's test driver, not this machine.
+  // `invented` is true for libvirt's test driver, whose host is not this one.
   HostMemory(Capacity capacity, bool invented) : capacity_(capacity), invented_(invented) {}
-  // `rows`: every domain of the host.
+  // `rows` must list every domain of the host.
   void fill(HostPoll& poll, const Link& link, const Connection& connection,
             const std::vector<DomainRow>& rows);
 
@@ -21,7 +21,7 @@ class HostMemory {
   const Capacity capacity_;
   const bool invented_;
   std::mutex mutex_;
-  unsigned asked_ = 0;  // Of Link::opened(): when what follows was asked.
+  unsigned asked_ = 0;  // The value of Link::opened() when node_info_ was read.
   virNodeInfo machine_{};
 };
 

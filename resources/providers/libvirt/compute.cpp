@@ -16,10 +16,10 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::steady_clock;
 
-// libvirt shows a domain for 0.2 to 1.8 s after its process has died, and its name is taken.
+// libvirt keeps a domain's name for 0.2 to 1.8 s after its process has died.
 constexpr auto name_limit = 4s;
 constexpr auto look_again = 5ms;
-// Mostly it needs 20 to 210 ms by itself; being told to destroy costs 200 ms, so only then.
+// libvirt usually frees the name within 210 ms. A destroy call costs 200 ms, so it comes later.
 constexpr auto nudge_after = 300ms;
 // Long enough for a healthy QEMU to close its disks, far less than the 10 s that libvirt waits.
 constexpr auto kill_delay = 3s;
@@ -62,7 +62,7 @@ HostPoll LibvirtCompute::poll() {
       hypervisor_.pending.apply(row.name, *row.metadata);
       shown.insert(row.name);
       hypervisor_.processes.follow(row.name, row.metadata->incarnation);
-      // libvirt may show it for a while yet; the process is what ran, and it does not any more.
+      // libvirt may still list a domain whose process has died.
       return hypervisor_.processes.state(row.name) == ProcessState::dead;
     });
     for (const NetworkConfig& network : config_.networks) {
@@ -140,7 +140,7 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   return domain_xml(input);
 }
 
-// Ours, and its process has died: it is only a name that libvirt has yet to free.
+// True when the process of our domain has died, and libvirt has not yet freed its name.
 bool LibvirtCompute::name_is_dying(const DomainFound& domain) {
   hypervisor_.processes.follow(domain.name, domain.metadata->incarnation);
   return hypervisor_.processes.state(domain.name) == ProcessState::dead;
@@ -152,16 +152,16 @@ void LibvirtCompute::wait_for_name(const Connection& connection, const InstanceN
   for (;;) {
     const auto found = hypervisor_.find(connection, name);
     if (!found) return;
-    // It has ended, and somebody had defined it meanwhile: see DomainList::undefine_ours().
+    // The domain was defined manually and has since stopped: see DomainList::undefine_ours().
     const bool is_left = found->metadata && virDomainIsActive(found->handle.get()) == 0;
     if (is_left && undefine(found->handle.get())) continue;
     const bool ours_and_dying = found->metadata && name_is_dying(*found);
     if (!ours_and_dying || steady_clock::now() > until) {
       refuse(FailureKind::already_exists, "a VM named " + name.value + " already exists");
     }
-    // Makes libvirt look at the process. Whatever it answers, the next look decides.
+    // Makes libvirt check the process. The next lookup decides, not the result.
     if (steady_clock::now() > nudge_from) virDomainDestroy(found->handle.get());
-    // On the pool, until `until`.
+    // This blocks a pool thread until `until` at most.
     std::this_thread::sleep_for(look_again);  // libvirt sends no event when it frees a name.
   }
 }
@@ -171,8 +171,8 @@ void LibvirtCompute::create_domain(const Connection& connection, const StartVm& 
   const auto& name = start.instance.name;
   for (;;) {
     wait_for_name(connection, name, until);
-    // Transient: neither libvirt nor a host that boots can start it by itself. (rule 13)
-    // The test driver cannot create them paused; nothing runs there, so pausing after will do.
+    // Domains are transient, so that neither libvirt nor a host reboot starts them (rule 13). The
+    // test driver cannot create them paused, but runs nothing, so a later pause suffices.
     const unsigned flags = test_driver_ ? 0 : VIR_DOMAIN_START_PAUSED;
     const Domain made(virDomainCreateXML(connection.get(), xml.c_str(), flags));
     if (made) {
@@ -181,8 +181,8 @@ void LibvirtCompute::create_domain(const Connection& connection, const StartVm& 
     }
     const auto refused =
         outcome_of(hypervisor_.link, connection, last_error(), "starting " + name.value);
-    // What counts is what is there now, not what the error says: the name may still belong to the
-    // one that died, or the domain may be there although the call failed.
+    // The current state decides, not the error: the name may still belong to the dead domain, or
+    // the domain may exist although the call failed.
     const auto found = hypervisor_.find(connection, name);
     if (found && found->metadata && found->metadata->incarnation == start.incarnation) return;
     if (!found || !found->metadata || !name_is_dying(*found)) throw Refused{refused};
@@ -195,7 +195,7 @@ Outcome LibvirtCompute::create(const StartVm& start) {
     const auto until = steady_clock::now() + name_limit;
     if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid VM name");
     const auto connection = hypervisor_.link.get();
-    wait_for_name(connection, name, until);  // Before the disk that it may still hold is touched.
+    wait_for_name(connection, name, until);  // The old domain may still have the disk open.
     StorageDriver& storage = storage_.of(start.instance.disk);
     const auto image = storage.find_image(start.instance.image);
     storage.prepare(start, image);
@@ -231,7 +231,7 @@ Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarna
   return guarded([&] {
     const auto connection = hypervisor_.link.get();
     const auto found = hypervisor_.must_find(connection, name, incarnation);
-    storage_.of(found.metadata->disk).note_use(name, incarnation);  // Before it can write.
+    storage_.of(found.metadata->disk).note_use(name, incarnation);  // Before the VM can write.
     resume_cpus(connection, found);
   });
 }
@@ -240,13 +240,13 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
   return guarded([&] {
     const auto connection = hypervisor_.link.get();
     const auto there = hypervisor_.find(connection, name);
-    // Asked again after an answer that was lost: the new incarnation is there already.
+    // A repeated request, after a lost response, finds the new incarnation in place.
     const bool renewed =
         there && there->metadata && there->metadata->incarnation == resume.incarnation;
     const auto found =
         hypervisor_.must_find(connection, name, renewed ? resume.incarnation : resume.paused);
     StorageDriver& storage = storage_.of(found.metadata->disk);
-    storage.note_use(name, resume.incarnation);  // The guard lets it go on.
+    storage.note_use(name, resume.incarnation);  // Before the guard resumes the VM.
     if (storage.is_expected(name)) storage.arrived(name, id_of_arrived_disk(found));
     if (renewed) return;
     if (is_occupied(found.handle)) {
@@ -276,7 +276,7 @@ Outcome LibvirtCompute::shutdown(const InstanceName& name, const Incarnation& in
     if (virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_ACPI_POWER_BTN) != 0) {
       hypervisor_.refuse_last(connection, "shutting down " + name.value);
     }
-    // It may ignore the button and still have an agent.
+    // A guest that ignores the power button may still obey its guest channel.
     if (!ssh_.has(name)) return libvirt::request_power_off(found);
     ssh_.request_power_off(name, found.name.uuid);
   });
@@ -288,7 +288,7 @@ Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& inc
     const auto until = steady_clock::now() + destroy_limit;
     for (bool first = true;; first = false) {
       const auto found = hypervisor_.find(connection, name);
-      // Another copy under this name, or somebody else's domain, is not the one that was meant.
+      // Another incarnation or a foreign domain with this name is left alone.
       if (!found || !found->metadata || found->metadata->incarnation != incarnation) return;
       if (steady_clock::now() > until) {
         refuse(FailureKind::timeout, "timed out waiting for " + name.value + " to stop");
@@ -297,10 +297,10 @@ Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& inc
         hypervisor_.processes.follow(found->name, incarnation);
         hypervisor_.processes.kill_after(found->name, kill_delay);
       } else {
-        // On the pool, until the deadline above.
-        std::this_thread::sleep_for(look_again);  // It is killed; libvirt has yet to see it.
+        // This blocks a pool thread until the deadline above at most.
+        std::this_thread::sleep_for(look_again);  // libvirt has not noticed the kill yet.
       }
-      virDomainDestroy(found->handle.get());  // Whatever it answers, the next look decides.
+      virDomainDestroy(found->handle.get());  // The next lookup decides, not the result.
     }
   });
 }

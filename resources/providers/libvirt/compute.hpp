@@ -47,7 +47,7 @@ class LibvirtCompute : public ComputeDriver {
                      std::chrono::steady_clock::time_point until);
 
   const LibvirtConfig& config_;
-  const bool test_driver_;  // libvirt's test driver, which invents its host and its domains.
+  const bool test_driver_;  // libvirt's test driver, which simulates its host and domains.
   const std::string virtualization_;
   Hypervisor& hypervisor_;
   StorageDrivers& storage_;

@@ -15,8 +15,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr int keepalive_seconds = 2, keepalive_count = 3;  // A hung daemon is given up after 8 s.
-constexpr int hung_seconds = 1, hung_count = 1;            // And calls that wait for it 2 s later.
+constexpr int keepalive_seconds = 2, keepalive_count = 3;  // Detects a hung daemon after 8 s.
+constexpr int hung_seconds = 1, hung_count = 1;            // Ends the blocked calls 2 s later.
 constexpr auto retry_first = 100ms, retry_most = 2000ms;
 
 }  // namespace
@@ -28,11 +28,11 @@ struct LinkState {
   mutable std::mutex mutex;
   std::condition_variable changed;
   bool stop = false, ended = false;
-  Connection connection;    // Events come by it. Null: none, or given up.
-  bool in_process = false;  // It is no connection at all, but a driver in this process (test).
+  Connection connection;    // The connection for events; null if there is none.
+  bool in_process = false;  // The driver runs in this process, as the test driver does.
   unsigned opened = 0;
-  std::vector<Connection> idle;           // For calls: nobody has them now.
-  std::map<virConnectPtr, bool> in_call;  // Somebody has them; true: never to be used again.
+  std::vector<Connection> idle;           // The unused connections for calls.
+  std::map<virConnectPtr, bool> in_call;  // The connections in use; true: never reuse it.
   std::string error = "not connected yet";
 };
 
@@ -40,14 +40,14 @@ namespace {
 
 using What = VmEvent::What;
 
-// What a callback may hold: of the sink only, so that nothing of libvirt is freed on its thread.
+// Callbacks own only the sink, so that no libvirt object is freed on the event thread.
 std::shared_ptr<VmEventSink>* share(const std::shared_ptr<VmEventSink>& sink) {
   return new std::shared_ptr<VmEventSink>(sink);
 }
 void free_share(void* opaque) { delete static_cast<std::shared_ptr<VmEventSink>*>(opaque); }
 VmEventSink& sink_of(void* opaque) { return **static_cast<std::shared_ptr<VmEventSink>*>(opaque); }
 
-// Runs on libvirt's event thread: copies the name, sends, returns (TRAPS L5).
+// Runs on libvirt's event thread, so it must not block (docs/design/PITFALLS.md, L5).
 void on_lifecycle(virConnectPtr, virDomainPtr domain, int event, int, void* opaque) {
   const char* name = virDomainGetName(domain);
   switch (static_cast<virDomainEventType>(event)) {
@@ -62,7 +62,7 @@ void on_lifecycle(virConnectPtr, virDomainPtr domain, int event, int, void* opaq
       return sink_of(opaque).emit(What::paused, name);
     case VIR_DOMAIN_EVENT_RESUMED:
       return sink_of(opaque).emit(What::resumed, name);
-    case VIR_DOMAIN_EVENT_DEFINED:  // Of persistent domains, which are not ours.
+    case VIR_DOMAIN_EVENT_DEFINED:  // Cierzo's domains are never persistent.
     case VIR_DOMAIN_EVENT_UNDEFINED:
       return;
   }
@@ -74,13 +74,13 @@ void on_agent(virConnectPtr, virDomainPtr domain, int state, int, void* opaque) 
                        virDomainGetName(domain));
 }
 
-// What is registered on one connection, to be taken back before it is closed.
+// The event callbacks of one connection. They must be deregistered before it is closed.
 class Registrations {
  public:
   Registrations(virConnectPtr connection, const std::shared_ptr<VmEventSink>& sink)
       : connection_(connection) {
     add(VIR_DOMAIN_EVENT_ID_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_lifecycle), sink);
-    // The test driver has no guest agents: it refuses, and nothing is missed.
+    // This fails harmlessly on the test driver, which has no guest agents.
     add(VIR_DOMAIN_EVENT_ID_AGENT_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_agent), sink);
   }
   Registrations(const Registrations&) = delete;
@@ -137,7 +137,7 @@ void give_back(LinkState& state, Connection connection) {
       return state.idle.push_back(std::move(connection));
     }
   }
-  connection.reset();  // Closing is a call: not under the mutex.
+  connection.reset();  // Closing may block, so it happens outside the mutex.
 }
 
 Connection lend(const State& state, Connection connection) {
@@ -151,8 +151,8 @@ Connection lend(const State& state, Connection connection) {
           }};
 }
 
-// The daemon hangs, or is gone: calls that wait for it must end. A keepalive does that, and taints
-// the connection.
+// Ends the calls that wait for a hung or dead daemon by enabling keepalive, which taints their
+// connections.
 void end_calls(LinkState& state) {  // With the mutex held.
   for (auto& [connection, tainted] : state.in_call) {
     tainted = true;
@@ -160,7 +160,7 @@ void end_calls(LinkState& state) {  // With the mutex held.
   }
 }
 
-// Keeps one connection from its opening to its loss. False: it could not be opened.
+// Opens the event connection and holds it until it is lost. Returns false if it cannot be opened.
 bool serve(const State& state) {
   const Connection connection = open(state->uri);
   if (!connection) {
@@ -169,20 +169,21 @@ bool serve(const State& state) {
     state->error = std::move(error.text);
     return false;
   }
-  // Drivers inside this process (test) have no keepalive and no close callback, and cannot hang.
+  // An in-process driver cannot hang, and has no keepalive or close callback.
   auto* weak = new std::weak_ptr<LinkState>(state);
   const bool watched =
       virConnectRegisterCloseCallback(connection.get(), on_close, weak, free_weak) == 0;
   if (!watched) free_weak(weak);
   {
     const Registrations registrations(connection.get(), state->sink);
-    // Behind the calls above: no message of its own may come in between.
+    // Enabled last, so that no keepalive message arrives during the calls above.
     virConnectSetKeepAlive(connection.get(), keepalive_seconds, keepalive_count);
     std::unique_lock lock(state->mutex);
     state->connection = connection;
     state->in_process = !watched;
     ++state->opened;
-    if (virConnectIsAlive(connection.get()) == 0) lost(*state);  // Before the callback was there.
+    // Lost before the callback was set.
+    if (virConnectIsAlive(connection.get()) == 0) lost(*state);
     lock.unlock();
     state->sink->emit(What::hypervisor_back);
     lock.lock();
@@ -196,7 +197,7 @@ bool serve(const State& state) {
   return true;
 }
 
-// The thread: its state may outlive the Link, and the event loop outlives its connections.
+// The reconnecting thread. Its state may outlive the Link. The event loop outlives its connections.
 void keep(const State& state) {
   const auto loop = event_loop();
   auto pause = std::chrono::milliseconds(retry_first);
@@ -212,7 +213,7 @@ void keep(const State& state) {
       pause = std::min<std::chrono::milliseconds>(pause * 2, retry_most);
     }
   }
-  // Closing them is a call, which must end also where the daemon hangs.
+  // Keepalive bounds the closing of idle connections, in case the daemon hangs.
   const auto idle = std::exchange(state->idle, {});
   lock.unlock();
   for (const Connection& each : idle) {
@@ -246,12 +247,12 @@ Connection Link::get() const {
     return Refused{
         {FailureKind::unreachable, "cannot connect to libvirtd at " + state_->uri + ": " + why}};
   };
-  std::vector<Connection> dead;  // Closed behind the mutex.
+  std::vector<Connection> dead;  // Closed after the mutex is released.
   std::unique_lock lock(state_->mutex);
   if (!state_->connection) throw unreachable(state_->error);
   if (state_->in_process) return state_->connection;
   while (!state_->idle.empty()) {
-    Connection last = std::move(state_->idle.back());  // The busiest: others stay untouched.
+    Connection last = std::move(state_->idle.back());  // The most recently used.
     state_->idle.pop_back();
     if (virConnectIsAlive(last.get()) == 1) {
       lock.unlock();

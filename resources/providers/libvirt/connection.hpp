@@ -1,12 +1,11 @@
-// A connection to libvirtd that comes back: the daemon may be absent at the start, die, hang and
-// return, with VMs running on all the while (REFERENCE F7).
+// A self-healing connection to libvirtd, which may be absent, die, hang or return while VMs run.
 //
-// A thread of its own keeps the connection that events come by; its loss is noticed by libvirt's
-// close callback, which keepalive drives when the daemon hangs. Calls go over connections of their
-// own, each in one thread at a time and without keepalive: libvirt's client (9.0, as in Debian 12)
-// leaves a pointer into the caller's stack in its event loop whenever a second thread, or a
-// keepalive message, comes in while a call waits, and a later call may follow it and crash. Nor do
-// calls that wait for hung guests hold up others then: libvirtd takes but five of a connection.
+// A dedicated thread holds the connection for events. libvirt's close callback reports its loss,
+// and keepalive triggers that when the daemon hangs. Calls use separate connections, one thread at
+// a time and without keepalive. The reason is a bug in libvirt's client (9.0, Debian 12): if a
+// second thread or a keepalive message arrives during a call, a dangling stack pointer stays in its
+// event loop, and a later call may crash. Also, libvirtd serves only five calls per connection at
+// once, so calls to hung guests would block the others.
 #pragma once
 #include <memory>
 #include <string>
@@ -26,18 +25,18 @@ class Link {
   Link(std::string uri, std::shared_ptr<VmEventSink> sink);
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
-  // Waits about a second for the thread; one that hangs in libvirt is left to end by itself.
+  // Waits about a second for the thread, and abandons it if it hangs in libvirt.
   ~Link();
 
-  // A connection for the calling thread alone, until it lets go of it; then another call has it.
-  // Throws Refused (unreachable) where the daemon cannot be reached now. A call that is under way
-  // when the daemon is found to hang fails some seconds later.
+  // Lends a connection to the calling thread until the pointer is released. Throws Refused
+  // (unreachable) if the daemon is down. If the daemon hangs, running calls fail some seconds
+  // later.
   [[nodiscard]] Connection get() const;
 
-  // How often the daemon was reached: another number, and what was asked of it may have changed.
+  // Counts the connections to the daemon. When it changes, cached responses may be stale.
   [[nodiscard]] unsigned opened() const;
 
-  // A call on it failed: if it is dead it is given up at once. True: it was.
+  // Call it after a failed call. Returns true, and gives up the connection, if that is dead.
   bool failed(const Connection& connection);
 
  private:

@@ -23,7 +23,7 @@ ConsoleText LibvirtConsole::read_log(const InstanceName& name, std::optional<std
   }
   const auto size = static_cast<std::uint64_t>(file.tellg());
   std::uint64_t begin = size > console_part_max ? size - console_part_max : 0;
-  if (from) begin = *from <= size ? *from : 0;  // The file begins anew with each start.
+  if (from) begin = *from <= size ? *from : 0;  // Each start truncates the file.
   read.text.resize(std::min<std::uint64_t>(size - begin, console_part_max));
   file.seekg(static_cast<std::streamoff>(begin));
   file.read(read.text.data(), static_cast<std::streamsize>(read.text.size()));
@@ -57,7 +57,7 @@ void LibvirtConsole::open_device(const InstanceName& name, const std::string& de
   const int fd = ::open(device.c_str(), O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
   if (fd < 0) refuse_errno("the console of " + name.value + " (" + device + ")");
   Device made{UniqueFd(fd)};
-  // Every key as it is, and nothing echoed but by the guest.
+  // Raw mode passes every key through, and leaves the echo to the guest.
   termios mode{};
   if (::tcgetattr(fd, &mode) != 0) refuse_errno(device + " is not a terminal");
   ::cfmakeraw(&mode);
@@ -86,7 +86,7 @@ Outcome LibvirtConsole::exchange(const InstanceName& name, const std::string& in
       continue;
     }
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return {};
-    if (!output.empty()) return {};  // The end is told next time.
+    if (!output.empty()) return {};  // The next call reports the end.
     open_.erase(found);
     return {FailureKind::not_found, name.value + " has stopped"};
   }

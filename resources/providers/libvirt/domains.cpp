@@ -30,10 +30,10 @@ RunState run_state_of(int state) {
     case VIR_DOMAIN_CRASHED:
       return RunState::crashed;
   }
-  return RunState::running;  // A state that libvirt 9 does not have: it is there, so it may run.
+  return RunState::running;  // Unknown to libvirt 9. The domain exists, so it may be running.
 }
 
-// Ours, or none. Sets `error` where it could not be asked.
+// Returns Cierzo's metadata, or none for a foreign domain. Sets `error` if the query fails.
 std::optional<VmMetadata> metadata_of(virDomainPtr domain, Error& error) {
   const Text xml(virDomainGetMetadata(domain, VIR_DOMAIN_METADATA_ELEMENT, metadata_uri, 0));
   if (!xml) {
@@ -73,7 +73,7 @@ std::optional<DomainFound> find_domain(Link& link, const Connection& connection,
     found.name = name_of(found.handle.get());
     found.metadata = metadata_of(found.handle.get(), error);
   }
-  // It may have gone between the two calls.
+  // The domain may disappear between the two calls.
   if (error.code == VIR_ERR_NO_DOMAIN) return std::nullopt;
   if (!found.handle || error.code != VIR_ERR_OK) {
     throw Refused{outcome_of(link, connection, error, "looking up " + name)};
@@ -102,7 +102,7 @@ std::optional<RunState> run_state(const Domain& domain) {
 
 std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection) {
   virDomainStatsRecordPtr* records = nullptr;
-  // Without NOWAIT one hung hypervisor would block the answer about all of them. (TESTBED, 6)
+  // Without NOWAIT, one hung QEMU would block the whole list.
   const int count = virConnectGetAllDomainStats(
       connection.get(), VIR_DOMAIN_STATS_STATE, &records,
       VIR_CONNECT_GET_ALL_DOMAINS_STATS_ACTIVE | VIR_CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT);
@@ -123,7 +123,7 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
       Error error;
       fresh.id = id;
       fresh.metadata = metadata_of(domain, error);
-      if (error.code == VIR_ERR_NO_DOMAIN) continue;  // Gone since the list was made.
+      if (error.code == VIR_ERR_NO_DOMAIN) continue;  // It has stopped since the listing.
       if (error.code != VIR_ERR_OK) {
         throw Refused{outcome_of(link, connection, error, "reading metadata of " + name.domain)};
       }
@@ -152,7 +152,7 @@ void DomainList::undefine_ours(const Connection& connection) {
   virDomainPtr* defined = nullptr;
   const int count =
       virConnectListAllDomains(connection.get(), &defined, VIR_CONNECT_LIST_DOMAINS_PERSISTENT);
-  if (count < 0) return;  // The next survey tries again.
+  if (count < 0) return;  // The next poll tries again.
   std::unique_lock lock(mutex_);
   const std::set<ProcessName> known = foreign_;
   lock.unlock();
@@ -162,14 +162,14 @@ void DomainList::undefine_ours(const Connection& connection) {
     const ProcessName name = name_of(domain.get());
     Error error;
     const auto metadata = known.contains(name) ? std::nullopt : metadata_of(domain.get(), error);
-    // A copy that somebody has made of one has its metadata, and another name.
+    // A clone of one of our domains has our metadata, but another name.
     if (metadata && metadata->instance.value == name.domain) {
       if (!is_occupied(domain)) (void)undefine(domain.get());
     } else if (error.code == VIR_ERR_OK) {
       foreign.insert(name);
     }
   }
-  std::free(defined);  // As its documentation says.
+  std::free(defined);  // The caller owns the array.
   lock.lock();
   foreign_ = std::move(foreign);
 }

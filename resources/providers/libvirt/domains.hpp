@@ -1,4 +1,4 @@
-// What runs on the host, as libvirt has it, and who it belongs to.
+// Looks up and lists libvirt's domains, and distinguishes Cierzo's from foreign ones.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -17,7 +17,7 @@ namespace cierzo::libvirt {
 struct DomainFound {
   Domain handle;
   ProcessName name;
-  std::optional<VmMetadata> metadata;  // None: it is not ours and is never touched.
+  std::optional<VmMetadata> metadata;  // None for a foreign domain, which is never touched.
 };
 
 struct DomainRow {
@@ -26,62 +26,61 @@ struct DomainRow {
   RunState run = RunState::running;
   std::uint64_t memory_kib = 0;
   int vcpus = 0;
-  bool coming = false;  // From another host, and less than all of it is here.
+  bool coming = false;  // An incoming migration is incomplete.
   bool disk_fails = false;
-  std::vector<BridgePort> plugs;  // Of ours.
+  std::vector<BridgePort> plugs;  // Only for our domains.
 };
 
-// Of libvirt's state of a domain: it comes from another host, and less than all of it is here. One
-// that has come whole is paused by `user`, as it was asked for.
+// True for the state of an incomplete incoming migration. After a complete one, the reason for the
+// pause is `user`.
 [[nodiscard]] inline bool is_coming(int state, int reason) {
   return state == VIR_DOMAIN_PAUSED &&
          (reason == VIR_DOMAIN_PAUSED_MIGRATION || reason == VIR_DOMAIN_PAUSED_STARTING_UP);
 }
 
-// Where an error of libvirt comes from: the connection, or the call.
+// Converts a libvirt error into an Outcome. A dead connection gives `unreachable`.
 [[nodiscard]] Outcome outcome_of(Link& link, const Connection& connection, const Error& error,
                                  const std::string& what);
 
-// The domain of that name as it is this moment, metadata included. Throws Refused where libvirt
-// does not say.
+// Looks up a domain and its metadata, without a cache. Throws Refused if the query fails.
 [[nodiscard]] std::optional<DomainFound> find_domain(Link& link, const Connection& connection,
                                                      const std::string& name);
 
-// Something else is done to it, or its hypervisor hangs: most calls about it would wait for that.
+// True when another job holds the domain or its QEMU hangs, so that most calls would block.
 [[nodiscard]] bool is_occupied(const Domain& domain);
 
-// False: libvirt would not.
+// Makes the domain transient. Returns false on failure.
 bool undefine(virDomainPtr domain);
 
-// The domain's state now. None: it is gone.
+// Returns the current state, or none if the domain is gone.
 [[nodiscard]] std::optional<RunState> run_state(const Domain& domain);
 
-// Lists all running domains with one call. What cannot change while a domain runs (and the
-// metadata, which only resume() changes) is asked for once, so a poll costs O(changes).
+// Lists all running domains with one call. It caches the metadata, which only renew() changes, and
+// the properties that are fixed while a domain runs, so a poll costs O(changes).
 class DomainList {
  public:
   [[nodiscard]] std::vector<DomainRow> list(Link& link, const Connection& connection);
-  // Those of ours that somebody has defined, as `virsh edit` does: libvirt would keep their names
-  // when they end, and could start them when the host boots. They are transient; what runs, runs
-  // on. (rule 13)
+  // Undefines our domains if they have become persistent, as by `virsh edit`. libvirt would keep
+  // their names after they stop, and could start them at boot. Running domains keep running. (rule
+  // 13)
   void undefine_ours(const Connection& connection);
-  // Metadata of that domain were changed: they are asked for again.
+  // Drops a domain from the cache after its metadata has changed.
   void forget(const ProcessName& name);
 
-  // The domain of that name as the last list had it: costs nothing (on another connection than the
-  // list's, one call for each domain), where find_domain() costs three calls. It may be gone by
-  // now. Its handle names it by its uuid, which no two incarnations share, so whatever is asked of
-  // it is never asked of a successor. None: not listed, or gone.
+  // Returns the domain from the last list, or none. It may be gone by now. This costs at most one
+  // call, where find_domain() costs three. The handle refers to the UUID, which is unique to one
+  // start, so a call never reaches a successor.
   [[nodiscard]] std::optional<DomainFound> listed(const Connection& connection,
                                                   const std::string& name);
-  // Handles keep their connection: they are dropped when it is lost, and before the link ends.
+  // Handles keep their connection open. Call this when it is lost, and before the link is
+  // destroyed.
   void drop_handles();
 
  private:
   struct Known {
     std::shared_ptr<virDomain> handle;
-    std::shared_ptr<virDomain> other;  // The same on another connection.
-    int id = -1;                       // Of this run of the domain; libvirt never repeats one.
+    std::shared_ptr<virDomain> other;  // A handle on another connection.
+    int id = -1;                       // libvirt never reuses the ID of a run.
     std::optional<VmMetadata> metadata;
     std::uint64_t memory_kib = 0;
     int vcpus = 0;
@@ -89,7 +88,7 @@ class DomainList {
   };
   mutable std::mutex mutex_;
   std::map<ProcessName, Known> known_;
-  std::set<ProcessName> foreign_;  // Defined ones that are not ours.
+  std::set<ProcessName> foreign_;  // The persistent domains that are not ours.
 };
 
 }  // namespace cierzo::libvirt

@@ -15,18 +15,18 @@ class EventLoop {
   EventLoop() {
     static std::once_flag registered;
     std::call_once(registered, [] {
-      virSetErrorFunc(nullptr, [](void*, virErrorPtr) {});  // Else libvirt prints to stderr.
+      virSetErrorFunc(nullptr, [](void*, virErrorPtr) {});  // Keeps libvirt off stderr.
       if (virEventRegisterDefaultImpl() != 0 || virInitialize() != 0) {
         std::fputs("cannot initialize libvirt\n", stderr);
         std::abort();
       }
     });
-    // The loop would block for ever with nothing registered (L3); this also bounds a stop.
+    // Without a timer the loop would block forever (L3). The timer also bounds the time to stop.
     timer_ = virEventAddTimeout(
         500, [](int, void*) {}, nullptr, nullptr);
     thread_ = std::thread([this] {
       while (!stop_) virEventRunDefaultImpl();
-      // A few turns more for callbacks of connections that were closed just now.
+      // Run a little longer for the callbacks of connections that were just closed.
       virEventUpdateTimeout(timer_, 10);
       for (int turn = 0; turn < 10; ++turn) virEventRunDefaultImpl();
       virEventRemoveTimeout(timer_);
@@ -36,7 +36,7 @@ class EventLoop {
   EventLoop& operator=(const EventLoop&) = delete;
   ~EventLoop() {
     stop_ = true;
-    virEventUpdateTimeout(timer_, 0);  // Wakes it.
+    virEventUpdateTimeout(timer_, 0);  // Wakes the thread.
     thread_.join();
   }
 
@@ -52,7 +52,7 @@ std::shared_ptr<EventLoop> event_loop() {
   const std::lock_guard lock(mutex);
   auto loop = current.lock();
   if (!loop) {
-    // Ended under the same lock: there are never two threads in libvirt's loop.
+    // The deleter takes the same lock, so that two threads never run libvirt's loop.
     loop.reset(new EventLoop, [](EventLoop* ending) {
       const std::lock_guard wait(mutex);
       delete ending;

@@ -1,9 +1,8 @@
-// libvirt's event loop: its default implementation on one thread of its own.
+// Runs libvirt's default event loop on a dedicated thread, as long as a pointer to it exists.
 //
-// It must be registered before the first connection and can never be replaced (TRAPS L1), so that
-// happens once in a process; the thread runs while anybody holds the loop. Connections are closed
-// before the last one lets go, and the thread runs on for a moment, because libvirt may still call
-// back after a close (L2).
+// The loop must be registered before the first connection and cannot be replaced, so that happens
+// once per process (docs/design/PITFALLS.md, L1). Close all connections before releasing it. The
+// thread continues briefly, because libvirt may call back after a close (L2).
 #pragma once
 #include <memory>
 

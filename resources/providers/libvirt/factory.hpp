@@ -15,15 +15,14 @@ namespace cierzo {
 struct LibvirtConfig {
   std::string uri = "qemu:///system";
   std::string images_directory;
-  std::string state_directory;  // Overlays are under it in disks/, serial consoles in console/.
+  std::string state_directory;  // It has the overlays in disks/ and the console logs in console/.
   std::vector<NetworkConfig> networks;
-  Capacity capacity;  // Whatever it says, what really runs still counts.
-  // auto, kvm or qemu. `auto` takes KVM where /dev/kvm opens and the processor says vmx or svm. The
-  // device alone proves nothing: under some hypervisors (PVM) it opens, makes a VM, and no ordinary
-  // kernel boots in it. Whoever knows better (a test bed that has tried) says kvm or qemu.
+  Capacity capacity;  // Running VMs count as used, whatever the limits are.
+  // auto, kvm or qemu. `auto` selects KVM if /dev/kvm opens and the CPU has vmx or svm. The device
+  // alone is not enough: under some hypervisors (PVM) it works, but no ordinary kernel boots.
   std::string virtualization = "auto";
   std::string pid_directory = "/run/libvirt/qemu";  // Where libvirt keeps NAME.pid.
-  // For the sockets of domains that move (agent/worker/socket_tunnel.hpp).
+  // For the sockets of live migrations (agent/worker/socket_tunnel.hpp).
   std::string migration_directory = "/run/libvirt/cierzo";
   std::vector<std::string> shared_storage;  // `storage.shared` of agentd.yaml.
 };

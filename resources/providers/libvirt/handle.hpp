@@ -1,4 +1,4 @@
-// libvirt's handles and errors as values. Gate file: only libvirt_* include it.
+// Owning wrappers for libvirt's handles and errors. Only this directory includes it.
 #pragma once
 #include <libvirt/libvirt.h>
 #include <libvirt/virterror.h>
@@ -21,8 +21,8 @@ struct FreeText {
 };
 using Text = std::unique_ptr<char, FreeText>;
 
-// The error of this thread's last call. It is valid until the thread's next call only, so it is
-// read in the statement after the call that failed, before anything is freed.
+// A copy of this thread's last libvirt error. The next call overwrites it, so read it right after
+// the failed call, before anything is freed.
 struct Error {
   int code = VIR_ERR_OK;
   std::string text;

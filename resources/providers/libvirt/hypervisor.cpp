@@ -42,7 +42,7 @@ std::optional<DomainFound> Hypervisor::find_guest(const Connection& connection,
   auto found = domains.listed(connection, name.value);
   if (!found) found = find(connection, name);
   if (!found || !found->metadata) return std::nullopt;
-  // libvirt would make the call wait until it has cleared the domain away.
+  // A call to a dead domain would block until libvirt has cleaned it up.
   if (processes.state(found->name) == ProcessState::dead) return std::nullopt;
   return found;
 }

@@ -21,8 +21,8 @@ using std::chrono::steady_clock;
 
 constexpr auto ask_every = 1s;
 constexpr auto end_limit = 5s;
-constexpr unsigned long sockets_since = 6'008'000;  // "Migration over UNIX sockets"
-// For which the guest may stand still at the end: QEMU hands it over once the rest takes no longer.
+constexpr unsigned long sockets_since = 6'008'000;  // The first to migrate over Unix sockets.
+// The longest pause at switchover. QEMU switches once the remaining copy fits into this time.
 constexpr unsigned long long downtime_ms = 300;
 
 struct Destination {
@@ -30,7 +30,7 @@ struct Destination {
   std::string domain;
 };
 
-// What the other host must know of this one: the domain's text here, and its processor.
+// Describes the destination to the source: its CPU, and the domain's XML there.
 std::string arrival_text(const std::string& domain_xml) {
   const Processor processor = host_processor();
   std::string flags;
@@ -63,7 +63,7 @@ void check_processor(const Processor& there) {
   }
 }
 
-// Only where libvirt says so: what cannot be asked may be there.
+// True only if libvirt confirms it. After any other error the domain may still exist.
 bool is_gone(virDomainPtr domain) {
   int state = 0;
   return virDomainGetState(domain, &state, nullptr, 0) != 0 &&
@@ -111,7 +111,7 @@ struct Migrations::Run {
 };
 
 Migrations::~Migrations() {
-  // Their sockets are closed by now, which ends them.
+  // The tunnels are closed by now, which ends the migrations.
   const auto until = steady_clock::now() + end_limit;
   for (const auto& [name, run] : runs_) {
     std::unique_lock lock(run->mutex);
@@ -136,8 +136,7 @@ void Migrations::begin(const Connection& connection, DomainFound copy, const Mig
   if (uses_host_passthrough(xml.get())) check_processor(arrival.processor);
 
   auto parameters = std::make_shared<Parameters>();
-  // A guest that writes faster than the network carries is slowed down until it has arrived:
-  // otherwise it would never.
+  // Auto-converge throttles a guest that dirties memory faster than the network can copy it.
   unsigned flags =
       VIR_MIGRATE_LIVE | VIR_MIGRATE_PEER2PEER | VIR_MIGRATE_PAUSED | VIR_MIGRATE_AUTO_CONVERGE;
   parameters->add(VIR_MIGRATE_PARAM_DEST_XML, migrated_xml(xml.get(), arrival.domain, disk.id));
@@ -148,19 +147,20 @@ void Migrations::begin(const Connection& connection, DomainFound copy, const Mig
     flags |= VIR_MIGRATE_NON_SHARED_INC;
     parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, target);
     parameters->add(VIR_MIGRATE_PARAM_DISKS_URI, "unix://" + way.disks);
-    give(way.disks, qemu_user_of(connection));  // It connects by itself.
+    give(way.disks, qemu_user_of(connection));  // QEMU connects to this socket itself.
   }
-  virDomainMigrateSetMaxDowntime(copy.handle.get(), downtime_ms, 0);  // Or it is QEMU's own.
+  // On failure, the default applies.
+  virDomainMigrateSetMaxDowntime(copy.handle.get(), downtime_ms, 0);
 
   auto run = std::make_shared<Run>();
   runs_[name] = run;
-  // For minutes, so on no thread of a pool. Its connection ends it where libvirtd is gone.
+  // A migration takes minutes, so it gets its own thread. The call ends if libvirtd dies.
   std::thread([run, connection, handle = std::shared_ptr<virDomain>(std::move(copy.handle)),
                parameters, flags, name, to = "qemu+unix:///system?socket=" + way.hypervisor] {
     const bool left = virDomainMigrateToURI3(handle.get(), to.c_str(), parameters->list(),
                                              parameters->count(), flags) == 0;
     const Error error = left ? Error{} : last_error();
-    // It may be left here, paused, where libvirt could not end it: there it is whole, so it goes.
+    // libvirt may leave a paused domain behind. The destination has the complete VM, so destroy it.
     if (left) virDomainDestroy(handle.get());
     const bool gone = left && is_gone(handle.get());
     const std::lock_guard its(run->mutex);
@@ -195,7 +195,7 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
     const auto connection = link.get();
     const Domain domain(virDomainLookupByName(connection.get(), name.value.c_str()));
     if (domain) virDomainGetJobInfo(domain.get(), &info);
-  } catch (const Refused&) {  // libvirtd is gone: the thread will say so.
+  } catch (const Refused&) {  // The migration's thread reports the loss of libvirtd.
   }
   its.lock();
   if (info.dataTotal > 0) {

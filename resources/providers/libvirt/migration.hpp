@@ -1,8 +1,8 @@
-// Domains on their way to another host's libvirtd, and what both hosts need for it.
+// Live migration with libvirt.
 //
-// The daemons do it between themselves (peer to peer), over sockets whose bytes the agents carry.
-// Each of them knows what to do when the other, or the way, is gone: until the copy is whole the
-// source goes on and the destination forgets it; afterwards it stays there, paused.
+// The two daemons migrate peer to peer, over sockets that the agents tunnel. If a daemon or the
+// tunnel fails before the copy is complete, the source keeps the VM and the destination discards
+// it. After that point the VM stays on the destination, paused.
 #pragma once
 #include <map>
 #include <memory>
@@ -17,7 +17,7 @@
 namespace cierzo::libvirt {
 
 struct LeavingDisk {
-  std::string path;  // Of the file that has to be copied; empty: it is shared.
+  std::string path;  // The file to copy; empty for a shared disk.
   std::string id;    // StorageDriver::disk_id()
 };
 
@@ -26,10 +26,10 @@ class Migrations {
   Migrations() = default;
   Migrations(const Migrations&) = delete;
   Migrations& operator=(const Migrations&) = delete;
-  ~Migrations();  // Waits some seconds for those under way.
+  ~Migrations();  // Waits a few seconds for running migrations.
 
-  // Begins on a thread of its own. `copy`: the domain that leaves, found by this connection, which
-  // is nobody else's; `there`: arrival_text() of the other host. Throws Refused.
+  // Starts a migration on its own thread. `domain` must belong to `connection`, which no other
+  // thread may use. `destination` is the text from Migration::expect(). Throws Refused.
   void begin(const Connection& connection, DomainFound copy, const MigrationSockets& way,
              const std::string& there, const LeavingDisk& disk);
   [[nodiscard]] MigrationProgress progress(Link& link, const InstanceName& name);
@@ -67,11 +67,11 @@ class LibvirtMigration : public Migration {
   const std::string directory_;
 };
 
-// The id that its disk had on the host that it has come from. Throws Refused where less than all of
-// it is here. (rule 24)
+// Returns the ID that a migrated domain's disk had on the source. Throws Refused if the migration
+// is incomplete. (rule 24)
 [[nodiscard]] std::string id_of_arrived_disk(const DomainFound& domain);
 
-// Why no domain can leave or come to this host while it runs; empty: it can.
+// Returns why this host does not support live migration, or "".
 [[nodiscard]] std::string migration_problem(const Connection& connection);
 
 }  // namespace cierzo::libvirt

@@ -11,7 +11,7 @@ namespace cierzo {
 
 namespace fs = std::filesystem;
 
-// Not synced: what it is about ends with the machine's power, too.
+// The file is not synced, because a power loss also ends the domain that it describes.
 void PendingIncarnations::write(const ProcessName& domain, const Incarnation& incarnation) const {
   std::error_code error;
   fs::create_directories(folder_, error);

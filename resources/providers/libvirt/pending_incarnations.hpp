@@ -1,8 +1,8 @@
-// Incarnations that libvirt could not be told. It changes nothing of a domain while it waits for
-// the domain's process, and one that the guard has stopped says nothing: whoever asked for the
-// domain's figures then, such as a monitoring program, or started libvirtd anew, would keep it from
-// ever being continued. A file says it instead, before the copy runs (rule 16), and for as long as
-// it does.
+// Stores the incarnations that could not be written into libvirt's metadata.
+//
+// libvirt changes nothing about a domain while it waits for the domain's process, and a self-fenced
+// process does not respond. One query by a monitoring tool, or a restart of libvirtd, would then
+// block the resume forever. So a file records the new incarnation before the VM runs (rule 16).
 #pragma once
 #include <string>
 
@@ -15,9 +15,9 @@ class PendingIncarnations {
  public:
   explicit PendingIncarnations(std::string folder) : folder_(std::move(folder)) {}
 
-  // Throws Refused where it cannot be written. Of each name one is kept, the last.
+  // Replaces the entry for that domain name. Throws Refused.
   void write(const ProcessName& domain, const Incarnation& incarnation) const;
-  // Puts it into what libvirt says of that domain, where it is newer.
+  // Updates the metadata from libvirt, if the stored incarnation is newer.
   void apply(const ProcessName& domain, VmMetadata& metadata) const;
   void forget(const std::string& name) const;
 

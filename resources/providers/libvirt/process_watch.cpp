@@ -39,7 +39,7 @@ std::vector<std::string> words_of(const std::string& command_line) {
   return words;
 }
 
-// A device that writes to the guest's memory by itself: -device vfio-pci,... or
+// True when the VM has a device that writes to its memory directly: -device vfio-pci,... or
 // {"driver":"vfio-pci",...}
 bool has_passed_through_device(const std::string& command_line) {
   const std::vector<std::string> words = words_of(command_line);
@@ -63,8 +63,8 @@ bool is_process_of(const std::string& command_line, const ProcessName& name) {
   return follows("-name", "guest=" + name.domain, false) && follows("-uuid", name.uuid, true);
 }
 
-// When it was started, in ticks since boot. The name in parentheses may hold anything, so the
-// fields are counted from its end: the 20th after it.
+// Returns the start time in ticks since boot. The name in parentheses may contain anything, so the
+// fields are counted from its end.
 std::uint64_t started(pid_t pid) {
   const std::string stat = file_text("/proc/" + std::to_string(pid) + "/stat");
   const auto end = stat.rfind(')');
@@ -75,7 +75,7 @@ std::uint64_t started(pid_t pid) {
   return std::strtoull(field.c_str(), nullptr, 10);
 }
 
-// Stopped, it follows nobody but SIGKILL.
+// A stopped process reacts only to SIGKILL.
 bool is_stopped(std::int64_t pid) {
   const std::string stat = file_text("/proc/" + std::to_string(pid) + "/stat");
   const auto end = stat.rfind(") ");
@@ -121,7 +121,8 @@ bool ProcessWatch::follow(const ProcessName& name, const Incarnation& incarnatio
   }
   const pid_t pid = std::atoi(file_text(folder_ + "/" + name.domain + ".pid").c_str());
   if (pid <= 0) return false;
-  UniqueFd pidfd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));  // glibc 2.36 has it in C.
+  // glibc 2.36 declares it for C only.
+  UniqueFd pidfd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
   if (!pidfd) return false;
   const std::string command_line = file_text("/proc/" + std::to_string(pid) + "/cmdline");
   if (!is_process_of(command_line, name)) return false;

@@ -21,20 +21,19 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t learn_bytes = 8 * 1024 * 1024;  // At one go,
-constexpr std::size_t piece_bytes = 64 * 1024;        // and of these so much at a time.
-// An image that changed less long ago may be changing still, as a shared disk that is in use does:
-// at least so long, and as long as it takes to read. Or one that is written to now and then would
-// be read from its beginning for ever.
+constexpr std::size_t learn_bytes = 8 * 1024 * 1024;  // Per call of hash_next().
+constexpr std::size_t piece_bytes = 64 * 1024;        // Per read().
+// An image is hashed only after it has been unchanged for this time plus the time to read it.
+// Otherwise a shared disk that is in use would be hashed again and again.
 constexpr std::chrono::seconds quiet_for{10};
 constexpr std::int64_t read_per_second = 100 * 1024 * 1024;
-// Nobody should wait for long when the state database has to be written: it may be the same disk.
+// Frequent syncs keep the writes of the state database fast, which may share the disk.
 constexpr std::uint64_t sync_every = 16 * 1024 * 1024;
 constexpr int niceness = 10;  // The other threads of the agent come first.
 constexpr std::string_view partial_copy_suffix = ".copy";
 
-// Reads on where it stopped, learn_bytes at most; false at the end of the file. The buffer is small
-// since each thread of the pool would keep a large one.
+// Hashes up to hash_step_bytes more, and returns false at the end of the file. The buffer is small,
+// because each pool thread would keep a large one.
 bool hash_on(int fd, const std::string& path, Sha256& hash) {
   std::array<char, piece_bytes> piece;
   for (std::size_t done = 0; done < learn_bytes;) {
@@ -74,7 +73,7 @@ const char* suffix_of(ImagePart part) {
   return "";
 }
 
-// What a VM is booted with: the files have other names here.
+// Returns the sidecar of a copied image, whose kernel and initrd have new names.
 std::string sidecar_text(const std::string& image, const ImageContent& content) {
   manifests::Hash fields;
   for (const ImageFile& file : content.files) {
@@ -111,7 +110,7 @@ FileImageStore::FileImageStore(const Disks& disks, std::string images_directory,
   load_digests();
 }
 
-// ---- What is here
+// ---- Local images
 
 const FileImageStore::Known* FileImageStore::current(const std::string& image) const {
   const auto known = known_.find(image);
@@ -138,7 +137,8 @@ bool FileImageStore::has_path(const std::string& path) const {
   return path.starts_with('/') && guarded([&] { (void)disks_.find(path); }).ok();
 }
 
-// The descriptor says where it really is, whatever links are made meanwhile.
+// Opens a regular file inside the image directory. It checks the descriptor's path, so that a
+// concurrent change of a symlink cannot escape.
 UniqueFd FileImageStore::open_inside(const std::string& path) const {
   UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   if (!file) refuse_errno(path);
@@ -155,7 +155,7 @@ UniqueFd FileImageStore::open_inside(const std::string& path) const {
   return file;
 }
 
-// All but the digests that are not known yet. What cannot be copied says why.
+// Describes an image with its cached checksums. Sets `content.problem` if it cannot be copied.
 FileImageStore::Known FileImageStore::look_at(const std::string& image) const {
   const std::string path = folder_ + "/" + image;
   Known known;
@@ -196,7 +196,7 @@ FileImageStore::Known FileImageStore::look_at(const std::string& image) const {
   return known;
 }
 
-// True: there is one.
+// Selects the next image to hash, and returns false if there is none.
 bool FileImageStore::begin_reading() {
   const auto images = disks_.images();
   {
@@ -214,7 +214,7 @@ bool FileImageStore::begin_reading() {
 }
 
 bool FileImageStore::hash_next() {
-  // Of this thread alone: Linux has a niceness for each.
+  // Linux has a nice value per thread, so this affects only the calling one.
   static thread_local const bool nice =
       ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), niceness) == 0;
   (void)nice;
@@ -224,7 +224,7 @@ bool FileImageStore::hash_next() {
     if (more) return read_on();
     if (std::exchange(digests_changed_, false)) save_digests();
   });
-  if (!outcome.ok() && reading_) {  // Said instead of its digests, until it changes.
+  if (!outcome.ok() && reading_) {  // Report the problem until the image changes.
     reading_->known.paths.clear();
     reading_->known.content = {};
     reading_->known.content.problem = outcome.text;
@@ -262,7 +262,7 @@ void FileImageStore::read_on() {
   publish();
 }
 
-// A cache: where it is lost or cannot be written, images are read again.
+// The file is only a cache. Without it, the images are hashed again.
 void FileImageStore::load_digests() {
   std::ifstream in(digests_path_);
   for (std::string line; std::getline(in, line);) {
@@ -316,7 +316,7 @@ Outcome FileImageStore::read(const std::string& image, const std::string& digest
   });
 }
 
-// ---- What comes
+// ---- Incoming copies
 
 std::string FileImageStore::part_path(const std::string& image, ImagePart part) const {
   return folder_ + "/." + image + suffix_of(part) + std::string(partial_copy_suffix);
@@ -356,8 +356,8 @@ Outcome FileImageStore::begin(const std::string& image, const ImageContent& cont
   });
 }
 
-// Disks hold only what differs from the image they were begun on: another one of its name would
-// tear them all.
+// An overlay stores only its differences from the base image, so another image of that name would
+// corrupt it.
 void FileImageStore::refuse_below_disks(const std::string& image) const {
   const std::string path = fs::absolute(folder_ + "/" + image).lexically_normal().string();
   for (const auto& [name, use] : disks_.overlays()) {
@@ -390,7 +390,7 @@ Outcome FileImageStore::append(const std::string& image, const std::string& byte
   return outcome;
 }
 
-// Zeros are left out: most of a raw image is none of anybody's work.
+// Chunks of zeros are skipped, which keeps raw images sparse.
 void FileImageStore::put(const std::string& image, Writing& writing, std::string_view bytes) const {
   const auto& files = writing.content.files;
   while (writing.at < files.size()) {
@@ -429,7 +429,7 @@ void FileImageStore::put(const std::string& image, Writing& writing, std::string
   if (!bytes.empty()) refuse("received more data than the size of " + image);
 }
 
-// The disk last: where it is, the image is.
+// Installs the disk last, because its presence means that the image is complete.
 void FileImageStore::put_in_place(const std::string& image, const Writing& writing) const {
   const std::string path = folder_ + "/" + image, disk = part_path(image, ImagePart::disk);
   if (const std::string below = backing_file(disk); !below.empty()) {
@@ -439,7 +439,7 @@ void FileImageStore::put_in_place(const std::string& image, const Writing& writi
     if (file.part == ImagePart::disk) continue;
     rename_file(part_path(image, file.part), path + suffix_of(file.part));
   }
-  // One that is there is of an image that has gone.
+  // An existing sidecar belongs to a deleted image.
   const std::string sidecar = path + ".yaml";
   if (writing.content.files.size() > 1) {
     const std::string text = folder_ + "/." + image + ".yaml" + std::string(partial_copy_suffix);
@@ -452,7 +452,7 @@ void FileImageStore::put_in_place(const std::string& image, const Writing& writi
   } else {
     remove_file(sidecar);
   }
-  // Not rename(): whoever has put an image there meanwhile keeps it.
+  // Unlike rename(), link() does not replace an image that appeared meanwhile.
   if (::link(disk.c_str(), path.c_str()) != 0) refuse_errno(path);
   remove_file(disk);
   sync_directory(folder_);

@@ -1,11 +1,10 @@
-// The images' folder as other hosts see it: ImageStore on real files.
+// ImageStore on the files of the image directory.
 //
-// What leaves this host lies in that folder, links followed: what an image, its kernel or its
-// initial RAM disk is a link to elsewhere stays here. What comes is written under hidden names,
-// .NAME.*.copy, and renamed when it is whole and on the disk; a kernel and an initial RAM disk
-// become NAME.kernel and NAME.initrd, whatever their names were.
+// Only files that resolve into that directory leave the host, so a symlink to elsewhere is not
+// copied. An incoming copy is written to .NAME.*.copy, and renamed when it is complete and durable.
+// Its kernel and initrd become NAME.kernel and NAME.initrd.
 //
-// Digests are kept in the state folder, so that a restart reads nothing again.
+// Checksums are cached in the state directory, so that a restart does not read the images again.
 #pragma once
 #include <map>
 #include <mutex>
@@ -22,10 +21,10 @@ namespace cierzo {
 
 class FileImageStore : public ImageStore {
  public:
-  // Of a file system this part stays free: other things live there too.
+  // A copy must leave this fraction of the file system free.
   static constexpr std::uint64_t kept_free_share = 20;  // 1 / 20
 
-  // Clears away what an earlier process was getting when it ended.
+  // Deletes the partial copies of an earlier process.
   FileImageStore(const Disks& disks, std::string images_directory,
                  const std::string& state_directory);
 
@@ -42,23 +41,23 @@ class FileImageStore : public ImageStore {
  private:
   struct Known {
     std::vector<std::string>
-        watched;                     // Paths; where one of them changes nothing is known any more.
-    std::string identity;            // Of these.
-    std::vector<std::string> paths;  // Beside content.files.
+        watched;                     // A change of any of these paths invalidates the entry.
+    std::string identity;            // The identity of `watched`.
+    std::vector<std::string> paths;  // Parallel to content.files.
     ImageContent content;
     std::string digest;  // digest_of(content)
   };
   struct Reading {
     std::string image;
     Known known;
-    std::size_t at = 0;  // Of known.paths.
+    std::size_t at = 0;  // Index into known.paths.
     UniqueFd file{};
     Sha256 hash{};
   };
   struct Writing {
     ImageContent content;
     std::string digest;
-    std::size_t at = 0;  // Of content.files.
+    std::size_t at = 0;  // Index into content.files.
     std::uint64_t offset = 0, done = 0, unsynced = 0;
     UniqueFd file{};
     Sha256 hash{};
@@ -81,13 +80,13 @@ class FileImageStore : public ImageStore {
 
   const Disks& disks_;
   const std::string folder_, digests_path_;
-  mutable std::mutex mutex_;  // Of known_.
+  mutable std::mutex mutex_;  // Protects known_.
   std::map<std::string, Known> known_;
-  // Of the thread that learns:
+  // Used only by the hashing thread:
   std::optional<Reading> reading_;
   std::map<std::string, std::string> digests_;  // "IDENTITY PATH" -> sha256
   bool digests_changed_ = false;
-  // Of the thread that writes:
+  // Used only by the writing thread:
   std::map<std::string, Writing> writing_;
 };
 

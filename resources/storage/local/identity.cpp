@@ -37,7 +37,7 @@ bool is_declared(const std::string& source, const std::vector<std::string>& shar
   });
 }
 
-// link() fails if the name exists, also on NFS. Of two hosts that try at once, one wins.
+// link() fails if the name exists, also on NFS, so only one of several hosts creates the marker.
 void create_marker(const fs::path& marker) {
   const std::string id = random_hex(marker_digits);
   const std::string draft = marker.string() + "." + id;

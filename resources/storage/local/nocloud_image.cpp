@@ -20,8 +20,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr off_t floppy_bytes =
-    1440 * 1024;             // Of a floppy disk, whose geometry mtools knows by itself.
-constexpr auto limit = 10s;  // Each takes 5 ms.
+    1440 * 1024;             // mtools knows the geometry of a floppy disk.
+constexpr auto limit = 10s;  // Each call takes about 5 ms.
 
 void run(const std::vector<std::string>& words, const std::string& input = {}) {
   const auto ended = run_program(words, limit, input);
@@ -33,11 +33,11 @@ void run(const std::vector<std::string>& words, const std::string& input = {}) {
 
 void make_seed_image(const std::string& path, const std::map<std::string, std::string>& files) {
   (void)std::remove(path.c_str());
-  // Nobody but its owner may read it at any time: not even while it is empty.
+  // The file is private from the start, because the seed may contain secrets.
   const UniqueFd file(open(path.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600));
   if (!file || ftruncate(file.get(), floppy_bytes) != 0) refuse_errno(path);
   run({"mformat", "-i", path, "-f", "1440", "-v", seed_label, "::"});
-  // On standard input: what is in them is in no other file.
+  // Standard input keeps the contents out of temporary files.
   for (const auto& [name, text] : files) run({"mcopy", "-i", path, "-", "::" + name}, text);
 }
 

@@ -1,15 +1,15 @@
-// A small disk with a few files, as cloud-init's NoCloud looks for it: FAT, with its label. Made by
-// mtools. Throws Refused where it cannot be made.
+// Creates cloud-init's NoCloud seed, a small labeled FAT image, with mtools. The functions throw
+// Refused.
 #pragma once
 #include <map>
 #include <string>
 
 namespace cierzo {
 
-// In place of what is at `path`, which nobody uses; mode 0600. At most 1.4 MB.
+// Replaces the file at `path`, which must not be in use. The image has mode 0600 and 1.4 MB.
 void make_seed_image(const std::string& path, const std::map<std::string, std::string>& files);
 
-// Writes another name over a name in its files, of the same length and in its place: QEMU has it
+// Replaces a string with one of the same length. It writes in place, because QEMU has the file
 // open.
 void rename_in_seed(const std::string& path, const std::string& from, const std::string& to);
 

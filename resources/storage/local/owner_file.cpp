@@ -12,7 +12,7 @@
 namespace cierzo {
 namespace {
 
-// Lines that stand alone, and keys that a value follows. Unknown lines are ignored.
+// The stored format: flag lines, and keys that a value follows. Unknown lines are ignored.
 constexpr std::string_view switched_line = "switched";
 constexpr std::string_view fresh_line = "in place of another one", stateful_line = "stateful",
                            image_changed_line = "superseded by another image";

@@ -1,4 +1,4 @@
-// The text file that marks a disk as Cierzo's and describes it. It stands beside the disk, and
+// The text file that marks a disk as Cierzo's and describes it. It is stored next to the disk, and
 // moves into the retention area with it.
 #pragma once
 #include <cstdint>
@@ -33,7 +33,7 @@ struct DiskOwner {
 [[nodiscard]] DiskOwner read_owner(const std::string& path);
 void write_owner(const std::string& path, const InstanceName& instance, const DiskOwner& owner);
 
-// A random identifier of so many hexadecimal digits.
+// Returns a random identifier with this number of hexadecimal digits.
 [[nodiscard]] std::string random_hex(std::size_t digits);
 
 }  // namespace cierzo

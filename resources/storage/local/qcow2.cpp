@@ -24,12 +24,12 @@ namespace {
 namespace fs = std::filesystem;
 using namespace std::chrono_literals;
 
-constexpr auto overlay_limit = 20s;  // qemu-img needs 5 ms; a slow network disk much more.
+constexpr auto overlay_limit = 20s;  // qemu-img needs 5 ms, but far more on slow network storage.
 constexpr std::uint64_t full_below = 1 << 20;  // Free bytes.
 constexpr std::string_view overlay_suffix = ".qcow2";
 constexpr std::string_view owner_suffix = ".owner";
 constexpr std::string_view expected_suffix = ".expected";
-constexpr std::string_view mounted_note = "/disks.mounted";  // In the state folder.
+constexpr std::string_view mounted_note = "/disks.mounted";  // In the state directory.
 constexpr std::string_view unfinished_suffix = ".new";
 constexpr std::string_view qcow2_magic{"QFI\xfb", 4};
 
@@ -80,9 +80,8 @@ std::optional<DirectKernel> read_sidecar(const std::string& path) {
 
 std::string new_id() { return random_hex(16); }
 
-// Tells images of the same name from each other, of a size that nobody wants to read for each
-// start: their length, parts from all over them, and where the first partition's file system says
-// when it was last written to.
+// Fingerprints an image without reading all of it: its size, samples from all over it, and the
+// start of the first partition, where the file system records its last write.
 std::string sample_of(const std::string& path) {
   constexpr std::uint64_t parts = 16, part_bytes = 64 * 1024, first_partition = 1024 * 1024;
   std::ifstream in(path, std::ios::binary | std::ios::ate);
@@ -94,7 +93,7 @@ std::string sample_of(const std::string& path) {
     in.seekg(static_cast<std::streamoff>(i == parts ? first_partition : size / parts * i));
     in.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
     hash.add(std::string_view(bytes).substr(0, static_cast<std::size_t>(in.gcount())));
-    if (in.eof()) in.clear();  // It is shorter than that.
+    if (in.eof()) in.clear();  // The image ends inside this sample.
   }
   if (!in) refuse("cannot read " + path);
   return hash.end().substr(0, 32);
@@ -197,7 +196,7 @@ std::vector<InstanceName> Disks::named(std::string_view suffix) const {
        at.increment(error)) {
     if (at->path().extension() == suffix) names.push_back({at->path().stem().string()});
   }
-  // Made anew at once it would have blank disks for what may only be away.
+  // Recreating the directory now would give VMs empty disks, although theirs may come back.
   if (error == std::errc::no_such_file_or_directory) {
     refuse(
         disks_folder_ +
@@ -209,7 +208,7 @@ std::vector<InstanceName> Disks::named(std::string_view suffix) const {
 
 std::map<std::string, std::string> Disks::images() const {
   std::map<std::string, std::string> images;
-  std::error_code error;  // A folder that is missing has no images.
+  std::error_code error;  // A missing directory has no images.
   for (fs::directory_iterator at(images_folder_, error), end; at != end; at.increment(error)) {
     if (error) break;
     const std::string name = at->path().filename().string();
@@ -295,8 +294,8 @@ void Disks::make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
   if (!ended.ok)
     refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
            "qemu-img failed to create the disk: " + ended.output);
-  // What a guest writes is no business of others, and the folder lets them pass. libvirt gives the
-  // file to the user that QEMU runs as (`dynamic_ownership`, its default).
+  // Other users can traverse the directory, so the file must be private. libvirt gives it to QEMU's
+  // user (`dynamic_ownership`, the default).
   fs::permissions(path, fs::perms(0600), error);
   check_error(error, path);
 }
@@ -310,7 +309,8 @@ void Disks::note_use(const InstanceName& name, const Incarnation& copy) const {
   });
 }
 
-// The images' folder was moved: what the disk was begun on has the same name and content elsewhere.
+// Rebases the overlay after the image directory has moved, if the image has the same name and
+// content.
 void Disks::follow_image(const InstanceName& name, const Image& image,
                          const std::string& sample) const {
   const std::string path = overlay_path(name), before = backing_file(path);
@@ -340,7 +340,7 @@ bool Disks::reuse_overlay(const StartVm& start, const Image& image,
   if (const std::string base = backing_file(path); base == image.path) {
     check_image(name, current, image.path, sample);
   } else if (instance.stateful && !current.unused && current.image == instance.image) {
-    // Nobody has asked for another image: the disk is damaged, or the image was exchanged.
+    // The manifest names the same image, so the disk is damaged or the image was replaced.
     refuse(path + " is based on " + (base.empty() ? "no image" : base) + ", not on " + image.path +
            "; repair it, or give up its data with: agentctl disk abandon " + name.value);
   } else {
@@ -409,7 +409,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   return true;
 }
 
-// Takes the overlay away and leaves its owner file. An overlay without data is deleted.
+// Moves the overlay into the retention area, or deletes it if it has no data. The owner file stays.
 void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
                       bool image_changed) const {
   const std::string path = overlay_path(name);
@@ -424,7 +424,7 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionRe
     retention_.add(name, {path, nvram_path(name)}, owner);
   } catch (const Refused&) {
     // Retaining takes a few blocks. If there are none, and no other stateless disk can be evicted,
-    // this one makes way for the VMs that run.
+    // this disk is deleted to keep the other VMs running.
     const std::vector<RetainedDisk> retained = retention_.list();
     const DiskSpace space = retention_.space();
     const bool is_next = std::all_of(retained.begin(), retained.end(),
@@ -473,7 +473,8 @@ void Disks::expect(const Instance& instance, const Image& image,
   if (path_exists(mark)) remove(name);
   if (path_exists(path))
     refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
-  // On the disk before the overlay is: never is half a disk taken for a whole one.
+  // The marker is durable before the overlay exists, so that a partial disk never counts as
+  // complete.
   write_whole_file(mark, name.value + " is being migrated to this host\n");
   if (!bytes) return;
   drop_snapshots(path);
@@ -486,7 +487,7 @@ void Disks::expect(const Instance& instance, const Image& image,
 }
 
 std::uint64_t Disks::size(const InstanceName& name) const {
-  // docs/interop/qcow2.txt: at 24, in 8 bytes.
+  // The size is the 8 bytes at offset 24 (docs/interop/qcow2.txt in QEMU).
   const std::string header = first_bytes(overlay_path(name), 32);
   return header.size() < 32 ? 0 : big_endian(std::string_view(header).substr(24, 8));
 }
@@ -522,7 +523,7 @@ void Disks::remove(const InstanceName& name) const {
   // A shared disk has a console and perhaps a seed, but no overlay and no owner. The owner goes
   // last, so that an interrupted removal is continued.
   std::vector<std::string> paths = {console_path(name), seed_path(name), nvram_path(name)};
-  // virtlogd begins a new file after 2 MiB, and keeps the last ones as NAME.log.0 and so on.
+  // virtlogd rotates the log after 2 MiB, to NAME.log.0 and so on.
   for (int i = 0; path_exists(console_path(name) + "." + std::to_string(i)); ++i) {
     paths.push_back(console_path(name) + "." + std::to_string(i));
   }

@@ -1,4 +1,4 @@
-// Images, and the overlays that instances write to. Files only: no hypervisor, no state in memory.
+// Base images, and the qcow2 overlays that instances write to. All state is in files.
 #pragma once
 #include <functional>
 #include <map>
@@ -15,38 +15,36 @@
 
 namespace cierzo {
 
-// Throw Refused where a file cannot be looked at, read or made. May be called from several threads,
-// but for one instance by one only.
+// The methods throw Refused when a file operation fails. Several threads may call them, but only
+// one at a time for each instance.
 //
-// Beside each overlay NAME.qcow2 that is made here stands NAME.owner, made before it and removed
-// after it. A file of the folder without one is somebody else's, whatever its name: it is not
-// listed, not used and never removed. It says which disk it is, and which copy had it last.
+// Each overlay NAME.qcow2 has an owner file NAME.owner, which is created before it and removed
+// after it. The owner file identifies the disk and the last VM that used it. A file without one is
+// foreign, and is never listed, used or removed.
 //
-// The folder may be a file system of its own, and not be mounted yet, or not any more. What is seen
-// then is not the absence of disks: where it was one when an agent started, everything is refused
-// until it is one again.
+// The directory of the disks may be a separate file system. If it once was and is not mounted now,
+// calls fail, so that the disks do not count as missing.
 class Disks {
  public:
-  // Makes state_directory/disks, /console, /seeds and /nvram where they are missing, 0711: QEMU
-  // runs as a user of its own (Debian: libvirt-qemu) and must pass through. Clears away what an
-  // earlier process was making when it ended; where the folder is not mounted yet overlays() does
-  // that. Precondition: no other process uses the folder.
+  // Creates disks/, console/, seeds/ and nvram/ in the state directory. Cleans up after an earlier
+  // process, or leaves that to overlays() if the disks are not mounted yet. Precondition: no other
+  // process uses the directory.
   Disks(std::string images_directory, std::string state_directory);
 
-  // Every image of the folder (*.qcow2, *.raw, *.img), by name and by absolute path. The digest is
-  // of size, time of change and inode.
+  // Maps the name and the absolute path of each image (*.qcow2, *.raw, *.img) to its
+  // file_identity().
   [[nodiscard]] std::map<std::string, std::string> images() const;
 
-  // A name in the folder or an absolute path, with its sidecar: beside `web.qcow2` the file
-  // `web.qcow2.yaml` may name `kernel`, `initrd` (paths relative to it) and `cmdline`.
-  // Refuses with not_found where there is no such image.
+  // Resolves a name in the image directory or an absolute path, or refuses with `not_found`. The
+  // sidecar of `web.qcow2` is `web.qcow2.yaml`, and may set `kernel`, `initrd` (relative paths) and
+  // `cmdline`.
   [[nodiscard]] Image find(const std::string& name) const;
 
-  // Whole, or Refused: a disk that is not listed counts as not there.
+  // Lists all overlays or throws, because a disk that is not listed counts as missing.
   [[nodiscard]] std::map<InstanceName, DiskUse> overlays() const;
   [[nodiscard]] std::string overlay_path(const InstanceName& name) const;
   [[nodiscard]] std::string console_path(const InstanceName& name) const;
-  // Of the variables of UEFI. libvirt makes the file; it goes with the disk that it belongs to.
+  // The file of UEFI variables. libvirt creates it, and it is retained or removed with its disk.
   [[nodiscard]] std::string nvram_path(const InstanceName& name) const;
 
   // Makes sure that the instance has an overlay of the image, with mode 0600. Returns true when the
@@ -58,37 +56,37 @@ class Disks {
   // the image was changed under the disk, which holds only the blocks that differ from it.
   bool prepare(const StartVm& start, const Image& image) const;
 
-  // That copy is about to run on the overlay. On the disk when this returns; nothing where a later
-  // one is known, or the instance has no overlay here.
+  // Records durably that this incarnation is about to run on the overlay. Does nothing if a later
+  // one is recorded, or if there is no overlay.
   void note_use(const InstanceName& name, const Incarnation& copy) const;
 
-  // Makes ready for a domain that is on its way here, with or without a disk of its own (`bytes`:
-  // its size). Until arrived(), what there is of it counts as nothing: overlays() lacks it, and
-  // prepare() begins anew. Refuses where there is a disk that did not come so.
+  // Prepares for an incoming live migration, with an empty disk of size `bytes` if the disk is
+  // copied. Until arrived(), overlays() omits that disk and prepare() replaces it. Refuses if the
+  // instance already has a regular disk here.
   void expect(const Instance& instance, const Image& image,
               std::optional<std::uint64_t> bytes) const;
   [[nodiscard]] bool is_expected(const InstanceName& name) const;
-  // Durable when it returns: from now on its disk is the true one, and has the name that it had
-  // where it comes from, also for the cloud-init of its next boot.
+  // Records durably that the migration is complete. The disk gets its ID from the source, also in
+  // the cloud-init seed.
   void arrived(const InstanceName& name, const std::string& disk_id) const;
   [[nodiscard]] std::vector<InstanceName> expected() const;
-  // Of its overlay, as its guest sees it; 0: there is none.
+  // The overlay's size as the guest sees it; 0 if there is none.
   [[nodiscard]] std::uint64_t size(const InstanceName& name) const;
 
-  // Was the overlay made in place of another one, on this host or a lost one? Its owner says so, as
-  // long as it is there: also of the next domain that is made on it.
+  // True when the overlay was created in place of another one, on this host or a lost one. This
+  // stays true for later VMs on the overlay.
   [[nodiscard]] bool is_fresh(const InstanceName& name) const;
 
-  // Names the overlay that is there now: another one has another, and one that comes back its own.
-  // Of an instance without any, whose disk is the image itself, it is the same on every host.
+  // Identifies the current overlay. A restored overlay has its earlier ID again. Without an
+  // overlay, as with a shared disk, the ID is the same on every host.
   [[nodiscard]] std::string disk_id(const InstanceName& name) const;
 
-  // Makes the disk that a cloud-init reads (nocloud_seed.hpp) of these files, anew, and returns its
-  // path. Only its owner can read it: libvirt makes that the user QEMU runs as.
+  // Recreates the cloud-init seed (nocloud_seed.hpp) from these files, and returns its path. Only
+  // its owner can read it, and libvirt makes QEMU's user the owner.
   [[nodiscard]] std::string make_seed(const InstanceName& name,
                                       const std::map<std::string, std::string>& files) const;
 
-  // Deletes overlay, seed and console. Success when there are none of ours.
+  // Deletes the overlay, the seed and the console log. Succeeds when there are none.
   void remove(const InstanceName& name) const;
   // Like remove(), but moves an overlay that a VM has run on into the retention area.
   void retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const;
@@ -100,7 +98,7 @@ class Disks {
   [[nodiscard]] std::string owner_path(const InstanceName& name) const;
   [[nodiscard]] std::string seed_path(const InstanceName& name) const;
   [[nodiscard]] std::string expected_path(const InstanceName& name) const;
-  // Of the files that end so.
+  // Lists the instances that have a file with this suffix.
   [[nodiscard]] std::vector<InstanceName> named(std::string_view suffix) const;
   void make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
                     const std::string& path) const;
@@ -119,18 +117,19 @@ class Disks {
   std::string state_folder_;
   std::string images_folder_, disks_folder_, console_folder_, seeds_folder_, nvram_folder_;
   RetentionArea retention_;
-  mutable std::mutex owners_;  // While one is changed: a survey notes which copies run.
+  mutable std::mutex owners_;  // Serializes changes of owner files, which a poll also makes.
   mutable std::mutex clearing_;
   mutable bool cleared_ = false;
 };
 
-// Could a file of this name in the images' folder be an image? *.qcow2, *.raw, *.img; no path.
+// True for a valid file name of an image: *.qcow2, *.raw or *.img, without a path.
 [[nodiscard]] bool is_image_name(const std::string& name);
 
-// Size, time of change and inode of a file: another one where it was changed. Empty: there is none.
+// Combines the size, modification time and inode of a file, to detect changes. Empty if it is
+// missing.
 [[nodiscard]] std::string file_identity(const std::string& path);
 
-// What a qcow2 file says it is an overlay of; empty: nothing, or it is no qcow2 file.
+// Returns the backing file of a qcow2 file; empty if it has none or is not qcow2.
 [[nodiscard]] std::string backing_file(const std::string& path);
 
 }  // namespace cierzo

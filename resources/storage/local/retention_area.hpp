@@ -37,7 +37,7 @@ class RetentionArea {
   [[nodiscard]] DiskOwner owner(const InstanceName& instance, const std::string& id) const;
   [[nodiscard]] std::string disk_path(const InstanceName& instance, const std::string& id) const;
 
-  // Deletes the remains of interrupted steps. Precondition: no other call is under way.
+  // Deletes the remains of interrupted steps. Precondition: no other call is in progress.
   void clear_unfinished() const;
 
  private:

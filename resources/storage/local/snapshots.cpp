@@ -12,7 +12,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr auto fold_limit = std::chrono::minutes(10);  // Of what a guest wrote during a backup.
+constexpr auto fold_limit = std::chrono::minutes(10);  // For all writes during a backup.
 
 }  // namespace
 

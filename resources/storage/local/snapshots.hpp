@@ -1,23 +1,22 @@
-// External snapshots of a disk. `virsh snapshot-create-as --disk-only`, as scripts for backups call
-// it, lets a running VM write to a new file beside its disk (NAME.SNAPSHOT beside NAME.qcow2),
-// until `virsh blockcommit --pivot`. Where the VM ends in between, its last writes are in that file
-// only.
+// External snapshots of a disk. After `virsh snapshot-create-as --disk-only`, which backup scripts
+// use, a VM writes to NAME.SNAPSHOT instead of NAME.qcow2 until `virsh blockcommit --pivot`. If the
+// VM stops in between, only that file has its latest writes.
 #pragma once
 #include <string>
 #include <vector>
 
 namespace cierzo {
 
-// What lies upon the disk, the lowest first; beside it and named by libvirt's rule. Throws Refused
-// where that cannot be looked at.
+// Returns the disk's chain of snapshots, the lowest first. It finds those that are next to the disk
+// and have libvirt's default names. Throws Refused.
 [[nodiscard]] std::vector<std::string> snapshots_on(const std::string& disk);
 
-// Writes what they hold into the disk, and removes them; repeated where it was cut short. Throws
-// Refused, with nothing lost, where that fails. Precondition: no VM has the disk.
+// Commits the snapshots into the disk and removes them. It can be repeated after an interruption,
+// and loses nothing if it throws Refused. Precondition: no VM uses the disk.
 void commit_snapshots(const std::string& disk);
 
-// Removes them with what they hold: their disk is given up, or gone already. Upon another one they
-// would be rubbish. Throws Refused where one cannot be removed.
+// Deletes the snapshots of a disk that is gone or given up, since they would corrupt its successor.
+// Throws Refused.
 void drop_snapshots(const std::string& disk);
 
 }  // namespace cierzo
