@@ -59,7 +59,7 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   // chooses the right emulator if none is named.
   remove_all(domain, "cpu");
   if (changed) remove_all(domain.child("devices"), "emulator");
-  if (virtualization != "kvm") forget_kvm(domain);
+  if (virtualization != "kvm") remove_kvm_features(domain);
   xml_node cpu = domain.append_child("cpu");
   set_attribute(cpu, "mode", virtualization == "kvm" ? "host-passthrough" : "maximum");
 }
@@ -231,7 +231,7 @@ std::string domain_xml(const DomainInput& input) {
   xml_node domain = document.document_element();
   if (std::string_view(domain.name()) != "domain")
     throw std::invalid_argument("the root element of the template is not <domain>");
-  forget_vm(domain);
+  remove_original_settings(domain);
   set_text(domain, "name", input.instance.name.value);
   set_text(domain, "uuid", uuid);
   set_size(domain, input.instance);

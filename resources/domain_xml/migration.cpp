@@ -28,39 +28,39 @@ xml_node disk_of(xml_node devices, std::string_view target) {
 }
 
 // Replaces the children of that name with the first such child of `from`, if there is one.
-void take(xml_node node, xml_node from, const char* name) {
+void replace_child(xml_node node, xml_node from, const char* name) {
   remove_all(node, name);
   if (from.child(name)) node.prepend_copy(from.child(name));
 }
 
-void take_disks(xml_node devices, xml_node there) {
+void copy_disk_sources(xml_node devices, xml_node destination) {
   for (xml_node disk : devices.children("disk")) {
-    const xml_node other = disk_of(there, target_of(disk));
+    const xml_node other = disk_of(destination, target_of(disk));
     if (!other) {
       throw std::invalid_argument("the VM's disk " + std::string(target_of(disk)) +
                                   " is missing from its definition on the destination");
     }
-    take(disk, other, "source");
+    replace_child(disk, other, "source");
     set_attribute(disk, "type", other.attribute("type").value());
     remove_all(disk, "backingStore");  // libvirt detects it.
   }
 }
 
-void take_interfaces(xml_node devices, xml_node there) {
-  xml_node other = there.child("interface");
+void copy_interface_sources(xml_node devices, xml_node destination) {
+  xml_node other = destination.child("interface");
   for (xml_node interface : devices.children("interface")) {
     if (!other)
       throw std::invalid_argument(
           "the VM has more network interfaces than its definition on the destination");
-    take(interface, other, "source");
+    replace_child(interface, other, "source");
     set_attribute(interface, "type", other.attribute("type").value());
     interface.remove_child("target");  // The destination names its own tap device.
     other = other.next_sibling("interface");
   }
 }
 
-void take_console(xml_node devices, xml_node there) {
-  const xml_node log = there.child("serial").child("log");
+void copy_console_log(xml_node devices, xml_node destination) {
+  const xml_node log = destination.child("serial").child("log");
   for (const char* name : {"serial", "console"}) {
     xml_node console = devices.child(name);
     if (!console) continue;
@@ -73,24 +73,24 @@ void take_console(xml_node devices, xml_node there) {
 
 }  // namespace
 
-std::string migrated_xml(const std::string& running, const std::string& there,
+std::string migrated_xml(const std::string& running, const std::string& destination,
                          const std::string& disk_id) {
-  const pugi::xml_document document = load(running), other = load(there);
+  const pugi::xml_document document = load(running), other = load(destination);
   xml_node domain = document.document_element();
-  const xml_node domain_there = other.document_element();
-  const xml_node os_there = domain_there.child("os");
+  const xml_node destination_domain = other.document_element();
+  const xml_node destination_os = destination_domain.child("os");
   for (const char* name : {"initrd", "kernel", "nvram"}) {
     xml_node os = domain.child("os");
-    if (os.child(name) && os_there.child(name)) {
-      set_text(os, name, os_there.child(name).child_value());
+    if (os.child(name) && destination_os.child(name)) {
+      set_text(os, name, destination_os.child(name).child_value());
     }
   }
   xml_node devices = domain.child("devices");
-  const xml_node devices_there = domain_there.child("devices");
-  take_disks(devices, devices_there);
-  take_interfaces(devices, devices_there);
-  take_console(devices, devices_there);
-  take(domain, domain_there, "metadata");
+  const xml_node destination_devices = destination_domain.child("devices");
+  copy_disk_sources(devices, destination_devices);
+  copy_interface_sources(devices, destination_devices);
+  copy_console_log(devices, destination_devices);
+  replace_child(domain, destination_domain, "metadata");
   const std::string ours = std::string(metadata_prefix) + ":instance";
   set_attribute(domain.child("metadata").child(ours.c_str()), "disk_id", disk_id);
   domain.remove_child("seclabel");  // It names the source's QEMU user.

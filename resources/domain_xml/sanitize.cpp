@@ -14,7 +14,7 @@ std::string_view attribute_text(const xml_node& node, const char* name) {
   return node.attribute(name).value();
 }
 
-void forget_interface(xml_node interface) {
+void sanitize_interface(xml_node interface) {
   const std::string_view target = attribute_text(interface.child("target"), "dev");
   for (const char* made_by_libvirt : {"vnet", "tap", "macvtap", "macvlan"}) {
     if (target.starts_with(made_by_libvirt)) {
@@ -28,7 +28,7 @@ void forget_interface(xml_node interface) {
 }
 
 // Removes the ports and sockets of the original host. libvirt assigns free ones.
-void forget_graphics(xml_node graphics) {
+void sanitize_graphics(xml_node graphics) {
   const std::string_view type = attribute_text(graphics, "type");
   if (type != "vnc" && type != "spice" && type != "rdp") return;
   for (const char* name : {"port", "tlsPort", "socket"}) graphics.remove_attribute(name);
@@ -37,18 +37,18 @@ void forget_graphics(xml_node graphics) {
   set_attribute(graphics, "autoport", "yes");
 }
 
-void forget_device(xml_node device) {
+void sanitize_device(xml_node device) {
   remove_all(device, "alias");
   const std::string_view kind = device.name();
   if (kind == "interface") {
-    forget_interface(device);
+    sanitize_interface(device);
   } else if (kind == "channel" && attribute_text(device, "type") == "unix") {
     remove_all(device, "source");
   } else if (kind == "console" || kind == "serial") {
     device.remove_attribute("tty");
     if (attribute_text(device, "type") == "pty") remove_all(device, "source");
   } else if (kind == "graphics") {
-    forget_graphics(device);
+    sanitize_graphics(device);
   } else if (kind == "disk") {
     remove_all(device, "backingStore");
     remove_all(device, "mirror");
@@ -58,7 +58,7 @@ void forget_device(xml_node device) {
 
 }  // namespace
 
-void forget_vm(xml_node domain) {
+void remove_original_settings(xml_node domain) {
   domain.remove_attribute("id");
   for (const char* name : {"seclabel", "genid", "title", "resource", "numatune"}) {
     remove_all(domain, name);
@@ -77,7 +77,7 @@ void forget_vm(xml_node domain) {
   if (attribute_text(domain.child("cpu"), "check") == "full") {
     set_attribute(domain.child("cpu"), "check", "partial");
   }
-  for (xml_node device : domain.child("devices").children()) forget_device(device);
+  for (xml_node device : domain.child("devices").children()) sanitize_device(device);
 }
 
 void set_size(xml_node domain, const Instance& instance) {
@@ -111,7 +111,7 @@ void set_size(xml_node domain, const Instance& instance) {
   }
 }
 
-void forget_kvm(xml_node domain) {
+void remove_kvm_features(xml_node domain) {
   for (const char* name : {"hyperv", "kvm", "pvspinlock"}) {
     remove_all(domain.child("features"), name);
   }

@@ -11,13 +11,13 @@ namespace cierzo {
 
 // Removes the settings of the original VM that would clash or dangle: its ID, labels, aliases and
 // CPU pinning, and the host's ends of its interfaces, sockets and terminals.
-void forget_vm(pugi::xml_node domain);
+void remove_original_settings(pugi::xml_node domain);
 
 // Sets the instance's memory and vCPUs, and removes the settings that depend on the old sizes: NUMA
 // cells, memory modules, and the states and pinning of single vCPUs.
 void set_size(pugi::xml_node domain, const Instance& instance);
 
 // Removes the features that need KVM. Without KVM, QEMU would not start with them.
-void forget_kvm(pugi::xml_node domain);
+void remove_kvm_features(pugi::xml_node domain);
 
 }  // namespace cierzo

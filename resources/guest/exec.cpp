@@ -85,23 +85,23 @@ std::string exec_script(const std::vector<std::string>& command, Duration limit)
          std::string(around_command);
 }
 
-std::string logs_script(const LogQuery& wanted, const std::string& token) {
+std::string logs_script(const LogQuery& query, const std::string& token) {
   std::string text = "# cierzo logs\n" + set("token", token) +
-                     set("lines", std::to_string(std::max(wanted.lines, 0))) +
+                     set("lines", std::to_string(std::max(query.lines, 0))) +
                      set("most", std::to_string(log_part_max));
   text += "wanted() {\n  case $1 in\n";
-  if (wanted.role.value.empty()) {
+  if (query.role.value.empty()) {
     text += "    *) return 0 ;;\n";
   } else {
     for (const char* kind : {"start", "stop", "drain", "join", "leave", "check", "metrics"}) {
-      text += "    " + shell_quote(wanted.role.value + "-" + kind) + ") return 0 ;;\n";
+      text += "    " + shell_quote(query.role.value + "-" + kind) + ") return 0 ;;\n";
     }
   }
   text += "  esac\n  return 1\n}\nmark() {\n  case $1 in\n";
-  for (const auto& [file, bytes] : wanted.offsets) {
+  for (const auto& [file, bytes] : query.offsets) {
     text += "    " + shell_quote(file) + ") echo " + std::to_string(bytes) + " ;;\n";
   }
-  if (wanted.continues) text += "    *) echo 0 ;;\n";
+  if (query.continues) text += "    *) echo 0 ;;\n";
   return text + "  esac\n}" + std::string(around_logs);
 }
 

@@ -38,7 +38,7 @@ struct GuestLog {
 };
 
 // `token` separates the files. It must be unguessable, so that no log can forge another.
-[[nodiscard]] std::string logs_script(const LogQuery& wanted, const std::string& token);
+[[nodiscard]] std::string logs_script(const LogQuery& query, const std::string& token);
 // Returns the logs in the order of their last modification.
 [[nodiscard]] std::vector<GuestLog> read_logs(std::string_view printed, const std::string& token);
 

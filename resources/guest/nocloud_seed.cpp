@@ -14,34 +14,34 @@ constexpr const char* no_user_data = "#cloud-config\n{}\n";
 // and before the scripts of user-data. It retries, because a mirror may be briefly unreachable.
 constexpr const char* agent_script = R"sh(#!/bin/sh
 # Cierzo configures and monitors this VM through the QEMU guest agent.
-there() {
+installed() {
   command -v "$1" >/dev/null 2>&1
 }
 add_agent() {
-  if there apt-get; then
+  if installed apt-get; then
     export DEBIAN_FRONTEND=noninteractive
     apt-get -q update
     apt-get -q -y -o DPkg::Lock::Timeout=300 install qemu-guest-agent
-  elif there dnf; then
+  elif installed dnf; then
     dnf -y install qemu-guest-agent
-  elif there zypper; then
+  elif installed zypper; then
     zypper --non-interactive install qemu-guest-agent
-  elif there apk; then
+  elif installed apk; then
     apk add qemu-guest-agent
   fi
 }
 for try in 1 2 3 4 5 6; do
-  there qemu-ga && break
+  installed qemu-ga && break
   [ $try = 1 ] || sleep 10
   add_agent
 done
-if ! there qemu-ga; then
+if ! installed qemu-ga; then
   echo "cannot install the QEMU guest agent; add it to the image" >&2
   exit 1
 fi
-if there systemctl; then
+if installed systemctl; then
   systemctl start qemu-guest-agent
-elif there rc-service; then
+elif installed rc-service; then
   rc-update add qemu-guest-agent default
   rc-service qemu-guest-agent start
 fi

@@ -34,18 +34,18 @@ static_assert(request_max < 2 * (part_size - 4), "the wrapper knows of two parts
 // kills the group itself. It finds processes that left the group (setsid, a double fork) by
 // CIERZO_RUN in their environment. In a guest without `timeout`, only the host's deadline applies.
 constexpr std::string_view wrapper = R"sh(
-name=$CIERZO_LOG limit=$CIERZO_LIMIT token=$CIERZO_TOKEN folder=/run/cierzo/log
-apart=$CIERZO_APART
-unset CIERZO_LOG CIERZO_LIMIT CIERZO_TOKEN CIERZO_APART
+name=$CIERZO_LOG limit=$CIERZO_LIMIT token=$CIERZO_TOKEN dir=/run/cierzo/log
+separate=$CIERZO_SEPARATE
+unset CIERZO_LOG CIERZO_LIMIT CIERZO_TOKEN CIERZO_SEPARATE
 echo "$token"
 run='script=$CIERZO_SCRIPT_0$CIERZO_SCRIPT_1
 unset CIERZO_SCRIPT_0 CIERZO_SCRIPT_1
 eval "$script"'
-[ -z "$apart" ] || exec /bin/sh -c "$run" cierzo
+[ -z "$separate" ] || exec /bin/sh -c "$run" cierzo
 [ -n "$name" ] || exec /bin/sh -c "$run" cierzo 2>&1 </dev/null
-log=$folder/$name
+log=$dir/$name
 empty_log() {
-  [ -d $folder ] || (umask 077; mkdir -p $folder) || return 1
+  [ -d $dir ] || (umask 077; mkdir -p $dir) || return 1
   echo >"$log" && : >"$log"
 }
 if ! empty_log 2>/dev/null; then
@@ -183,7 +183,7 @@ std::map<std::string, std::string> environment_of(const GuestCommand& command,
   variables["CIERZO_LOG"] = command.log;
   variables["CIERZO_LIMIT"] = std::to_string(std::max<long>(limit, 1));
   variables["CIERZO_TOKEN"] = token;
-  if (command.separate_streams) variables["CIERZO_APART"] = "yes";
+  if (command.separate_streams) variables["CIERZO_SEPARATE"] = "yes";
   int part = 0;
   for (std::string_view rest = command.script; !rest.empty(); ++part) {
     auto length = std::min(part_size, rest.size());

@@ -120,7 +120,7 @@ std::string first_line(std::string_view kind, std::string_view role, std::string
 }
 
 // Formats a member for its record: "f-node-2 node 10.0.0.12 2".
-std::string words_of(const Member& member) {
+std::string format_member(const Member& member) {
   return member.name.value + " " + member.role.value + " " + member.address + " " +
          std::to_string(member.index);
 }
@@ -151,8 +151,8 @@ fi
 // success. Only root can read them, because they may be secrets.
 constexpr Around around_start{
     R"sh([ -f "$fact" ] && read -r kind rest <"$fact" && [ "$kind" != start ] && : >"$fact"
-(umask 077; mkdir -p /run/cierzo/outputs && : >"$said.new") || exit 1
-export CIERZO_OUTPUTS="$said.new"
+(umask 077; mkdir -p /run/cierzo/outputs && : >"$outputs_file.new") || exit 1
+export CIERZO_OUTPUTS="$outputs_file.new"
 )sh",
     R"sh(lines=0
 while IFS= read -r line; do
@@ -168,8 +168,8 @@ while IFS= read -r line; do
     echo "outputs exceed the limit of 32 lines of 1024 characters at $key"
     exit 1
   fi
-done <"$said.new"
-mv -f "$said.new" "$said" || exit 1
+done <"$outputs_file.new"
+mv -f "$outputs_file.new" "$outputs_file" || exit 1
 printf '%s\n' "start $cierzo_boot $inputs" >"$fact"
 )sh"};
 
@@ -190,23 +190,23 @@ printf '%s\n' "drain $cierzo_boot $since" >"$fact" || exit 1
 
 // A join is recorded before it runs, so that `leave` also undoes a partial join.
 constexpr Around around_join{R"sh(keep() {
-  printf '%s\n' "$cierzo_boot $1 $member" >"$folder/.new" && mv -f "$folder/.new" "$folder/$name"
+  printf '%s\n' "$cierzo_boot $1 $member" >"$dir/.new" && mv -f "$dir/.new" "$dir/$name"
 }
-folder=/var/lib/cierzo/members/$role
-mkdir -p "$folder" && keep - || exit 1
+dir=/var/lib/cierzo/members/$role
+mkdir -p "$dir" && keep - || exit 1
 )sh",
                              R"sh(keep "$inputs"
 )sh"};
 
 // A leave invalidates the join first, because a partial leave may have reassigned the member's
 // work.
-constexpr Around around_leave{R"sh(folder=/var/lib/cierzo/members/$role
-if [ -f "$folder/$name" ]; then
-  printf '%s\n' "$cierzo_boot - $member" >"$folder/.new" &&
-    mv -f "$folder/.new" "$folder/$name" || exit 1
+constexpr Around around_leave{R"sh(dir=/var/lib/cierzo/members/$role
+if [ -f "$dir/$name" ]; then
+  printf '%s\n' "$cierzo_boot - $member" >"$dir/.new" &&
+    mv -f "$dir/.new" "$dir/$name" || exit 1
 fi
 )sh",
-                              R"sh(rm -f "$folder/$name"
+                              R"sh(rm -f "$dir/$name"
 )sh"};
 
 const Around& around(ScriptKind kind) {
@@ -236,13 +236,13 @@ constexpr std::string_view network_part = R"sh(
 dev=
 devices=
 count=0
-for folder in /sys/class/net/*; do
-  if [ -e "$folder/device" ]; then
+for dir in /sys/class/net/*; do
+  if [ -e "$dir/device" ]; then
     count=$((count + 1))
-    devices="$devices ${folder##*/}"
+    devices="$devices ${dir##*/}"
   fi
-  read -r found <"$folder/address" || continue
-  [ -n "$mac" ] && [ "$found" = "$mac" ] && dev=${folder##*/} && break
+  read -r found <"$dir/address" || continue
+  [ -n "$mac" ] && [ "$found" = "$mac" ] && dev=${dir##*/} && break
 done
 if [ -z "$dev" ] && { [ -z "$mac" ] || [ $count = 1 ]; }; then
   for dev in $devices; do break; done
@@ -339,23 +339,23 @@ std::string configure_script(const Configure& configure, const GuestNetwork& net
 
 std::string role_script(const RunScript& run) {
   const std::string kind(to_string(run.kind));
-  const bool tells = run.kind == ScriptKind::join || run.kind == ScriptKind::leave;
-  std::string text =
-      first_line(kind, run.role.value, run.input.digest, tells ? words_of(run.member) : "");
+  const bool has_member = run.kind == ScriptKind::join || run.kind == ScriptKind::leave;
+  std::string text = first_line(kind, run.role.value, run.input.digest,
+                                has_member ? format_member(run.member) : "");
   text += prelude;
   text += "doing=" + kind + " inputs=" + shell_quote(run.input.digest) + "\n";
   text += "fact=" + shell_quote("/run/cierzo/roles/" + run.role.value) + "\n";
   text += "lock=" + shell_quote("/run/cierzo/" + run.role.value + ".lock") + "\n";
-  text += "said=" + shell_quote("/run/cierzo/outputs/" + run.role.value) + "\n";
+  text += "outputs_file=" + shell_quote("/run/cierzo/outputs/" + run.role.value) + "\n";
   text += lock_part;
   // Only root reads it: attributes may be secrets.
   text += "(umask 077; printf %s " + shell_quote(run.input.json) +
           " >/run/cierzo/resource.json.new) &&\n"
           "  mv -f /run/cierzo/resource.json.new /run/cierzo/resource.json || exit 1\n";
-  if (tells) {
+  if (has_member) {
     const std::string record = run.member.name.value + "." + run.member.role.value;
     text += "role=" + shell_quote(run.role.value) + " name=" + shell_quote(record) +
-            " member=" + shell_quote(words_of(run.member)) + "\n";
+            " member=" + shell_quote(format_member(run.member)) + "\n";
   }
   if (run.kind == ScriptKind::start) text += scope_part;
   text += around(run.kind).before;
@@ -367,7 +367,7 @@ std::string role_script(const RunScript& run) {
 
 namespace {
 
-std::string watching_script(const std::string& kind, const RoleCheck& check) {
+std::string monitoring_script(const std::string& kind, const RoleCheck& check) {
   std::string text = first_line(kind, check.role.value, "");
   if (interpreter_of(check.text).empty()) return text + "cd /\n" + check.text + "\n";
   text += prelude;
@@ -376,9 +376,11 @@ std::string watching_script(const std::string& kind, const RoleCheck& check) {
 
 }  // namespace
 
-std::string check_script(const RoleCheck& check) { return watching_script("check", check); }
+std::string check_script(const RoleCheck& check) { return monitoring_script("check", check); }
 
-std::string metrics_script(const RoleCheck& metrics) { return watching_script("metrics", metrics); }
+std::string metrics_script(const RoleCheck& metrics) {
+  return monitoring_script("metrics", metrics);
+}
 
 std::string probe_script() {
   // The boot ID comes last, because long output is cut at the front and is void without the ID.
@@ -429,42 +431,42 @@ bool is_plain(const std::string& word) {
 
 constexpr std::size_t members_max = 1024, outputs_max = 32, output_line_max = 1100;
 
-void read_fact(const std::vector<std::string>& words, ProbeResult& knowledge) {
+void read_fact(const std::vector<std::string>& words, ProbeResult& result) {
   if (!std::all_of(words.begin(), words.end(), is_plain)) return;
   const std::string& kind = words[0];
   if (words.size() == 2) {
-    if (kind == "boot") knowledge.boot = words[1];
-    if (kind == "network") knowledge.network_digest = words[1];
+    if (kind == "boot") result.boot = words[1];
+    if (kind == "network") result.network_digest = words[1];
     const auto up = kind == "up" ? whole_number(words[1]) : std::nullopt;
-    if (up) knowledge.up = std::chrono::seconds(*up);
+    if (up) result.up = std::chrono::seconds(*up);
   } else if (words.size() == 3) {
     const RoleName role{words[1]};
-    if (kind == "start") knowledge.configured[role] = words[2];
-    if (kind == "stop") knowledge.stopped[role] = words[2];
+    if (kind == "start") result.configured[role] = words[2];
+    if (kind == "stop") result.stopped[role] = words[2];
     const auto asked = whole_number(words[2]);
     if (asked && (kind == "drain" || kind == "drained")) {
-      knowledge.drained[role] = {kind == "drained", std::chrono::seconds(*asked)};
+      result.drained[role] = {kind == "drained", std::chrono::seconds(*asked)};
     }
   } else if (words.size() == 7 && kind == "member") {
     const auto index = whole_number(words[6]);
-    if (!index || knowledge.joined.size() >= members_max) return;
-    knowledge.joined.push_back({RoleName{words[1]},
-                                {InstanceName{words[3]}, RoleName{words[4]}, words[5], *index},
-                                words[2] == "-" ? "" : words[2],
-                                {}});
+    if (!index || result.joined.size() >= members_max) return;
+    result.joined.push_back({RoleName{words[1]},
+                             {InstanceName{words[3]}, RoleName{words[4]}, words[5], *index},
+                             words[2] == "-" ? "" : words[2],
+                             {}});
   }
 }
 
 // Parses "output ROLE KEY=VALUE", where the value is the rest of the line. Outputs beyond the
 // limits of a start script are ignored.
-void read_output(const std::string& line, ProbeResult& knowledge) {
+void read_output(const std::string& line, ProbeResult& result) {
   const std::size_t role = line.find(' ') + 1;
   const std::size_t key = line.find(' ', role) + 1;
   const std::size_t equals = line.find('=', key);
   if (key <= role || equals == line.npos || equals == key || line.size() > output_line_max) return;
   const std::string name = line.substr(role, key - 1 - role);
   if (!is_plain(name)) return;
-  Outputs& outputs = knowledge.outputs[RoleName{name}];
+  Outputs& outputs = result.outputs[RoleName{name}];
   if (outputs.size() < outputs_max) {
     outputs[line.substr(key, equals - key)] = line.substr(equals + 1);
   }
@@ -483,19 +485,19 @@ std::optional<int> read_load(std::string_view printed) {
 }
 
 ProbeResult read_probe(std::string_view printed) {
-  ProbeResult knowledge;
+  ProbeResult result;
   std::istringstream lines{std::string(printed)};
   for (std::string line; std::getline(lines, line);) {
     if (line.starts_with("output ")) {
-      read_output(line, knowledge);
+      read_output(line, result);
       continue;
     }
     std::istringstream in(line);
     const std::vector<std::string> words{std::istream_iterator<std::string>(in), {}};
-    if (!words.empty()) read_fact(words, knowledge);
+    if (!words.empty()) read_fact(words, result);
   }
-  if (knowledge.boot.empty()) return {};  // The text is truncated or not a probe's.
-  return knowledge;
+  if (result.boot.empty()) return {};  // The text is truncated or not a probe's.
+  return result;
 }
 
 ScriptPurpose script_purpose(std::string_view script) {

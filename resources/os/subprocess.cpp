@@ -28,14 +28,14 @@ constexpr std::size_t output_max = 4096;
 
 Time now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
-bool is_over(int cancel_fd) {
+bool is_canceled(int cancel_fd) {
   pollfd asked{cancel_fd, POLLIN, 0};
   return poll(&asked, 1, 0) > 0;
 }
 
 // Collects the output until the program has ended and the pipe is empty. Returns false on a timeout
 // or cancellation. It does not wait for children that still hold the pipe.
-bool follow(int process, int output_end, Time until, int cancel_fd, std::string& output) {
+bool collect_output(int process, int output_end, Time until, int cancel_fd, std::string& output) {
   std::array<char, 1024> buffer{};
   std::array<pollfd, 3> waiting{
       {{output_end, POLLIN, 0}, {process, POLLIN, 0}, {cancel_fd, POLLIN, 0}}};
@@ -48,9 +48,9 @@ bool follow(int process, int output_end, Time until, int cancel_fd, std::string&
     const auto got = read(output_end, buffer.data(), buffer.size());
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) waiting[0].fd = -1;  // The program may run on with its output closed.
-    const auto room = output_max - std::min(output_max, output.size());
+    const auto remaining = output_max - std::min(output_max, output.size());
     output.append(buffer.data(),
-                  std::min(room, static_cast<std::size_t>(std::max<ssize_t>(got, 0))));
+                  std::min(remaining, static_cast<std::size_t>(std::max<ssize_t>(got, 0))));
   }
 }
 
@@ -99,7 +99,7 @@ int spawn(pid_t& pid, int in, int out, const std::vector<std::string>& words,
   return error;
 }
 
-void let_yield(pid_t pid) {
+void lower_priority(pid_t pid) {
   constexpr int nice = 10;
   setpriority(PRIO_PROCESS, static_cast<id_t>(pid), nice);
   std::ofstream("/proc/" + std::to_string(pid) + "/oom_score_adj") << 1000;
@@ -109,7 +109,7 @@ void let_yield(pid_t pid) {
 
 ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
                           const std::string& input, const ProgramOptions& options) {
-  if (is_over(options.cancel_fd))
+  if (is_canceled(options.cancel_fd))
     return {false, true, -1, "not started because the agent is stopping"};
   const UniqueFd in = input_of(input);
   std::array<int, 2> ends{};
@@ -119,12 +119,13 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
   const int error = spawn(pid, in.get(), ends[1], words, options.environment);
   close(ends[1]);
   if (error != 0) return {false, false, -1, words.front() + ": " + std::strerror(error)};
-  if (options.low_priority) let_yield(pid);
+  if (options.low_priority) lower_priority(pid);
   ProgramResult end;
   const UniqueFd process(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
-  if (!follow(process.get(), output.get(), now() + limit, options.cancel_fd, end.output)) {
+  if (!collect_output(process.get(), output.get(), now() + limit, options.cancel_fd, end.output)) {
     end.timed_out = true;
-    end.output = is_over(options.cancel_fd) ? "killed because the agent is stopping" : "timed out";
+    end.output =
+        is_canceled(options.cancel_fd) ? "killed because the agent is stopping" : "timed out";
   }
   // Kill the whole group before reaping, while the pid cannot be reused.
   kill(-pid, SIGKILL);

@@ -9,7 +9,7 @@
 namespace cierzo {
 namespace {
 
-constexpr HostId nobody{};
+constexpr HostId no_host{};
 // A restore is canceled after this many failures, so that the VM starts on its current disk again.
 constexpr int restore_attempts = 3;
 
@@ -72,7 +72,7 @@ std::string describe_host(const HostView* host) {
 }  // namespace
 
 bool is_blank(const DiskRecord& record) {
-  return record.host == nobody && record.next_host == nobody && !record.abandoned &&
+  return record.host == no_host && record.next_host == no_host && !record.abandoned &&
          record.storage.empty() && record.restore.empty();
 }
 
@@ -111,10 +111,10 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
 
 void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecord& record) const {
   // While the host of a newer VM is unreachable, a disk on another host may be out of date.
-  const HostId writer = record.next_host != nobody ? record.next_host
-                        : record.abandoned         ? nobody
-                                                   : record.host;
-  const bool writer_known = writer == nobody || answers(index_.host(writer));
+  const HostId writer = record.next_host != no_host ? record.next_host
+                        : record.abandoned          ? no_host
+                                                    : record.host;
+  const bool writer_known = writer == no_host || answers(index_.host(writer));
   const std::vector<const Observed*> reports = index_.observed(instance.name);
   const Observed* newest = nullptr;
   for (const Observed* seen : reports) {
@@ -123,11 +123,11 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
     if (!counts || !has_run(*seen) || (!stored && is_being_erased(cluster_, *seen))) continue;
     if (!newest || seen->incarnation > newest->incarnation) newest = seen;
   }
-  if (newest && (record.host == nobody || newest->incarnation > record.incarnation)) {
+  if (newest && (record.host == no_host || newest->incarnation > record.incarnation)) {
     record.host = newest->host;
     record.incarnation = newest->incarnation;
     record.local = !storage_traits(newest->disk).survives_host_loss;
-    record.next_host = nobody;
+    record.next_host = no_host;
     record.abandoned = false;
   }
   for (const Observed* seen : reports) {
@@ -160,7 +160,7 @@ void DiskRecords::end_finished_steps(DiskRecord& record) const {
     const bool done = answers(host) && !find_retained(host, record.restore);
     if (failed || (done && !index_.in_flight(record.instance))) {
       record.restore.clear();
-      record.restore_host = nobody;
+      record.restore_host = no_host;
     }
   }
   if (!answers(index_.host(record.next_host)) || index_.in_flight(record.instance)) return;
@@ -169,15 +169,15 @@ void DiskRecords::end_finished_steps(DiskRecord& record) const {
     return seen->host == record.next_host && seen->presence != Presence::absent;
   });
   if (has_vm) return;
-  record.next_host = nobody;  // The VM did not run there.
-  if (record.host == nobody) record.storage.clear();
+  record.next_host = no_host;  // The VM did not run there.
+  if (record.host == no_host) record.storage.clear();
 }
 
 // The record of a surplus instance lasts as long as the data that it points to.
 DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
   record.restore.clear();
-  record.restore_host = nobody;
-  const auto is_silent = [&](HostId id) {
+  record.restore_host = no_host;
+  const auto is_unreachable = [&](HostId id) {
     const HostView* host = index_.host(id);
     return host != nullptr && !answers(host);
   };
@@ -186,8 +186,8 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
     return seen->presence != Presence::absent || seen->overlay;
   });
   const HostView* host = index_.host(record.host);
-  if (exists || index_.in_flight(record.instance) || is_silent(record.host) ||
-      is_silent(record.next_host) || (host && find_recorded_disk(*host, record))) {
+  if (exists || index_.in_flight(record.instance) || is_unreachable(record.host) ||
+      is_unreachable(record.next_host) || (host && find_recorded_disk(*host, record))) {
     return record;
   }
   if (!declared || record.storage.empty()) return blank_record(record.instance);
@@ -201,9 +201,9 @@ void DiskRecords::note_start(const Instance& instance, const HostView& host, boo
   DiskRecord& record = records_.at(instance.name);
   // A failover onto storage that is recorded already does not have to wait for the catalog.
   const bool moves = host.id != record.host || record.abandoned;
-  if (has_local_data(instance) ? moves : record.host == nobody) record.next_host = host.id;
+  if (has_local_data(instance) ? moves : record.host == no_host) record.next_host = host.id;
   if (!is_new) return;
-  if (record.host == nobody) record.storage.clear();
+  if (record.host == no_host) record.storage.clear();
   update_identities(instance, host, true, record.storage);
   if (writers_) add_writer(instance, true);
 }
@@ -279,14 +279,14 @@ std::optional<AwaitedDisk> find_awaited_disk(const ClusterState& cluster, const 
                                              const Copies& copies) {
   if (!has_local_data(instance)) return std::nullopt;
   if (const HostView* next = index.host(record.next_host);
-      record.next_host != nobody && !answers(next)) {
-    const bool has_older = record.host != nobody && !record.abandoned;
+      record.next_host != no_host && !answers(next)) {
+    const bool has_older = record.host != no_host && !record.abandoned;
     return AwaitedDisk{
         (has_older ? "its newest disk may be on " : "its disk may be on ") + describe_host(next),
         record.next_host};
   }
   if (record.abandoned) return std::nullopt;
-  if (record.host == nobody) {
+  if (record.host == no_host) {
     if (!copies.lost || copies.lost->inventory_known || !may_lack_record(cluster, desired)) {
       return std::nullopt;
     }

@@ -54,17 +54,17 @@ Reason storage_problem(const Instance& instance, const DiskRecord& record, const
     const auto recorded = record.storage.find(disk.source);
     const bool is_bound = recorded != record.storage.end();
     const bool is_home = is_bound && recorded->second.starts_with(local_to(host));
-    const std::string* there = identity_on(host, disk.source);
-    if (there == nullptr) {
+    const std::string* on_host = identity_on(host, disk.source);
+    if (on_host == nullptr) {
       return {ReasonCode::waiting_for_report,
               "has not reported its storage at " + disk.source + " yet"};
     }
-    if (there->empty()) return {ReasonCode::no_eligible_host, "has no disk " + disk.source};
+    if (on_host->empty()) return {ReasonCode::no_eligible_host, "has no disk " + disk.source};
     // A declaration covers only the hosts that make it.
     const bool declared = is_bound && recorded->second.starts_with(declared_identity) &&
-                          there->starts_with(declared_identity);
+                          on_host->starts_with(declared_identity);
     if (declared || is_home) continue;
-    if (is_bound ? recorded->second == *there : !live) continue;
+    if (is_bound ? recorded->second == *on_host : !live) continue;
     return {ReasonCode::storage_mismatch,
             "has other storage at " + disk.source + " than the VM has written to"};
   }

@@ -17,11 +17,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration answer_limit = 35s;  // agentctl waits for 30.
+constexpr Duration answer_limit = 35s;  // agentctl waits for 30 s.
 constexpr Duration settle_limit = 120s;
-constexpr Duration notice = 1s;  // For what has just happened to be noticed.
+constexpr Duration reaction_time = 1s;  // For the cluster to notice a change.
 
-Duration length(const std::string& text) {
+Duration parse_duration(const std::string& text) {
   std::size_t digits = 0;
   const long long count = std::stoll(text, &digits);
   const std::string unit = text.substr(digits);
@@ -50,7 +50,7 @@ std::string file(const std::string& name) {
   return text.str();
 }
 
-// Every line of it two columns in, and no empty ones: a transcript ends a block with one.
+// Indents by two columns and drops empty lines, which would end a block of the transcript.
 std::string indented(const std::string& text) {
   std::istringstream lines(text);
   std::string out;
@@ -60,7 +60,7 @@ std::string indented(const std::string& text) {
   return out;
 }
 
-// "node2,node3"
+// Parses "node2,node3".
 std::set<HostId> hosts_of(const std::string& names) {
   std::set<HostId> hosts;
   std::istringstream in(names);
@@ -70,7 +70,7 @@ std::set<HostId> hosts_of(const std::string& names) {
   return hosts;
 }
 
-// Without faults of its own, and the same every time: what is told must not depend on luck.
+// Returns options without random faults or delays, so that the transcript is reproducible.
 ClusterOptions options_of(const test::Command& command) {
   ClusterOptions options;
   options.hosts = number(command, "hosts", "3");
@@ -82,9 +82,10 @@ ClusterOptions options_of(const test::Command& command) {
   options.skewed_clocks = false;
   options.fences = hosts_of(command.option("fences"));
   options.fences_failing = hosts_of(command.option("failing"));
-  if (const Duration way = length(command.option("forward-delay", "0s")); way > Duration::zero()) {
-    options.takes_longer = [way](const PeerMessage& message) {
-      return std::holds_alternative<Forward>(message) ? way : Duration::zero();
+  if (const Duration delay = parse_duration(command.option("forward-delay", "0s"));
+      delay > Duration::zero()) {
+    options.takes_longer = [delay](const PeerMessage& message) {
+      return std::holds_alternative<Forward>(message) ? delay : Duration::zero();
     };
   }
   options.migrates = command.option("migrates") == "yes";
@@ -98,25 +99,25 @@ std::string Scenario::operator()(const test::Command& command) {
   if (command.verb == "cluster") return begin(command);
   if (!cluster_) throw std::runtime_error("the first command must be `cluster`");
   std::string printed = do_command(command);
-  everything_ += printed;
+  all_output_ += printed;
   return printed;
 }
 
 std::string Scenario::do_command(const test::Command& command) {
   if (command.verb == "run") {
-    cluster_->run_for(length(command.words.at(0)));
-    return taken();
+    cluster_->run_for(parse_duration(command.words.at(0)));
+    return take_log();
   }
   if (command.verb == "settle") {
-    return settle(command.words.empty() ? settle_limit : length(command.words.at(0)));
+    return settle(command.words.empty() ? settle_limit : parse_duration(command.words.at(0)));
   }
   if (command.verb == "agentctl") return agentctl(command);
-  if (command.verb == "show-vms") return taken() + look();
+  if (command.verb == "show-vms") return take_log() + show_vms();
   if (command.verb == "script") return script(command);
   if (command.verb == "take-name" || command.verb == "free-name") {
     const InstanceName name{command.words.at(1)};
     cluster_->provider(host(command.words.at(0))).set_name_taken(name, command.verb == "take-name");
-    return taken();
+    return take_log();
   }
   if (command.verb == "images") {
     std::map<std::string, std::string> images;
@@ -125,47 +126,47 @@ std::string Scenario::do_command(const test::Command& command) {
       images[name] = command.option("content", "1");
     }
     cluster_->provider(host(command.words.at(0))).image_store().set(images);
-    return taken();
+    return take_log();
   }
   if (command.verb == "corrupt-images" || command.verb == "repair-images") {
-    const bool spoilt = command.verb == "corrupt-images";
-    cluster_->provider(host(command.words.at(0))).image_store().set_corrupt(spoilt);
-    return taken();
+    const bool corrupt = command.verb == "corrupt-images";
+    cluster_->provider(host(command.words.at(0))).image_store().set_corrupt(corrupt);
+    return take_log();
   }
   if (command.verb == "ignore-power-button") {
     for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
       cluster_->provider(HostId{id}).set_ignores_shutdown({command.words.at(0)}, true);
     }
-    return taken();
+    return take_log();
   }
   if (command.verb == "fail-disk" || command.verb == "repair-disk") {
     for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
       cluster_->provider(HostId{id})
           .set_disk_fails({command.words.at(0)}, command.verb == "fail-disk");
     }
-    return taken();
+    return take_log();
   }
   if (command.verb == "storage") {
     cluster_->provider(host(command.words.at(0)))
         .set_storage(command.words.at(1), command.option("is"));
-    return taken();
+    return take_log();
   }
   if (command.verb == "free-space") {
     cluster_->provider(host(command.words.at(0)))
         .set_free_space(std::stoull(command.words.at(1)) << 30);
-    return taken();
+    return take_log();
   }
   if (command.verb == "fail-calls") {
     cluster_->provider(host(command.words.at(0)))
         .fail_next(command.words.at(1), {FailureKind::not_found, "injected failure"},
                    static_cast<int>(number(command, "times", "1")));
-    return taken();
+    return take_log();
   }
-  if (command.verb == "never-prints") return never_says(command.words.at(0));
-  return befall(command);
+  if (command.verb == "never-prints") return never_prints(command.words.at(0));
+  return inject_fault(command);
 }
 
-// ---- The cluster, and time
+// ---- The cluster and its time
 
 std::string Scenario::manifest(const std::string& name) const {
   if (stateful_) return file(name);
@@ -176,7 +177,7 @@ std::string Scenario::manifest(const std::string& name) const {
 std::string Scenario::begin(const test::Command& command) {
   stateful_ = command.option("stateful") != "no";
   ClusterOptions options = options_of(command);
-  options.on_event = [this](Time now, const Event& event) { told(now, event); };
+  options.on_event = [this](Time now, const Event& event) { log_event(now, event); };
   cluster_ = std::make_unique<Simulator>(std::move(options));
   if (const std::string small = command.option("small"); !small.empty()) {
     cluster_->provider(host(small)).add_foreign_vm(1ULL << 40, 0);
@@ -184,7 +185,7 @@ std::string Scenario::begin(const test::Command& command) {
   if (!cluster_->run_until([this] { return cluster_->leader().has_value(); }, 20s)) {
     return "no leader\n";
   }
-  // What heads of the type `farm` say of themselves.
+  // The outputs of the `farm` type's head.
   for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
     cluster_->provider(HostId{id})
         .set_script({}, ScriptPurpose::Kind::start, {"head"}, {0, "url=http://head/\nticket=t"});
@@ -192,31 +193,32 @@ std::string Scenario::begin(const test::Command& command) {
   std::istringstream resources(command.option("resources"));
   for (std::string name; std::getline(resources, name, ',');) {
     const std::string answer =
-        answer_of(cluster_->apply(HostId{1}, manifest(name + ".yaml")), "apply");
+        await_response(cluster_->apply(HostId{1}, manifest(name + ".yaml")), "apply");
     if (answer.find("created") == answer.npos) return answer;
   }
   const std::string settled = settle(settle_limit);
-  cluster_->run_for(notice);  // For what is told of it.
+  cluster_->run_for(reaction_time);  // Collect the last events.
   log_.clear();
   began_ = cluster_->now();
   const std::string leads = "node" + std::to_string(cluster_->leader().value_or(HostId{}).value);
   if (settled.find("settled") == settled.npos) return settled;
-  return "leader: " + leads + "\n" + (resources.str().empty() ? "" : look());
+  return "leader: " + leads + "\n" + (resources.str().empty() ? "" : show_vms());
 }
 
 std::string Scenario::settle(Duration limit) {
   const Time began = cluster_->now();
-  cluster_->run_for(notice);
-  const bool well =
-      cluster_->run_until([this] { return cluster_->open_plan().empty(); }, limit - notice);
+  cluster_->run_for(reaction_time);
+  const bool settled_in_time =
+      cluster_->run_until([this] { return cluster_->open_plan().empty(); }, limit - reaction_time);
   const std::string took = in_seconds(cluster_->now() - began);
-  return taken() + (well ? "settled after " + took + "\n"
-                         : "not settled after " + took + ": " + cluster_->open_plan() + "\n");
+  return take_log() + (settled_in_time
+                           ? "settled after " + took + "\n"
+                           : "not settled after " + took + ": " + cluster_->open_plan() + "\n");
 }
 
-// Who leads is told by everybody: once is enough.
-void Scenario::told(Time now, const Event& event) {
-  everything_ += event.message + "\n";
+// Logs an event. Every host reports a new leader, but only the leader's own event is printed.
+void Scenario::log_event(Time now, const Event& event) {
+  all_output_ += event.message + "\n";
   if (event.kind == "leader" && event.subject != event.host) return;
   char prefix[64];
   std::snprintf(prefix, sizeof prefix, "%7.1f s  %-6s ",
@@ -224,9 +226,9 @@ void Scenario::told(Time now, const Event& event) {
   log_ += prefix + event.message + "\n";
 }
 
-std::string Scenario::taken() { return std::exchange(log_, ""); }
+std::string Scenario::take_log() { return std::exchange(log_, ""); }
 
-// ---- What befalls it
+// ---- Faults
 
 HostId Scenario::host(const std::string& name) const {
   if (name == "leader") return whoever_leads;
@@ -234,7 +236,7 @@ HostId Scenario::host(const std::string& name) const {
   return HostId{static_cast<std::uint32_t>(std::stoul(name.substr(4)))};
 }
 
-std::string Scenario::befall(const test::Command& command) {
+std::string Scenario::inject_fault(const test::Command& command) {
   const auto word = [&](std::size_t index) { return command.words.at(index); };
   const auto on = [&] { return host(word(0)); };
   const auto instance = [&] { return InstanceName{word(0)}; };
@@ -244,7 +246,7 @@ std::string Scenario::befall(const test::Command& command) {
       {"start-agent", [&] { return fault::StartAgent{on()}; }},
       {"restart-agent",
        [&] {
-         return fault::RestartAgent{on(), length(command.option("after", "5ms"))};
+         return fault::RestartAgent{on(), parse_duration(command.option("after", "5ms"))};
        }},
       {"stop-agent", [&] { return fault::StopAgent{on()}; }},
       {"kill-guard", [&] { return fault::KillGuard{on()}; }},
@@ -266,7 +268,7 @@ std::string Scenario::befall(const test::Command& command) {
       {"lose-messages", [&] { return fault::Lose{std::stod(word(0)) / 100}; }},
       {"hang-libvirtd",
        [&] {
-         return fault::HangHypervisor{on(), length(command.option("for"))};
+         return fault::HangHypervisor{on(), parse_duration(command.option("for"))};
        }},
       {"stop-libvirtd", [&] { return fault::StopHypervisor{on()}; }},
       {"start-libvirtd", [&] { return fault::StartHypervisor{on()}; }},
@@ -283,7 +285,7 @@ std::string Scenario::befall(const test::Command& command) {
       {"free-disk", [&] { return fault::FreeDisk{on()}; }},
       {"slow-disk",
        [&] {
-         return fault::SlowDisk{on(), length(command.option("write"))};
+         return fault::SlowDisk{on(), parse_duration(command.option("write"))};
        }},
       {"crash", [&] { return fault::CrashGuest{instance()}; }},
       {"reboot-guest", [&] { return fault::RebootGuest{instance()}; }},
@@ -299,7 +301,7 @@ std::string Scenario::befall(const test::Command& command) {
   const auto found = faults.find(command.verb);
   if (found == faults.end()) throw std::runtime_error("unknown command: " + command.text);
   cluster_->befall(found->second());
-  return taken();
+  return take_log();
 }
 
 // script fails|works|hangs start|stop|check|drain|join|leave ROLE [in=INSTANCE]
@@ -322,17 +324,17 @@ std::string Scenario::script(const test::Command& command) {
         .set_script({command.option("in")}, kinds.at(command.words.at(1)), {command.words.at(2)},
                     result);
   }
-  return taken();
+  return take_log();
 }
 
-std::string Scenario::look() const {
+std::string Scenario::show_vms() const {
   std::string text;
   for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
     std::string line = "  node" + std::to_string(id) + ":";
     if (!cluster_->is_up(HostId{id})) line += " powered off;";
     auto disks = cluster_->hypervisor(HostId{id}).overlays();
-    for (const auto& [name, copy] : cluster_->hypervisor(HostId{id}).vms()) {
-      line += " " + name.value + (copy.runs ? "" : " (paused)");
+    for (const auto& [name, vm] : cluster_->hypervisor(HostId{id}).vms()) {
+      line += " " + name.value + (vm.runs ? "" : " (paused)");
       disks.erase(name);
     }
     for (const auto& [name, disk] : disks) line += " disk of " + name.value + ";";
@@ -343,14 +345,14 @@ std::string Scenario::look() const {
   return text;
 }
 
-std::string Scenario::never_says(const std::string& text) const {
-  const bool said = everything_.find(text) != everything_.npos;
-  return said ? "was printed: " + text + "\n" : "never printed\n";
+std::string Scenario::never_prints(const std::string& text) const {
+  const bool printed = all_output_.find(text) != all_output_.npos;
+  return printed ? "was printed: " + text + "\n" : "never printed\n";
 }
 
 // ---- Requests
 
-HostId Scenario::asked(const test::Command& command) const {
+HostId Scenario::target_host(const test::Command& command) const {
   if (const std::string at = command.option("at"); !at.empty()) return host(at);
   for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
     if (cluster_->agent(HostId{id}) != nullptr) return HostId{id};
@@ -358,12 +360,12 @@ HostId Scenario::asked(const test::Command& command) const {
   throw std::runtime_error("no agent is running");
 }
 
-std::string Scenario::answer_of(const Simulator::Reply& reply, const std::string& subcommand) {
+std::string Scenario::await_response(const Simulator::Reply& reply, const std::string& subcommand) {
   const bool answered = cluster_->run_until([&] { return reply->has_value(); }, answer_limit);
-  const std::string log = taken();
+  const std::string log = take_log();
   if (!answered) return log + "  " + subcommand + " failed: no answer\n";
   const api::ApiResponse& answer = **reply;
-  if (answer.status == 200) return log + indented(in_words(subcommand, answer.body));
+  if (answer.status == 200) return log + indented(format_response(subcommand, answer.body));
   const auto error = api::from_json<api::ErrorView>(answer.body);
   const auto* view = std::get_if<api::ErrorView>(&error);
   if (view == nullptr) return log + "  " + subcommand + " failed: " + answer.body + "\n";
@@ -372,7 +374,8 @@ std::string Scenario::answer_of(const Simulator::Reply& reply, const std::string
   return log + indented(text + view->hint() + "\n");
 }
 
-std::string Scenario::in_words(const std::string& subcommand, const std::string& body) const {
+std::string Scenario::format_response(const std::string& subcommand,
+                                      const std::string& body) const {
   if (subcommand == "status" || subcommand == "hosts") {
     const auto view = api::from_json<api::StatusView>(body);
     const auto& status = std::get<api::StatusView>(view);
@@ -419,60 +422,60 @@ void Scenario::expect_starts(const std::map<InstanceName, std::string>& before) 
 }
 
 std::string Scenario::agentctl(const test::Command& command) {
-  const HostId at = asked(command);
+  const HostId at = target_host(command);
   const std::string& subcommand = command.words.at(0);
   const auto name = [&] { return "/v1/resources/" + command.words.at(1); };
   if (subcommand == "apply") {
     const auto before = declared_specs();
     const Simulator::Reply reply = cluster_->apply(at, manifest(command.words.at(1)));
-    std::string text = answer_of(reply, subcommand);
+    std::string text = await_response(reply, subcommand);
     expect_starts(before);
     return text;
   }
   if (subcommand == "stop" || subcommand == "start") {
-    return answer_of(cluster_->request(at, "POST", name() + "/" + subcommand), subcommand);
+    return await_response(cluster_->request(at, "POST", name() + "/" + subcommand), subcommand);
   }
   if (subcommand == "scale") {
     api::ScaleRequest scaled;
     for (const auto& [role, number] : command.options) {
       if (role != "at") (*scaled.mutable_roles())[role] = std::stoi(number);
     }
-    return answer_of(cluster_->scale(at, command.words.at(1), scaled), subcommand);
+    return await_response(cluster_->scale(at, command.words.at(1), scaled), subcommand);
   }
   if (subcommand == "drain" || subcommand == "undrain") {
-    api::DrainRequest wanted;
-    wanted.set_host(command.words.at(1));
-    wanted.set_undo(subcommand == "undrain");
-    wanted.set_keep_disks(command.option("keep-disks") == "yes");
-    wanted.set_dry_run(command.option("dry-run") == "yes");
-    for (const auto& [running, copy] : cluster_->hypervisor(host(command.words.at(1))).vms()) {
-      if (!wanted.undo() && !wanted.dry_run()) cluster_->checker().may_be_replaced(running);
+    api::DrainRequest body;
+    body.set_host(command.words.at(1));
+    body.set_undo(subcommand == "undrain");
+    body.set_keep_disks(command.option("keep-disks") == "yes");
+    body.set_dry_run(command.option("dry-run") == "yes");
+    for (const auto& [running, vm] : cluster_->hypervisor(host(command.words.at(1))).vms()) {
+      if (!body.undo() && !body.dry_run()) cluster_->checker().may_be_replaced(running);
     }
-    return answer_of(cluster_->request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)),
-                     "drain");
+    return await_response(cluster_->request(at, "POST", "/v1/hosts/drain", api::to_json(body)),
+                          "drain");
   }
   if (subcommand == "rebalance") {
-    api::RebalanceRequest wanted;
-    wanted.set_instance(command.option("begin"));
-    if (!wanted.instance().empty()) cluster_->checker().may_be_replaced({wanted.instance()});
-    return answer_of(cluster_->request(at, "POST", "/v1/rebalance", api::to_json(wanted)),
-                     subcommand);
+    api::RebalanceRequest body;
+    body.set_instance(command.option("begin"));
+    if (!body.instance().empty()) cluster_->checker().may_be_replaced({body.instance()});
+    return await_response(cluster_->request(at, "POST", "/v1/rebalance", api::to_json(body)),
+                          subcommand);
   }
   if (subcommand == "maintenance") {
-    api::MaintenanceRequest wanted;
-    wanted.set_on(command.words.at(1) == "on");
-    if (command.words.size() > 2) wanted.set_host(command.words.at(2));
-    const Duration time = length(command.option("for", "0s"));
-    wanted.set_seconds(
+    api::MaintenanceRequest body;
+    body.set_on(command.words.at(1) == "on");
+    if (command.words.size() > 2) body.set_host(command.words.at(2));
+    const Duration time = parse_duration(command.option("for", "0s"));
+    body.set_seconds(
         static_cast<double>(std::chrono::duration_cast<std::chrono::seconds>(time).count()));
-    return answer_of(cluster_->request(at, "POST", "/v1/maintenance", api::to_json(wanted)),
-                     subcommand);
+    return await_response(cluster_->request(at, "POST", "/v1/maintenance", api::to_json(body)),
+                          subcommand);
   }
   if (subcommand == "leader") {  // leader handover [HOST]
-    api::HandOverRequest wanted;
-    if (command.words.size() > 2) wanted.set_host(command.words.at(2));
-    return answer_of(cluster_->request(at, "POST", "/v1/leader/handover", api::to_json(wanted)),
-                     subcommand);
+    api::HandOverRequest body;
+    if (command.words.size() > 2) body.set_host(command.words.at(2));
+    return await_response(cluster_->request(at, "POST", "/v1/leader/handover", api::to_json(body)),
+                          subcommand);
   }
   if (subcommand == "retry") {
     const std::string& what = command.words.at(1);
@@ -480,54 +483,56 @@ std::string Scenario::agentctl(const test::Command& command) {
     api::RetryRequest reset;
     if (slash != what.npos) reset.set_instance(what.substr(slash + 1));
     const std::string target = "/v1/resources/" + what.substr(0, slash) + "/retry";
-    return answer_of(cluster_->request(at, "POST", target, api::to_json(reset)), subcommand);
+    return await_response(cluster_->request(at, "POST", target, api::to_json(reset)), subcommand);
   }
-  if (subcommand == "delete") return answer_of(cluster_->request(at, "DELETE", name()), subcommand);
+  if (subcommand == "delete")
+    return await_response(cluster_->request(at, "DELETE", name()), subcommand);
   if (subcommand == "plan" && command.words.size() > 1) {
-    return answer_of(cluster_->apply(at, manifest(command.words.at(1)), "/v1/plan"), subcommand);
+    return await_response(cluster_->apply(at, manifest(command.words.at(1)), "/v1/plan"),
+                          subcommand);
   }
   if (subcommand == "plan") {
-    return answer_of(cluster_->request(at, "POST", "/v1/plan", api::to_json(api::ApplyRequest{})),
-                     subcommand);
+    return await_response(
+        cluster_->request(at, "POST", "/v1/plan", api::to_json(api::ApplyRequest{})), subcommand);
   }
   if (subcommand == "status" || subcommand == "hosts" || subcommand == "images") {
-    return answer_of(cluster_->request(at, "GET", "/v1/" + subcommand), subcommand);
+    return await_response(cluster_->request(at, "GET", "/v1/" + subcommand), subcommand);
   }
   if (subcommand == "confirm-lost") {
     const std::vector<std::string> hosts(command.words.begin() + 1, command.words.end());
     api::ConfirmRequest confirmed;
     api::append(*confirmed.mutable_hosts(), hosts);
-    return answer_of(cluster_->request(at, "POST", "/v1/confirm-lost", api::to_json(confirmed)),
-                     subcommand);
+    return await_response(
+        cluster_->request(at, "POST", "/v1/confirm-lost", api::to_json(confirmed)), subcommand);
   }
   if (subcommand == "host") return host_change(command);
   if (subcommand == "disk") return disk(command);
   if (subcommand == "timing") {
-    api::TimingView wanted;
+    api::TimingView body;
     for (const auto& [key, value] : command.options) {
       if (key == "at") continue;
-      api::SettingRow& setting = *wanted.add_settings();
+      api::SettingRow& setting = *body.add_settings();
       setting.set_key(key);
       setting.set_value(value);
     }
-    return answer_of(cluster_->request(at, "POST", "/v1/cluster/timing", api::to_json(wanted)),
-                     subcommand);
+    return await_response(cluster_->request(at, "POST", "/v1/cluster/timing", api::to_json(body)),
+                          subcommand);
   }
   if (subcommand == "recover") {
     api::RecoverRequest request;
     std::istringstream lost(command.option("lost"));
     for (std::string one; std::getline(lost, one, ',');) request.add_lost(one);
-    return answer_of(cluster_->request(at, "POST", "/v1/cluster/recover", api::to_json(request)),
-                     subcommand);
+    return await_response(
+        cluster_->request(at, "POST", "/v1/cluster/recover", api::to_json(request)), subcommand);
   }
   throw std::runtime_error("unknown command: " + command.text);
 }
 
-// agentctl disk list, disk restore|purge|abandon INSTANCE: of its newest retained disk
+// agentctl disk list, or disk restore|purge|abandon INSTANCE with its newest retained disk
 std::string Scenario::disk(const test::Command& command) {
   const std::string& what = command.words.at(1);
-  const Simulator::Reply listed = cluster_->request(asked(command), "GET", "/v1/disks");
-  if (what == "list") return answer_of(listed, "disk list");
+  const Simulator::Reply listed = cluster_->request(target_host(command), "GET", "/v1/disks");
+  if (what == "list") return await_response(listed, "disk list");
   cluster_->run_until([&] { return listed->has_value(); }, answer_limit);
   const auto view = std::get<api::DisksView>(api::from_json<api::DisksView>(listed->value().body));
   api::DiskRequest request;
@@ -535,8 +540,8 @@ std::string Scenario::disk(const test::Command& command) {
   for (const api::DiskRow& row : view.disks()) {
     if (row.instance() == request.instance() && request.id().empty()) request.set_id(row.id());
   }
-  return answer_of(
-      cluster_->request(asked(command), "POST", "/v1/disks/" + what, api::to_json(request)),
+  return await_response(
+      cluster_->request(target_host(command), "POST", "/v1/disks/" + what, api::to_json(request)),
       "disk " + what);
 }
 
@@ -547,8 +552,9 @@ std::string Scenario::host_change(const test::Command& command) {
   change.set_name(command.words.at(2));
   change.set_voter(command.option("voter"));
   change.set_witness(command.option("witness") == "yes");
-  return answer_of(
-      cluster_->request(asked(command), "POST", "/v1/hosts/change", api::to_json(change)), "host");
+  return await_response(
+      cluster_->request(target_host(command), "POST", "/v1/hosts/change", api::to_json(change)),
+      "host");
 }
 
 }  // namespace cierzo::simulation

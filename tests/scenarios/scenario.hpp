@@ -1,5 +1,5 @@
-// One scenario: a simulated cluster of production agents, told as commands and what the cluster
-// says. README.md of this folder has the commands.
+// Runs the commands of one scenario on a simulated cluster of production agents. README.md in this
+// directory describes the commands.
 #pragma once
 #include <map>
 #include <memory>
@@ -13,21 +13,21 @@ namespace cierzo::simulation {
 
 class Scenario {
  public:
-  // What the command prints: first what the cluster said meanwhile. Throws std::runtime_error where
-  // the command is not understood.
+  // Returns the events since the last command, followed by this command's output. Throws
+  // std::runtime_error for an invalid command.
   std::string operator()(const test::Command& command);
 
-  // The invariants that were broken, S1 to S4 among them; null before the first command.
+  // Null before the first command.
   [[nodiscard]] Simulator* cluster() { return cluster_.get(); }
 
  private:
   std::string begin(const test::Command& command);
   std::string do_command(const test::Command& command);
   std::string settle(Duration limit);
-  std::string befall(const test::Command& command);
+  std::string inject_fault(const test::Command& command);
   std::string script(const test::Command& command);
-  std::string look() const;
-  std::string never_says(const std::string& text) const;
+  std::string show_vms() const;
+  std::string never_prints(const std::string& text) const;
 
   [[nodiscard]] std::map<InstanceName, std::string> declared_specs() const;
   void expect_starts(const std::map<InstanceName, std::string>& before);
@@ -35,20 +35,20 @@ class Scenario {
   std::string host_change(const test::Command& command);
   [[nodiscard]] std::string manifest(const std::string& name) const;
   std::string disk(const test::Command& command);
-  std::string ask(HostId at, const std::string& method, const std::string& target);
-  std::string answer_of(const Simulator::Reply& reply, const std::string& verb);
-  [[nodiscard]] std::string in_words(const std::string& verb, const std::string& body) const;
+  std::string await_response(const Simulator::Reply& reply, const std::string& subcommand);
+  [[nodiscard]] std::string format_response(const std::string& subcommand,
+                                            const std::string& body) const;
 
-  void told(Time now, const Event& event);
-  std::string taken();
+  void log_event(Time now, const Event& event);
+  std::string take_log();
   [[nodiscard]] HostId host(const std::string& name) const;
-  [[nodiscard]] HostId asked(const test::Command& command) const;
+  [[nodiscard]] HostId target_host(const test::Command& command) const;
 
   std::unique_ptr<Simulator> cluster_;
   bool stateful_ = true;
   Time began_{};
-  std::string log_;         // Since it was printed last.
-  std::string everything_;  // That was ever said or answered.
+  std::string log_;         // The events that are not printed yet.
+  std::string all_output_;  // All events and responses so far.
 };
 
 }  // namespace cierzo::simulation

@@ -1,5 +1,5 @@
-// The stories of tests/scenarios, each a test: what the cluster says is compared line by line, and
-// the checkers of the simulation look on.
+// Runs each file of tests/scenarios as a test. It compares the output line by line, and fails if a
+// checker of the simulation finds a violation.
 #include <gtest/gtest.h>
 
 #include "agent/runtime/log.hpp"

@@ -14,7 +14,7 @@ Outcome SshChannel::ping(const InstanceName& name) {
   if (!guests_.has(name)) return others_.ping(name);
   std::string uuid;
   if (!guarded([&] { uuid = require_uuid(name); }).ok()) return {FailureKind::unreachable, {}};
-  return guarded([&] { guests_.answer(name, uuid); });
+  return guarded([&] { guests_.ping(name, uuid); });
 }
 
 Outcome SshChannel::start_command(const InstanceName& name, const GuestCommand& command,

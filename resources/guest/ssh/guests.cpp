@@ -24,8 +24,8 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::steady_clock;
 
-constexpr auto answer_limit = 1s, start_limit = 5s, power_off_limit = 1s;
-constexpr auto connect_limit = 15s;  // In total; an emulated guest may need several seconds.
+constexpr auto ping_timeout = 1s, start_timeout = 5s, power_off_timeout = 1s;
+constexpr auto connect_timeout = 15s;     // In total; an emulated guest may need several seconds.
 constexpr std::size_t host_keys_max = 4;  // One per recent disk, since a rollback reuses a disk.
 
 // Returns the command for the user's login shell, whichever shell that is. It starts /bin/sh as
@@ -55,21 +55,21 @@ struct SshGuests::Guest {
   std::string address, user, disk, private_key;
   // The connection and its state.
   std::unique_ptr<SshSession> link;
-  std::string machine;
-  Until begun;
-  std::int64_t question = 0;  // The command that reads the VM's UUID; 0 before it starts.
-  bool is_proven = false;
+  std::string uuid;
+  Until started_at;
+  std::int64_t uuid_command = 0;  // The command that reads the VM's UUID; 0 before it starts.
+  bool verified = false;
 };
 
-SshGuests::SshGuests(std::string folder) : folder_(std::move(folder)) {
-  if (mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(folder_);
+SshGuests::SshGuests(std::string directory) : directory_(std::move(directory)) {
+  if (mkdir(directory_.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(directory_);
 }
 
 SshGuests::~SshGuests() = default;
 
 SshKey SshGuests::own_key() {
   const std::lock_guard lock(mutex_);
-  const std::string path = folder_ + "/host.key";
+  const std::string path = directory_ + "/host.key";
   const std::string known = file_text(path);
   if (!known.empty()) return {known, public_ssh_key(known)};
   SshKey made = make_ssh_key();
@@ -84,7 +84,7 @@ std::string SshGuests::public_key(const Ssh& ssh) {
 std::string SshGuests::secret() { return sha256_of({"cierzo machines", own_key().private_key}); }
 
 void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
-  const std::string path = folder_ + "/" + instance.name.value;
+  const std::string path = directory_ + "/" + instance.name.value;
   const Ssh& ssh = instance.ssh;
   if (!ssh.user.empty()) {
     write_whole_file(path, instance.address + "\n" + ssh.user + "\n" + disk_id + "\n" + ssh.key);
@@ -97,7 +97,7 @@ void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
 
 void SshGuests::forget(const InstanceName& name) {
   for (const char* suffix : {"", ".hostkeys"}) {
-    (void)std::remove((folder_ + "/" + name.value + suffix).c_str());
+    (void)std::remove((directory_ + "/" + name.value + suffix).c_str());
   }
   const std::lock_guard lock(mutex_);
   guests_.erase(name);
@@ -107,7 +107,7 @@ std::shared_ptr<SshGuests::Guest> SshGuests::find(const InstanceName& name) {
   const std::lock_guard lock(mutex_);
   const auto [found, added] = guests_.try_emplace(name);
   if (!added) return found->second;
-  std::istringstream in(file_text(folder_ + "/" + name.value));
+  std::istringstream in(file_text(directory_ + "/" + name.value));
   auto guest = std::make_shared<Guest>();
   if (std::getline(in, guest->address) && std::getline(in, guest->user) &&
       std::getline(in, guest->disk)) {
@@ -120,10 +120,10 @@ std::shared_ptr<SshGuests::Guest> SshGuests::find(const InstanceName& name) {
 bool SshGuests::has(const InstanceName& name) { return find(name) != nullptr; }
 
 // Continues to connect from where the last call stopped. Throws if it needs more time.
-void SshGuests::connect(const InstanceName& name, Guest& guest, const std::string& machine,
+void SshGuests::connect(const InstanceName& name, Guest& guest, const std::string& uuid,
                         Until until) {
-  if (guest.machine != machine) guest.link.reset();  // It led to the previous VM.
-  const std::string known_path = folder_ + "/" + name.value + ".hostkeys";
+  if (guest.uuid != uuid) guest.link.reset();  // It led to the previous VM.
+  const std::string known_path = directory_ + "/" + name.value + ".hostkeys";
   if (!guest.link) {
     SshTarget target{guest.address, guest.user, guest.private_key, {}, known_path};
     if (target.private_key.empty()) target.private_key = own_key().private_key;
@@ -132,39 +132,39 @@ void SshGuests::connect(const InstanceName& name, Guest& guest, const std::strin
       if (disk == guest.disk) target.host_key = key;
     }
     guest.link = std::make_unique<SshSession>(std::move(target));
-    guest.machine = machine;
-    guest.begun = steady_clock::now();
-    guest.question = 0;
-    guest.is_proven = false;
+    guest.uuid = uuid;
+    guest.started_at = steady_clock::now();
+    guest.uuid_command = 0;
+    guest.verified = false;
   }
-  if (guest.is_proven) return;
-  if (guest.link->connect(until)) prove(name, guest, until);
-  if (guest.is_proven) return;
-  if (steady_clock::now() - guest.begun > connect_limit) guest.link.reset();
+  if (guest.verified) return;
+  if (guest.link->connect(until)) verify_uuid(name, guest, until);
+  if (guest.verified) return;
+  if (steady_clock::now() - guest.started_at > connect_timeout) guest.link.reset();
   refuse(FailureKind::no_capacity,
          "ssh to " + guest.address + ": no response yet; check that this host can reach the VM");
 }
 
 // Checks the guest's UUID, and records its host key if the UUID matches.
-void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
-  if (guest.question == 0) {
-    guest.question =
+void SshGuests::verify_uuid(const InstanceName& name, Guest& guest, Until until) {
+  if (guest.uuid_command == 0) {
+    guest.uuid_command =
         guest.link->start(shell_of(guest.user),
                           "read -r id </sys/class/dmi/id/product_uuid && echo \"$id\"\n", until);
   }
-  const SshOutput said = guest.link->wait(guest.question, until);
-  if (!said.ended) return;
+  const SshOutput result = guest.link->wait(guest.uuid_command, until);
+  if (!result.ended) return;
   const std::string where = "ssh to " + guest.address + ": ";
-  if (said.exit_code != 0) {
+  if (result.exit_code != 0) {
     refuse(where + guest.user + " can log in, but cannot read the VM's UUID as root: " +
-           brief(last_lines(said.errors + said.output)));
+           brief(last_lines(result.errors + result.output)));
   }
-  if (lower(said.output) != lower(guest.machine) + "\n") {
+  if (lower(result.output) != lower(guest.uuid) + "\n") {
     refuse(where + "the system at this address is not " + name.value +
            "; check the VM's network configuration");
   }
-  guest.is_proven = true;
-  const std::string path = folder_ + "/" + name.value + ".hostkeys";
+  guest.verified = true;
+  const std::string path = directory_ + "/" + name.value + ".hostkeys";
   std::vector<std::string> lines;
   std::istringstream known(file_text(path));
   for (std::string line; std::getline(known, line);) lines.push_back(line);
@@ -180,13 +180,14 @@ void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
 // Runs `work` on a verified connection. A failed connection is closed with its commands, but one
 // that is only slow or full is kept.
 template <class Call>
-void SshGuests::with(const InstanceName& name, const std::string& machine, Until until, Call work) {
+void SshGuests::with_connection(const InstanceName& name, const std::string& uuid, Until until,
+                                Call work) {
   const auto guest = find(name);
   if (!guest) refuse(FailureKind::not_found, name.value + " does not use the SSH channel");
   const std::unique_lock lock(guest->mutex, until);
   if (!lock) refuse(FailureKind::timeout, "ssh to " + guest->address + ": the connection is busy");
   try {
-    connect(name, *guest, machine, until);
+    connect(name, *guest, uuid, until);
     work(*guest);
   } catch (const Refused& refused) {
     if (refused.outcome.kind != FailureKind::no_capacity) guest->link.reset();
@@ -194,16 +195,16 @@ void SshGuests::with(const InstanceName& name, const std::string& machine, Until
   }
 }
 
-void SshGuests::answer(const InstanceName& name, const std::string& machine) {
-  with(name, machine, steady_clock::now() + answer_limit, [](Guest&) {});
+void SshGuests::ping(const InstanceName& name, const std::string& uuid) {
+  with_connection(name, uuid, steady_clock::now() + ping_timeout, [](Guest&) {});
 }
 
-GuestHandle SshGuests::start(const InstanceName& name, const std::string& machine,
+GuestHandle SshGuests::start(const InstanceName& name, const std::string& uuid,
                              const GuestCommand& command) {
   if (const auto error = command_error(command)) refuse(*error);
   GuestHandle handle{0, new_token(), command.log.empty(), command.separate_streams};
-  const Until until = steady_clock::now() + start_limit;
-  with(name, machine, until, [&](Guest& guest) {
+  const Until until = steady_clock::now() + start_timeout;
+  with_connection(name, uuid, until, [&](Guest& guest) {
     handle.pid = guest.link->start(shell_of(guest.user), shell_input(command, handle.token), until);
   });
   return handle;
@@ -211,7 +212,7 @@ GuestHandle SshGuests::start(const InstanceName& name, const std::string& machin
 
 GuestProgress SshGuests::progress(const InstanceName& name, const GuestHandle& handle) {
   const auto guest = find(name);
-  const Until until = steady_clock::now() + start_limit;
+  const Until until = steady_clock::now() + start_timeout;
   if (!guest) refuse(FailureKind::not_found, name.value + " does not use the SSH channel");
   const std::unique_lock lock(guest->mutex, until);
   if (!lock) refuse(FailureKind::timeout, "ssh to " + guest->address + ": the connection is busy");
@@ -219,9 +220,10 @@ GuestProgress SshGuests::progress(const InstanceName& name, const GuestHandle& h
     refuse(FailureKind::unreachable, "ssh to " + guest->address + ": the connection was lost");
   }
   try {
-    SshOutput said = guest->link->look(handle.pid);
-    return progress_of({said.ended, said.exit_code, std::move(said.output), std::move(said.errors)},
-                       handle);
+    SshOutput result = guest->link->poll_command(handle.pid);
+    return progress_of(
+        {result.ended, result.exit_code, std::move(result.output), std::move(result.errors)},
+        handle);
   } catch (const Refused& refused) {
     if (refused.outcome.kind == FailureKind::unreachable) guest->link.reset();
     throw;
@@ -229,9 +231,9 @@ GuestProgress SshGuests::progress(const InstanceName& name, const GuestHandle& h
 }
 
 // The second command is for busybox's `date`, which does not accept fractions of a second.
-void SshGuests::set_clock(const InstanceName& name, const std::string& machine) {
-  const Until until = steady_clock::now() + start_limit;
-  with(name, machine, until, [&](Guest& guest) {
+void SshGuests::set_clock(const InstanceName& name, const std::string& uuid) {
+  const Until until = steady_clock::now() + start_timeout;
+  with_connection(name, uuid, until, [&](Guest& guest) {
     const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
                          std::chrono::system_clock::now().time_since_epoch())
                          .count();
@@ -242,16 +244,16 @@ void SshGuests::set_clock(const InstanceName& name, const std::string& machine) 
                                            "{ " + set + seconds + "." + parts + " || " + set +
                                                seconds + "; } >/dev/null 2>&1 </dev/null\n",
                                            until);
-    const SshOutput said = guest.link->wait(command, until);
-    if (said.ended && said.exit_code == 0) return;
+    const SshOutput result = guest.link->wait(command, until);
+    if (result.ended && result.exit_code == 0) return;
     refuse(FailureKind::no_capacity, "`date` in " + name.value + " did not set its clock");
   });
 }
 
-void SshGuests::request_power_off(const InstanceName& name, const std::string& machine) {
-  const Until until = steady_clock::now() + power_off_limit;
+void SshGuests::request_power_off(const InstanceName& name, const std::string& uuid) {
+  const Until until = steady_clock::now() + power_off_timeout;
   try {
-    with(name, machine, until, [&](Guest& guest) {
+    with_connection(name, uuid, until, [&](Guest& guest) {
       (void)guest.link->start(shell_of(guest.user),
                               "{ poweroff || shutdown -h now; } >/dev/null 2>&1 </dev/null\n",
                               until);

@@ -23,7 +23,7 @@ namespace cierzo {
 
 class SshGuests {
  public:
-  explicit SshGuests(std::string folder);
+  explicit SshGuests(std::string directory);
   SshGuests(const SshGuests&) = delete;
   SshGuests& operator=(const SshGuests&) = delete;
   ~SshGuests();
@@ -43,24 +43,24 @@ class SshGuests {
 
   // The operations behind SshChannel, for a guest that has() knows. They throw Refused. `uuid` is
   // that of the guest's VM.
-  void answer(const InstanceName& name, const std::string& machine);
-  [[nodiscard]] GuestHandle start(const InstanceName& name, const std::string& machine,
+  void ping(const InstanceName& name, const std::string& uuid);
+  [[nodiscard]] GuestHandle start(const InstanceName& name, const std::string& uuid,
                                   const GuestCommand& command);
   [[nodiscard]] GuestProgress progress(const InstanceName& name, const GuestHandle& handle);
-  void set_clock(const InstanceName& name, const std::string& machine);
+  void set_clock(const InstanceName& name, const std::string& uuid);
   // Reports no result.
-  void request_power_off(const InstanceName& name, const std::string& machine);
+  void request_power_off(const InstanceName& name, const std::string& uuid);
 
  private:
   struct Guest;
   [[nodiscard]] std::shared_ptr<Guest> find(const InstanceName& name);
   [[nodiscard]] SshKey own_key();
-  void connect(const InstanceName& name, Guest& guest, const std::string& machine, Until until);
-  void prove(const InstanceName& name, Guest& guest, Until until);
+  void connect(const InstanceName& name, Guest& guest, const std::string& uuid, Until until);
+  void verify_uuid(const InstanceName& name, Guest& guest, Until until);
   template <class Call>
-  void with(const InstanceName& name, const std::string& machine, Until until, Call work);
+  void with_connection(const InstanceName& name, const std::string& uuid, Until until, Call work);
 
-  const std::string folder_;
+  const std::string directory_;
   std::mutex mutex_;
   // A cache of the login files. Null means that the guest does not use SSH.
   std::map<InstanceName, std::shared_ptr<Guest>> guests_;

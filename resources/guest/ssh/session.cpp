@@ -26,9 +26,9 @@ using namespace std::chrono_literals;
 using std::chrono::steady_clock;
 
 constexpr std::uint16_t port = 22;
-constexpr auto look_again = 20ms;  // libssh may have buffered data while the socket is idle.
+constexpr auto poll_interval = 20ms;  // libssh may have buffered data while the socket is idle.
 constexpr std::size_t commands_max = 64;
-constexpr auto forgotten_after = 60s;  // Callers poll their commands far more often.
+constexpr auto abandoned_after = 60s;  // Callers poll their commands far more often.
 
 template <auto free>
 struct Free {
@@ -67,7 +67,7 @@ Key read_key(const std::string& text) {
 
 // Lists the host key algorithms, with that of the known key first, because a guest presents the
 // first that it has. The others follow, so that a changed key is reported as such.
-std::string wanted_kinds(const std::string& known) {
+std::string host_key_algorithms(const std::string& known) {
   const std::string all =
       "ssh-ed25519,ecdsa-sha2-nistp256,ecdsa-sha2-nistp384,ecdsa-sha2-nistp521,"
       "rsa-sha2-512,rsa-sha2-256";
@@ -81,13 +81,13 @@ std::atomic<std::int64_t> last_number = 0;
 struct Command {
   Channel channel;
   SshOutput output;
-  Until looked;
+  Until polled_at;
 };
 
 }  // namespace
 
 struct SshSession::State {
-  enum class Stage { begin, reaching, greeting, proving, ready };
+  enum class Stage { begin, connecting, handshake, authenticating, ready };
 
   explicit State(SshTarget to) : target(std::move(to)) {}
   State(const State&) = delete;
@@ -99,16 +99,16 @@ struct SshSession::State {
   }
 
   [[nodiscard]] std::string where() const { return "ssh to " + target.address; }
-  [[noreturn]] void lost() const {
+  [[noreturn]] void refuse_unreachable() const {
     refuse(FailureKind::unreachable, where() + ": " + readable(ssh_get_error(session.get())));
   }
   // Waits until the socket is ready or poll_interval has passed. Returns false after the deadline.
   [[nodiscard]] bool wait(Until until) const {
     const auto left = until - steady_clock::now();
     if (left <= 0ms) return false;
-    const auto pause = std::min<steady_clock::duration>(left, look_again);
+    const auto pause = std::min<steady_clock::duration>(left, poll_interval);
     pollfd one{session ? ssh_get_fd(session.get()) : file, POLLIN, 0};
-    if (stage == Stage::reaching ||
+    if (stage == Stage::connecting ||
         (session && (ssh_get_poll_flags(session.get()) & SSH_WRITE_PENDING) != 0)) {
       one.events = POLLIN | POLLOUT;
     }
@@ -116,10 +116,10 @@ struct SshSession::State {
     return true;
   }
 
-  void reach();
-  [[nodiscard]] bool is_reached() const;
-  void greet();
-  void look_at_host_key();
+  void start_connect();
+  [[nodiscard]] bool is_connected() const;
+  void create_session();
+  void verify_host_key();
   [[nodiscard]] Channel open(Until until);
   void read(Command& command, bool errors) const;
   void gather(Command& command) const;
@@ -134,7 +134,7 @@ struct SshSession::State {
   std::map<std::int64_t, Command> commands;
 };
 
-void SshSession::State::reach() {
+void SshSession::State::start_connect() {
   sockaddr_in to{};
   to.sin_family = AF_INET;
   to.sin_port = htons(port);
@@ -142,15 +142,15 @@ void SshSession::State::reach() {
     refuse(where() + ": not a valid IPv4 address");
   }
   file = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  const bool begun =
+  const bool connected =
       file >= 0 && ::connect(file, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0;
-  if (!begun && (file < 0 || errno != EINPROGRESS)) {
+  if (!connected && (file < 0 || errno != EINPROGRESS)) {
     refuse(FailureKind::unreachable,
            where() + ": " + std::strerror(errno) + "; check that this host can reach the VM");
   }
 }
 
-bool SshSession::State::is_reached() const {
+bool SshSession::State::is_connected() const {
   pollfd one{file, POLLOUT, 0};
   if (poll(&one, 1, 0) <= 0) return false;
   int error = 0;
@@ -160,7 +160,7 @@ bool SshSession::State::is_reached() const {
   return true;
 }
 
-void SshSession::State::greet() {
+void SshSession::State::create_session() {
   session.reset(ssh_new());
   if (!session) refuse("cannot create an SSH session");
   const auto set = [&](ssh_options_e option, const void* value) {
@@ -172,14 +172,14 @@ void SshSession::State::greet() {
   set(SSH_OPTIONS_PROCESS_CONFIG, &no);  // Ignore root's ~/.ssh/config.
   set(SSH_OPTIONS_HOST, target.address.c_str());
   set(SSH_OPTIONS_USER, target.user.c_str());
-  set(SSH_OPTIONS_HOSTKEYS, wanted_kinds(target.host_key).c_str());
+  set(SSH_OPTIONS_HOSTKEYS, host_key_algorithms(target.host_key).c_str());
   set(SSH_OPTIONS_FD, &file);
   ssh_set_blocking(session.get(), 0);
 }
 
-void SshSession::State::look_at_host_key() {
+void SshSession::State::verify_host_key() {
   ssh_key shown = nullptr;
-  if (ssh_get_server_publickey(session.get(), &shown) != SSH_OK) lost();
+  if (ssh_get_server_publickey(session.get(), &shown) != SSH_OK) refuse_unreachable();
   const Key held(shown);
   host_key = public_text(shown);
   if (target.host_key.empty() || target.host_key == host_key) return;
@@ -198,32 +198,32 @@ bool SshSession::connect(Until until) {
   State& it = *state_;
   using Stage = State::Stage;
   if (it.stage == Stage::begin) {
-    it.reach();
-    it.stage = Stage::reaching;
+    it.start_connect();
+    it.stage = Stage::connecting;
   }
-  while (it.stage == Stage::reaching) {
-    if (it.is_reached()) {
-      it.greet();
-      it.stage = Stage::greeting;
+  while (it.stage == Stage::connecting) {
+    if (it.is_connected()) {
+      it.create_session();
+      it.stage = Stage::handshake;
     } else if (!it.wait(until)) {
       return false;
     }
   }
-  while (it.stage == Stage::greeting) {
+  while (it.stage == Stage::handshake) {
     it.owns_file = false;
     const int answer = ssh_connect(it.session.get());
-    if (answer == SSH_ERROR) it.lost();
+    if (answer == SSH_ERROR) it.refuse_unreachable();
     if (answer == SSH_OK) {
-      it.look_at_host_key();  // Before any credentials are sent.
+      it.verify_host_key();  // Before any credentials are sent.
       it.key = read_key(it.target.private_key);
-      it.stage = Stage::proving;
+      it.stage = Stage::authenticating;
     } else if (!it.wait(until)) {
       return false;
     }
   }
-  while (it.stage == Stage::proving) {
+  while (it.stage == Stage::authenticating) {
     const int answer = ssh_userauth_publickey(it.session.get(), nullptr, it.key.get());
-    if (answer == SSH_AUTH_ERROR) it.lost();
+    if (answer == SSH_AUTH_ERROR) it.refuse_unreachable();
     if (answer == SSH_AUTH_SUCCESS) {
       it.stage = Stage::ready;
     } else if (answer != SSH_AUTH_AGAIN) {
@@ -241,13 +241,13 @@ bool SshSession::connect(Until until) {
 Channel SshSession::State::open(Until until) {
   for (;;) {
     Channel channel(ssh_channel_new(session.get()));
-    if (!channel) lost();
+    if (!channel) refuse_unreachable();
     int answer = SSH_AGAIN;
     while ((answer = ssh_channel_open_session(channel.get())) == SSH_AGAIN) {
       if (!wait(until)) refuse(FailureKind::timeout, where() + ": no response");
     }
     if (answer == SSH_OK) return channel;
-    if (ssh_is_connected(session.get()) == 0) lost();
+    if (ssh_is_connected(session.get()) == 0) refuse_unreachable();
     for (auto& [number, command] : commands) gather(command);
     if (!wait(until)) {
       refuse(FailureKind::no_capacity, where() + ": sshd accepts no more concurrent sessions");
@@ -258,7 +258,7 @@ Channel SshSession::State::open(Until until) {
 std::int64_t SshSession::start(const std::string& command, const std::string& input, Until until) {
   State& it = *state_;
   std::erase_if(it.commands, [](const auto& one) {
-    return steady_clock::now() - one.second.looked > forgotten_after;
+    return steady_clock::now() - one.second.polled_at > abandoned_after;
   });
   if (it.commands.size() >= commands_max) {
     refuse(FailureKind::no_capacity, it.where() + ": too many commands are running");
@@ -269,18 +269,18 @@ std::int64_t SshSession::start(const std::string& command, const std::string& in
   };
   int answer = SSH_AGAIN;
   while ((answer = ssh_channel_request_exec(channel.get(), command.c_str())) == SSH_AGAIN) await();
-  if (answer != SSH_OK) it.lost();
+  if (answer != SSH_OK) it.refuse_unreachable();
   for (std::size_t sent = 0; sent < input.size();) {
     const auto rest = static_cast<std::uint32_t>(input.size() - sent);
     const int taken = ssh_channel_write(channel.get(), input.data() + sent, rest);
-    if (taken == SSH_ERROR) it.lost();
+    if (taken == SSH_ERROR) it.refuse_unreachable();
     if (taken > 0) {
       sent += static_cast<std::size_t>(taken);
     } else {
       await();
     }
   }
-  if (ssh_channel_send_eof(channel.get()) != SSH_OK) it.lost();
+  if (ssh_channel_send_eof(channel.get()) != SSH_OK) it.refuse_unreachable();
   const std::int64_t number = ++last_number;
   it.commands[number] = {std::move(channel), {}, steady_clock::now()};
   return number;
@@ -311,20 +311,20 @@ void SshSession::State::gather(Command& command) const {
   // A channel closes without a status after a signal, or with the connection.
   const bool ended =
       status >= 0 ? ssh_channel_is_eof(channel) != 0 : ssh_channel_is_closed(channel) != 0;
-  if ((!ended || status < 0) && ssh_is_connected(session.get()) == 0) lost();
+  if ((!ended || status < 0) && ssh_is_connected(session.get()) == 0) refuse_unreachable();
   if (!ended || !drained) return;
   command.output.ended = true;
   command.output.exit_code = status >= 0 ? status : 137;
   command.channel.reset();
 }
 
-SshOutput SshSession::look(std::int64_t command) {
+SshOutput SshSession::poll_command(std::int64_t command) {
   State& it = *state_;
   const auto found = it.commands.find(command);
   if (found == it.commands.end()) {
     refuse(FailureKind::not_found, it.where() + ": the connection that ran the command was lost");
   }
-  found->second.looked = steady_clock::now();
+  found->second.polled_at = steady_clock::now();
   it.gather(found->second);
   if (!found->second.output.ended) return {};
   SshOutput output = std::move(found->second.output);
@@ -334,7 +334,7 @@ SshOutput SshSession::look(std::int64_t command) {
 
 SshOutput SshSession::wait(std::int64_t command, Until until) {
   for (;;) {
-    SshOutput output = look(command);
+    SshOutput output = poll_command(command);
     if (output.ended || !state_->wait(until)) return output;
   }
 }

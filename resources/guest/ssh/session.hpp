@@ -15,8 +15,8 @@ using Until = std::chrono::steady_clock::time_point;
 struct SshTarget {
   std::string address;  // IPv4
   std::string user;
-  std::string private_key;  // In the format of ssh-keygen.
-  std::string host_key;     // The expected key, "ssh-ed25519 AAAA..."; empty if not yet known.
+  std::string private_key;      // In the format of ssh-keygen.
+  std::string host_key;         // The expected key, "ssh-ed25519 AAAA..."; empty if not yet known.
   std::string host_key_from{};  // The file with that key, for error messages.
 };
 
@@ -48,7 +48,7 @@ class SshSession {
                                    Until until);
   // Returns the output once the command has ended, and then forgets the command. Throws Refused:
   // `not_found` for an unknown command, `unreachable` if the connection is lost.
-  [[nodiscard]] SshOutput look(std::int64_t command);
+  [[nodiscard]] SshOutput poll_command(std::int64_t command);
   // Like poll_command(), but waits for the command's end or the deadline.
   [[nodiscard]] SshOutput wait(std::int64_t command, Until until);
 

@@ -14,17 +14,17 @@ class FakeProvider::Call {
  public:
   explicit Call(FakeProvider& provider, const std::string& call = {}, const std::string& about = {})
       : provider_(provider), lock_(provider.mutex_) {
-    provider_.settle();
+    provider_.advance();
     if (call.empty()) return;  // A test's own call, not a driver's.
     if (!provider_.hypervisor_answers_) {
       failure_ = {FailureKind::unreachable, "there is no connection to libvirtd"};
       return;
     }
     provider_.calls_.push_back(about.empty() ? call : call + " " + about);
-    auto& ordered = provider_.failures_[call];
-    if (ordered.empty()) return;
-    failure_ = ordered.front();
-    ordered.erase(ordered.begin());
+    auto& injected = provider_.failures_[call];
+    if (injected.empty()) return;
+    failure_ = injected.front();
+    injected.erase(injected.begin());
   }
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;

@@ -9,7 +9,8 @@ namespace cierzo {
 
 using What = VmEvent::What;
 
-Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes, std::string& there) {
+Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
+                              std::string& destination) {
   const Instance& instance = like.instance;
   const Call call(host_, "expect", instance.name.value);
   if (call.failed()) return call.failure();
@@ -29,7 +30,7 @@ Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes, std
         instance.image, ++host_.disks_.made, false, {}, instance.stateful};
   }
   host_.disks_.expected.insert(instance.name);
-  there = "simulated";
+  destination = "simulated";
   ++host_.changes_;
   return {};
 }
@@ -41,27 +42,28 @@ Outcome FakeMigration::disk_size(const InstanceName& name, std::uint64_t& bytes)
   return {};
 }
 
-Outcome FakeMigration::migrate(const InstanceName& name, const Incarnation& copy,
-                               const MigrationSockets& way, const std::string& /*there*/) {
+Outcome FakeMigration::migrate(const InstanceName& name, const Incarnation& incarnation,
+                               const MigrationSockets& tunnel, const std::string& /*there*/) {
   const Call call(host_, "migrate", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
-  const Vm* const vm = host_.find(name, copy, outcome);
+  const Vm* const vm = host_.find(name, incarnation, outcome);
   if (vm == nullptr) return outcome;
-  if (const auto last = migrations_.find(name); last != migrations_.end() && *last->second.flows) {
+  if (const auto last = migrations_.find(name); last != migrations_.end() && *last->second.active) {
     return {FailureKind::already_exists, name.value + " is already being migrated"};
   }
-  FakeProvider* const there = host_.config_.reach ? host_.config_.reach(way.hypervisor) : nullptr;
-  if (there == nullptr)
+  FakeProvider* const destination =
+      host_.config_.reach ? host_.config_.reach(tunnel.hypervisor) : nullptr;
+  if (destination == nullptr)
     return {FailureKind::unreachable, "the destination's hypervisor does not respond"};
-  Transfer migration{copy,
-                     way.hypervisor,
+  Transfer migration{incarnation,
+                     tunnel.hypervisor,
                      host_.now_(),
                      host_.now_() + host_.config_.migration,
                      std::make_shared<bool>(true),
                      {}};
   migration.progress.bytes = vm->memory_kib * 1024;
-  outcome = there->migration_->begin_arrival(name, *vm, migration.flows);
+  outcome = destination->migration_->begin_arrival(name, *vm, migration.active);
   if (outcome.ok()) migrations_[name] = std::move(migration);
   return outcome;
 }
@@ -78,32 +80,32 @@ MigrationProgress FakeMigration::progress(const InstanceName& name) {
 void FakeMigration::abort(const InstanceName& name) {
   const Call call(host_, "abort_migration", name.value);
   const auto found = migrations_.find(name);
-  if (call.failed() || found == migrations_.end() || !*found->second.flows) return;
+  if (call.failed() || found == migrations_.end() || !*found->second.active) return;
   fail(found->second, {FailureKind::other, "the migration was aborted"});
 }
 
 void FakeMigration::fail(Transfer& migration, Outcome outcome) {
-  *migration.flows = false;
+  *migration.active = false;
   migration.progress.outcome = std::move(outcome);
   ++host_.changes_;
 }
 
-void FakeMigration::settle() {
+void FakeMigration::advance() {
   std::erase_if(host_.vms_, [&](const auto& entry) {  // Incoming VMs whose migration failed.
-    const bool stale = entry.second.arrival == Arrival::coming && !*entry.second.flows;
-    if (stale) host_.remember(What::stopped, entry.first);
+    const bool stale = entry.second.arrival == Arrival::coming && !*entry.second.active;
+    if (stale) host_.queue_event(What::stopped, entry.first);
     return stale;
   });
   const Time now = host_.now_();
   for (auto& [name, migration] : migrations_) {
-    if (!*migration.flows) continue;
+    if (!*migration.active) continue;
     Vm* const vm = host_.find(name);
-    if (vm == nullptr || vm->metadata.incarnation != migration.copy) {
+    if (vm == nullptr || vm->metadata.incarnation != migration.incarnation) {
       fail(migration, {FailureKind::not_found, "the VM has stopped"});
       continue;
     }
-    FakeProvider* const there = host_.config_.reach(migration.way);
-    if (there == nullptr) {
+    FakeProvider* const destination = host_.config_.reach(migration.tunnel);
+    if (destination == nullptr) {
       fail(migration, {FailureKind::unreachable, "the migration tunnel failed"});
       continue;
     }
@@ -112,38 +114,39 @@ void FakeMigration::settle() {
                       static_cast<double>((migration.ends - migration.begun).count());
     migration.progress.done = static_cast<std::uint64_t>(
         std::min(part, 1.0) * static_cast<double>(migration.progress.bytes));
-    if (now >= migration.ends) hand_over(name, migration, *there->migration_);
+    if (now >= migration.ends) hand_over(name, migration, *destination->migration_);
   }
 }
 
-void FakeMigration::hand_over(const InstanceName& name, Transfer& migration, FakeMigration& there) {
+void FakeMigration::hand_over(const InstanceName& name, Transfer& migration,
+                              FakeMigration& destination) {
   const auto disk = host_.disks_.overlays.find(name);
-  const Outcome arrived = there.end_arrival(
+  const Outcome arrived = destination.end_arrival(
       name, host_.vms_.at(name), host_.now_(),
       disk == host_.disks_.overlays.end() ? std::vector<std::uint64_t>{} : disk->second.data);
   if (arrived.kind == FailureKind::timeout) return;  // Try again later.
   if (!arrived.ok()) return fail(migration, arrived);
-  if (auto& ordered = host_.failures_["hand_over"]; !ordered.empty()) {
-    there.note_outrun(name);
-    fail(migration, ordered.front());
-    ordered.erase(ordered.begin());
+  if (auto& injected = host_.failures_["hand_over"]; !injected.empty()) {
+    destination.note_source_kept_running(name);
+    fail(migration, injected.front());
+    injected.erase(injected.begin());
     return;
   }
-  *migration.flows = false;
+  *migration.active = false;
   migration.progress.finished = true;
   host_.vms_.erase(name);
-  host_.remember(What::stopped, name);
+  host_.queue_event(What::stopped, name);
 }
 
 void FakeMigration::lose_power() {
-  for (const auto& [name, migration] : migrations_) *migration.flows = false;
+  for (const auto& [name, migration] : migrations_) *migration.active = false;
   migrations_.clear();
 }
 
 // ---- Calls on the destination, while the source holds its own mutex
 
 Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
-                                     const std::shared_ptr<bool>& flows) {
+                                     const std::shared_ptr<bool>& active) {
   const Call call(host_, "begin_arrival", name.value);
   if (call.failed()) return call.failure();
   if (host_.find(name) != nullptr || !host_.disks_.expected.contains(name)) {
@@ -155,13 +158,13 @@ Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
   coming.vcpus = vm.vcpus;
   coming.process.pid = host_.next_process_++;
   coming.arrival = Arrival::coming;
-  coming.flows = flows;
+  coming.active = active;
   host_.vms_[name] = std::move(coming);
-  host_.remember(What::started, name);
+  host_.queue_event(What::started, name);
   return {};
 }
 
-Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time now_there,
+Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time source_now,
                                    std::vector<std::uint64_t> data) {
   const Call call(host_);
   Vm* const here = host_.find(name);
@@ -169,7 +172,7 @@ Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time 
     return {FailureKind::not_found, "the destination aborted the migration"};
   }
   if (!host_.hypervisor_answers_ || here->stopped) return {FailureKind::timeout, {}};
-  const Duration shift = host_.now_() - now_there;  // Each host has a clock of its own.
+  const Duration shift = host_.now_() - source_now;  // Each host has a clock of its own.
   here->connected = vm.connected;
   if (vm.answers_from) here->answers_from = *vm.answers_from + shift;
   here->guest = vm.guest;
@@ -177,11 +180,11 @@ Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time 
   for (auto& [pid, command] : here->guest.commands) command.ends += shift;
   here->arrival = Arrival::whole;
   if (host_.disks_.overlays.contains(name)) host_.disks_.overlays.at(name).data = std::move(data);
-  host_.remember(What::paused, name);
+  host_.queue_event(What::paused, name);
   return {};
 }
 
-void FakeMigration::note_outrun(const InstanceName& name) {
+void FakeMigration::note_source_kept_running(const InstanceName& name) {
   const Call call(host_);
   if (Vm* const here = host_.find(name)) here->source_kept_running = true;
 }

@@ -14,34 +14,34 @@ class FakeMigration : public Migration {
  public:
   explicit FakeMigration(FakeProvider& host) : host_(host) {}
 
-  Outcome expect(const StartVm& like, std::uint64_t disk_bytes, std::string& there) override;
+  Outcome expect(const StartVm& like, std::uint64_t disk_bytes, std::string& destination) override;
   Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
-  Outcome migrate(const InstanceName& name, const Incarnation& copy, const MigrationSockets& way,
-                  const std::string& there) override;
+  Outcome migrate(const InstanceName& name, const Incarnation& incarnation,
+                  const MigrationSockets& tunnel, const std::string& destination) override;
   MigrationProgress progress(const InstanceName& name) override;
   void abort(const InstanceName& name) override;
 
   // The host calls these two with its mutex held.
-  void settle();  // Advances the migrations to the current time.
+  void advance();  // Advances the migrations to the current time.
   void lose_power();
 
  private:
   using Call = FakeProvider::Call;
   using Vm = FakeProvider::Vm;
   struct Transfer {
-    Incarnation copy;
-    std::string way;
+    Incarnation incarnation;
+    std::string tunnel;
     Time begun{}, ends{};
-    std::shared_ptr<bool> flows;  // False once the migration has ended.
+    std::shared_ptr<bool> active;  // False once the migration has ended.
     MigrationProgress progress;
   };
 
-  void hand_over(const InstanceName& name, Transfer& migration, FakeMigration& there);
+  void hand_over(const InstanceName& name, Transfer& migration, FakeMigration& destination);
   void fail(Transfer& migration, Outcome outcome);
   [[nodiscard]] Outcome begin_arrival(const InstanceName& name, const Vm& vm,
-                                      const std::shared_ptr<bool>& flows);
-  void note_outrun(const InstanceName& name);
-  [[nodiscard]] Outcome end_arrival(const InstanceName& name, const Vm& vm, Time now_there,
+                                      const std::shared_ptr<bool>& active);
+  void note_source_kept_running(const InstanceName& name);
+  [[nodiscard]] Outcome end_arrival(const InstanceName& name, const Vm& vm, Time source_now,
                                     std::vector<std::uint64_t> data);
 
   FakeProvider& host_;

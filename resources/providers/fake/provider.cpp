@@ -26,8 +26,8 @@ HostDrivers FakeProvider::drivers() {
 
 // ---- Time
 
-void FakeProvider::settle() {
-  migration_->settle();
+void FakeProvider::advance() {
+  migration_->advance();
   const Time now = now_();
   for (auto at = vms_.begin(); at != vms_.end();) {
     auto& [name, vm] = *at;
@@ -40,10 +40,10 @@ void FakeProvider::settle() {
     }
     if (!vm.connected && vm.answers_from && *vm.answers_from <= now) {
       vm.connected = true;
-      remember(What::guest_connected, name);
+      queue_event(What::guest_connected, name);
     }
     if (vm.gone_at && *vm.gone_at <= now) {
-      remember(What::stopped, name);
+      queue_event(What::stopped, name);
       at = vms_.erase(at);
     } else {
       ++at;
@@ -99,13 +99,13 @@ void FakeProvider::end_command(Guest& guest, Command& command) {
       break;
     case Kind::probe: {
       std::string text = "up " + up + "\n";
-      for (const auto& [who, rest] : guest.joined) {
-        text += "member " + std::get<0>(who).value + " " + rest + "\n";
+      for (const auto& [member_key, rest] : guest.joined) {
+        text += "member " + std::get<0>(member_key).value + " " + rest + "\n";
       }
       for (const auto& [of, fact] : guest.facts) {
         text += fact + "\n";
-        std::istringstream said(fact.starts_with("start ") ? guest.outputs[of] : "");
-        for (std::string line; std::getline(said, line);) {
+        std::istringstream output_lines(fact.starts_with("start ") ? guest.outputs[of] : "");
+        for (std::string line; std::getline(output_lines, line);) {
           text += "output " + of.value + " " + line + "\n";
         }
       }
@@ -120,7 +120,8 @@ void FakeProvider::end_command(Guest& guest, Command& command) {
   }
 }
 
-void FakeProvider::remember(What what, const InstanceName& name, const Incarnation& incarnation) {
+void FakeProvider::queue_event(What what, const InstanceName& name,
+                               const Incarnation& incarnation) {
   ++changes_;
   events_.push_back({what, name, incarnation});
 }
@@ -215,7 +216,7 @@ Outcome FakeProvider::create(const StartVm& start) {
   vm.vcpus = instance.vcpus;
   vm.process.pid = next_process_++;
   vms_[instance.name] = std::move(vm);
-  remember(What::started, instance.name);
+  queue_event(What::started, instance.name);
   return {};
 }
 
@@ -236,9 +237,9 @@ Outcome FakeProvider::run(const InstanceName& name, const Incarnation& incarnati
   if (Vm* const vm = find(name, incarnation, outcome); vm != nullptr) {
     disks_.note_use(name, incarnation);
     if (!vm->answers_from) boot(*vm);
-    if (std::exchange(vm->paused, false)) remember(What::resumed, name);
+    if (std::exchange(vm->paused, false)) queue_event(What::resumed, name);
     vm->paused = faults_[name].disk_fails;
-    if (vm->paused) remember(What::paused, name);
+    if (vm->paused) queue_event(What::paused, name);
     if (vm->stopped) outcome = {FailureKind::timeout, "the VM's process does not respond"};
   }
   return outcome;
@@ -285,10 +286,10 @@ Outcome FakeProvider::shutdown(const InstanceName& name, const Incarnation& inca
 Outcome FakeProvider::destroy(const InstanceName& name, const Incarnation& incarnation) {
   const Call call(*this, "destroy", name.value);
   if (call.failed()) return call.failure();
-  Outcome nobody;  // Destroying an absent VM succeeds.
-  if (find(name, incarnation, nobody) == nullptr) return {};
+  Outcome ignored;  // Destroying an absent VM succeeds.
+  if (find(name, incarnation, ignored) == nullptr) return {};
   vms_.erase(name);
-  remember(What::stopped, name);
+  queue_event(What::stopped, name);
   return {};
 }
 
@@ -369,8 +370,8 @@ Outcome FakeProvider::ping(const InstanceName& name) {
 }
 
 ScriptResult FakeProvider::result_of(const InstanceName& name, const ScriptPurpose& purpose) const {
-  for (const auto& who : {name, InstanceName{}}) {
-    const auto found = scripts_.find({who, purpose.kind, purpose.role});
+  for (const auto& member_key : {name, InstanceName{}}) {
+    const auto found = scripts_.find({member_key, purpose.kind, purpose.role});
     if (found != scripts_.end()) return found->second;
   }
   return {};
@@ -481,7 +482,7 @@ void FakeProvider::forget_failures() {
 void FakeProvider::set_hypervisor_answers(bool is) {
   const Call call(*this);
   if (std::exchange(hypervisor_answers_, is) == is) return;
-  remember(is ? What::hypervisor_back : What::hypervisor_gone, {});
+  queue_event(is ? What::hypervisor_back : What::hypervisor_gone, {});
 }
 
 void FakeProvider::set_disk_full(bool is) {
@@ -523,14 +524,14 @@ void FakeProvider::crash(const InstanceName& name) {
   const Call call(*this);
   const Vm* const vm = find(name);
   if (vm == nullptr) return;
-  remember(What::died, name, vm->metadata.incarnation);
+  queue_event(What::died, name, vm->metadata.incarnation);
   vms_.erase(name);
 }
 
 void FakeProvider::pause(const InstanceName& name) {
   const Call call(*this);
   Vm* const vm = find(name);
-  if (vm != nullptr && !std::exchange(vm->paused, true)) remember(What::paused, name);
+  if (vm != nullptr && !std::exchange(vm->paused, true)) queue_event(What::paused, name);
 }
 
 void FakeProvider::set_disk_fails(const InstanceName& name, bool is) {
@@ -554,7 +555,7 @@ void FakeProvider::kill(const InstanceName& name, const HypervisorProcess& proce
   const Call call(*this);
   const Vm* const vm = find(name);
   if (vm == nullptr || vm->process != process) return;
-  remember(What::died, name, vm->metadata.incarnation);
+  queue_event(What::died, name, vm->metadata.incarnation);
   vms_.erase(name);
 }
 
@@ -562,7 +563,7 @@ void FakeProvider::reboot_guest(const InstanceName& name) {
   const Call call(*this);
   Vm* const vm = find(name);
   if (vm == nullptr) return;
-  if (vm->connected) remember(What::guest_gone, name);
+  if (vm->connected) queue_event(What::guest_gone, name);
   boot(*vm);
 }
 

@@ -42,7 +42,7 @@ struct FakeConfig {
   // Resolves MigrationSockets::hypervisor to the destination, or to null if the tunnel is broken.
   // If empty, there is no live migration. If set, use one thread only, because hosts call each
   // other.
-  std::function<FakeProvider*(const std::string& way)> reach{};
+  std::function<FakeProvider*(const std::string& tunnel)> reach{};
 };
 
 class FakeProvider : public ComputeDriver,
@@ -106,8 +106,8 @@ class FakeProvider : public ComputeDriver,
   void add_foreign_vm(std::uint64_t memory_kib, int vcpus);
   void set_name_taken(const InstanceName& name, bool is);  // By a foreign VM.
 
-  void crash(const InstanceName& name);                      // Kills the VM's process.
-  void pause(const InstanceName& name);  // Pauses its CPUs, like `virsh suspend`.
+  void crash(const InstanceName& name);         // Kills the VM's process.
+  void pause(const InstanceName& name);         // Pauses its CPUs, like `virsh suspend`.
   void reboot_guest(const InstanceName& name);  // From inside; the guest's state is lost.
   void set_guest_silent(const InstanceName& name, bool is);  // Its guest agent hangs.
   void set_ignores_shutdown(const InstanceName& name, bool is);
@@ -179,7 +179,7 @@ class FakeProvider : public ComputeDriver,
     Guest guest;
     Arrival arrival = Arrival::no;
     bool source_kept_running = false;
-    std::shared_ptr<bool> flows;  // For an incoming VM: the source is still sending.
+    std::shared_ptr<bool> active;  // For an incoming VM: the source is still sending.
   };
   struct Faults {
     bool silent = false, ignores_shutdown = false, disk_fails = false;
@@ -189,12 +189,13 @@ class FakeProvider : public ComputeDriver,
 
   // True for its own images, and for any file below /shared/, which all hosts have mounted.
   [[nodiscard]] bool has(const std::string& image) const;
-  void settle();
+  void advance();
   [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id) override;
   [[nodiscard]] std::string identify(const std::string& source, bool mark) override;
   void boot(Vm& vm);
   void end_command(Guest& guest, Command& command);
-  void remember(VmEvent::What what, const InstanceName& name, const Incarnation& incarnation = {});
+  void queue_event(VmEvent::What what, const InstanceName& name,
+                   const Incarnation& incarnation = {});
   [[nodiscard]] Vm* find(const InstanceName& name);
   [[nodiscard]] Vm* find(const InstanceName& name, const Incarnation& incarnation,
                          Outcome& outcome);

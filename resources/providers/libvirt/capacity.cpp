@@ -12,10 +12,11 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     // The host's size is queried once per connection to libvirtd.
     const std::lock_guard lock(mutex_);
     const unsigned opened = link.opened();
-    if (asked_ != opened && virNodeGetInfo(connection.get(), &machine_) == 0) {
-      asked_ = opened;
+    if (read_at_ != opened && virNodeGetInfo(connection.get(), &node_info_) == 0) {
+      read_at_ = opened;
     }
-    const Share share = share_of_vms(capacity_, machine_.memory, static_cast<int>(machine_.cpus));
+    const Share share =
+        share_of_vms(capacity_, node_info_.memory, static_cast<int>(node_info_.cpus));
     poll.capacity.memory_total_kib = share.memory_kib;
     poll.capacity.memory_reserved_kib = share.memory_reserved_kib;
     poll.capacity.cpus_total = share.cpus;
@@ -24,8 +25,9 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     poll.memory_used_kib += row.memory_kib;
     poll.cpus_used += row.vcpus;
   }
-  const std::uint64_t machine = poll.capacity.memory_total_kib + poll.capacity.memory_reserved_kib;
-  poll.capacity.memory_returning_kib = machine - std::min(machine, poll.memory_used_kib);
+  const std::uint64_t host_memory =
+      poll.capacity.memory_total_kib + poll.capacity.memory_reserved_kib;
+  poll.capacity.memory_returning_kib = host_memory - std::min(host_memory, poll.memory_used_kib);
   if (invented_) return;
   // Report no more than is really free, because other programs use memory too.
   const auto available = memory_available_kib();

@@ -21,8 +21,8 @@ class HostMemory {
   const Capacity capacity_;
   const bool invented_;
   std::mutex mutex_;
-  unsigned asked_ = 0;  // The value of Link::opened() when node_info_ was read.
-  virNodeInfo machine_{};
+  unsigned read_at_ = 0;  // The value of Link::opened() when node_info_ was read.
+  virNodeInfo node_info_{};
 };
 
 }  // namespace cierzo::libvirt

@@ -17,13 +17,13 @@ using namespace std::chrono_literals;
 using std::chrono::steady_clock;
 
 // libvirt keeps a domain's name for 0.2 to 1.8 s after its process has died.
-constexpr auto name_limit = 4s;
-constexpr auto look_again = 5ms;
+constexpr auto name_timeout = 4s;
+constexpr auto poll_interval = 5ms;
 // libvirt usually frees the name within 210 ms. A destroy call costs 200 ms, so it comes later.
 constexpr auto nudge_after = 300ms;
 // Long enough for a healthy QEMU to close its disks, far less than the 10 s that libvirt waits.
 constexpr auto kill_delay = 3s;
-constexpr auto destroy_limit = 10s;
+constexpr auto destroy_timeout = 10s;
 
 }  // namespace
 
@@ -162,7 +162,7 @@ void LibvirtCompute::wait_for_name(const Connection& connection, const InstanceN
     // Makes libvirt check the process. The next lookup decides, not the result.
     if (steady_clock::now() > nudge_from) virDomainDestroy(found->handle.get());
     // This blocks a pool thread until `until` at most.
-    std::this_thread::sleep_for(look_again);  // libvirt sends no event when it frees a name.
+    std::this_thread::sleep_for(poll_interval);  // libvirt sends no event when it frees a name.
   }
 }
 
@@ -192,7 +192,7 @@ void LibvirtCompute::create_domain(const Connection& connection, const StartVm& 
 Outcome LibvirtCompute::create(const StartVm& start) {
   return guarded([&] {
     const auto& name = start.instance.name;
-    const auto until = steady_clock::now() + name_limit;
+    const auto until = steady_clock::now() + name_timeout;
     if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid VM name");
     const auto connection = hypervisor_.link.get();
     wait_for_name(connection, name, until);  // The old domain may still have the disk open.
@@ -239,10 +239,10 @@ Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarna
 Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
   return guarded([&] {
     const auto connection = hypervisor_.link.get();
-    const auto there = hypervisor_.find(connection, name);
+    const auto current = hypervisor_.find(connection, name);
     // A repeated request, after a lost response, finds the new incarnation in place.
     const bool renewed =
-        there && there->metadata && there->metadata->incarnation == resume.incarnation;
+        current && current->metadata && current->metadata->incarnation == resume.incarnation;
     const auto found =
         hypervisor_.must_find(connection, name, renewed ? resume.incarnation : resume.paused);
     StorageDriver& storage = storage_.of(found.metadata->disk);
@@ -285,7 +285,7 @@ Outcome LibvirtCompute::shutdown(const InstanceName& name, const Incarnation& in
 Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& incarnation) {
   return guarded([&] {
     const auto connection = hypervisor_.link.get();
-    const auto until = steady_clock::now() + destroy_limit;
+    const auto until = steady_clock::now() + destroy_timeout;
     for (bool first = true;; first = false) {
       const auto found = hypervisor_.find(connection, name);
       // Another incarnation or a foreign domain with this name is left alone.
@@ -298,7 +298,7 @@ Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& inc
         hypervisor_.processes.kill_after(found->name, kill_delay);
       } else {
         // This blocks a pool thread until the deadline above at most.
-        std::this_thread::sleep_for(look_again);  // libvirt has not noticed the kill yet.
+        std::this_thread::sleep_for(poll_interval);  // libvirt has not noticed the kill yet.
       }
       virDomainDestroy(found->handle.get());  // The next lookup decides, not the result.
     }

@@ -19,7 +19,7 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::steady_clock;
 
-constexpr auto ask_every = 1s;
+constexpr auto progress_interval = 1s;
 constexpr auto end_limit = 5s;
 constexpr unsigned long sockets_since = 6'008'000;  // The first to migrate over Unix sockets.
 // The longest pause at switchover. QEMU switches once the remaining copy fits into this time.
@@ -31,15 +31,15 @@ struct Destination {
 };
 
 // Describes the destination to the source: its CPU, and the domain's XML there.
-std::string arrival_text(const std::string& domain_xml) {
+std::string describe_destination(const std::string& domain_xml) {
   const Processor processor = host_processor();
   std::string flags;
   for (const std::string& flag : processor.flags) flags += flag + " ";
   return processor.kind + "\n" + flags + "\n" + domain_xml;
 }
 
-Destination read_arrival(const std::string& there) {
-  std::istringstream in(there);
+Destination read_destination(const std::string& destination) {
+  std::istringstream in(destination);
   Destination arrival;
   std::string flags;
   std::getline(in, arrival.processor.kind);
@@ -50,14 +50,14 @@ Destination read_arrival(const std::string& there) {
   return arrival;
 }
 
-void check_processor(const Processor& there) {
+void check_processor(const Processor& destination) {
   const Processor here = host_processor();
-  if (here.kind != there.kind) {
-    refuse("the VM uses host-passthrough, and the destination's CPU (" + there.kind +
+  if (here.kind != destination.kind) {
+    refuse("the VM uses host-passthrough, and the destination's CPU (" + destination.kind +
            ") differs from the source's (" + here.kind + ")");
   }
   for (const std::string& flag : here.flags) {
-    if (!there.flags.contains(flag)) {
+    if (!destination.flags.contains(flag)) {
       refuse("the VM uses host-passthrough, and the destination's CPU lacks the flag " + flag);
     }
   }
@@ -76,7 +76,7 @@ QemuUser qemu_user_of(const Connection& connection) {
   return qemu_user(capabilities.get());
 }
 
-void give(const std::string& path, const QemuUser& to) {
+void chown_to_qemu(const std::string& path, const QemuUser& to) {
   if (::chown(path.c_str(), to.user, to.group) != 0)
     refuse("cannot make QEMU's user the owner of " + path);
 }
@@ -88,7 +88,7 @@ class Parameters {
   Parameters& operator=(const Parameters&) = delete;
   ~Parameters() { virTypedParamsFree(list_, count_); }
   void add(const char* name, const std::string& value) {
-    if (virTypedParamsAddString(&list_, &count_, &room_, name, value.c_str()) != 0) {
+    if (virTypedParamsAddString(&list_, &count_, &capacity_, name, value.c_str()) != 0) {
       refuse(last_error().text);
     }
   }
@@ -97,7 +97,7 @@ class Parameters {
 
  private:
   virTypedParameterPtr list_ = nullptr;
-  int count_ = 0, room_ = 0;
+  int count_ = 0, capacity_ = 0;
 };
 
 }  // namespace
@@ -119,20 +119,21 @@ Migrations::~Migrations() {
   }
 }
 
-void Migrations::begin(const Connection& connection, DomainFound copy, const MigrationSockets& way,
-                       const std::string& there, const LeavingDisk& disk) {
-  const std::string name = copy.name.domain;
+void Migrations::begin(const Connection& connection, DomainFound migrating,
+                       const MigrationSockets& sockets, const std::string& destination,
+                       const LeavingDisk& disk) {
+  const std::string name = migrating.name.domain;
   const std::lock_guard lock(mutex_);
   if (const auto last = runs_.find(name); last != runs_.end()) {
-    const std::lock_guard its(last->second->mutex);
+    const std::lock_guard run_lock(last->second->mutex);
     if (!last->second->over) {
       refuse(FailureKind::already_exists, name + " is already being migrated");
     }
   }
-  const Text xml(
-      virDomainGetXMLDesc(copy.handle.get(), VIR_DOMAIN_XML_MIGRATABLE | VIR_DOMAIN_XML_SECURE));
+  const Text xml(virDomainGetXMLDesc(migrating.handle.get(),
+                                     VIR_DOMAIN_XML_MIGRATABLE | VIR_DOMAIN_XML_SECURE));
   if (!xml) refuse("cannot read the VM's XML: " + last_error().text);
-  const Destination arrival = read_arrival(there);
+  const Destination arrival = read_destination(destination);
   if (uses_host_passthrough(xml.get())) check_processor(arrival.processor);
 
   auto parameters = std::make_shared<Parameters>();
@@ -140,30 +141,30 @@ void Migrations::begin(const Connection& connection, DomainFound copy, const Mig
   unsigned flags =
       VIR_MIGRATE_LIVE | VIR_MIGRATE_PEER2PEER | VIR_MIGRATE_PAUSED | VIR_MIGRATE_AUTO_CONVERGE;
   parameters->add(VIR_MIGRATE_PARAM_DEST_XML, migrated_xml(xml.get(), arrival.domain, disk.id));
-  parameters->add(VIR_MIGRATE_PARAM_URI, "unix://" + way.memory);
+  parameters->add(VIR_MIGRATE_PARAM_URI, "unix://" + sockets.memory);
   if (!disk.path.empty()) {
     const std::string target = disk_target(xml.get(), disk.path);
     if (target.empty()) refuse("the VM does not use the disk " + disk.path);
     flags |= VIR_MIGRATE_NON_SHARED_INC;
     parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, target);
-    parameters->add(VIR_MIGRATE_PARAM_DISKS_URI, "unix://" + way.disks);
-    give(way.disks, qemu_user_of(connection));  // QEMU connects to this socket itself.
+    parameters->add(VIR_MIGRATE_PARAM_DISKS_URI, "unix://" + sockets.disks);
+    chown_to_qemu(sockets.disks, qemu_user_of(connection));  // QEMU connects to this socket itself.
   }
   // On failure, the default applies.
-  virDomainMigrateSetMaxDowntime(copy.handle.get(), downtime_ms, 0);
+  virDomainMigrateSetMaxDowntime(migrating.handle.get(), downtime_ms, 0);
 
   auto run = std::make_shared<Run>();
   runs_[name] = run;
   // A migration takes minutes, so it gets its own thread. The call ends if libvirtd dies.
-  std::thread([run, connection, handle = std::shared_ptr<virDomain>(std::move(copy.handle)),
-               parameters, flags, name, to = "qemu+unix:///system?socket=" + way.hypervisor] {
+  std::thread([run, connection, handle = std::shared_ptr<virDomain>(std::move(migrating.handle)),
+               parameters, flags, name, to = "qemu+unix:///system?socket=" + sockets.hypervisor] {
     const bool left = virDomainMigrateToURI3(handle.get(), to.c_str(), parameters->list(),
                                              parameters->count(), flags) == 0;
     const Error error = left ? Error{} : last_error();
     // libvirt may leave a paused domain behind. The destination has the complete VM, so destroy it.
     if (left) virDomainDestroy(handle.get());
     const bool gone = left && is_gone(handle.get());
-    const std::lock_guard its(run->mutex);
+    const std::lock_guard run_lock(run->mutex);
     run->over = true;
     run->progress.finished = gone;
     if (!left) run->progress.outcome = {FailureKind::other, error.text};
@@ -186,10 +187,10 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
     run = found->second;
   }
   const auto now = steady_clock::now();
-  std::unique_lock its(run->mutex);
-  if (run->over || now - run->asked < ask_every) return run->progress;
+  std::unique_lock run_lock(run->mutex);
+  if (run->over || now - run->asked < progress_interval) return run->progress;
   run->asked = now;
-  its.unlock();
+  run_lock.unlock();
   virDomainJobInfo info{};
   try {
     const auto connection = link.get();
@@ -197,7 +198,7 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
     if (domain) virDomainGetJobInfo(domain.get(), &info);
   } catch (const Refused&) {  // The migration's thread reports the loss of libvirtd.
   }
-  its.lock();
+  run_lock.lock();
   if (info.dataTotal > 0) {
     run->progress.bytes = info.dataTotal;
     run->progress.done = info.dataProcessed;
@@ -232,8 +233,8 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
     const auto image = storage.find_image(instance.image);
     storage.expect(instance, image, disk_bytes);
     make_qemu_directory(directory_);
-    give(directory_, qemu_user_of(connection));
-    destination = arrival_text(compute_.prepare_domain(like, image));
+    chown_to_qemu(directory_, qemu_user_of(connection));
+    destination = describe_destination(compute_.prepare_domain(like, image));
   });
 }
 

@@ -14,8 +14,8 @@ namespace fs = std::filesystem;
 // The file is not synced, because a power loss also ends the domain that it describes.
 void PendingIncarnations::write(const ProcessName& domain, const Incarnation& incarnation) const {
   std::error_code error;
-  fs::create_directories(folder_, error);
-  const std::string path = path_of(domain.domain), draft = folder_ + "/.new-" + domain.domain;
+  fs::create_directories(directory_, error);
+  const std::string path = path_of(domain.domain), draft = directory_ + "/.new-" + domain.domain;
   std::ofstream file(draft);
   file << domain.uuid << " " << incarnation.term.counter << " " << incarnation.term.owner.value
        << " " << incarnation.sequence << "\n";

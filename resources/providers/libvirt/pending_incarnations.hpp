@@ -13,7 +13,7 @@ namespace cierzo {
 
 class PendingIncarnations {
  public:
-  explicit PendingIncarnations(std::string folder) : folder_(std::move(folder)) {}
+  explicit PendingIncarnations(std::string directory) : directory_(std::move(directory)) {}
 
   // Replaces the entry for that domain name. Throws Refused.
   void write(const ProcessName& domain, const Incarnation& incarnation) const;
@@ -22,8 +22,10 @@ class PendingIncarnations {
   void forget(const std::string& name) const;
 
  private:
-  [[nodiscard]] std::string path_of(const std::string& name) const { return folder_ + "/" + name; }
-  std::string folder_;
+  [[nodiscard]] std::string path_of(const std::string& name) const {
+    return directory_ + "/" + name;
+  }
+  std::string directory_;
 };
 
 }  // namespace cierzo

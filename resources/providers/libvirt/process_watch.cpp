@@ -84,8 +84,8 @@ bool is_stopped(std::int64_t pid) {
 
 }  // namespace
 
-ProcessWatch::ProcessWatch(std::string folder, Died died)
-    : folder_(std::move(folder)),
+ProcessWatch::ProcessWatch(std::string directory, Died died)
+    : directory_(std::move(directory)),
       died_(std::move(died)),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
       wakeup_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
@@ -119,7 +119,7 @@ bool ProcessWatch::follow(const ProcessName& name, const Incarnation& incarnatio
     known->second.incarnation = incarnation;
     return true;
   }
-  const pid_t pid = std::atoi(file_text(folder_ + "/" + name.domain + ".pid").c_str());
+  const pid_t pid = std::atoi(file_text(directory_ + "/" + name.domain + ".pid").c_str());
   if (pid <= 0) return false;
   // glibc 2.36 declares it for C only.
   UniqueFd pidfd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));

@@ -30,7 +30,7 @@ class ProcessWatch {
  public:
   using Died = std::function<void(const std::string& domain, const Incarnation& incarnation)>;
   // `directory` is where libvirt keeps DOMAIN.pid. `died` is called on the watching thread.
-  ProcessWatch(std::string folder, Died died);
+  ProcessWatch(std::string directory, Died died);
   ProcessWatch(const ProcessWatch&) = delete;
   ProcessWatch& operator=(const ProcessWatch&) = delete;
   ~ProcessWatch();
@@ -64,7 +64,7 @@ class ProcessWatch {
   void wake() const;
   [[nodiscard]] int kill_due_ones();  // Returns the milliseconds until the next kill, or -1.
 
-  std::string folder_;
+  std::string directory_;
   Died died_;
   mutable std::mutex mutex_;
   std::map<ProcessName, Process> processes_;

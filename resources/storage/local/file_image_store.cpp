@@ -21,8 +21,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t learn_bytes = 8 * 1024 * 1024;  // Per call of hash_next().
-constexpr std::size_t piece_bytes = 64 * 1024;        // Per read().
+constexpr std::size_t hash_step_bytes = 8 * 1024 * 1024;  // Per call of hash_next().
+constexpr std::size_t piece_bytes = 64 * 1024;            // Per read().
 // An image is hashed only after it has been unchanged for this time plus the time to read it.
 // Otherwise a shared disk that is in use would be hashed again and again.
 constexpr std::chrono::seconds quiet_for{10};
@@ -34,9 +34,9 @@ constexpr std::string_view partial_copy_suffix = ".copy";
 
 // Hashes up to hash_step_bytes more, and returns false at the end of the file. The buffer is small,
 // because each pool thread would keep a large one.
-bool hash_on(int fd, const std::string& path, Sha256& hash) {
+bool hash_some(int fd, const std::string& path, Sha256& hash) {
   std::array<char, piece_bytes> piece;
-  for (std::size_t done = 0; done < learn_bytes;) {
+  for (std::size_t done = 0; done < hash_step_bytes;) {
     const ssize_t got = ::read(fd, piece.data(), piece.size());
     if (got < 0) refuse_errno(path);
     if (got == 0) return false;
@@ -86,7 +86,7 @@ std::string sidecar_text(const std::string& image, const ImageContent& content) 
   return manifests::to_yaml({std::move(fields), {}});
 }
 
-bool is_whole(const ImageContent& content) {
+bool is_complete(const ImageContent& content) {
   constexpr ImagePart order[] = {ImagePart::disk, ImagePart::kernel, ImagePart::initrd};
   const auto& files = content.files;
   return !files.empty() && files.size() <= std::size(order) &&
@@ -99,10 +99,11 @@ bool is_whole(const ImageContent& content) {
 FileImageStore::FileImageStore(const Disks& disks, std::string images_directory,
                                const std::string& state_directory)
     : disks_(disks),
-      folder_(std::move(images_directory)),
+      directory_(std::move(images_directory)),
       digests_path_(state_directory + "/images.digests") {
   std::error_code error;
-  for (fs::directory_iterator at(folder_, error), end; !error && at != end; at.increment(error)) {
+  for (fs::directory_iterator at(directory_, error), end; !error && at != end;
+       at.increment(error)) {
     const std::string name = at->path().filename().string();
     std::error_code ignored;
     if (name.starts_with('.') && name.ends_with(partial_copy_suffix)) fs::remove(*at, ignored);
@@ -126,7 +127,7 @@ ImageInventory FileImageStore::list() const {
     if (name.starts_with('/')) continue;
     if (const Known* known = current(name)) {
       images.contents[name] = known->content;
-    } else if (is_quiet(folder_ + "/" + name)) {
+    } else if (is_quiet(directory_ + "/" + name)) {
       images.needs_hashing = true;
     }
   }
@@ -147,17 +148,18 @@ UniqueFd FileImageStore::open_inside(const std::string& path) const {
     refuse(path + " is not a regular file");
   }
   const fs::path real = fs::read_symlink("/proc/self/fd/" + std::to_string(file.get()));
-  const fs::path folder = fs::canonical(folder_);
-  const auto parts = std::mismatch(folder.begin(), folder.end(), real.begin(), real.end());
-  if (parts.first != folder.end()) {
-    refuse(path + " is outside " + folder_ + ": it resolves to " + real.string());
+  const fs::path real_directory = fs::canonical(directory_);
+  const auto parts =
+      std::mismatch(real_directory.begin(), real_directory.end(), real.begin(), real.end());
+  if (parts.first != real_directory.end()) {
+    refuse(path + " is outside " + directory_ + ": it resolves to " + real.string());
   }
   return file;
 }
 
 // Describes an image with its cached checksums. Sets `content.problem` if it cannot be copied.
-FileImageStore::Known FileImageStore::look_at(const std::string& image) const {
-  const std::string path = folder_ + "/" + image;
+FileImageStore::Known FileImageStore::inspect(const std::string& image) const {
+  const std::string path = directory_ + "/" + image;
   Known known;
   known.watched = {path, path + ".yaml"};
   const Outcome outcome = guarded([&] {
@@ -204,10 +206,10 @@ bool FileImageStore::begin_reading() {
     std::erase_if(known_, [&](const auto& entry) { return !images.contains(entry.first); });
   }
   for (const auto& [name, identity] : images) {
-    if (name.starts_with('/') || !is_quiet(folder_ + "/" + name)) continue;
+    if (name.starts_with('/') || !is_quiet(directory_ + "/" + name)) continue;
     const std::lock_guard lock(mutex_);
     if (current(name)) continue;
-    reading_.emplace(Reading{name, look_at(name)});
+    reading_.emplace(Reading{name, inspect(name)});
     return true;
   }
   return false;
@@ -221,7 +223,7 @@ bool FileImageStore::hash_next() {
   bool more = false;
   const Outcome outcome = guarded([&] {
     more = reading_ || begin_reading();
-    if (more) return read_on();
+    if (more) return continue_hashing();
     if (std::exchange(digests_changed_, false)) save_digests();
   });
   if (!outcome.ok() && reading_) {  // Report the problem until the image changes.
@@ -242,7 +244,7 @@ void FileImageStore::publish() {
   reading_.reset();
 }
 
-void FileImageStore::read_on() {
+void FileImageStore::continue_hashing() {
   Reading& reading = *reading_;
   auto& files = reading.known.content.files;
   while (reading.at < files.size() && !files[reading.at].sha256.empty()) ++reading.at;
@@ -252,7 +254,7 @@ void FileImageStore::read_on() {
       reading.file = open_inside(path);
       reading.hash = Sha256();
     }
-    if (hash_on(reading.file.get(), path, reading.hash)) return;
+    if (hash_some(reading.file.get(), path, reading.hash)) return;
     files[reading.at].sha256 = reading.hash.end();
     reading.file = UniqueFd();
     digests_[file_identity(path) + " " + path] = files[reading.at].sha256;
@@ -319,30 +321,30 @@ Outcome FileImageStore::read(const std::string& image, const std::string& digest
 // ---- Incoming copies
 
 std::string FileImageStore::part_path(const std::string& image, ImagePart part) const {
-  return folder_ + "/." + image + suffix_of(part) + std::string(partial_copy_suffix);
+  return directory_ + "/." + image + suffix_of(part) + std::string(partial_copy_suffix);
 }
 
 void FileImageStore::check_capacity(std::uint64_t bytes) const {
   struct statvfs status {};
-  if (::statvfs(folder_.c_str(), &status) != 0) refuse_errno(folder_);
+  if (::statvfs(directory_.c_str(), &status) != 0) refuse_errno(directory_);
   const std::uint64_t free = std::uint64_t{status.f_bavail} * status.f_frsize;
-  const std::uint64_t stays = std::uint64_t{status.f_blocks} * status.f_frsize / kept_free_share;
-  if (free >= stays && free - stays >= bytes) return;
+  const std::uint64_t reserved = std::uint64_t{status.f_blocks} * status.f_frsize / kept_free_share;
+  if (free >= reserved && free - reserved >= bytes) return;
   refuse(FailureKind::no_capacity,
-         "not enough space for the image (" + format_bytes(bytes) + ") in " + folder_ + ": " +
-             format_bytes(free) + " free, of which " + format_bytes(stays) + " must stay free");
+         "not enough space for the image (" + format_bytes(bytes) + ") in " + directory_ + ": " +
+             format_bytes(free) + " free, of which " + format_bytes(reserved) + " must stay free");
 }
 
 Outcome FileImageStore::begin(const std::string& image, const ImageContent& content,
                               std::uint64_t& done) {
   return guarded([&] {
-    if (!is_image_name(image) || !is_whole(content)) {
+    if (!is_image_name(image) || !is_complete(content)) {
       refuse("cannot copy '" + image + "': not a complete image");
     }
-    if (::access((folder_ + "/" + image).c_str(), F_OK) == 0) {
+    if (::access((directory_ + "/" + image).c_str(), F_OK) == 0) {
       refuse(FailureKind::already_exists, "image " + image + " already exists");
     }
-    refuse_below_disks(image);
+    refuse_if_backing_file(image);
     const std::string digest = digest_of(content);
     auto known = writing_.find(image);
     if (known == writing_.end() || known->second.digest != digest) {
@@ -358,8 +360,8 @@ Outcome FileImageStore::begin(const std::string& image, const ImageContent& cont
 
 // An overlay stores only its differences from the base image, so another image of that name would
 // corrupt it.
-void FileImageStore::refuse_below_disks(const std::string& image) const {
-  const std::string path = fs::absolute(folder_ + "/" + image).lexically_normal().string();
+void FileImageStore::refuse_if_backing_file(const std::string& image) const {
+  const std::string path = fs::absolute(directory_ + "/" + image).lexically_normal().string();
   for (const auto& [name, use] : disks_.overlays()) {
     if (backing_file(disks_.overlay_path(name)) != path) continue;
     refuse(FailureKind::already_exists,
@@ -401,7 +403,7 @@ void FileImageStore::put(const std::string& image, Writing& writing, std::string
     for (std::size_t at = 0; !zeros && at < now.size();) {
       const ssize_t put =
           ::pwrite(fd, now.data() + at, now.size() - at, static_cast<off_t>(writing.offset + at));
-      if (put < 0 && errno != EINTR) refuse_errno(folder_ + "/" + image);
+      if (put < 0 && errno != EINTR) refuse_errno(directory_ + "/" + image);
       at += static_cast<std::size_t>(std::max<ssize_t>(put, 0));
     }
     writing.hash.add(now);
@@ -410,19 +412,19 @@ void FileImageStore::put(const std::string& image, Writing& writing, std::string
     writing.unsynced += now.size();
     bytes.remove_prefix(now.size());
     if (writing.offset < file.bytes) {
-      if (writing.unsynced >= sync_every && ::fdatasync(fd) != 0) refuse_errno(folder_);
+      if (writing.unsynced >= sync_every && ::fdatasync(fd) != 0) refuse_errno(directory_);
       if (writing.unsynced >= sync_every) writing.unsynced = 0;
       return;
     }
-    const std::string came = writing.hash.end();
-    if (came != file.sha256) {
+    const std::string checksum = writing.hash.end();
+    if (checksum != file.sha256) {
       refuse("the copy of " + image + suffix_of(file.part) +
-             " has the wrong SHA-256 checksum: " + came + " instead of " + file.sha256);
+             " has the wrong SHA-256 checksum: " + checksum + " instead of " + file.sha256);
     }
     const mode_t mode = 0600 | (writing.content.mode & 0444);
     if (::ftruncate(fd, static_cast<off_t>(file.bytes)) != 0 || ::fchmod(fd, mode) != 0 ||
         ::fsync(fd) != 0) {
-      refuse_errno(folder_ + "/" + image);
+      refuse_errno(directory_ + "/" + image);
     }
     if (++writing.at < files.size()) open_part(image, writing);
   }
@@ -431,7 +433,7 @@ void FileImageStore::put(const std::string& image, Writing& writing, std::string
 
 // Installs the disk last, because its presence means that the image is complete.
 void FileImageStore::put_in_place(const std::string& image, const Writing& writing) const {
-  const std::string path = folder_ + "/" + image, disk = part_path(image, ImagePart::disk);
+  const std::string path = directory_ + "/" + image, disk = part_path(image, ImagePart::disk);
   if (const std::string below = backing_file(disk); !below.empty()) {
     refuse("rejected " + image + ": it is an overlay of " + below);
   }
@@ -442,7 +444,7 @@ void FileImageStore::put_in_place(const std::string& image, const Writing& writi
   // An existing sidecar belongs to a deleted image.
   const std::string sidecar = path + ".yaml";
   if (writing.content.files.size() > 1) {
-    const std::string text = folder_ + "/." + image + ".yaml" + std::string(partial_copy_suffix);
+    const std::string text = directory_ + "/." + image + ".yaml" + std::string(partial_copy_suffix);
     std::ofstream out(text, std::ios::trunc);
     out << sidecar_text(image, writing.content);
     out.close();
@@ -455,7 +457,7 @@ void FileImageStore::put_in_place(const std::string& image, const Writing& writi
   // Unlike rename(), link() does not replace an image that appeared meanwhile.
   if (::link(disk.c_str(), path.c_str()) != 0) refuse_errno(path);
   remove_file(disk);
-  sync_directory(folder_);
+  sync_directory(directory_);
 }
 
 void FileImageStore::drop(const std::string& image) {

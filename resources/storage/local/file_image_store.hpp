@@ -40,10 +40,9 @@ class FileImageStore : public ImageStore {
 
  private:
   struct Known {
-    std::vector<std::string>
-        watched;                     // A change of any of these paths invalidates the entry.
-    std::string identity;            // The identity of `watched`.
-    std::vector<std::string> paths;  // Parallel to content.files.
+    std::vector<std::string> watched;  // A change of any of these paths invalidates the entry.
+    std::string identity;              // The identity of `watched`.
+    std::vector<std::string> paths;    // Parallel to content.files.
     ImageContent content;
     std::string digest;  // digest_of(content)
   };
@@ -64,22 +63,22 @@ class FileImageStore : public ImageStore {
   };
 
   [[nodiscard]] UniqueFd open_inside(const std::string& path) const;
-  [[nodiscard]] Known look_at(const std::string& image) const;
+  [[nodiscard]] Known inspect(const std::string& image) const;
   [[nodiscard]] const Known* current(const std::string& image) const;
   bool begin_reading();
-  void read_on();
+  void continue_hashing();
   void publish();
   void load_digests();
   void save_digests();
   [[nodiscard]] std::string part_path(const std::string& image, ImagePart part) const;
   void check_capacity(std::uint64_t bytes) const;
-  void refuse_below_disks(const std::string& image) const;
+  void refuse_if_backing_file(const std::string& image) const;
   void open_part(const std::string& image, Writing& writing) const;
   void put(const std::string& image, Writing& writing, std::string_view bytes) const;
   void put_in_place(const std::string& image, const Writing& writing) const;
 
   const Disks& disks_;
-  const std::string folder_, digests_path_;
+  const std::string directory_, digests_path_;
   mutable std::mutex mutex_;  // Protects known_.
   std::map<std::string, Known> known_;
   // Used only by the hashing thread:

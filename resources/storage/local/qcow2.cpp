@@ -47,8 +47,8 @@ std::uint64_t big_endian(std::string_view bytes) {
   return value;
 }
 
-std::string resolved(const fs::path& folder, const std::string& path) {
-  return path.empty() ? path : (folder / path).lexically_normal().string();
+std::string resolved(const fs::path& directory, const std::string& path) {
+  return path.empty() ? path : (directory / path).lexically_normal().string();
 }
 
 std::optional<DirectKernel> read_sidecar(const std::string& path) {
@@ -73,8 +73,8 @@ std::optional<DirectKernel> read_sidecar(const std::string& path) {
         manifests::error_at({path, 1, 1}, "kernel", "the path of a kernel is required"));
   }
   if (!tree.ok()) refuse(to_string(tree.diagnostics.front()));
-  const auto folder = fs::path(path).parent_path();
-  return DirectKernel{resolved(folder, fields["kernel"]), resolved(folder, fields["initrd"]),
+  const auto directory = fs::path(path).parent_path();
+  return DirectKernel{resolved(directory, fields["kernel"]), resolved(directory, fields["initrd"]),
                       fields["cmdline"]};
 }
 
@@ -108,10 +108,11 @@ void check_image(const InstanceName& name, const DiskOwner& owner, const std::st
          " was created on it; restore the original image, and give the new one a new name");
 }
 
-bool is_mounted(const std::string& folder, const std::string& above) {
+bool is_mounted(const std::string& directory, const std::string& above) {
   struct stat inner {};
   struct stat outer {};
-  if (stat(folder.c_str(), &inner) != 0 || stat(above.c_str(), &outer) != 0) refuse_errno(folder);
+  if (stat(directory.c_str(), &inner) != 0 || stat(above.c_str(), &outer) != 0)
+    refuse_errno(directory);
   return inner.st_dev != outer.st_dev;
 }
 
@@ -144,19 +145,19 @@ std::string backing_file(const std::string& path) {
 }
 
 Disks::Disks(std::string images_directory, std::string state_directory)
-    : state_folder_(state_directory),
-      images_folder_(std::move(images_directory)),
-      disks_folder_(state_directory + "/disks"),
-      console_folder_(state_directory + "/console"),
-      seeds_folder_(state_directory + "/seeds"),
-      nvram_folder_(state_directory + "/nvram"),
-      retention_(disks_folder_) {
-  make_qemu_directory(disks_folder_);
-  make_qemu_directory(console_folder_);
-  make_qemu_directory(seeds_folder_);
-  make_qemu_directory(nvram_folder_);
-  const std::string note = state_folder_ + std::string(mounted_note);
-  if (is_mounted(disks_folder_, state_folder_)) {
+    : state_directory_(state_directory),
+      images_directory_(std::move(images_directory)),
+      disks_directory_(state_directory + "/disks"),
+      console_directory_(state_directory + "/console"),
+      seeds_directory_(state_directory + "/seeds"),
+      nvram_directory_(state_directory + "/nvram"),
+      retention_(disks_directory_) {
+  make_qemu_directory(disks_directory_);
+  make_qemu_directory(console_directory_);
+  make_qemu_directory(seeds_directory_);
+  make_qemu_directory(nvram_directory_);
+  const std::string note = state_directory_ + std::string(mounted_note);
+  if (is_mounted(disks_directory_, state_directory_)) {
     if (!path_exists(note)) write_whole_file(note, "");
   } else if (path_exists(note)) {
     return;  // See check_mounted().
@@ -165,9 +166,9 @@ Disks::Disks(std::string images_directory, std::string state_directory)
 }
 
 void Disks::check_mounted() const {
-  const std::string note = state_folder_ + std::string(mounted_note);
-  if (!path_exists(note) || is_mounted(disks_folder_, state_folder_)) return;
-  refuse(disks_folder_ +
+  const std::string note = state_directory_ + std::string(mounted_note);
+  if (!path_exists(note) || is_mounted(disks_directory_, state_directory_)) return;
+  refuse(disks_directory_ +
          " is not mounted; mount it or, if it is no longer a separate file system, run: rm " +
          note);
 }
@@ -192,24 +193,24 @@ std::vector<InstanceName> Disks::expected() const { return named(expected_suffix
 std::vector<InstanceName> Disks::named(std::string_view suffix) const {
   std::vector<InstanceName> names;
   std::error_code error;
-  for (fs::directory_iterator at(disks_folder_, error), end; !error && at != end;
+  for (fs::directory_iterator at(disks_directory_, error), end; !error && at != end;
        at.increment(error)) {
     if (at->path().extension() == suffix) names.push_back({at->path().stem().string()});
   }
   // Recreating the directory now would give VMs empty disks, although theirs may come back.
   if (error == std::errc::no_such_file_or_directory) {
     refuse(
-        disks_folder_ +
+        disks_directory_ +
         " is missing; restore it or, to continue without its disks, run: systemctl restart agentd");
   }
-  check_error(error, disks_folder_);
+  check_error(error, disks_directory_);
   return names;
 }
 
 std::map<std::string, std::string> Disks::images() const {
   std::map<std::string, std::string> images;
   std::error_code error;  // A missing directory has no images.
-  for (fs::directory_iterator at(images_folder_, error), end; at != end; at.increment(error)) {
+  for (fs::directory_iterator at(images_directory_, error), end; at != end; at.increment(error)) {
     if (error) break;
     const std::string name = at->path().filename().string();
     const std::string digest = is_image_name(name) ? file_identity(at->path()) : std::string();
@@ -225,11 +226,11 @@ Image Disks::find(const std::string& name) const {
   if (!absolute && (name.empty() || name.find('/') != std::string::npos)) {
     refuse("image '" + name + "' must be a file name or an absolute path");
   }
-  const std::string path = absolute ? name : images_folder_ + "/" + name;
+  const std::string path = absolute ? name : images_directory_ + "/" + name;
   std::error_code error;
   if (!fs::is_regular_file(path, error)) {
     refuse(FailureKind::not_found,
-           "image " + name + " not found" + (absolute ? "" : " in " + images_folder_));
+           "image " + name + " not found" + (absolute ? "" : " in " + images_directory_));
   }
   Image image;
   image.path = fs::absolute(path).lexically_normal().string();
@@ -251,27 +252,27 @@ std::map<InstanceName, DiskUse> Disks::overlays() const {
 }
 
 std::string Disks::owner_path(const InstanceName& name) const {
-  return disks_folder_ + "/" + name.value + std::string(owner_suffix);
+  return disks_directory_ + "/" + name.value + std::string(owner_suffix);
 }
 
 std::string Disks::overlay_path(const InstanceName& name) const {
-  return disks_folder_ + "/" + name.value + std::string(overlay_suffix);
+  return disks_directory_ + "/" + name.value + std::string(overlay_suffix);
 }
 
 std::string Disks::expected_path(const InstanceName& name) const {
-  return disks_folder_ + "/" + name.value + std::string(expected_suffix);
+  return disks_directory_ + "/" + name.value + std::string(expected_suffix);
 }
 
 std::string Disks::console_path(const InstanceName& name) const {
-  return console_folder_ + "/" + name.value + ".log";
+  return console_directory_ + "/" + name.value + ".log";
 }
 
 std::string Disks::nvram_path(const InstanceName& name) const {
-  return nvram_folder_ + "/" + name.value + ".fd";
+  return nvram_directory_ + "/" + name.value + ".fd";
 }
 
 std::string Disks::seed_path(const InstanceName& name) const {
-  return seeds_folder_ + "/" + name.value + ".img";
+  return seeds_directory_ + "/" + name.value + ".img";
 }
 
 void Disks::change_owner(const InstanceName& name,
@@ -300,11 +301,11 @@ void Disks::make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
   check_error(error, path);
 }
 
-void Disks::note_use(const InstanceName& name, const Incarnation& copy) const {
+void Disks::note_use(const InstanceName& name, const Incarnation& incarnation) const {
   if (!path_exists(owner_path(name))) return;
   change_owner(name, [&](DiskOwner& owner) {
-    if (copy < owner.last) return;
-    owner.last = copy;
+    if (incarnation < owner.last) return;
+    owner.last = incarnation;
     owner.unused = false;
   });
 }
@@ -315,8 +316,8 @@ void Disks::follow_image(const InstanceName& name, const Image& image,
                          const std::string& sample) const {
   const std::string path = overlay_path(name), before = backing_file(path);
   const auto images = owner_of(name).samples;
-  const auto begun_on = images.find(before);
-  if (before == image.path || begun_on == images.end() || begun_on->second != sample ||
+  const auto created_on = images.find(before);
+  if (before == image.path || created_on == images.end() || created_on->second != sample ||
       fs::path(before).filename() != fs::path(image.path).filename()) {
     return;
   }
@@ -405,7 +406,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   drop_snapshots(path);
   (void)std::remove(nvram_path(name).c_str());  // It refers to what was on the old disk.
   rename_file(made, path);
-  sync_directory(disks_folder_);
+  sync_directory(disks_directory_);
   return true;
 }
 
@@ -431,7 +432,7 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionRe
                                      [](const RetainedDisk& disk) { return disk.stateful; });
     const bool is_full = space.total > 0 && space.free < full_below;
     if (owner.stateful || !is_next || !is_full || std::remove(path.c_str()) != 0) throw;
-    refuse(disks_folder_ + " is full, so the stateless disk of " + name.value +
+    refuse(disks_directory_ + " is full, so the stateless disk of " + name.value +
            " was deleted instead of retained");
   }
 }
@@ -469,13 +470,13 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
 void Disks::expect(const Instance& instance, const Image& image,
                    std::optional<std::uint64_t> bytes) const {
   const InstanceName& name = instance.name;
-  const std::string mark = expected_path(name), path = overlay_path(name);
-  if (path_exists(mark)) remove(name);
+  const std::string marker = expected_path(name), path = overlay_path(name);
+  if (path_exists(marker)) remove(name);
   if (path_exists(path))
     refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
   // The marker is durable before the overlay exists, so that a partial disk never counts as
   // complete.
-  write_whole_file(mark, name.value + " is being migrated to this host\n");
+  write_whole_file(marker, name.value + " is being migrated to this host\n");
   if (!bytes) return;
   drop_snapshots(path);
   change_owner(name, [&](DiskOwner& owner) {
@@ -500,7 +501,7 @@ void Disks::arrived(const InstanceName& name, const std::string& disk_id) const 
     change_owner(name, [&](DiskOwner& owner) { owner.id = disk_id.substr(name.value.size() + 1); });
   }
   remove_file(expected_path(name));
-  sync_directory(disks_folder_);
+  sync_directory(disks_directory_);
 }
 
 bool Disks::is_fresh(const InstanceName& name) const { return owner_of(name).fresh; }

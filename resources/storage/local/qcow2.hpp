@@ -58,7 +58,7 @@ class Disks {
 
   // Records durably that this incarnation is about to run on the overlay. Does nothing if a later
   // one is recorded, or if there is no overlay.
-  void note_use(const InstanceName& name, const Incarnation& copy) const;
+  void note_use(const InstanceName& name, const Incarnation& incarnation) const;
 
   // Prepares for an incoming live migration, with an empty disk of size `bytes` if the disk is
   // copied. Until arrived(), overlays() omits that disk and prepare() replaces it. Refuses if the
@@ -114,8 +114,9 @@ class Disks {
   void check_mounted() const;
   void clear_unfinished() const;
 
-  std::string state_folder_;
-  std::string images_folder_, disks_folder_, console_folder_, seeds_folder_, nvram_folder_;
+  std::string state_directory_;
+  std::string images_directory_, disks_directory_, console_directory_, seeds_directory_,
+      nvram_directory_;
   RetentionArea retention_;
   mutable std::mutex owners_;  // Serializes changes of owner files, which a poll also makes.
   mutable std::mutex clearing_;

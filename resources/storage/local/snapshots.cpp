@@ -12,19 +12,19 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr auto fold_limit = std::chrono::minutes(10);  // For all writes during a backup.
+constexpr auto commit_timeout = std::chrono::minutes(10);  // For all writes during a backup.
 
 }  // namespace
 
 std::vector<std::string> snapshots_on(const std::string& disk) {
-  const fs::path folder = fs::path(disk).parent_path();
+  const fs::path directory = fs::path(disk).parent_path();
   const std::string begins = fs::path(disk).stem().string() + ".";
   std::vector<std::string> beside;
   std::error_code error;
-  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+  for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
     if (at->path().filename().string().starts_with(begins)) beside.push_back(at->path());
   }
-  check_error(error, folder);
+  check_error(error, directory);
   std::vector<std::string> found;
   for (std::string below = disk;;) {
     const auto next = std::find_if(beside.begin(), beside.end(), [&](const std::string& path) {
@@ -42,7 +42,7 @@ void commit_snapshots(const std::string& disk) {
   for (; !left.empty(); left.pop_back()) {
     const std::string& last = left.back();
     const auto ended =
-        run_program({"qemu-img", "commit", "-q", "-d", "-f", "qcow2", last}, fold_limit);
+        run_program({"qemu-img", "commit", "-q", "-d", "-f", "qcow2", last}, commit_timeout);
     std::error_code error;
     if (ended.ok) fs::remove(last, error);
     if (ended.ok && !error) continue;

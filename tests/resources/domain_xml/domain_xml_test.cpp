@@ -1,5 +1,5 @@
-// Domain XML: golden texts (tests/resources/domains; CIERZO_REWRITE=1 writes them anew), and the
-// promise that no value ever becomes markup.
+// Tests the domain XML against the golden files in tests/resources/domains, which CIERZO_REWRITE=1
+// regenerates, and checks that no value becomes markup.
 #include "resources/domain_xml/domain.hpp"
 
 #include <gtest/gtest.h>
@@ -17,16 +17,16 @@
 namespace cierzo::test {
 namespace {
 
-const std::string folder = CIERZO_SOURCE_DIR "/tests/resources/domains/";
+const std::string golden_directory = CIERZO_SOURCE_DIR "/tests/resources/domains/";
 
 std::string file(const std::string& name) {
-  std::ifstream in(folder + name);
+  std::ifstream in(golden_directory + name);
   return {std::istreambuf_iterator<char>(in), {}};
 }
 
 void expect_golden(const std::string& name, const std::string& text) {
   if (std::getenv("CIERZO_REWRITE")) {
-    std::ofstream(folder + name) << text;
+    std::ofstream(golden_directory + name) << text;
     return;
   }
   EXPECT_EQ(text, file(name)) << name;
@@ -57,13 +57,13 @@ DomainInput plain() {
 
 TEST(DomainXml, BuiltInTemplate) { expect_golden("built-in.xml", domain_xml(plain())); }
 
-TEST(DomainXml, AHostWithoutANetworkForItSaysSo) {
+TEST(DomainXml, FailsWithoutABridgeUnlessTheTemplateHasAnInterface) {
   DomainInput input = plain();
   input.bridge.clear();
   EXPECT_THROW((void)domain_xml(input), std::invalid_argument);
   input.instance.domain_template =
       "<domain><devices><interface type='network'/></devices></domain>";
-  EXPECT_NO_THROW((void)domain_xml(input)) << "the template brings its own";
+  EXPECT_NO_THROW((void)domain_xml(input)) << "the template has an interface";
 }
 
 TEST(DomainXml, DirectKernel) {
@@ -79,11 +79,11 @@ TEST(DomainXml, TheConsoleOfARunningDomainIsFound) {
   EXPECT_EQ(console_device("<domain><devices><serial type='file'><source path='/x'/></serial>"
                            "</devices></domain>"),
             "")
-      << "nobody can type into a file";
+      << "a file is not interactive";
   EXPECT_EQ(console_device("rubbish"), "");
 }
 
-TEST(DomainXml, TheGuestAgentsChannelIsOpenOrNot) {
+TEST(DomainXml, ReadsTheStateOfTheGuestAgentChannel) {
   const auto with = [](const std::string& state) {
     return "<domain><devices><channel type='unix'><target name='other' state='disconnected'/>"
            "</channel><channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'" +
@@ -91,14 +91,14 @@ TEST(DomainXml, TheGuestAgentsChannelIsOpenOrNot) {
   };
   EXPECT_TRUE(guest_agent_connected(with(" state='connected'")));
   EXPECT_FALSE(guest_agent_connected(with(" state='disconnected'")));
-  EXPECT_TRUE(guest_agent_connected(with(""))) << "not said: it has to be asked";
+  EXPECT_TRUE(guest_agent_connected(with(""))) << "an unknown state needs a ping";
   EXPECT_TRUE(guest_agent_connected("rubbish"));
 }
 
-// As `virsh dumpxml` prints a running domain: what belongs to that one goes, all else stays. Each
-// of these was created by a real libvirt 9 and QEMU, under emulation. In uefi.template.xml is
-// everything that was found to be in the way there: firmware chosen twice, places of processors and
-// NUMA cells, a second uuid, what needs KVM, a boot disk in Ceph behind one of data.
+// The templates are `virsh dumpxml` output of running domains (libvirt 9, emulated). Only the
+// settings of the original VM are removed. uefi.template.xml has every known obstacle: two firmware
+// choices, CPU pinning, NUMA cells, a second UUID, KVM features, and a Ceph boot disk after a data
+// disk.
 TEST(DomainXml, DumpedTemplates) {
   for (const std::string name : {"dumped", "uefi", "ide"}) {
     DomainInput input = plain();
@@ -108,8 +108,8 @@ TEST(DomainXml, DumpedTemplates) {
   }
 }
 
-// The kernel of an image's sidecar is started by the BIOS.
-TEST(DomainXml, DirectKernelOnAMachineWithUefi) {
+// The BIOS boots the kernel that an image's sidecar names.
+TEST(DomainXml, DirectKernelDisablesUefi) {
   DomainInput input = plain();
   input.instance.domain_template = file("uefi.template.xml");
   input.kernel = DirectKernel{"/boot/vmlinuz", "", ""};
@@ -119,9 +119,8 @@ TEST(DomainXml, DirectKernelOnAMachineWithUefi) {
   }
 }
 
-// On the bus of the machine's disk and behind it; where that bus has no disks that are read-only it
-// is a CD-ROM.
-TEST(DomainXml, TheSeedIsADiskLikeTheMachinesOwn) {
+// The seed follows the boot disk on its bus. It is a CD-ROM if that bus has no read-only disks.
+TEST(DomainXml, TheSeedUsesTheBusOfTheBootDisk) {
   const auto seed = [](const std::string& target) {
     DomainInput input = plain();
     input.seed_path = "/seeds/<&.img";
@@ -176,7 +175,7 @@ TEST(DomainXml, NoValueBecomesMarkup) {
     const std::string xml = domain_xml(input);
     expect_golden("nasty-" + std::string(*name ? name : "built-in.xml"), xml);
     EXPECT_EQ(xml.find(nasty), std::string::npos);
-    // What was written is what is read: the metadata element, cut out of the whole.
+    // The metadata element survives a round trip.
     const std::size_t begin = xml.find("<cierzo:instance");
     const std::string end_tag = "</cierzo:instance>";
     const auto read = read_metadata(xml.substr(begin, xml.find(end_tag) + end_tag.size() - begin));
@@ -189,7 +188,7 @@ TEST(DomainXml, NoValueBecomesMarkup) {
   }
 }
 
-TEST(DomainXml, IsTheSameForTheSameStartAndAnotherForTheNext) {
+TEST(DomainXml, TheUuidDependsOnTheIncarnationAndTheSecret) {
   DomainInput next = plain();
   next.incarnation.sequence++;
   const auto uuid = [](const std::string& xml) { return xml.substr(xml.find("<uuid>"), 42); };
@@ -198,11 +197,11 @@ TEST(DomainXml, IsTheSameForTheSameStartAndAnotherForTheNext) {
   DomainInput secret = plain();
   secret.secret = "of this host";
   EXPECT_EQ(domain_xml(secret), domain_xml(secret));
-  EXPECT_NE(uuid(domain_xml(plain())), uuid(domain_xml(secret))) << "nobody can guess it";
+  EXPECT_NE(uuid(domain_xml(plain())), uuid(domain_xml(secret))) << "the secret changes the UUID";
   EXPECT_EQ(domain_xml(secret).find(secret.secret), std::string::npos);
 }
 
-TEST(DomainXml, MetadataSurvivesTheWayThroughLibvirt) {
+TEST(DomainXml, MetadataSurvivesARoundTrip) {
   VmMetadata metadata{InstanceName{"a-b-1"},
                       ResourceName{"a"},
                       {RoleName{"b"}, RoleName{"c"}},
@@ -212,7 +211,7 @@ TEST(DomainXml, MetadataSurvivesTheWayThroughLibvirt) {
                       Disk::shared,
                       true};
   const std::string xml = metadata_xml(metadata);
-  EXPECT_EQ(xml.find("xmlns"), std::string::npos);  // libvirt adds its own and refuses two
+  EXPECT_EQ(xml.find("xmlns"), std::string::npos);  // libvirt adds its own and rejects two.
   const auto read = read_metadata(xml);
   ASSERT_TRUE(read);
   EXPECT_EQ(read->roles, metadata.roles);
@@ -225,7 +224,7 @@ TEST(DomainXml, MetadataSurvivesTheWayThroughLibvirt) {
   }
 }
 
-// As libvirt 9 prints it of a domain that runs; shorter.
+// An abridged dump of a running domain, from libvirt 9.
 const std::string running = R"(<domain type='qemu'>
   <name>myweb-server-1</name>
   <uuid>4640d4db-f559-4800-bcdf-743003291b11</uuid>
@@ -268,15 +267,15 @@ const std::string running = R"(<domain type='qemu'>
 </domain>
 )";
 
-TEST(DomainXml, AMachineThatMovesStaysAsItIsAndFindsItsFilesThere) {
-  DomainInput there = plain();
-  there.kernel = DirectKernel{"/there/vmlinuz", "/there/initrd", "as it would be booted now"};
-  there.disk_path = "/there/myweb-server-1.qcow2";
-  there.console_log = "/there/console.log";
-  there.bridge = "br-there";
-  const std::string moved = migrated_xml(running, domain_xml(there), "myweb-server-1-7f");
+TEST(DomainXml, MigrationKeepsTheHardwareAndUsesTheDestinationsFiles) {
+  DomainInput destination = plain();
+  destination.kernel = DirectKernel{"/there/vmlinuz", "/there/initrd", "as it would be booted now"};
+  destination.disk_path = "/there/myweb-server-1.qcow2";
+  destination.console_log = "/there/console.log";
+  destination.bridge = "br-there";
+  const std::string moved = migrated_xml(running, domain_xml(destination), "myweb-server-1-7f");
   expect_golden("moved.xml", moved);
-  EXPECT_EQ(moved.find("/here/"), std::string::npos) << "of this host nothing is in it";
+  EXPECT_EQ(moved.find("/here/"), std::string::npos) << "no path of the source remains";
   const std::size_t ours = moved.find("<cierzo:instance");
   EXPECT_EQ(migrated_disk_id(moved.substr(ours, moved.find("</metadata>") - ours)),
             "myweb-server-1-7f");
@@ -286,14 +285,14 @@ TEST(DomainXml, AMachineThatMovesStaysAsItIsAndFindsItsFilesThere) {
   EXPECT_FALSE(uses_host_passthrough("<domain><cpu mode='maximum'/></domain>"));
 }
 
-TEST(DomainXml, AMachineThatWouldLackADiskThereDoesNotMove) {
+TEST(DomainXml, MigrationFailsIfTheDestinationLacksADisk) {
   std::string two = running;
   two.insert(two.find("<interface"),
              "<disk type='file'><source file='/data'/><target dev='vdb'/></disk>");
   EXPECT_THROW((void)migrated_xml(two, domain_xml(plain()), ""), std::invalid_argument);
 }
 
-TEST(DomainXml, TheUserOfQemuIsSaidByTheHost) {
+TEST(DomainXml, ReadsTheQemuUserFromTheCapabilities) {
   const auto user = qemu_user(
       "<capabilities><host><secmodel><model>apparmor</model><doi>0</doi></secmodel><secmodel>"
       "<model>dac</model><doi>0</doi><baselabel type='kvm'>+64055:+106</baselabel></secmodel>"
@@ -303,14 +302,14 @@ TEST(DomainXml, TheUserOfQemuIsSaidByTheHost) {
   EXPECT_EQ(qemu_user("<capabilities/>").user, 0U);
 }
 
-TEST(DomainXml, WhatIsNoTemplateIsRefused) {
+TEST(DomainXml, InvalidTemplatesAreRejected) {
   for (const char* wrong : {"", "text", "<domain>", "<network/>", "<domain><%= vm[:ip] %></domain>",
                             "<domain><% exit %></domain>", "<domain><%= vm[:name] </domain>",
                             "<domain a<%= vm[:disk] %>='b'/>"}) {
     EXPECT_FALSE(template_errors(wrong, "t", "x").empty()) << wrong;
     DomainInput input = plain();
     input.instance.domain_template = wrong;
-    if (*wrong == 0) continue;  // an empty template means the built-in one
+    if (*wrong == 0) continue;  // An empty template selects the built-in one.
     EXPECT_THROW((void)domain_xml(input), std::invalid_argument) << wrong;
   }
 }

@@ -1,4 +1,4 @@
-// What people run in guests, by the shell that the guest agent starts around every command.
+// Runs the scripts of `agentctl exec` and `agentctl logs` in real shells.
 #include "resources/guest/exec.hpp"
 
 #include <gtest/gtest.h>
@@ -17,7 +17,7 @@ namespace {
 using namespace std::chrono_literals;
 namespace fs = std::filesystem;
 
-// Scripts run with a /run of their own.
+// Each script runs with a private /run.
 class GuestTools : public testing::TestWithParam<const char*> {
  protected:
   void SetUp() override {
@@ -25,34 +25,35 @@ class GuestTools : public testing::TestWithParam<const char*> {
     const auto found =
         run_program({"sh", "-c", "command -v " + shell.substr(0, shell.find(' '))}, 5s);
     if (geteuid() != 0) GTEST_SKIP() << "not run: namespaces need root";
-    if (!found.ok) GTEST_SKIP() << "not run: this machine has no " << shell;
+    if (!found.ok) GTEST_SKIP() << "not run: this host has no " << shell;
     std::string name = (fs::temp_directory_path() / "cierzo-tools-XXXXXX").string();
-    folder_ = mkdtemp(name.data());
-    fs::create_directories(folder_ + "/run/cierzo/log");
+    directory_ = mkdtemp(name.data());
+    fs::create_directories(directory_ + "/run/cierzo/log");
   }
   void TearDown() override {
     std::error_code error;
-    if (!folder_.empty()) fs::remove_all(folder_, error);
+    if (!directory_.empty()) fs::remove_all(directory_, error);
   }
   int run(const std::string& script, const std::string& input = {}) {
-    std::ofstream(folder_ + "/script") << script;
-    const std::string outer = "mount --bind " + folder_ + "/run /run && exec " + GetParam() + " " +
-                              folder_ + "/script >" + folder_ + "/out 2>" + folder_ + "/err";
+    std::ofstream(directory_ + "/script") << script;
+    const std::string outer = "mount --bind " + directory_ + "/run /run && exec " + GetParam() +
+                              " " + directory_ + "/script >" + directory_ + "/out 2>" + directory_ +
+                              "/err";
     const auto ended = run_program({"unshare", "-m", "sh", "-c", outer}, 20s, input);
-    EXPECT_FALSE(ended.timed_out) << "something holds it up";
+    EXPECT_FALSE(ended.timed_out) << "the script hangs";
     out_ = read("out");
     err_ = read("err");
     return ended.status;
   }
   std::string read(const std::string& name) const {
-    std::ifstream in(folder_ + "/" + name, std::ios::binary);
+    std::ifstream in(directory_ + "/" + name, std::ios::binary);
     return {std::istreambuf_iterator<char>(in), {}};
   }
   void log(const std::string& name, const std::string& text) const {
-    std::ofstream(folder_ + "/run/cierzo/log/" + name) << text;
+    std::ofstream(directory_ + "/run/cierzo/log/" + name) << text;
   }
 
-  std::string folder_, out_, err_;
+  std::string directory_, out_, err_;
 };
 
 TEST_P(GuestTools, ExecKeepsArgumentsStreamsInputAndStatus) {
@@ -64,8 +65,8 @@ TEST_P(GuestTools, ExecKeepsArgumentsStreamsInputAndStatus) {
   EXPECT_EQ(err_, "oops\n");
   EXPECT_EQ(run(exec_script({"no-such-program"}, 10s)), 127);
   EXPECT_NE(err_.find("no-such-program"), std::string::npos);
-  EXPECT_EQ(fs::directory_iterator(folder_ + "/run/cierzo")->path().filename(), "log")
-      << "it leaves nothing";
+  EXPECT_EQ(fs::directory_iterator(directory_ + "/run/cierzo")->path().filename(), "log")
+      << "no files remain";
 }
 
 TEST_P(GuestTools, ExecIsBoundedInTimeAndOutput) {
@@ -73,14 +74,14 @@ TEST_P(GuestTools, ExecIsBoundedInTimeAndOutput) {
   EXPECT_EQ(run(exec_script({"sh", "-c", "echo begun; sleep 100"}, 1s)), 137);
   EXPECT_EQ(out_, "begun\n");
   EXPECT_EQ(run(exec_script({"sh", "-c", "head -c 3000000 /dev/zero; echo end >&2"}, 10s)), 0);
-  EXPECT_EQ(out_.size(), exec_output_max + 1) << "so that one sees that there was more";
-  EXPECT_EQ(err_, "end\n") << "and the command was not ended for it";
+  EXPECT_EQ(out_.size(), exec_output_max + 1) << "one extra byte shows the truncation";
+  EXPECT_EQ(err_, "end\n") << "truncation does not kill the command";
   EXPECT_EQ(run(exec_script({"sh", "-c", "sleep 100 & echo left"}, 10s)), 0);
-  EXPECT_EQ(out_, "left\n") << "what runs on in the background is not waited for";
+  EXPECT_EQ(out_, "left\n") << "background processes are not awaited";
   EXPECT_LT(std::chrono::steady_clock::now() - began, 15s);
 }
 
-TEST_P(GuestTools, LogsAreReadFromWhereOneWas) {
+TEST_P(GuestTools, LogsContinueFromTheirOffsets) {
   log("server-start", "one\ntwo\nthree\n");
   log("other-start", "x");
   LogQuery wanted;
@@ -110,7 +111,7 @@ TEST_P(GuestTools, LogsAreReadFromWhereOneWas) {
       std::count_if(logs.begin(), logs.end(),
                     [](const GuestLog& one) { return one.file == "other-start" && one.next == 0; }),
       1)
-      << "it was emptied";
+      << "the log was truncated";
 }
 
 INSTANTIATE_TEST_SUITE_P(Shells, GuestTools, testing::Values("dash", "bash --posix", "busybox sh"),

@@ -1,5 +1,4 @@
-// The guest agent's texts; and that the shell around a script does what it promises, under every
-// POSIX shell of this machine.
+// Tests the encoding of the guest agent's requests and the decoding of its responses.
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "manifests/utf8.hpp"
 
@@ -15,7 +14,7 @@ TEST(GuestAgent, strings_are_escaped) {
   EXPECT_EQ(json_string("a\"b\\c\n\x01\x7f$é"), "\"a\\\"b\\\\c\\n\\u0001\\u007f$é\"");
 }
 
-TEST(GuestAgent, answers_are_read) {
+TEST(GuestAgent, responses_are_parsed) {
   EXPECT_EQ(read_exec(R"({"return":{"pid":2395}})"), 2395);
   EXPECT_FALSE(read_exec(R"({"error":{"class":"GenericError","desc":"no"}})"));
   EXPECT_FALSE(read_exec(R"({"return":{"pid":"2395"}})"));
@@ -36,16 +35,16 @@ TEST(GuestAgent, answers_are_read) {
   EXPECT_FALSE(read_status(R"({"return":{"exited":true,"exitcode":0,"out-data":"!"}})"));
 }
 
-// A guest may say anything. Cut down to an int the first two would be successes, and the third
-// beyond what an int holds.
-TEST(GuestAgent, an_exit_status_that_no_process_has_is_no_answer) {
+// The guest is untrusted. Truncated to an int, the first two would mean success, and the third
+// would overflow.
+TEST(GuestAgent, an_impossible_exit_status_is_rejected) {
   for (const char* lie : {"\"exitcode\":4294967296", "\"exitcode\":-4294967296",
                           "\"signal\":2147483647", "\"signal\":-128", "\"exitcode\":256"}) {
     EXPECT_FALSE(read_status("{\"return\":{\"exited\":true," + std::string(lie) + "}}")) << lie;
   }
 }
 
-TEST(GuestAgent, an_oversized_or_malformed_answer_is_rejected) {
+TEST(GuestAgent, an_oversized_or_malformed_response_is_rejected) {
   const auto with = [](const std::string& value) {
     return read_exec(R"({"return":{"pid":1,"x":)" + value + "}}");
   };
@@ -82,14 +81,14 @@ TEST(GuestAgent, base64) {
   }
 }
 
-TEST(GuestAgent, anothers_output_is_not_taken) {
+TEST(GuestAgent, output_with_another_token_is_rejected) {
   EXPECT_EQ(output_of({true, 0, "token\nhello\n"}, "token"), "hello\n");
   EXPECT_EQ(output_of({true, 0, "token\n"}, "token"), "");
   EXPECT_FALSE(output_of({true, 0, "token2\nhello\n"}, "token"));
   EXPECT_FALSE(output_of({true, 0, ""}, "token"));
 }
 
-TEST(GuestAgent, the_last_lines_are_few_short_and_valid) {
+TEST(GuestAgent, last_lines_are_bounded_and_valid_utf8) {
   EXPECT_EQ(last_lines("one\ntwo\n\n"), "one\ntwo");
   EXPECT_EQ(last_lines(""), "");
   std::string many;
@@ -97,7 +96,7 @@ TEST(GuestAgent, the_last_lines_are_few_short_and_valid) {
   const auto kept = last_lines(many);
   EXPECT_EQ(kept.substr(0, 8), "line 11\n");
   EXPECT_EQ(kept.substr(kept.size() - 7), "line 30");
-  // Cut in the middle of a character of two bytes: the half is left out.
+  // A two-byte character that is cut in half is dropped.
   std::string long_line;
   for (int i = 0; i < 3000; ++i) long_line += "é";
   const auto cut = last_lines(long_line + "x");
@@ -111,7 +110,7 @@ TEST(GuestAgent, the_last_lines_are_few_short_and_valid) {
   EXPECT_FALSE(manifests::is_utf8("\xc0\xaf")) << "overlong";
 }
 
-TEST(GuestAgent, what_cannot_be_sent_is_refused) {
+TEST(GuestAgent, invalid_commands_are_rejected) {
   const GuestCommand good{"true", {}, "node-start", std::chrono::seconds(1)};
   EXPECT_FALSE(command_error(good));
   for (const auto* log : {"a/b", "..", "a b", "a'b"}) {
@@ -129,7 +128,7 @@ TEST(GuestAgent, what_cannot_be_sent_is_refused) {
   EXPECT_TRUE(command_error(command));
 }
 
-// Every part of a long script is a string of the environment of its own; Linux takes 128 KiB.
+// Each part is one environment string, which Linux limits to 128 KiB.
 TEST(GuestAgent, a_long_script_is_sent_in_parts) {
   GuestCommand command{"", {}, "log", std::chrono::seconds(1)};
   while (command.script.size() < 180 * 1024) command.script += "é";
@@ -137,11 +136,11 @@ TEST(GuestAgent, a_long_script_is_sent_in_parts) {
   const auto request = exec_request(command, "token");
   EXPECT_TRUE(manifests::is_utf8(request));
   EXPECT_NE(request.find("CIERZO_SCRIPT_1="), std::string::npos);
-  EXPECT_EQ(request.find("CIERZO_SCRIPT_2="), std::string::npos) << "the guest knows of two";
+  EXPECT_EQ(request.find("CIERZO_SCRIPT_2="), std::string::npos) << "the wrapper reads two parts";
 }
 
-// A value must not be readable by every user of the guest, as process arguments are.
-TEST(GuestAgent, secrets_are_no_arguments) {
+// Every user of the guest can read process arguments.
+TEST(GuestAgent, secrets_are_not_in_process_arguments) {
   const GuestCommand command{"echo hidden1", {{"P", "hidden2"}}, "log", std::chrono::seconds(1)};
   const auto request = exec_request(command, "token");
   const auto arguments = request.substr(0, request.find("\"env\":"));

@@ -1,5 +1,5 @@
-// What every provider does, whatever is behind it (resources/providers/drivers.hpp). The same
-// tests run on the simulated host, on libvirt's test driver and on a real QEMU.
+// The contract of the drivers (resources/providers/drivers.hpp). The same tests run on the fake
+// host, on libvirt's test driver and on a real QEMU.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -11,22 +11,21 @@
 namespace cierzo {
 namespace {
 
-class Contract : public testing::TestWithParam<BedKind> {
+class Contract : public testing::TestWithParam<HostKind> {
  protected:
   void SetUp() override {
     std::string why;
-    bed_ = make_bed(GetParam(), why);
-    // A real QEMU needs a host of the test bed: tests/system/host_faults/test_provider.py runs
-    // these there.
-    if (!bed_) GTEST_SKIP() << why;
+    host_ = make_test_host(GetParam(), why);
+    // tests/system/host_faults/test_provider.py runs the QEMU cases on a host of the harness.
+    if (!host_) GTEST_SKIP() << why;
   }
-  ComputeDriver& compute() { return bed_->drivers().compute; }
-  GuestChannel& guests() { return bed_->drivers().guests; }
+  ComputeDriver& compute() { return host_->drivers().compute; }
+  GuestChannel& guests() { return host_->drivers().guests; }
 
   std::optional<PolledVm> seen(const InstanceName& name) {
-    const auto survey = compute().poll();
-    EXPECT_TRUE(survey.outcome.ok()) << survey.outcome.text;
-    for (const auto& domain : survey.vms) {
+    const auto poll = compute().poll();
+    EXPECT_TRUE(poll.outcome.ok()) << poll.outcome.text;
+    for (const auto& domain : poll.vms) {
       if (domain.metadata.instance == name) return domain;
     }
     return std::nullopt;
@@ -44,16 +43,16 @@ class Contract : public testing::TestWithParam<BedKind> {
     ASSERT_TRUE(outcome.ok()) << outcome.text;
   }
   void wait_for_guest(const InstanceName& name) {
-    // libvirt's test driver invents domains; the simulated host and QEMU run these cases.
-    if (!bed_->has_guests()) GTEST_SKIP() << "this bed has no guests";
-    ASSERT_TRUE(bed_->wait([&] { return guests().ping(name).ok(); }, 60));
+    // libvirt's test driver has no guests. The fake host and QEMU run these cases.
+    if (!host_->has_guests()) GTEST_SKIP() << "this host has no guests";
+    ASSERT_TRUE(host_->wait([&] { return guests().ping(name).ok(); }, 60));
   }
   GuestProgress run_script(const InstanceName& name, const GuestCommand& command) {
     GuestHandle handle;
     GuestProgress progress;
     progress.outcome = guests().start_command(name, command, handle);
     if (!progress.outcome.ok()) return progress;
-    const bool over = bed_->wait(
+    const bool over = host_->wait(
         [&] {
           progress = guests().command_progress(name, handle);
           return progress.finished || !progress.outcome.ok();
@@ -68,26 +67,27 @@ class Contract : public testing::TestWithParam<BedKind> {
     return read_probe(progress.last_lines);
   }
 
-  std::unique_ptr<Bed> bed_;
+  std::unique_ptr<TestHost> host_;
 };
 
-std::string name_of(const testing::TestParamInfo<BedKind>& info) {
+std::string name_of(const testing::TestParamInfo<HostKind>& info) {
   switch (info.param) {
-    case BedKind::simulated:
+    case HostKind::simulated:
       return "simulated";
-    case BedKind::test_driver:
+    case HostKind::test_driver:
       return "test_driver";
-    case BedKind::qemu:
+    case HostKind::qemu:
       return "qemu";
   }
   return "unknown";
 }
 INSTANTIATE_TEST_SUITE_P(Providers, Contract,
-                         testing::Values(BedKind::simulated, BedKind::test_driver, BedKind::qemu),
+                         testing::Values(HostKind::simulated, HostKind::test_driver,
+                                         HostKind::qemu),
                          name_of);
 
-// Rule 17: its CPUs must not run before somebody has looked at term and permit again.
-TEST_P(Contract, a_domain_is_created_paused_and_runs_when_told) {
+// Rule 17: the CPUs must not run before the term and the host lease are checked again.
+TEST_P(Contract, a_vm_is_created_paused_until_run_is_called) {
   const auto start = start_of(1, 1);
   create(start);
   const auto created = seen(start.instance.name);
@@ -103,11 +103,11 @@ TEST_P(Contract, a_domain_is_created_paused_and_runs_when_told) {
 
   EXPECT_TRUE(compute().run(start.instance.name, start.incarnation).ok());
   EXPECT_EQ(seen(start.instance.name)->run, RunState::running);
-  EXPECT_TRUE(compute().run(start.instance.name, start.incarnation).ok()) << "twice is once";
+  EXPECT_TRUE(compute().run(start.instance.name, start.incarnation).ok()) << "run() is idempotent";
 }
 
-// It is what tells which of two disks is the newer, when both copies are gone.
-TEST_P(Contract, a_disk_says_which_copy_ran_on_it_last) {
+// This identifies the newer of two disks when both VMs are gone.
+TEST_P(Contract, a_disk_records_its_last_incarnation) {
   const auto start = start_of(1, 1), next = start_of(1, 2);
   const auto& name = start.instance.name;
   const auto use = [&] { return compute().poll().disks.overlays[name]; };
@@ -117,20 +117,20 @@ TEST_P(Contract, a_disk_says_which_copy_ran_on_it_last) {
   EXPECT_EQ(use(), (DiskUse{start.incarnation, false}));
   const Resume resume{start.incarnation, {{4, {2}}, 7}};
   ASSERT_TRUE(compute().renew(name, resume).ok());
-  EXPECT_EQ(use(), (DiskUse{resume.incarnation, false})) << "the guard may let it go on by now";
+  EXPECT_EQ(use(), (DiskUse{resume.incarnation, false})) << "the guard may resume the VM now";
   ASSERT_TRUE(compute().destroy(name, resume.incarnation).ok());
   create(next);
   ASSERT_TRUE(compute().destroy(name, next.incarnation).ok());
   EXPECT_EQ(use(), (DiskUse{resume.incarnation, false})) << "the next one never ran";
 }
 
-TEST_P(Contract, a_name_that_is_taken_is_not_taken_again) {
+TEST_P(Contract, create_fails_when_the_name_is_taken) {
   create(start_of(1, 1));
   EXPECT_EQ(compute().create(start_of(1, 2)).kind, FailureKind::already_exists);
   EXPECT_EQ(seen({"test-node-1"})->metadata.incarnation, start_of(1, 1).incarnation);
 }
 
-// Rule 16: of two copies the wrong one is meant, and nothing else is touched.
+// Rule 16: a command for another incarnation has no effect.
 TEST_P(Contract, another_incarnation_is_left_alone) {
   const auto start = start_of(1, 2);
   const auto other = start_of(1, 1).incarnation;
@@ -140,28 +140,28 @@ TEST_P(Contract, another_incarnation_is_left_alone) {
   EXPECT_EQ(compute().reset(name, other).kind, FailureKind::not_found);
   EXPECT_EQ(compute().shutdown(name, other).kind, FailureKind::not_found);
   EXPECT_EQ(compute().renew(name, {other, {{9, {1}}, 1}}).kind, FailureKind::not_found);
-  EXPECT_TRUE(compute().destroy(name, other).ok()) << "the copy that is meant is not there";
+  EXPECT_TRUE(compute().destroy(name, other).ok()) << "that incarnation is absent";
   const auto still = seen(name);
   ASSERT_TRUE(still);
   EXPECT_EQ(still->run, RunState::paused);
   EXPECT_EQ(still->metadata.incarnation, start.incarnation);
 }
 
-TEST_P(Contract, a_renewed_copy_has_the_new_incarnation_and_is_let_run_under_it) {
+TEST_P(Contract, a_renewed_vm_runs_under_the_new_incarnation) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   const Resume resume{start.incarnation, {{4, {2}}, 7}};
   create(start);
-  ASSERT_TRUE(seen(name));  // So that the old metadata have been asked for before.
+  ASSERT_TRUE(seen(name));  // Fills the metadata cache.
   EXPECT_TRUE(compute().renew(name, resume).ok());
   EXPECT_EQ(seen(name)->run, RunState::paused);
   EXPECT_EQ(seen(name)->metadata.incarnation, resume.incarnation);
-  EXPECT_TRUE(compute().renew(name, resume).ok()) << "its answer may have been lost";
+  EXPECT_TRUE(compute().renew(name, resume).ok()) << "renew() is idempotent";
   EXPECT_TRUE(compute().run(name, resume.incarnation).ok());
   EXPECT_EQ(seen(name)->run, RunState::running);
 }
 
-TEST_P(Contract, destroying_what_is_absent_is_success) {
+TEST_P(Contract, destroying_an_absent_vm_succeeds) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
@@ -172,7 +172,7 @@ TEST_P(Contract, destroying_what_is_absent_is_success) {
   EXPECT_TRUE(has_overlay(name)) << "its disk stays until it is removed";
 }
 
-TEST_P(Contract, a_disk_is_not_removed_under_a_domain) {
+TEST_P(Contract, a_disk_is_not_removed_while_its_vm_exists) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   create(start);
@@ -182,33 +182,33 @@ TEST_P(Contract, a_disk_is_not_removed_under_a_domain) {
   EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok());
   EXPECT_FALSE(has_overlay(name));
   EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok())
-      << "removing what is absent is success";
+      << "removing an absent disk succeeds";
 }
 
-// Rule 24: a domain is to come here while it runs elsewhere.
-TEST_P(Contract, what_is_expected_is_no_disk_until_it_has_arrived) {
+// Rule 24: the destination prepares for a VM that still runs on the source.
+TEST_P(Contract, an_incoming_disk_is_not_listed_until_it_is_complete) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   const auto expected = std::vector<InstanceName>{name};
-  std::string there;
-  for (int i = 0; i < 2; ++i) {  // The first attempt was cut short.
-    const auto outcome = bed_->drivers().migration->expect(start, 64ULL << 20, there);
+  std::string destination;
+  for (int i = 0; i < 2; ++i) {  // The first attempt is interrupted.
+    const auto outcome = host_->drivers().migration->expect(start, 64ULL << 20, destination);
     ASSERT_TRUE(outcome.ok()) << outcome.text;
-    EXPECT_FALSE(there.empty());
+    EXPECT_FALSE(destination.empty());
     EXPECT_FALSE(has_overlay(name));
     EXPECT_EQ(compute().poll().unarrived, expected);
   }
-  create(start);  // It did not come, and is started here.
+  create(start);  // The migration failed, and the VM starts here instead.
   EXPECT_TRUE(has_overlay(name));
   EXPECT_TRUE(compute().poll().unarrived.empty());
   EXPECT_EQ(seen(name)->arrival, Arrival::no);
-  EXPECT_EQ(bed_->drivers().migration->expect(start, 64ULL << 20, there).kind,
+  EXPECT_EQ(host_->drivers().migration->expect(start, 64ULL << 20, destination).kind,
             FailureKind::already_exists);
   EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
-  EXPECT_EQ(bed_->drivers().migration->expect(start, 64ULL << 20, there).kind,
+  EXPECT_EQ(host_->drivers().migration->expect(start, 64ULL << 20, destination).kind,
             FailureKind::already_exists);
   EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok());
-  ASSERT_TRUE(bed_->drivers().migration->expect(start, 64ULL << 20, there).ok());
+  ASSERT_TRUE(host_->drivers().migration->expect(start, 64ULL << 20, destination).ok());
   EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok());
   EXPECT_TRUE(compute().poll().unarrived.empty());
 }
@@ -220,11 +220,11 @@ TEST_P(Contract, an_image_that_is_missing_is_named) {
   EXPECT_EQ(outcome.kind, FailureKind::not_found);
   EXPECT_NE(outcome.text.find("absent.qcow2"), std::string::npos) << outcome.text;
   EXPECT_FALSE(seen(start.instance.name));
-  EXPECT_FALSE(bed_->drivers().images.has_path("/nowhere/absent.qcow2"));
+  EXPECT_FALSE(host_->drivers().images.has_path("/nowhere/absent.qcow2"));
   EXPECT_EQ(compute().poll().images.digests.count("mini.qcow2"), 1U);
 }
 
-TEST_P(Contract, what_runs_takes_room) {
+TEST_P(Contract, vms_use_capacity) {
   const auto before = compute().poll();
   create(start_of(1, 1));
   create(start_of(2, 2));
@@ -232,40 +232,39 @@ TEST_P(Contract, what_runs_takes_room) {
   EXPECT_GT(after.capacity.memory_total_kib, 0U);
   EXPECT_GE(after.memory_used_kib, 2 * start_of(1, 1).instance.memory_kib);
   EXPECT_EQ(after.cpus_used, before.cpus_used + 2);
-  // Who comes back may have of what the host keeps for itself. Of a real one other programs have
-  // some, too.
-  const std::uint64_t machine =
+  // A returning VM may use the host's reserved memory. On a real host, other programs use some.
+  const std::uint64_t host_memory =
       after.capacity.memory_total_kib + after.capacity.memory_reserved_kib;
-  const std::uint64_t left = machine - std::min(machine, after.memory_used_kib);
-  if (GetParam() != BedKind::qemu) {
+  const std::uint64_t left = host_memory - std::min(host_memory, after.memory_used_kib);
+  if (GetParam() != HostKind::qemu) {
     EXPECT_EQ(after.capacity.memory_returning_kib, left);
   }
 }
 
-TEST_P(Contract, what_happens_is_told) {
+TEST_P(Contract, lifecycle_events_are_emitted) {
   const auto start = start_of(1, 1);
   create_and_run(start);
-  EXPECT_TRUE(bed_->wait([&] { return bed_->saw("started test-node-1"); }, 5));
-  EXPECT_TRUE(bed_->wait([&] { return bed_->saw("resumed test-node-1"); }, 5));
+  EXPECT_TRUE(host_->wait([&] { return host_->saw("started test-node-1"); }, 5));
+  EXPECT_TRUE(host_->wait([&] { return host_->saw("resumed test-node-1"); }, 5));
   EXPECT_TRUE(compute().destroy(start.instance.name, start.incarnation).ok());
-  EXPECT_TRUE(bed_->wait([&] { return bed_->saw("stopped test-node-1"); }, 5));
+  EXPECT_TRUE(host_->wait([&] { return host_->saw("stopped test-node-1"); }, 5));
 }
 
-// libvirt frees the name only some time after the death; meanwhile nothing may fail. On its own
-// disk. (How long it takes is measured where the machine is quiet; here it is bounded.)
-TEST_P(Contract, a_domain_whose_process_died_is_created_again) {
-  // libvirt's test driver invents domains; the simulated host and QEMU run this case.
-  if (!bed_->has_guests()) GTEST_SKIP() << "this bed has no processes";
+// libvirt frees the name some time after the process dies, and a start in between must not fail.
+// The VM keeps its disk. The benchmarks measure the delay; this test only bounds it.
+TEST_P(Contract, a_vm_can_be_recreated_right_after_its_process_died) {
+  // libvirt's test driver has no processes. The fake host and QEMU run this case.
+  if (!host_->has_guests()) GTEST_SKIP() << "this host has no processes";
   const auto start = start_of(1, 1);
   create_and_run(start);
   const auto killed = std::chrono::steady_clock::now();
-  bed_->kill_process(start.instance.name);
-  ASSERT_TRUE(bed_->wait([&] { return bed_->saw("died test-node-1"); }, 5));
+  host_->kill_process(start.instance.name);
+  ASSERT_TRUE(host_->wait([&] { return host_->saw("died test-node-1"); }, 5));
   const auto noticed = std::chrono::steady_clock::now();
   const std::chrono::duration<double, std::milli> notice = noticed - killed;
   RecordProperty("noticed_ms", std::to_string(notice.count()));
   EXPECT_LT(notice, std::chrono::milliseconds(500)) << "libvirt's own event may take 1.8 s";
-  EXPECT_FALSE(seen(start.instance.name)) << "libvirt may show it still; it does not run";
+  EXPECT_FALSE(seen(start.instance.name)) << "a dead VM is omitted even if libvirt lists it";
   create_and_run(start_of(1, 2));
   const std::chrono::duration<double, std::milli> took = std::chrono::steady_clock::now() - killed;
   RecordProperty("created_again_ms", std::to_string(took.count()));
@@ -274,7 +273,7 @@ TEST_P(Contract, a_domain_whose_process_died_is_created_again) {
   EXPECT_FALSE(seen(start.instance.name)->metadata.new_disk);
 }
 
-TEST_P(Contract, a_guest_runs_scripts_and_says_how_they_ended) {
+TEST_P(Contract, a_guest_runs_scripts_and_reports_their_results) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   EXPECT_FALSE(guests().ping(name).ok());
@@ -301,9 +300,9 @@ TEST_P(Contract, a_guest_runs_scripts_and_says_how_they_ended) {
   EXPECT_EQ(probe(name).stopped, (std::map<RoleName, std::string>{{{"node"}, "digest-1"}}));
   EXPECT_TRUE(probe(name).configured.empty());
 
-  // After a reboot the guest knows nothing of it.
+  // A reboot clears the recorded state.
   EXPECT_TRUE(compute().reset(name, start.incarnation).ok());
-  ASSERT_TRUE(bed_->wait([&] { return !guests().ping(name).ok(); }, 10));
+  ASSERT_TRUE(host_->wait([&] { return !guests().ping(name).ok(); }, 10));
   wait_for_guest(name);
   const auto after = probe(name);
   EXPECT_NE(after.boot, before.boot);
@@ -320,7 +319,7 @@ TEST_P(Contract, a_command_of_an_earlier_boot_is_not_known) {
   const GuestCommand command{"sleep 60", {}, "long", std::chrono::seconds(90)};
   ASSERT_TRUE(guests().start_command(name, command, handle).ok());
   EXPECT_TRUE(compute().reset(name, start.incarnation).ok());
-  ASSERT_TRUE(bed_->wait([&] { return !guests().ping(name).ok(); }, 10));
+  ASSERT_TRUE(host_->wait([&] { return !guests().ping(name).ok(); }, 10));
   EXPECT_FALSE(guests().command_progress(name, handle).outcome.ok());
   wait_for_guest(name);
   EXPECT_EQ(guests().command_progress(name, handle).outcome.kind, FailureKind::not_found);
@@ -333,7 +332,7 @@ TEST_P(Contract, a_guest_shuts_down_when_asked) {
   wait_for_guest(name);
   if (IsSkipped() || HasFatalFailure()) return;
   EXPECT_TRUE(compute().shutdown(name, start.incarnation).ok());
-  EXPECT_TRUE(bed_->wait([&] { return !seen(name); }, 30));
+  EXPECT_TRUE(host_->wait([&] { return !seen(name); }, 30));
   EXPECT_EQ(compute().shutdown(name, start.incarnation).kind, FailureKind::not_found);
 }
 
@@ -342,7 +341,7 @@ TEST_P(Contract, a_script_that_hangs_is_killed_with_all_it_started) {
   const auto& name = start.instance.name;
   create_and_run(start);
   wait_for_guest(name);
-  if (IsSkipped() || HasFatalFailure() || GetParam() == BedKind::simulated) return;
+  if (IsSkipped() || HasFatalFailure() || GetParam() == HostKind::simulated) return;
   const GuestCommand hangs{
       "sleep 4321 & echo before; sleep 4321", {}, "hang", std::chrono::seconds(1)};
   const auto progress = run_script(name, hangs);
@@ -353,12 +352,12 @@ TEST_P(Contract, a_script_that_hangs_is_killed_with_all_it_started) {
   EXPECT_EQ(left.last_lines, "");
 }
 
-TEST_P(Contract, a_daemon_does_not_hold_its_script_up_nor_a_flood_of_output) {
+TEST_P(Contract, daemons_and_large_output_do_not_block_a_script) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   create_and_run(start);
   wait_for_guest(name);
-  if (IsSkipped() || HasFatalFailure() || GetParam() == BedKind::simulated) return;
+  if (IsSkipped() || HasFatalFailure() || GetParam() == HostKind::simulated) return;
   const std::string script =
       "# " + std::string(150 * 1024, 'x') + "\n" +
       "setsid sleep 1000 & yes 0123456789 | head -c 1000000; echo; echo \"$NASTY\"; exit 7";
@@ -372,34 +371,34 @@ TEST_P(Contract, a_daemon_does_not_hold_its_script_up_nor_a_flood_of_output) {
       << progress.last_lines;
 }
 
-// Rule 18: a daemon that does not answer says nothing about the VMs, and none is touched.
+// Rule 18: an unreachable daemon proves nothing about the VMs, and none is touched.
 TEST_P(Contract, a_hypervisor_daemon_may_die_and_come_back) {
   const char* const restart = std::getenv("CIERZO_TEST_START_LIBVIRTD");
-  // Only a host of the test bed has one: tests/system/host_faults/test_provider.py runs this there.
-  if (GetParam() != BedKind::qemu || restart == nullptr) GTEST_SKIP() << "no daemon to kill";
+  // tests/system/host_faults/test_provider.py runs this on a host of the harness.
+  if (GetParam() != HostKind::qemu || restart == nullptr) GTEST_SKIP() << "no daemon to kill";
   const auto start = start_of(1, 1);
   create_and_run(start);
   ASSERT_TRUE(seen(start.instance.name));
   ASSERT_EQ(std::system("kill -9 $(cat /run/libvirtd.pid)"), 0);
-  ASSERT_TRUE(bed_->wait([&] { return bed_->saw("hypervisor_gone"); }, 5));
+  ASSERT_TRUE(host_->wait([&] { return host_->saw("hypervisor_gone"); }, 5));
   EXPECT_EQ(compute().poll().outcome.kind, FailureKind::unreachable);
   EXPECT_EQ(compute().destroy(start.instance.name, start.incarnation).kind,
             FailureKind::unreachable);
   ASSERT_EQ(std::system(restart), 0);
-  ASSERT_TRUE(bed_->wait([&] { return compute().poll().outcome.ok(); }, 15));
+  ASSERT_TRUE(host_->wait([&] { return compute().poll().outcome.ok(); }, 15));
   const auto still = seen(start.instance.name);
-  ASSERT_TRUE(still) << "it ran all the while";
+  ASSERT_TRUE(still) << "the VM kept running";
   EXPECT_EQ(still->run, RunState::running);
-  bed_->kill_process(start.instance.name);
-  EXPECT_TRUE(bed_->wait([&] { return bed_->saw("died test-node-1"); }, 5));
+  host_->kill_process(start.instance.name);
+  EXPECT_TRUE(host_->wait([&] { return host_->saw("died test-node-1"); }, 5));
 }
 
-// A hypervisor that is stopped answers neither libvirt nor SIGTERM: others are not held up by it,
-// and it can be destroyed. (rule 13)
-TEST_P(Contract, a_hypervisor_that_hangs_is_destroyed_and_holds_up_nobody) {
-  // The other beds invent their domains; tests/system/host_faults/test_provider.py runs this with
-  // QEMU.
-  if (GetParam() != BedKind::qemu) GTEST_SKIP() << "no processes to stop";
+// A stopped QEMU responds to neither libvirt nor SIGTERM. It must not block other VMs, and it can
+// be destroyed. (rule 13)
+TEST_P(Contract, a_hung_qemu_can_be_destroyed_and_blocks_no_other_vm) {
+  // tests/system/host_faults/test_provider.py runs this with QEMU. The other hosts have no
+  // processes.
+  if (GetParam() != HostKind::qemu) GTEST_SKIP() << "no processes to stop";
   const auto start = start_of(1, 1);
   create_and_run(start);
   create_and_run(start_of(2, 2));

@@ -1,4 +1,4 @@
-// What can be made to befall a simulated host; the contract is contract_test.cpp's.
+// Tests the fault injection of the fake host. contract_test.cpp tests its normal behavior.
 #include "resources/providers/fake/provider.hpp"
 
 #include <gtest/gtest.h>
@@ -36,7 +36,7 @@ class Simulated : public testing::Test {
   const InstanceName name_ = start_.instance.name;
 };
 
-TEST_F(Simulated, calls_fail_when_told_and_then_work_again) {
+TEST_F(Simulated, injected_failures_are_used_up) {
   host_.fail_next("create", {FailureKind::timeout, "hung"}, 2);
   EXPECT_EQ(host_.create(start_of(2, 2)).kind, FailureKind::timeout);
   EXPECT_EQ(host_.create(start_of(2, 2)).kind, FailureKind::timeout);
@@ -45,20 +45,20 @@ TEST_F(Simulated, calls_fail_when_told_and_then_work_again) {
 
 TEST_F(Simulated, a_host_that_lost_power_keeps_its_disks_only) {
   host_.lose_power();
-  const auto survey = host_.poll();
-  EXPECT_TRUE(survey.vms.empty());
-  EXPECT_TRUE(survey.disks.overlays.contains(name_));
+  const auto poll = host_.poll();
+  EXPECT_TRUE(poll.vms.empty());
+  EXPECT_TRUE(poll.disks.overlays.contains(name_));
 }
 
-TEST_F(Simulated, a_hypervisor_that_does_not_answer_says_nothing) {
+TEST_F(Simulated, an_unreachable_hypervisor_keeps_its_vms) {
   host_.set_hypervisor_answers(false);
   EXPECT_EQ(host_.poll().outcome.kind, FailureKind::unreachable);
   EXPECT_EQ(host_.destroy(name_, start_.incarnation).kind, FailureKind::unreachable);
   host_.set_hypervisor_answers(true);
-  EXPECT_EQ(host_.poll().vms.size(), 1U) << "it was there all the while";
+  EXPECT_EQ(host_.poll().vms.size(), 1U) << "the VM kept running";
 }
 
-TEST_F(Simulated, checks_end_as_told) {
+TEST_F(Simulated, health_checks_return_the_configured_result) {
   EXPECT_EQ(run_check(1s).exit_code, 0);
   host_.set_script({}, ScriptPurpose::Kind::check, {"node"}, {1, "port 80 is closed\n", 100ms});
   auto progress = run_check(1s);
@@ -92,7 +92,7 @@ TEST_F(Simulated, a_guest_that_reboots_is_silent_for_a_while) {
   EXPECT_TRUE(host_.ping(name_).ok());
 }
 
-TEST(Networks, the_narrowest_that_holds_the_address_is_taken) {
+TEST(Networks, the_narrowest_matching_network_is_chosen) {
   const std::vector<NetworkConfig> networks = {{"wide", "10.0.0.0/8", "br0", "", {}},
                                                {"narrow", "10.77.0.0/16", "br1", "10.77.0.1", {}}};
   EXPECT_EQ(network_of(networks, "10.77.1.2")->bridge, "br1");

@@ -21,19 +21,19 @@ namespace {
 namespace fs = std::filesystem;
 using namespace std::chrono_literals;
 
-class SimulatedBed : public Bed {
+class FakeTestHost : public TestHost {
  public:
-  SimulatedBed() : provider_({}, [this] { return now_; }) {
+  FakeTestHost() : provider_({}, [this] { return now_; }) {
     provider_.listen([this](const VmEvent& event) { note(event); });
   }
   HostDrivers drivers() override { return provider_.drivers(); }
-  bool wait(const std::function<bool()>& is_so, int seconds) override {
+  bool wait(const std::function<bool()>& condition, int seconds) override {
     for (int i = 0; i < seconds * 20; ++i) {
-      if (is_so()) return true;
+      if (condition()) return true;
       now_ += 50ms;
       provider_.tick();
     }
-    return is_so();
+    return condition();
   }
   bool has_guests() const override { return true; }
   void kill_process(const InstanceName& name) override { provider_.crash(name); }
@@ -43,24 +43,24 @@ class SimulatedBed : public Bed {
   FakeProvider provider_;
 };
 
-class LibvirtBed : public Bed {
+class LibvirtTestHost : public TestHost {
  public:
-  LibvirtBed(const std::string& uri, std::string images) {
-    std::string folder = (fs::temp_directory_path() / "cierzo-provider-XXXXXX").string();
-    folder_ = mkdtemp(folder.data());
+  LibvirtTestHost(const std::string& uri, std::string images) {
+    std::string directory = (fs::temp_directory_path() / "cierzo-provider-XXXXXX").string();
+    directory_ = mkdtemp(directory.data());
     LibvirtConfig config;
     config.uri = uri;
-    config.state_directory = folder_ / "state";
-    // As the agent's store leaves it: QEMU may run as a user that can only pass through.
-    for (const auto& passed : {folder_, folder_ / "state"}) {
+    config.state_directory = directory_ / "state";
+    // Use the agent's permissions: QEMU's user may only traverse the directories.
+    for (const auto& passed : {directory_, directory_ / "state"}) {
       fs::create_directories(passed);
       fs::permissions(passed, fs::perms(0711));
     }
     config.images_directory = images;
-    config.migration_directory = folder_ / "migration";
+    config.migration_directory = directory_ / "migration";
     real_ = !images.empty();
-    if (!real_) {  // The test driver looks at no disk; an empty one will do.
-      config.images_directory = folder_ / "images";
+    if (!real_) {  // The test driver reads no disk, so an empty one suffices.
+      config.images_directory = directory_ / "images";
       fs::create_directories(config.images_directory);
       const auto image = config.images_directory + "/mini.qcow2";
       (void)run_program({"qemu-img", "create", "-q", "-f", "qcow2", image, "1M"}, 10s);
@@ -68,23 +68,22 @@ class LibvirtBed : public Bed {
     config.networks = {{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}}};
     drivers_ = make_libvirt_drivers(config);
     drivers_->compute.listen([this](const VmEvent& event) { note(event); });
-    (void)LibvirtBed::wait([this] { return drivers_->compute.poll().outcome.ok(); }, 10);
+    (void)LibvirtTestHost::wait([this] { return drivers_->compute.poll().outcome.ok(); }, 10);
   }
-  ~LibvirtBed() override {
+  ~LibvirtTestHost() override {
     for (const auto& domain : drivers_->compute.poll().vms) {
       (void)drivers_->compute.destroy(domain.metadata.instance, domain.metadata.incarnation);
     }
     drivers_.reset();
     std::error_code error;
-    fs::remove_all(folder_, error);
+    fs::remove_all(directory_, error);
   }
   HostDrivers drivers() override { return *drivers_; }
-  bool wait(const std::function<bool()>& is_so, int seconds) override {
+  bool wait(const std::function<bool()>& condition, int seconds) override {
     const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(seconds);
-    while (!is_so()) {
+    while (!condition()) {
       if (std::chrono::steady_clock::now() > until) return false;
-      std::this_thread::sleep_for(
-          5ms);  // Between two looks; the condition or the deadline decides.
+      std::this_thread::sleep_for(5ms);  // Poll until the condition or the deadline.
     }
     return true;
   }
@@ -96,7 +95,7 @@ class LibvirtBed : public Bed {
   }
 
  private:
-  fs::path folder_;
+  fs::path directory_;
   bool real_ = false;
   std::shared_ptr<const HostDrivers> drivers_;
 };
@@ -110,25 +109,26 @@ const char* word_of(VmEvent::What what) {
 
 }  // namespace
 
-void Bed::note(const VmEvent& event) {
+void TestHost::note(const VmEvent& event) {
   const std::lock_guard lock(mutex_);
   const std::string word = word_of(event.what);
   events_.push_back(event.instance.value.empty() ? word : word + " " + event.instance.value);
 }
 
-std::vector<std::string> Bed::events() const {
+std::vector<std::string> TestHost::events() const {
   const std::lock_guard lock(mutex_);
   return events_;
 }
 
-bool Bed::saw(const std::string& event) const {
+bool TestHost::saw(const std::string& event) const {
   const auto all = events();
   return std::find(all.begin(), all.end(), event) != all.end();
 }
 
-std::unique_ptr<Bed> make_bed(BedKind kind, std::string& why) {
-  if (kind == BedKind::simulated) return std::make_unique<SimulatedBed>();
-  if (kind == BedKind::test_driver) return std::make_unique<LibvirtBed>("test:///default", "");
+std::unique_ptr<TestHost> make_test_host(HostKind kind, std::string& why) {
+  if (kind == HostKind::simulated) return std::make_unique<FakeTestHost>();
+  if (kind == HostKind::test_driver)
+    return std::make_unique<LibvirtTestHost>("test:///default", "");
   const char* const uri = std::getenv("CIERZO_TEST_HYPERVISOR");
   const char* const images = std::getenv("CIERZO_TEST_IMAGES");
   if (uri == nullptr || images == nullptr) {
@@ -137,7 +137,7 @@ std::unique_ptr<Bed> make_bed(BedKind kind, std::string& why) {
         "see tests/resources/providers/with_libvirtd";
     return nullptr;
   }
-  return std::make_unique<LibvirtBed>(uri, images);
+  return std::make_unique<LibvirtTestHost>(uri, images);
 }
 
 StartVm start_of(int position, std::uint64_t sequence) {

@@ -1,5 +1,4 @@
-// What a provider is tested on: a simulated host, libvirt's test driver, or a real QEMU. The same
-// contract holds on all of them; what one of them cannot do is asked here, not guessed.
+// The hosts on which the drivers' contract is tested: a fake, libvirt's test driver or a real QEMU.
 #pragma once
 #include <functional>
 #include <memory>
@@ -11,22 +10,22 @@
 
 namespace cierzo {
 
-enum class BedKind { simulated, test_driver, qemu };
+enum class HostKind { simulated, test_driver, qemu };
 
-class Bed {
+class TestHost {
  public:
-  Bed() = default;
-  Bed(const Bed&) = delete;
-  Bed& operator=(const Bed&) = delete;
-  virtual ~Bed() = default;
+  TestHost() = default;
+  TestHost(const TestHost&) = delete;
+  TestHost& operator=(const TestHost&) = delete;
+  virtual ~TestHost() = default;
 
   [[nodiscard]] virtual HostDrivers drivers() = 0;
-  // Lets time pass until it is so, on a real host up to `seconds`. False: it did not become so.
-  [[nodiscard]] virtual bool wait(const std::function<bool()>& is_so, int seconds) = 0;
+  // Lets time pass until the condition holds. Returns false after `seconds`.
+  [[nodiscard]] virtual bool wait(const std::function<bool()>& condition, int seconds) = 0;
   [[nodiscard]] virtual bool has_guests() const = 0;
-  virtual void kill_process(const InstanceName& name) = 0;  // Of the hypervisor; SIGKILL.
+  virtual void kill_process(const InstanceName& name) = 0;  // Sends SIGKILL to the VM's process.
 
-  // Events so far, "started web-server-1".
+  // The events so far, such as "started web-server-1".
   [[nodiscard]] std::vector<std::string> events() const;
   [[nodiscard]] bool saw(const std::string& event) const;
 
@@ -38,10 +37,10 @@ class Bed {
   std::vector<std::string> events_;
 };
 
-// Null: this machine has none, and `why` says what is missing.
-[[nodiscard]] std::unique_ptr<Bed> make_bed(BedKind kind, std::string& why);
+// Returns null if that kind of host is unavailable, and sets `why`.
+[[nodiscard]] std::unique_ptr<TestHost> make_test_host(HostKind kind, std::string& why);
 
-// An instance of the smallest image: position 1 is called "test-node-1".
+// Returns the start of an instance of the smallest image. Position 1 is "test-node-1".
 [[nodiscard]] StartVm start_of(int position, std::uint64_t sequence);
 
 }  // namespace cierzo

@@ -1,4 +1,4 @@
-// What is read off a hypervisor's command line, with processes that have one like it.
+// Tests the parsing of QEMU's command line, with shell processes that imitate it.
 #include "resources/providers/libvirt/process_watch.hpp"
 
 #include <fcntl.h>
@@ -19,17 +19,17 @@ const ProcessName name{"a", "00000000-0000-4000-8000-000000000001"};
 class ProcessWatchTest : public ::testing::Test {
  protected:
   ProcessWatchTest() {
-    char made[] = "/tmp/cierzo-watch-XXXXXX";  // mkdtemp() wants these.
-    folder_ = mkdtemp(made);
+    char made[] = "/tmp/cierzo-watch-XXXXXX";  // A template for mkdtemp().
+    directory_ = mkdtemp(made);
   }
   ~ProcessWatchTest() override {
     end();
-    std::filesystem::remove_all(folder_);
+    std::filesystem::remove_all(directory_);
   }
-  // As libvirt starts QEMU for that domain, with these words behind.
+  // Starts a process with the arguments that libvirt gives QEMU, followed by `more`.
   void start(std::vector<std::string> more) {
     end();
-    // It waits for its standard input, which never says anything.
+    // The process blocks on its standard input.
     std::vector<std::string> words = {"sh",    "-c",     "read nothing",
                                       "qemu",  "-name",  "guest=a,debug-threads=on",
                                       "-uuid", name.uuid};
@@ -39,7 +39,7 @@ class ProcessWatchTest : public ::testing::Test {
     arguments.push_back(nullptr);
     int input[2], begun[2];
     ASSERT_EQ(pipe2(input, O_CLOEXEC), 0);
-    ASSERT_EQ(pipe2(begun, O_CLOEXEC), 0);  // Closed by exec: from then on its words are these.
+    ASSERT_EQ(pipe2(begun, O_CLOEXEC), 0);  // Closed by exec, which sets the command line.
     pid_ = fork();
     if (pid_ == 0) {
       dup2(input[0], STDIN_FILENO);
@@ -52,7 +52,7 @@ class ProcessWatchTest : public ::testing::Test {
     close(begun[0]);
     close(input[0]);
     input_ = input[1];
-    std::ofstream(folder_ + "/a.pid") << pid_;
+    std::ofstream(directory_ + "/a.pid") << pid_;
   }
   void end() {
     if (pid_ == 0) return;
@@ -62,16 +62,16 @@ class ProcessWatchTest : public ::testing::Test {
     pid_ = 0;
   }
   HypervisorProcess seen() {
-    ProcessWatch watch(folder_, [](const std::string&, const Incarnation&) {});
+    ProcessWatch watch(directory_, [](const std::string&, const Incarnation&) {});
     EXPECT_TRUE(watch.follow(name, {}));
     return watch.process(name);
   }
-  std::string folder_;
+  std::string directory_;
   pid_t pid_ = 0;
   int input_ = -1;
 };
 
-// Rule 14: the guard must not pause it, but kill it.
+// Rule 14: the guard must kill such a VM, because a pause does not stop its devices.
 TEST_F(ProcessWatchTest, NoticesADeviceThatIsPassedThrough) {
   start({"-device", "virtio-net-pci,netdev=n0"});
   EXPECT_EQ(seen().pid, pid_);
@@ -84,9 +84,9 @@ TEST_F(ProcessWatchTest, NoticesADeviceThatIsPassedThrough) {
   EXPECT_FALSE(seen().dma) << "not a device";
 }
 
-TEST_F(ProcessWatchTest, BelievesNoPidWhoseProcessIsAnother) {
+TEST_F(ProcessWatchTest, IgnoresAPidOfAnotherProcess) {
   start({});
-  ProcessWatch watch(folder_, [](const std::string&, const Incarnation&) {});
+  ProcessWatch watch(directory_, [](const std::string&, const Incarnation&) {});
   EXPECT_FALSE(watch.follow({"a", "00000000-0000-4000-8000-000000000002"}, {}));
   EXPECT_FALSE(watch.follow({"b", name.uuid}, {}));
 }

@@ -149,7 +149,7 @@ TEST(WritableDisks, every_route_through_the_template_is_found) {
             "");
 }
 
-TEST(WritableDisks, what_cannot_corrupt_a_disk_is_allowed) {
+TEST(WritableDisks, harmless_sharing_is_allowed) {
   for (const char* device : {
            "<disk type='file'><source file='/srv/d.raw'/><shareable/></disk>",
            "<disk type='file'><source file='/srv/d.raw'/><readonly/></disk>",

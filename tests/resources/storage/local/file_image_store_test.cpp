@@ -1,4 +1,4 @@
-// Images of one host as others get them, on real files.
+// Tests the copying of images between two hosts' directories.
 #include "resources/storage/local/file_image_store.hpp"
 
 #include <gtest/gtest.h>
@@ -15,9 +15,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// The folders of one host.
-struct Shelf {
-  explicit Shelf(const fs::path& folder) : images(folder / "images"), state(folder / "state") {
+// The directories of one host.
+struct HostImages {
+  explicit HostImages(const fs::path& directory)
+      : images(directory / "images"), state(directory / "state") {
     fs::create_directories(images);
     open();
   }
@@ -26,7 +27,7 @@ struct Shelf {
     disks.emplace(images, state);
     files.emplace(*disks, images, state);
   }
-  // Long ago: what has just changed is not read yet.
+  // Backdates the file, because a recently changed image is not hashed.
   void write(const std::string& name, const std::string& text) const {
     fs::create_directories((images / name).parent_path());
     std::ofstream(images / name, std::ios::binary) << text;
@@ -57,9 +58,9 @@ struct Shelf {
 
 class ImageFilesTest : public testing::Test {
  protected:
-  void TearDown() override { fs::remove_all(folder_); }
+  void TearDown() override { fs::remove_all(directory_); }
 
-  // In parts of 1,000 bytes; the outcome of the last one.
+  // Copies in chunks of 1,000 bytes, and returns the last outcome.
   Outcome copy(const std::string& image, const ImageContent& content) {
     std::uint64_t done = 0;
     Outcome outcome = to_.files->begin(image, content, done);
@@ -73,18 +74,18 @@ class ImageFilesTest : public testing::Test {
     return outcome;
   }
 
-  fs::path folder_ = [] {
+  fs::path directory_ = [] {
     std::string name = (fs::temp_directory_path() / "cierzo-images-XXXXXX").string();
     return fs::path(mkdtemp(name.data()));
   }();
-  Shelf from_{folder_ / "from"}, to_{folder_ / "to"};
+  HostImages from_{directory_ / "from"}, to_{directory_ / "to"};
 };
 
-// The disk of a VM that writes every minute would be read again and again.
-TEST_F(ImageFilesTest, what_changes_sooner_than_it_is_read_is_left_alone) {
+// The disk of a VM that writes every minute would be hashed again and again.
+TEST_F(ImageFilesTest, a_frequently_changed_image_is_not_hashed) {
   from_.write("used.raw", "");
   const fs::path disk = from_.images / "used.raw";
-  fs::resize_file(disk, std::uintmax_t{64} << 30);  // A hole: it takes no room.
+  fs::resize_file(disk, std::uintmax_t{64} << 30);  // A sparse file.
   fs::last_write_time(disk, fs::file_time_type::clock::now() - std::chrono::minutes(1));
   EXPECT_FALSE(from_.files->hash_next());
   const ImageInventory images = from_.files->list();
@@ -92,7 +93,7 @@ TEST_F(ImageFilesTest, what_changes_sooner_than_it_is_read_is_left_alone) {
   EXPECT_FALSE(images.needs_hashing);
 }
 
-TEST_F(ImageFilesTest, an_image_comes_with_what_boots_it) {
+TEST_F(ImageFilesTest, an_image_is_copied_with_its_kernel_and_initrd) {
   const std::string disk = std::string(5000, 'd') + std::string(3000, '\0') + "end";
   from_.write("web.qcow2", disk);
   from_.write("boot/vmlinuz", std::string(2500, 'k'));
@@ -122,20 +123,22 @@ TEST_F(ImageFilesTest, an_image_comes_with_what_boots_it) {
     fs::last_write_time(to_.images / name,
                         fs::file_time_type::clock::now() - std::chrono::hours(1));
   }
-  EXPECT_EQ(digest_of(to_.content("web.qcow2")), digest_of(content)) << "the same from both";
+  EXPECT_EQ(digest_of(to_.content("web.qcow2")), digest_of(content))
+      << "both hosts have the same digest";
 }
 
-TEST_F(ImageFilesTest, nothing_but_images_of_the_folder_is_read) {
-  std::ofstream(folder_ / "secret") << "a secret";
-  std::ofstream(folder_ / "secret.qcow2") << "a secret";
-  fs::create_symlink(folder_ / "secret", from_.images / "link.qcow2");
+TEST_F(ImageFilesTest, files_outside_the_image_directory_are_never_read) {
+  std::ofstream(directory_ / "secret") << "a secret";
+  std::ofstream(directory_ / "secret.qcow2") << "a secret";
+  fs::create_symlink(directory_ / "secret", from_.images / "link.qcow2");
   from_.write("outside.qcow2", "disk");
   from_.write("outside.qcow2.yaml", "kernel: ../../secret\n");
   from_.write("linked.qcow2", "disk");
-  fs::create_symlink(folder_ / "secret", from_.images / "vmlinuz");
+  fs::create_symlink(directory_ / "secret", from_.images / "vmlinuz");
   from_.write("linked.qcow2.yaml", "kernel: vmlinuz\n");
   from_.write("notes.txt", "no image");
-  fs::last_write_time(folder_ / "secret", fs::file_time_type::clock::now() - std::chrono::hours(1));
+  fs::last_write_time(directory_ / "secret",
+                      fs::file_time_type::clock::now() - std::chrono::hours(1));
   for (const char* name : {"link.qcow2", "outside.qcow2", "linked.qcow2"}) {
     const ImageContent content = from_.content(name);
     EXPECT_TRUE(content.files.empty()) << name;
@@ -146,7 +149,7 @@ TEST_F(ImageFilesTest, nothing_but_images_of_the_folder_is_read) {
   }
   const ImageContent guessed{{{ImagePart::disk, 8, sha256("a secret")}}, {}, 0, {}};
   const std::vector<std::string> names = {
-      "../../secret.qcow2", folder_ / "secret.qcow2", "notes.txt", "", ".", "..", "boot"};
+      "../../secret.qcow2", directory_ / "secret.qcow2", "notes.txt", "", ".", "..", "boot"};
   for (const std::string& name : names) {
     std::string bytes;
     EXPECT_FALSE(from_.files->read(name, digest_of(guessed), 0, 100, bytes).ok()) << name;
@@ -154,19 +157,19 @@ TEST_F(ImageFilesTest, nothing_but_images_of_the_folder_is_read) {
   }
 }
 
-// A link that is put there when the image is known already.
-TEST_F(ImageFilesTest, an_image_that_becomes_a_link_is_another_one) {
+// The symlink appears after the image was hashed.
+TEST_F(ImageFilesTest, an_image_replaced_by_a_symlink_is_not_read) {
   from_.write("web.qcow2", "disk");
   const ImageContent content = from_.content("web.qcow2");
-  std::ofstream(folder_ / "secret") << "text";
+  std::ofstream(directory_ / "secret") << "text";
   fs::remove(from_.images / "web.qcow2");
-  fs::create_symlink(folder_ / "secret", from_.images / "web.qcow2");
+  fs::create_symlink(directory_ / "secret", from_.images / "web.qcow2");
   std::string bytes;
   EXPECT_FALSE(from_.files->read("web.qcow2", digest_of(content), 0, 100, bytes).ok());
   EXPECT_EQ(bytes, "");
 }
 
-TEST_F(ImageFilesTest, nothing_is_written_but_an_image_that_is_not_there) {
+TEST_F(ImageFilesTest, only_missing_images_are_written) {
   std::uint64_t done = 0;
   const ImageContent content{{{ImagePart::disk, 4, sha256("disk")}}, {}, 0644, {}};
   for (const char* name :
@@ -177,7 +180,7 @@ TEST_F(ImageFilesTest, nothing_is_written_but_an_image_that_is_not_there) {
   EXPECT_FALSE(to_.files->begin("web.qcow2", {{kernel}, {}, 0644, {}}, done).ok());
   to_.write("web.qcow2", "somebody's");
   EXPECT_EQ(to_.files->begin("web.qcow2", content, done).kind, FailureKind::already_exists);
-  // Also where it came meanwhile.
+  // An image that appears during the copy is kept too.
   ASSERT_TRUE(to_.files->begin("new.qcow2", content, done).ok());
   to_.write("new.qcow2", "somebody's");
   EXPECT_FALSE(to_.files->append("new.qcow2", "disk").ok());
@@ -185,8 +188,8 @@ TEST_F(ImageFilesTest, nothing_is_written_but_an_image_that_is_not_there) {
   EXPECT_EQ(to_.entries(), 2U);
 }
 
-// An image was deleted while disks that began on it are there still.
-TEST_F(ImageFilesTest, no_other_image_comes_below_a_disk) {
+// The base image of an existing disk was deleted.
+TEST_F(ImageFilesTest, the_base_image_of_a_disk_is_not_replaced) {
   to_.write("web.raw", std::string(4096, 'a'));
   const InstanceName name{"web-server-1"};
   StartVm start;
@@ -200,19 +203,19 @@ TEST_F(ImageFilesTest, no_other_image_comes_below_a_disk) {
   EXPECT_TRUE(to_.files->begin("web.raw", content, done).ok());
 }
 
-TEST_F(ImageFilesTest, what_is_wrong_or_too_large_leaves_nothing) {
+TEST_F(ImageFilesTest, a_corrupt_or_oversized_copy_leaves_no_files) {
   std::uint64_t done = 0;
   const ImageContent content{{{ImagePart::disk, 4, sha256("disk")}}, {}, 0644, {}};
   ASSERT_TRUE(to_.files->begin("web.qcow2", content, done).ok());
   const Outcome wrong = to_.files->append("web.qcow2", "DISK");
   EXPECT_NE(wrong.text.find("instead of " + sha256("disk")), std::string::npos) << wrong.text;
   ASSERT_TRUE(to_.files->begin("web.qcow2", content, done).ok());
-  EXPECT_FALSE(to_.files->append("web.qcow2", "disks").ok()) << "more than it has";
+  EXPECT_FALSE(to_.files->append("web.qcow2", "disks").ok()) << "too much data";
   const ImageContent huge{{{ImagePart::disk, 1ULL << 50, "x"}}, {}, 0644, {}};
-  const Outcome room = to_.files->begin("web.qcow2", huge, done);
-  EXPECT_EQ(room.kind, FailureKind::no_capacity);
-  EXPECT_NE(room.text.find("not enough space for the image (1024 TiB)"), std::string::npos)
-      << room.text;
+  const Outcome too_large = to_.files->begin("web.qcow2", huge, done);
+  EXPECT_EQ(too_large.kind, FailureKind::no_capacity);
+  EXPECT_NE(too_large.text.find("not enough space for the image (1024 TiB)"), std::string::npos)
+      << too_large.text;
   EXPECT_EQ(to_.entries(), 0U);
 }
 
@@ -229,7 +232,7 @@ TEST_F(ImageFilesTest, an_overlay_is_refused_at_both_ends) {
   EXPECT_EQ(from_.content("base.qcow2").problem, "");
   EXPECT_NE(from_.content("over.qcow2").problem.find("the image is an overlay of"),
             std::string::npos);
-  // Whatever the other end says: a guest must not see a file of this host through it.
+  // The destination checks too, because a backing file would expose a host file to the guest.
   const std::string bytes = from_.text("over.qcow2");
   const ImageContent content{{{ImagePart::disk, bytes.size(), sha256(bytes)}}, {}, 0644, {}};
   std::uint64_t done = 0;
@@ -238,7 +241,7 @@ TEST_F(ImageFilesTest, an_overlay_is_refused_at_both_ends) {
   EXPECT_EQ(to_.entries(), 0U);
 }
 
-TEST_F(ImageFilesTest, a_copy_that_was_interrupted_goes_on_and_a_restart_clears_it_away) {
+TEST_F(ImageFilesTest, an_interrupted_copy_resumes_and_a_restart_deletes_it) {
   from_.write("web.raw", std::string(3000, 'x'));
   const ImageContent content = from_.content("web.raw");
   std::uint64_t done = 0;
@@ -247,22 +250,21 @@ TEST_F(ImageFilesTest, a_copy_that_was_interrupted_goes_on_and_a_restart_clears_
   ASSERT_TRUE(to_.files->begin("web.raw", content, done).ok());
   EXPECT_EQ(done, 1000U);
   EXPECT_EQ(to_.entries(), 1U);
-  EXPECT_TRUE(to_.disks->images().empty()) << "half an image is none";
+  EXPECT_TRUE(to_.disks->images().empty()) << "a partial image is not listed";
   to_.open();
   EXPECT_EQ(to_.entries(), 0U);
   EXPECT_TRUE(copy("web.raw", content).ok());
   EXPECT_EQ(to_.text("web.raw"), std::string(3000, 'x'));
 }
 
-TEST_F(ImageFilesTest, what_was_read_once_is_known_after_a_restart) {
+TEST_F(ImageFilesTest, checksums_survive_a_restart) {
   from_.write("web.raw", "disk");
   const ImageContent before = from_.content("web.raw");
   from_.open();
   EXPECT_TRUE(from_.files->hash_next());
-  EXPECT_FALSE(from_.files->hash_next()) << "one look, and no bytes";
+  EXPECT_FALSE(from_.files->hash_next()) << "the cached checksum is used";
   EXPECT_EQ(from_.content("web.raw"), before);
-  // One that has just changed may be changing still: it is not read, and what was known is not
-  // said.
+  // A recently changed image is not hashed, and its old checksum is not reported.
   std::ofstream(from_.images / "web.raw") << "other";
   EXPECT_FALSE(from_.files->hash_next());
   EXPECT_EQ(from_.content("web.raw"), ImageContent{});

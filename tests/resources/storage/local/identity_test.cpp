@@ -1,4 +1,4 @@
-// How a host finds out which storage is behind a path.
+// Tests how a host identifies the storage behind a path.
 #include "resources/storage/local/identity.hpp"
 
 #include <gtest/gtest.h>
@@ -50,7 +50,7 @@ TEST_F(StorageIdentity, a_file_is_the_same_under_all_its_names) {
   EXPECT_EQ(file("nfs/missing.raw"), "");
 }
 
-TEST_F(StorageIdentity, a_mere_look_finds_two_names_of_a_file_and_writes_nothing) {
+TEST_F(StorageIdentity, aliases_are_found_without_creating_a_marker) {
   config_.mark = false;
   fs::create_symlink(root_ / "nfs/a.raw", root_ / "link");
   EXPECT_TRUE(file("link").starts_with(unmarked_identity));
@@ -70,7 +70,7 @@ TEST_F(StorageIdentity, an_administrator_can_declare_storage_to_be_shared) {
   config_.shared = {root_ / "nfs", "volume:san"};
   EXPECT_TRUE(file("nfs/a.raw").starts_with(declared_identity));
   EXPECT_FALSE(file("nfs2/a.raw").starts_with(declared_identity));
-  EXPECT_EQ(file("nfs/missing.raw"), "") << "it is not mounted, perhaps";
+  EXPECT_EQ(file("nfs/missing.raw"), "") << "the storage may be unmounted";
   EXPECT_TRUE(identify_storage("volume:san/a", config_).starts_with(declared_identity));
   EXPECT_TRUE(identify_storage("volume:default/a", config_).starts_with(local_identity));
 }

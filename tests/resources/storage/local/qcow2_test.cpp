@@ -20,17 +20,17 @@ class DisksTest : public testing::Test {
  protected:
   void SetUp() override {
     std::string name = (fs::temp_directory_path() / "cierzo-disks-XXXXXX").string();
-    folder_ = mkdtemp(name.data());
-    fs::create_directories(folder_ / "images");
+    directory_ = mkdtemp(name.data());
+    fs::create_directories(directory_ / "images");
     for (const auto* image : {"a.qcow2", "b.qcow2"}) {
       const auto made = run_program({"qemu-img", "create", "-q", "-f", "qcow2", path(image), "1M"},
                                     std::chrono::seconds(10));
       ASSERT_TRUE(made.ok) << made.output;
     }
-    disks_.emplace(folder_ / "images", folder_ / "state");
+    disks_.emplace(directory_ / "images", directory_ / "state");
   }
-  void TearDown() override { fs::remove_all(folder_); }
-  std::string path(const std::string& image) { return folder_ / "images" / image; }
+  void TearDown() override { fs::remove_all(directory_); }
+  std::string path(const std::string& image) { return directory_ / "images" / image; }
   void write(const std::string& file, const std::string& text) {
     std::ofstream(path(file), std::ios::binary) << text;
   }
@@ -48,8 +48,10 @@ class DisksTest : public testing::Test {
     for (const auto& [name, use] : overlays) found.push_back(name);
     return found;
   }
-  // As another agent finds it, after whatever ended this one.
-  DiskUse use() { return TestDisks(folder_ / "images", folder_ / "state").overlays().at(name_); }
+  // The disk's last use, as a restarted agent reads it.
+  DiskUse use() {
+    return TestDisks(directory_ / "images", directory_ / "state").overlays().at(name_);
+  }
 
   // The newest disk in the retention area.
   std::string retained() {
@@ -57,31 +59,31 @@ class DisksTest : public testing::Test {
   }
 
   const InstanceName name_{"web-server-1"};
-  const Incarnation copy_{{3, {1}}, 7};
-  fs::path folder_;
+  const Incarnation incarnation_{{3, {1}}, 7};
+  fs::path directory_;
   std::optional<TestDisks> disks_;
 };
 
-TEST_F(DisksTest, an_overlay_is_kept_until_a_fresh_one_is_asked_for) {
+TEST_F(DisksTest, an_overlay_is_kept_until_a_new_one_is_requested) {
   const auto image = disks_->find("a.qcow2");
-  EXPECT_TRUE(disks_->prepare(name_, image, false, copy_));
+  EXPECT_TRUE(disks_->prepare(name_, image, false, incarnation_));
   const auto overlay = disks_->overlay_path(name_);
   EXPECT_EQ(backing_file(overlay), path("a.qcow2"));
   const auto first = fs::last_write_time(overlay);
-  EXPECT_FALSE(disks_->prepare(name_, image, false, copy_));
+  EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_));
   EXPECT_FALSE(disks_->is_fresh(name_)) << "the first one replaces nothing";
   EXPECT_EQ(fs::last_write_time(overlay), first);
-  EXPECT_TRUE(disks_->prepare(name_, image, true, copy_));
-  EXPECT_FALSE(disks_->prepare(name_, image, false, copy_));
-  EXPECT_TRUE(disks_->is_fresh(name_)) << "whatever is started on it";
+  EXPECT_TRUE(disks_->prepare(name_, image, true, incarnation_));
+  EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_));
+  EXPECT_TRUE(disks_->is_fresh(name_)) << "it stays marked for later starts";
   EXPECT_TRUE(disks_->retention().list().empty()) << "no VM has run on the old one";
   EXPECT_EQ(names(disks_->overlays()), std::vector<InstanceName>{name_});
 }
 
-TEST_F(DisksTest, an_overlay_of_another_image_is_not_used_but_kept) {
-  disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
-  disks_->note_use(name_, copy_);
-  EXPECT_TRUE(disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_));
+TEST_F(DisksTest, an_overlay_of_another_image_is_retained) {
+  disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
+  disks_->note_use(name_, incarnation_);
+  EXPECT_TRUE(disks_->prepare(name_, disks_->find("b.qcow2"), false, incarnation_));
   EXPECT_TRUE(disks_->is_fresh(name_));
   EXPECT_EQ(backing_file(disks_->overlay_path(name_)), path("b.qcow2"));
   EXPECT_EQ(backing_file(retained()), path("a.qcow2"));
@@ -89,61 +91,61 @@ TEST_F(DisksTest, an_overlay_of_another_image_is_not_used_but_kept) {
   disks_->remove(name_);
   EXPECT_TRUE(disks_->overlays().empty());
   EXPECT_TRUE(fs::exists(retained()));
-  disks_->remove(name_);  // What is absent is removed.
+  disks_->remove(name_);  // Removing an absent disk succeeds.
 }
 
-// Debian's QEMU runs as libvirt-qemu: it passes through the folders to what libvirt has given it,
-// and nobody else reads what guests wrote. The same whatever umask the agent was started with.
-TEST_F(DisksTest, folders_let_pass_and_overlays_are_closed) {
+// Debian's QEMU runs as libvirt-qemu, which must traverse the directories. Other users must not
+// read the disks. The agent's umask must not matter.
+TEST_F(DisksTest, directories_are_traversable_and_overlays_are_private) {
   for (const mode_t mask : {mode_t{0}, mode_t{0077}}) {
     const mode_t before = umask(mask);
-    const TestDisks disks(folder_ / "images", folder_ / "state");
-    disks.prepare(name_, disks.find("a.qcow2"), true, copy_);
+    const TestDisks disks(directory_ / "images", directory_ / "state");
+    disks.prepare(name_, disks.find("a.qcow2"), true, incarnation_);
     umask(before);
     const auto mode = [](const fs::path& path) { return fs::status(path).permissions(); };
-    EXPECT_EQ(mode(folder_ / "state/disks"), fs::perms(0711));
-    EXPECT_EQ(mode(folder_ / "state/console"), fs::perms(0711));
+    EXPECT_EQ(mode(directory_ / "state/disks"), fs::perms(0711));
+    EXPECT_EQ(mode(directory_ / "state/console"), fs::perms(0711));
     EXPECT_EQ(mode(disks.overlay_path(name_)), fs::perms(0600));
   }
 }
 
-TEST_F(DisksTest, what_cannot_be_made_leaves_nothing_behind) {
+TEST_F(DisksTest, a_failed_creation_leaves_no_files) {
   write("c.qcow2", "QFI\xfb and then rubbish");
-  EXPECT_THROW(disks_->prepare(name_, disks_->find("c.qcow2"), false, copy_), Refused);
+  EXPECT_THROW(disks_->prepare(name_, disks_->find("c.qcow2"), false, incarnation_), Refused);
   EXPECT_TRUE(disks_->overlays().empty());
-  const TestDisks next(folder_ / "images", folder_ / "state");
-  EXPECT_TRUE(fs::is_empty(folder_ / "state/disks")) << "at the latest when the agent starts again";
+  const TestDisks next(directory_ / "images", directory_ / "state");
+  EXPECT_TRUE(fs::is_empty(directory_ / "state/disks"))
+      << "at the latest when the agent starts again";
 }
 
-// An update and its rollback: what the disk held is there again, and what was written since is
-// kept.
-TEST_F(DisksTest, the_disk_of_the_image_before_is_used_again) {
-  disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
+// A rollback restores the earlier disk and retains the newer one.
+TEST_F(DisksTest, a_rollback_reuses_the_earlier_disk) {
+  disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
   const auto overlay = disks_->overlay_path(name_);
   const auto inode = [](const std::string& file) {
     struct stat status {};
     return stat(file.c_str(), &status) == 0 ? status.st_ino : 0;
   };
   const auto first = inode(overlay);
-  disks_->note_use(name_, copy_);
-  EXPECT_TRUE(disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_));
+  disks_->note_use(name_, incarnation_);
+  EXPECT_TRUE(disks_->prepare(name_, disks_->find("b.qcow2"), false, incarnation_));
   EXPECT_TRUE(disks_->is_fresh(name_));
   const auto second = inode(overlay);
-  EXPECT_FALSE(disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_));
+  EXPECT_FALSE(disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_));
   EXPECT_EQ(inode(overlay), first);
   EXPECT_EQ(inode(retained()), second);
   EXPECT_FALSE(disks_->is_fresh(name_));
 }
 
-TEST_F(DisksTest, what_was_being_made_when_the_agent_was_killed_is_cleared_away) {
+TEST_F(DisksTest, partial_files_are_deleted_at_startup) {
   const InstanceName whole{"web-server-2"};
-  disks_->prepare(whole, disks_->find("a.qcow2"), false, copy_);
-  const auto disks = folder_ / "state/disks";
+  disks_->prepare(whole, disks_->find("a.qcow2"), false, incarnation_);
+  const auto disks = directory_ / "state/disks";
   for (const auto* file : {"web-server-1.owner", "web-server-1.qcow2.new", "web-server-2.qcow2.new",
                            "others.qcow2.new"}) {
     std::ofstream(disks / file) << "x";
   }
-  const TestDisks next(folder_ / "images", folder_ / "state");
+  const TestDisks next(directory_ / "images", directory_ / "state");
   EXPECT_FALSE(fs::exists(disks / "web-server-1.owner"));
   EXPECT_FALSE(fs::exists(disks / "web-server-1.qcow2.new"));
   EXPECT_FALSE(fs::exists(disks / "web-server-2.qcow2.new"));
@@ -151,140 +153,143 @@ TEST_F(DisksTest, what_was_being_made_when_the_agent_was_killed_is_cleared_away)
   EXPECT_EQ(names(next.overlays()), std::vector<InstanceName>{whole});
 }
 
-TEST_F(DisksTest, a_removal_that_was_cut_short_is_gone_on_with) {
-  disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
-  disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_);
+TEST_F(DisksTest, an_interrupted_removal_can_be_repeated) {
+  disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
+  disks_->prepare(name_, disks_->find("b.qcow2"), false, incarnation_);
   fs::create_directory(disks_->console_path(name_));  // The first step fails.
   std::ofstream(disks_->console_path(name_) + "/x") << "x";
   EXPECT_THROW(disks_->remove(name_), Refused);
   EXPECT_EQ(names(disks_->overlays()), std::vector<InstanceName>{name_});
   fs::remove_all(disks_->console_path(name_));
   disks_->remove(name_);
-  EXPECT_TRUE(fs::is_empty(folder_ / "state/disks"));
+  EXPECT_TRUE(fs::is_empty(directory_ / "state/disks"));
 }
 
-TEST_F(DisksTest, a_folder_that_cannot_be_listed_has_unknown_disks_not_none) {
-  disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
-  fs::rename(folder_ / "state/disks", folder_ / "elsewhere");
+TEST_F(DisksTest, an_unreadable_directory_is_an_error) {
+  disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
+  fs::rename(directory_ / "state/disks", directory_ / "elsewhere");
   EXPECT_THROW((void)disks_->overlays(), Refused);
 }
 
-// Of two disks of an instance, on two hosts, the one that a later copy has written to is the newer.
-TEST_F(DisksTest, a_disk_says_which_copy_ran_on_it_last) {
+// Of an instance's disks on two hosts, the newer is the one that a later incarnation wrote to.
+TEST_F(DisksTest, a_disk_records_its_last_incarnation) {
   const auto a = disks_->find("a.qcow2"), b = disks_->find("b.qcow2");
   const Incarnation second{{3, {1}}, 8}, third{{4, {2}}, 1}, fourth{{4, {2}}, 2};
   const DiskUse unused{{}, true};
-  disks_->prepare(name_, a, false, copy_);
-  EXPECT_EQ(use(), unused) << "it was made, and nothing ran on it";
-  disks_->note_use(name_, copy_);
-  EXPECT_EQ(use(), (DiskUse{copy_, false}));
+  disks_->prepare(name_, a, false, incarnation_);
+  EXPECT_EQ(use(), unused) << "no VM has run on it";
+  disks_->note_use(name_, incarnation_);
+  EXPECT_EQ(use(), (DiskUse{incarnation_, false}));
   disks_->prepare(name_, a, false, second);
-  EXPECT_EQ(use(), (DiskUse{copy_, false})) << "the next copy may never run";
+  EXPECT_EQ(use(), (DiskUse{incarnation_, false})) << "the next VM may never run";
   disks_->note_use(name_, second);
-  disks_->note_use(name_, copy_);
+  disks_->note_use(name_, incarnation_);
   EXPECT_EQ(use(), (DiskUse{second, false}));
 
   disks_->prepare(name_, b, false, third);
-  EXPECT_EQ(use(), (DiskUse{second, false})) << "the disk that it had is kept beside the new one";
+  EXPECT_EQ(use(), (DiskUse{second, false})) << "the new disk inherits the last use";
   disks_->note_use(name_, third);
   disks_->prepare(name_, a, false, fourth);
-  EXPECT_EQ(use(), (DiskUse{third, false})) << "they have changed places";
+  EXPECT_EQ(use(), (DiskUse{third, false})) << "the disks were swapped";
 
   disks_->remove(name_);
   disks_->prepare(name_, a, false, third);
   disks_->note_use(name_, third);
   disks_->prepare(name_, a, true, fourth);
-  EXPECT_EQ(use(), unused) << "what there was is given up";
+  EXPECT_EQ(use(), unused) << "the old disk is given up";
   disks_->note_use(name_, third);
-  EXPECT_EQ(use(), unused) << "told late, of a copy that had the disk before";
+  EXPECT_EQ(use(), unused) << "a late note for the previous disk is ignored";
   disks_->note_use({"shared"}, fourth);
   EXPECT_EQ(disks_->overlays().size(), 1U);
 }
 
 // The owner file is incomplete.
-TEST_F(DisksTest, a_disk_that_does_not_say_who_had_it_is_of_unknown_age) {
-  disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
-  std::ofstream(folder_ / "state/disks/web-server-1.owner") << "the disk of web-server-1\nid 12\n";
+TEST_F(DisksTest, a_disk_without_a_recorded_incarnation_has_no_age) {
+  disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
+  std::ofstream(directory_ / "state/disks/web-server-1.owner")
+      << "the disk of web-server-1\nid 12\n";
   EXPECT_EQ(use(), DiskUse{});
-  disks_->note_use(name_, copy_);
-  EXPECT_EQ(use(), (DiskUse{copy_, false}));
+  disks_->note_use(name_, incarnation_);
+  EXPECT_EQ(use(), (DiskUse{incarnation_, false}));
   EXPECT_EQ(disks_->disk_id(name_), "web-server-1-12");
 }
 
-// On a file system of its own, which comes late or not at all: its VMs must not begin on blank
-// disks, nor the true ones be taken for older ones when it is there.
-TEST_F(DisksTest, a_folder_that_is_not_mounted_is_not_one_without_disks) {
-  const fs::path disks = folder_ / "state/disks", here = folder_ / "here";
-  std::string mounted = "/dev/shm/cierzo-disks-XXXXXX";  // A link to it does as well.
+// The disks' file system is mounted late or never. VMs must not start on empty disks, which would
+// then count as newer than the real ones.
+TEST_F(DisksTest, an_unmounted_directory_is_an_error) {
+  const fs::path disks = directory_ / "state/disks", here = directory_ / "here";
+  std::string mounted = "/dev/shm/cierzo-disks-XXXXXX";  // A symlink simulates the mount.
   ASSERT_NE(mkdtemp(mounted.data()), nullptr);
   fs::create_directory(here);
-  const auto point_to = [&](const fs::path& folder) {
+  const auto point_to = [&](const fs::path& directory) {
     fs::remove(disks);
-    fs::create_directory_symlink(folder, disks);
+    fs::create_directory_symlink(directory, disks);
   };
   point_to(mounted);
-  const TestDisks first(folder_ / "images", folder_ / "state");
-  first.prepare(name_, first.find("a.qcow2"), false, copy_);
+  const TestDisks first(directory_ / "images", directory_ / "state");
+  first.prepare(name_, first.find("a.qcow2"), false, incarnation_);
   point_to(here);
-  const TestDisks next(folder_ / "images", folder_ / "state");
+  const TestDisks next(directory_ / "images", directory_ / "state");
   for (const TestDisks* one : {&first, &next}) {
     EXPECT_THROW((void)one->overlays(), Refused);
-    EXPECT_THROW(one->prepare(name_, one->find("a.qcow2"), false, copy_), Refused);
+    EXPECT_THROW(one->prepare(name_, one->find("a.qcow2"), false, incarnation_), Refused);
   }
   point_to(mounted);
-  std::ofstream(next.overlay_path(name_) + ".new") << "cut short";
+  std::ofstream(next.overlay_path(name_) + ".new") << "truncated";
   EXPECT_EQ(names(next.overlays()), std::vector<InstanceName>{name_});
   EXPECT_FALSE(fs::exists(next.overlay_path(name_) + ".new"));
   fs::remove_all(mounted);
 }
 
-// It holds only what differs from its image: on another one both would be torn, without a word.
+// An overlay stores only its differences from the image, so another image would silently corrupt
+// it.
 TEST_F(DisksTest, a_disk_is_not_used_on_an_image_that_was_changed_in_place) {
   const auto image = disks_->find("a.qcow2");
-  disks_->prepare(name_, image, false, copy_);
-  disks_->note_use(name_, copy_);
+  disks_->prepare(name_, image, false, incarnation_);
+  disks_->note_use(name_, incarnation_);
   const std::string id = disks_->disk_id(name_);
-  fs::copy_file(path("a.qcow2"), folder_ / "kept");
-  fs::copy_file(folder_ / "kept", path("a.qcow2"), fs::copy_options::overwrite_existing);
-  EXPECT_FALSE(disks_->prepare(name_, image, false, copy_)) << "the same, copied anew";
+  fs::copy_file(path("a.qcow2"), directory_ / "kept");
+  fs::copy_file(directory_ / "kept", path("a.qcow2"), fs::copy_options::overwrite_existing);
+  EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_))
+      << "an identical copy is accepted";
 
   std::fstream(path("a.qcow2"), std::ios::in | std::ios::out | std::ios::binary).seekp(90000)
       << "x";
-  EXPECT_THROW(disks_->prepare(name_, image, false, copy_), Refused);
-  disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_);
-  EXPECT_THROW(disks_->prepare(name_, image, false, copy_), Refused)
+  EXPECT_THROW(disks_->prepare(name_, image, false, incarnation_), Refused);
+  disks_->prepare(name_, disks_->find("b.qcow2"), false, incarnation_);
+  EXPECT_THROW(disks_->prepare(name_, image, false, incarnation_), Refused)
       << "a retained disk needs its image too";
-  fs::copy_file(folder_ / "kept", path("a.qcow2"), fs::copy_options::overwrite_existing);
-  EXPECT_FALSE(disks_->prepare(name_, image, false, copy_));
+  fs::copy_file(directory_ / "kept", path("a.qcow2"), fs::copy_options::overwrite_existing);
+  EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_));
   EXPECT_EQ(disks_->disk_id(name_), id);
 
   fs::copy_file(path("b.qcow2"), path("a.qcow2"), fs::copy_options::overwrite_existing);
   fs::resize_file(path("a.qcow2"), 1 << 20);
-  EXPECT_THROW(disks_->prepare(name_, image, false, copy_), Refused);
-  EXPECT_TRUE(disks_->prepare(name_, image, true, copy_)) << "where what it held is given up";
+  EXPECT_THROW(disks_->prepare(name_, image, false, incarnation_), Refused);
+  EXPECT_TRUE(disks_->prepare(name_, image, true, incarnation_)) << "a new disk is allowed";
 }
 
-// Its images were moved to a larger disk: that gives no VM a blank one.
-TEST_F(DisksTest, a_disk_follows_its_image_to_another_folder) {
-  disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
+// Moving the images to a larger file system must not give any VM an empty disk.
+TEST_F(DisksTest, a_disk_follows_its_image_to_another_directory) {
+  disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
   const std::string id = disks_->disk_id(name_);
-  fs::rename(folder_ / "images", folder_ / "larger");
-  const TestDisks next(folder_ / "larger", folder_ / "state");
+  fs::rename(directory_ / "images", directory_ / "larger");
+  const TestDisks next(directory_ / "larger", directory_ / "state");
   const auto image = next.find("a.qcow2");
-  EXPECT_FALSE(next.prepare(name_, image, false, copy_));
+  EXPECT_FALSE(next.prepare(name_, image, false, incarnation_));
   EXPECT_EQ(backing_file(next.overlay_path(name_)), image.path);
   EXPECT_EQ(next.disk_id(name_), id);
   EXPECT_FALSE(next.is_fresh(name_));
 }
 
-// `virsh snapshot-create-as --disk-only`, and the VM ends before its `blockcommit`: what it wrote
-// since is in files beside its disk.
-TEST_F(DisksTest, what_was_written_since_a_snapshot_is_not_lost) {
+// The VM stops between `virsh snapshot-create-as --disk-only` and `blockcommit`, so its latest
+// writes are in files next to its disk.
+TEST_F(DisksTest, writes_in_an_external_snapshot_are_committed) {
   const auto image = disks_->find("a.qcow2");
-  disks_->prepare(name_, image, false, copy_);
+  disks_->prepare(name_, image, false, incarnation_);
   const std::string disk = disks_->overlay_path(name_);
-  const std::string first = folder_ / "state/disks/web-server-1.monday";
-  const std::string second = folder_ / "state/disks/web-server-1.tuesday";
+  const std::string first = directory_ / "state/disks/web-server-1.monday";
+  const std::string second = directory_ / "state/disks/web-server-1.tuesday";
   const auto snapshot = [](const std::string& on, const std::string& file, const char* pattern) {
     const auto limit = std::chrono::seconds(10);
     EXPECT_TRUE(
@@ -303,65 +308,64 @@ TEST_F(DisksTest, what_was_written_since_a_snapshot_is_not_lost) {
   snapshot(disk, first, "0x11 0 64k");
   snapshot(first, second, "0x22 64k 64k");
   EXPECT_FALSE(holds("0x11 0 64k"));
-  EXPECT_FALSE(disks_->prepare(name_, image, false, copy_)) << "the disk there was";
+  EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_)) << "the existing disk is reused";
   EXPECT_TRUE(holds("0x11 0 64k"));
   EXPECT_TRUE(holds("0x22 64k 64k"));
   EXPECT_FALSE(fs::exists(first) || fs::exists(second));
 
   snapshot(disk, first, "0x33 0 64k");
-  disks_->prepare(name_, image, true, copy_);
-  disks_->prepare(name_, image, false, copy_);
+  disks_->prepare(name_, image, true, incarnation_);
+  disks_->prepare(name_, image, false, incarnation_);
   EXPECT_TRUE(holds("0 0 64k")) << "nothing of the disk that was given up";
   snapshot(disk, first, "0x33 0 64k");
   disks_->remove(name_);
-  EXPECT_TRUE(fs::is_empty(folder_ / "state/disks"));
+  EXPECT_TRUE(fs::is_empty(directory_ / "state/disks"));
 }
 
-TEST_F(DisksTest, a_folder_that_is_gone_is_no_folder_without_disks) {
-  disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
-  fs::rename(folder_ / "state/disks", folder_ / "away");
+TEST_F(DisksTest, a_missing_directory_is_an_error_until_it_returns) {
+  disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
+  fs::rename(directory_ / "state/disks", directory_ / "away");
   EXPECT_THROW((void)disks_->overlays(), Refused);
-  fs::rename(folder_ / "away", folder_ / "state/disks");
+  fs::rename(directory_ / "away", directory_ / "state/disks");
   EXPECT_EQ(names(disks_->overlays()), std::vector<InstanceName>{name_});
 }
 
-// For another id cloud-init begins anew: it makes host keys, and runs the user's data, once for
-// each.
-TEST_F(DisksTest, a_disk_is_named_as_long_as_it_is_there) {
+// For each new ID, cloud-init creates host keys and runs user-data again.
+TEST_F(DisksTest, a_disk_keeps_its_id) {
   const auto image = disks_->find("a.qcow2");
-  disks_->prepare(name_, image, false, copy_);
+  disks_->prepare(name_, image, false, incarnation_);
   const std::string first = disks_->disk_id(name_);
   EXPECT_TRUE(first.starts_with("web-server-1-")) << first;
-  disks_->prepare(name_, image, false, copy_);
+  disks_->prepare(name_, image, false, incarnation_);
   EXPECT_EQ(disks_->disk_id(name_), first) << "the same disk is started again";
-  disks_->prepare(name_, image, true, copy_);
-  disks_->note_use(name_, copy_);
+  disks_->prepare(name_, image, true, incarnation_);
+  disks_->note_use(name_, incarnation_);
   const std::string second = disks_->disk_id(name_);
   EXPECT_NE(second, first);
-  disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_);
+  disks_->prepare(name_, disks_->find("b.qcow2"), false, incarnation_);
   EXPECT_NE(disks_->disk_id(name_), second);
-  disks_->prepare(name_, image, false, copy_);
-  EXPECT_EQ(disks_->disk_id(name_), second) << "the image is what it was, and so is the disk";
-  EXPECT_EQ(disks_->disk_id({"shared"}), "shared") << "on whatever host it runs";
+  disks_->prepare(name_, image, false, incarnation_);
+  EXPECT_EQ(disks_->disk_id(name_), second) << "a rollback restores the disk's ID";
+  EXPECT_EQ(disks_->disk_id({"shared"}), "shared") << "a shared disk has the same ID on every host";
 }
 
-// An update to an image that is broken, and back: the disk there was goes on as what it is.
-TEST_F(DisksTest, a_disk_keeps_its_name_where_no_other_can_be_made) {
+// After a failed update to a broken image, the old disk is unchanged.
+TEST_F(DisksTest, a_failed_replacement_keeps_the_old_disk) {
   const auto image = disks_->find("a.qcow2");
-  disks_->prepare(name_, image, false, copy_);
+  disks_->prepare(name_, image, false, incarnation_);
   std::ofstream(disks_->nvram_path(name_)) << "boot0001";
   const std::string id = disks_->disk_id(name_);
   write("c.qcow2", "QFI\xfb and then rubbish");
-  EXPECT_THROW(disks_->prepare(name_, disks_->find("c.qcow2"), false, copy_), Refused);
-  EXPECT_FALSE(disks_->prepare(name_, image, false, copy_));
+  EXPECT_THROW(disks_->prepare(name_, disks_->find("c.qcow2"), false, incarnation_), Refused);
+  EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_));
   EXPECT_EQ(disks_->disk_id(name_), id);
   EXPECT_FALSE(disks_->is_fresh(name_));
   EXPECT_TRUE(fs::exists(disks_->nvram_path(name_)));
 }
 
-TEST_F(DisksTest, a_seed_can_be_read_by_its_label_and_by_its_owner_alone) {
+TEST_F(DisksTest, a_seed_is_labeled_and_private) {
   const mode_t before = umask(0);
-  disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
+  disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
   (void)disks_->make_seed(name_, {{"user-data", "an older one"}});
   const std::string text = "#cloud-config\r\n\xc3\xa9 $x\n";
   const std::string seed = disks_->make_seed(name_, {{"meta-data", text}, {"network-config", ""}});
@@ -379,42 +383,42 @@ TEST_F(DisksTest, a_seed_can_be_read_by_its_label_and_by_its_owner_alone) {
   EXPECT_FALSE(fs::exists(seed));
 }
 
-// They name what is on the disk.
-TEST_F(DisksTest, the_variables_of_uefi_go_with_their_disk) {
+// The variables refer to boot entries on the disk.
+TEST_F(DisksTest, uefi_variables_are_removed_with_their_disk) {
   const auto image = disks_->find("a.qcow2");
   const auto made_by_libvirt = [&] { std::ofstream(disks_->nvram_path(name_)) << "boot0001"; };
-  disks_->prepare(name_, image, false, copy_);
+  disks_->prepare(name_, image, false, incarnation_);
   made_by_libvirt();
-  disks_->prepare(name_, image, false, copy_);
+  disks_->prepare(name_, image, false, incarnation_);
   EXPECT_TRUE(fs::exists(disks_->nvram_path(name_)));
-  disks_->prepare(name_, image, true, copy_);
+  disks_->prepare(name_, image, true, incarnation_);
   EXPECT_FALSE(fs::exists(disks_->nvram_path(name_)));
   made_by_libvirt();
   disks_->remove(name_);
   EXPECT_FALSE(fs::exists(disks_->nvram_path(name_)));
 }
 
-TEST_F(DisksTest, what_does_not_fit_into_a_seed_is_refused) {
+TEST_F(DisksTest, an_oversized_seed_is_rejected) {
   EXPECT_THROW((void)disks_->make_seed(name_, {{"user-data", std::string(2 << 20, 'x')}}), Refused);
 }
 
-TEST_F(DisksTest, the_console_of_a_shared_disk_goes_too) {
+TEST_F(DisksTest, console_logs_are_removed_without_an_overlay) {
   const std::string console = disks_->console_path(name_);
   for (const char* part : {"", ".0", ".1", ".2"}) std::ofstream(console + part) << "boot";
   disks_->remove(name_);
   EXPECT_TRUE(fs::is_empty(fs::path(console).parent_path()));
 }
 
-// Rule 24: less than all may be on it, and its source has the true one.
-TEST_F(DisksTest, a_disk_that_is_on_its_way_counts_as_none_until_it_has_arrived) {
+// Rule 24: the disk may be incomplete, and the source has the valid one.
+TEST_F(DisksTest, an_incoming_disk_is_not_listed_until_it_has_arrived) {
   const auto image = disks_->find("a.qcow2");
   const auto names = std::vector<InstanceName>{name_};
   disks_->expect(name_, image, 3 << 20);
-  EXPECT_EQ(disks_->size(name_), 3U << 20) << "as large as the one it is a copy of";
+  EXPECT_EQ(disks_->size(name_), 3U << 20) << "it has the size of the source's disk";
   EXPECT_EQ(backing_file(disks_->overlay_path(name_)), path("a.qcow2"));
   EXPECT_TRUE(disks_->overlays().empty());
   EXPECT_EQ(disks_->expected(), names);
-  const TestDisks next(folder_ / "images", folder_ / "state");  // The agent is started anew.
+  const TestDisks next(directory_ / "images", directory_ / "state");  // The agent restarts.
   EXPECT_TRUE(next.overlays().empty());
   EXPECT_EQ(next.expected(), names);
 
@@ -428,14 +432,14 @@ TEST_F(DisksTest, a_disk_that_is_on_its_way_counts_as_none_until_it_has_arrived)
             "id: " + id);
   EXPECT_TRUE(next.overlays().contains(name_));
   EXPECT_TRUE(next.expected().empty());
-  EXPECT_FALSE(next.prepare(name_, image, false, copy_)) << "it is a disk like any other";
-  EXPECT_THROW(next.expect(name_, image, 2 << 20), Refused) << "and no other takes its place";
+  EXPECT_FALSE(next.prepare(name_, image, false, incarnation_)) << "it is now a regular disk";
+  EXPECT_THROW(next.expect(name_, image, 2 << 20), Refused) << "a migration cannot replace it";
 }
 
-TEST_F(DisksTest, what_has_not_arrived_is_not_begun_on_and_can_be_removed) {
+TEST_F(DisksTest, an_incomplete_disk_is_never_used_and_can_be_removed) {
   const auto image = disks_->find("a.qcow2");
   disks_->expect(name_, image, 3 << 20);
-  EXPECT_TRUE(disks_->prepare(name_, image, false, copy_));
+  EXPECT_TRUE(disks_->prepare(name_, image, false, incarnation_));
   EXPECT_EQ(disks_->size(name_), 1U << 20) << "a new one, of the image's size";
   EXPECT_EQ(disks_->overlays().size(), 1U);
   disks_->remove(name_);
@@ -443,22 +447,22 @@ TEST_F(DisksTest, what_has_not_arrived_is_not_begun_on_and_can_be_removed) {
   EXPECT_EQ(disks_->expected().size(), 1U);
   disks_->remove(name_);
   EXPECT_TRUE(disks_->expected().empty());
-  EXPECT_TRUE(fs::is_empty(folder_ / "state/disks"));
+  EXPECT_TRUE(fs::is_empty(directory_ / "state/disks"));
 }
 
-TEST_F(DisksTest, a_file_that_somebody_else_put_there_is_not_ours_whatever_its_name) {
+TEST_F(DisksTest, a_foreign_file_is_never_used_or_removed) {
   const auto foreign = disks_->overlay_path(name_);
   std::ofstream(foreign) << "precious";
   EXPECT_TRUE(disks_->overlays().empty());
   for (const bool fresh : {false, true}) {
-    EXPECT_THROW(disks_->prepare(name_, disks_->find("a.qcow2"), fresh, copy_), Refused);
+    EXPECT_THROW(disks_->prepare(name_, disks_->find("a.qcow2"), fresh, incarnation_), Refused);
   }
   disks_->remove(name_);
-  const TestDisks next(folder_ / "images", folder_ / "state");
+  const TestDisks next(directory_ / "images", directory_ / "state");
   std::string text;
   std::getline(std::ifstream(foreign), text);
   EXPECT_EQ(text, "precious");
-  EXPECT_EQ(std::distance(fs::directory_iterator(folder_ / "state/disks"), {}), 1);
+  EXPECT_EQ(std::distance(fs::directory_iterator(directory_ / "state/disks"), {}), 1);
 }
 
 TEST_F(DisksTest, images_are_known_by_name_and_by_path) {
@@ -489,7 +493,7 @@ TEST_F(DisksTest, a_sidecar_names_a_kernel) {
   EXPECT_NE(refusal("a.qcow2").text.find("kernel"), std::string::npos);
 }
 
-TEST(Program, it_is_killed_when_its_time_is_over) {
+TEST(Program, is_killed_after_its_timeout) {
   const auto ended = run_program({"sleep", "60"}, std::chrono::milliseconds(50));
   EXPECT_FALSE(ended.ok);
   EXPECT_TRUE(ended.timed_out);

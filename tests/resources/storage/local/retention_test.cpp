@@ -1,4 +1,4 @@
-// The retention area of a real host, judged by the data on the disks.
+// Tests the retention area by the data on real disks.
 #include <gtest/gtest.h>
 
 #include <filesystem>
@@ -90,7 +90,7 @@ TEST_F(Retention, a_superseded_disk_comes_back_with_its_data_and_as_the_newest) 
   EXPECT_TRUE(holds(2));
 }
 
-TEST_F(Retention, a_disk_stays_stateful_when_a_leader_does_not_say_so) {
+TEST_F(Retention, a_disk_stays_stateful_when_the_command_omits_it) {
   stateful_ = true;
   boot("a.qcow2", 1);
   disks_->retain(name_, false, {"nothing declares it\nany more"});

@@ -1,4 +1,4 @@
-// Disks with shorter calls, for tests that need no more of an instance than its name.
+// Disks with shorter calls, for tests that need only an instance's name.
 #pragma once
 #include "resources/storage/local/qcow2.hpp"
 
