@@ -180,6 +180,7 @@ void set_nvram(xml_node domain, const std::string& path) {
 }
 
 // Writes the metadata into an element. The caller sets the element's name and namespace.
+// The attribute names are a stored format: running VMs keep them across an upgrade.
 void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string& prefix) {
   set_attribute(node, "name", metadata.instance.value);
   set_attribute(node, "resource", metadata.resource.value);

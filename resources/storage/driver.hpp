@@ -25,7 +25,7 @@ struct DiskInventory {
   std::int64_t wall_time = 0;  // Seconds since 1970, on the clock of RetainedDisk::retained_at.
 };
 
-// What a hypervisor needs to attach a VM's root disk.
+// The details that a hypervisor needs to attach a VM's root disk.
 struct RootDisk {
   std::string path, format;
   std::string nvram_path;  // The UEFI variables, which belong to the disk.

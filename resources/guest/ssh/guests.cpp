@@ -81,6 +81,7 @@ std::string SshGuests::public_key(const Ssh& ssh) {
   return ssh.key.empty() ? own_key().public_key : public_ssh_key(ssh.key);
 }
 
+// The label is part of the digest, and so of the UUIDs. It must not change.
 std::string SshGuests::secret() { return sha256_of({"cierzo machines", own_key().private_key}); }
 
 void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
