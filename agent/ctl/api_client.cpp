@@ -16,7 +16,7 @@ bool is_plain(char c) {
   return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.';
 }
 
-int exit_of(int status) {
+int exit_code_for(int status) {
   if (status == 400) return exit_usage;
   if (status == 503) return exit_no_leader;
   return exit_failed;
@@ -36,22 +36,23 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
                                             const std::string& target, const std::string& body,
                                             Duration deadline) {
   api::Reply reply = api::ask(context.socket, method, target, body, deadline);
-  if (const auto* silent = std::get_if<api::Unreachable>(&reply)) {
-    std::string error = silent->error;
-    if (silent->sent && method != "GET") error += "; the request may or may not have taken effect";
-    std::string next = silent->next;
-    if (!silent->sent && has_no_cluster(context)) {
-      next =
+  if (const auto* unreachable = std::get_if<api::Unreachable>(&reply)) {
+    std::string error = unreachable->error;
+    if (unreachable->sent && method != "GET")
+      error += "; the request may or may not have taken effect";
+    std::string hint = unreachable->next;
+    if (!unreachable->sent && has_no_cluster(context)) {
+      hint =
           "this host is not in a cluster; create one with: agentctl cluster init; or join one "
           "with: agentctl host join";
     }
-    return Refusal{exit_unreachable, error, next};
+    return Refusal{exit_unreachable, error, hint};
   }
   auto& response = std::get<api::ApiResponse>(reply);
   if (response.status == 200) return std::move(response.body);
   auto view = api::from_json<api::ErrorView>(response.body);
   if (auto* error = std::get_if<api::ErrorView>(&view)) {
-    return to_refusal(exit_of(response.status), *error);
+    return to_refusal(exit_code_for(response.status), *error);
   }
   return Refusal{exit_failed,
                  context.socket + " returned HTTP status " + std::to_string(response.status) +
@@ -79,7 +80,7 @@ void print_warnings(Context& context,
 int fail(Context& context, const Refusal& refusal) {
   api::ErrorView error;
   error.set_error(refusal.message);
-  error.set_hint(refusal.next);
+  error.set_hint(refusal.hint);
   api::append(*error.mutable_errors(), refusal.details);
   for (const std::string& problem : error.errors()) context.err << problem << "\n";
   context.err << context.subcommand << " failed: " << error.error() << "\n";

@@ -17,7 +17,7 @@ namespace cierzo::ctl {
 struct Refusal {
   int exit = exit_failed;
   std::string message{};               // One line that names the object and its state.
-  std::string next{};                  // What to do about it, as a command where possible.
+  std::string hint{};                  // What to do about it, as a command where possible.
   std::vector<std::string> details{};  // The individual errors, if there are several.
 };
 
@@ -46,7 +46,7 @@ template <class View>
   auto text = ask_text(context, method, target, body, deadline);
   if (auto* refusal = std::get_if<Refusal>(&text)) return std::move(*refusal);
   auto view = api::from_json<View>(std::get<std::string>(text));
-  if (auto* good = std::get_if<View>(&view)) return std::move(*good);
+  if (auto* parsed = std::get_if<View>(&view)) return std::move(*parsed);
   return Refusal{exit_failed,
                  "cannot parse the agent's response: " + std::get<api::JsonError>(view).text,
                  "compare the versions with: agentctl version"};

@@ -44,7 +44,7 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
   }
   if (context.interactive && !options.yes) {
     const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
-    // The agent refuses the request if somebody else changes these resources in the meantime.
+    // The agent refuses the request if another user changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
     if (!changes_nothing(view.changes())) {
       context.messages() << show_plan(view) << std::flush;

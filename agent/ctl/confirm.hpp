@@ -1,4 +1,4 @@
-// The shared steps of apply, rollback and restore. On a terminal, the changes are shown and
+// The shared steps of apply, rollback and catalog import. On a terminal, the changes are shown and
 // confirmed first. They are then stored atomically, unless a resource has changed since it was
 // shown.
 #pragma once

@@ -22,7 +22,7 @@
 namespace cierzo::ctl {
 namespace {
 
-bool is_of_a_program(const std::string& bridge) {
+bool is_local_only_bridge(const std::string& bridge) {
   constexpr const char* prefixes[] = {"virbr", "docker", "br-", "lxcbr", "lxdbr", "cni", "podman"};
   return std::any_of(std::begin(prefixes), std::end(prefixes),
                      [&](const char* prefix) { return bridge.starts_with(prefix); });
@@ -40,33 +40,33 @@ std::string text_of(const sockaddr* address) {
 }  // namespace
 
 Guess guess(const std::vector<Interface>& interfaces, const std::optional<DefaultRoute>& route) {
-  Guess made;
+  Guess result;
   const Interface* bridge = nullptr;
   int addresses = 0, bridges = 0;
   for (const Interface& interface : interfaces) {
-    const bool own = !is_of_a_program(interface.name);
+    const bool own = !is_local_only_bridge(interface.name);
     const bool routed = route && interface.name == route->interface;
     if (!interface.address.empty() && own) ++addresses;
-    if (routed || (!route && own && made.address.empty())) made.address = interface.address;
+    if (routed || (!route && own && result.address.empty())) result.address = interface.address;
     if (!interface.bridge || !own) continue;
     ++bridges;
     if (routed || bridge == nullptr) bridge = &interface;
   }
-  if (!route && addresses > 1) made.address.clear();
+  if (!route && addresses > 1) result.address.clear();
   const bool routed = bridge != nullptr && route && bridge->name == route->interface;
-  if (bridge == nullptr || (bridges > 1 && !routed)) return made;
-  made.bridge = bridge->name;
-  if (!bridge->address.empty()) made.cidr = network_of_interface(*bridge);
-  if (routed) made.gateway = route->gateway;
-  return made;
+  if (bridge == nullptr || (bridges > 1 && !routed)) return result;
+  result.bridge = bridge->name;
+  if (!bridge->address.empty()) result.cidr = network_of_interface(*bridge);
+  if (routed) result.gateway = route->gateway;
+  return result;
 }
 
-// Interface, destination, gateway, flags, three more, mask: addresses in hexadecimal, as the bytes
-// of this machine lie in memory.
+// The columns are interface, destination, gateway, flags, three counters and mask. Addresses are in
+// network byte order, printed as native hexadecimal numbers.
 std::optional<DefaultRoute> read_default_route(std::string_view text) {
   std::istringstream lines{std::string(text)};
   std::string line;
-  std::getline(lines, line);  // Its heads.
+  std::getline(lines, line);  // Skip the header.
   while (std::getline(lines, line)) {
     std::istringstream words(line);
     std::string interface, destination, gateway, skipped, mask;
@@ -92,7 +92,7 @@ std::vector<Interface> interfaces() {
   ifaddrs* all = nullptr;
   if (::getifaddrs(&all) != 0) return found;
   const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner(all, ::freeifaddrs);
-  const auto named = [&](const std::string& name) -> Interface& {
+  const auto find_or_add = [&](const std::string& name) -> Interface& {
     for (Interface& known : found) {
       if (known.name == name) return known;
     }
@@ -102,9 +102,9 @@ std::vector<Interface> interfaces() {
   };
   for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
     if ((one->ifa_flags & IFF_LOOPBACK) != 0 || (one->ifa_flags & IFF_UP) == 0) continue;
-    Interface& interface = named(one->ifa_name);
+    Interface& interface = find_or_add(one->ifa_name);
     if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET) continue;
-    if (!interface.address.empty()) continue;  // Its first one is its main one.
+    if (!interface.address.empty()) continue;  // The first address is the primary one.
     interface.address = text_of(one->ifa_addr);
     const auto* mask = reinterpret_cast<const sockaddr_in*>(one->ifa_netmask);
     interface.prefix = std::popcount(mask->sin_addr.s_addr);
@@ -120,14 +120,14 @@ std::optional<DefaultRoute> default_route() {
 
 bool has_interface(const std::string& name) { return ::if_nametoindex(name.c_str()) != 0; }
 
-// Connecting a datagram socket sends nothing: the kernel only chooses the way.
+// Connecting a datagram socket sends nothing: the kernel only selects a route.
 std::string address_towards(const std::string& endpoint) {
-  addrinfo wanted{};
-  wanted.ai_family = AF_INET;
-  wanted.ai_socktype = SOCK_DGRAM;
+  addrinfo hints{};
+  hints.ai_family = AF_INET;
+  hints.ai_socktype = SOCK_DGRAM;
   addrinfo* found = nullptr;
   const std::string port = endpoint.substr(endpoint.rfind(':') + 1);
-  if (::getaddrinfo(host_of(endpoint).c_str(), port.c_str(), &wanted, &found) != 0) return {};
+  if (::getaddrinfo(host_of(endpoint).c_str(), port.c_str(), &hints, &found) != 0) return {};
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, ::freeaddrinfo);
   const int fd = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   sockaddr_in own{};

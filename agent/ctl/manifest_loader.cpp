@@ -27,7 +27,7 @@ namespace fs = std::filesystem;
 using manifests::Declaration;
 using manifests::Diagnostic;
 
-void sort_into(const std::vector<Diagnostic>& diagnostics, LoadedManifests& out) {
+void add_diagnostics(const std::vector<Diagnostic>& diagnostics, LoadedManifests& out) {
   for (const Diagnostic& diagnostic : diagnostics) {
     const bool warns = diagnostic.severity == manifests::Severity::warning;
     (warns ? out.warnings : out.errors).push_back(to_string(diagnostic));
@@ -35,7 +35,7 @@ void sort_into(const std::vector<Diagnostic>& diagnostics, LoadedManifests& out)
 }
 
 // Expands a directory to its manifests, sorted by name. Subdirectories are ignored.
-std::vector<std::string> manifests_of(const std::string& argument, LoadedManifests& out) {
+std::vector<std::string> expand_directory(const std::string& argument, LoadedManifests& out) {
   std::error_code error;
   if (argument == "-" || !fs::is_directory(argument, error)) return {argument};
   std::vector<std::string> found;
@@ -51,7 +51,7 @@ std::vector<std::string> manifests_of(const std::string& argument, LoadedManifes
 }
 
 // A path in a manifest is relative to the directory of the manifest.
-FileReader reader_beside(const std::string& manifest) {
+FileReader relative_reader(const std::string& manifest) {
   const fs::path directory = manifest == "-" ? fs::path() : fs::path(manifest).parent_path();
   return [directory](const std::string& path, std::string& error) -> std::optional<std::string> {
     std::ifstream none;
@@ -67,26 +67,27 @@ struct Compared {
   std::optional<DesiredResource> expanded{};  // None when the declaration has errors.
 };
 
-void read_one(const Declaration& declaration, const TypesRead& types, const FileReader& reader,
-              LoadedManifests& out, std::vector<Compared>& compared) {
+void read_declaration(const Declaration& declaration, const TypesRead& types,
+                      const FileReader& reader, LoadedManifests& out,
+                      std::vector<Compared>& compared) {
   const auto type = types.types.find(declaration.type);
   if (type == types.types.end()) {
     if (types.unusable.contains(declaration.type)) {
-      sort_into(
+      add_diagnostics(
           {manifests::error_at(declaration.at, declaration.type, "the type definition has errors")},
           out);
       return;
     }
     std::vector<std::string> known;
     for (const auto& [name, value] : types.types) known.push_back(name);
-    sort_into({manifests::unknown_name(declaration.type_at, declaration.type, declaration.type,
-                                       std::move(known), "unknown type")},
-              out);
+    add_diagnostics({manifests::unknown_name(declaration.type_at, declaration.type,
+                                             declaration.type, std::move(known), "unknown type")},
+                    out);
     return;
   }
   ResourceRead read = read_resource(declaration, type->second, reader);
   manifests::sort_and_truncate(read.diagnostics);
-  sort_into(read.diagnostics, out);
+  add_diagnostics(read.diagnostics, out);
   if (read.draft.ensure != Ensure::absent) {
     compared.push_back({std::move(read.draft), read.places});
   }
@@ -117,8 +118,8 @@ std::vector<std::string> type_roots(const Context& context) {
   return roots;
 }
 
-std::optional<std::string> read_text(const std::string& file, std::istream& in, std::size_t most,
-                                     std::string& error) {
+std::optional<std::string> read_text(const std::string& file, std::istream& in,
+                                     std::size_t max_bytes, std::string& error) {
   std::ifstream opened;
   if (file != "-") {
     std::error_code ignored;
@@ -133,15 +134,15 @@ std::optional<std::string> read_text(const std::string& file, std::istream& in, 
     }
   }
   std::istream& from = file == "-" ? in : opened;
-  std::string text(most + 1, '\0');
+  std::string text(max_bytes + 1, '\0');
   from.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<std::size_t>(from.gcount()));
-  if (text.size() <= most) return text;
-  error = "is larger than " + std::to_string(most / 1024) + " KiB";
+  if (text.size() <= max_bytes) return text;
+  error = "is larger than " + std::to_string(max_bytes / 1024) + " KiB";
   return std::nullopt;
 }
 
-std::string named(const std::vector<std::string>& files) {
+std::string describe_files(const std::vector<std::string>& files) {
   return files.size() == 1 ? files.front() : counted(files.size(), "file");
 }
 
@@ -149,9 +150,9 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
   LoadedManifests out;
   const TypesRead types = load_types(type_roots(context));
   std::vector<Compared> compared;
-  std::set<std::string> used;  // types
+  std::set<std::string> used;  // The types that the manifests use.
   for (const std::string& argument : files) {
-    for (const std::string& file : manifests_of(argument, out)) {
+    for (const std::string& file : expand_directory(argument, out)) {
       out.files.push_back(file);
       std::string error;
       const auto text = read_text(file, context.in, manifests::text_max, error);
@@ -160,10 +161,10 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
         continue;
       }
       const manifests::Parsed parsed = manifests::parse(*text, file);
-      sort_into(parsed.diagnostics, out);
+      add_diagnostics(parsed.diagnostics, out);
       for (const Declaration& declaration : parsed.declarations) {
         used.insert(declaration.type);
-        read_one(declaration, types, reader_beside(file), out, compared);
+        read_declaration(declaration, types, relative_reader(file), out, compared);
       }
     }
   }
@@ -179,11 +180,11 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
   for (const auto& [name, errors] : types.unusable) {
     for (Diagnostic diagnostic : errors) {
       if (!used.contains(name)) diagnostic.severity = manifests::Severity::warning;
-      sort_into({diagnostic}, out);
+      add_diagnostics({diagnostic}, out);
     }
   }
   if (out.errors.empty() && out.request.resources.empty()) {
-    out.errors.push_back(named(out.files) + ": no resource is declared");
+    out.errors.push_back(describe_files(out.files) + ": no resource is declared");
   }
   return out;
 }
@@ -192,7 +193,7 @@ void require_valid(Context& context, const LoadedManifests& declared) {
   for (const std::string& warning : declared.warnings) context.err << warning << "\n";
   if (declared.errors.empty()) return;
   throw Refusal{exit_failed,
-                counted(declared.errors.size(), "error") + " in " + named(declared.files) +
+                counted(declared.errors.size(), "error") + " in " + describe_files(declared.files) +
                     "; nothing was changed",
                 {},
                 declared.errors};

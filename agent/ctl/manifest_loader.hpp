@@ -28,7 +28,7 @@ struct LoadedManifests {
 [[nodiscard]] std::vector<std::string> type_roots(const Context& context);
 
 // Returns "web.yaml" or "3 files".
-[[nodiscard]] std::string named(const std::vector<std::string>& files);
+[[nodiscard]] std::string describe_files(const std::vector<std::string>& files);
 
 // Each of `files` is a manifest, a directory of manifests, or "-" for standard input.
 [[nodiscard]] LoadedManifests load_manifests(const Context& context,
@@ -37,9 +37,9 @@ struct LoadedManifests {
 // Prints the warnings to stderr. Throws Refusal if there are errors.
 void require_valid(Context& context, const LoadedManifests& declared);
 
-// Returns the content of a file of at most `most` bytes. "-" reads from `in`. After a failure it
-// returns nothing and sets `error`.
+// Returns the content of a file of at most `max_bytes` bytes. "-" reads from `in`. After a failure
+// it returns nothing and sets `error`.
 [[nodiscard]] std::optional<std::string> read_text(const std::string& file, std::istream& in,
-                                                   std::size_t most, std::string& error);
+                                                   std::size_t max_bytes, std::string& error);
 
 }  // namespace cierzo::ctl

@@ -21,9 +21,9 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* usual_listen = "tcp://*:7400";
+constexpr const char* default_listen = "tcp://*:7400";
 constexpr const char* start_command = "systemctl enable --now cierzo-guard agentd";
-constexpr const char* heads =
+constexpr const char* config_header =
     R"(# Configuration of the Cierzo agent on this host. See man agentd.yaml.
 #
 # `hosts` and `timing` apply only to the first start. After that the cluster stores them (see
@@ -76,11 +76,11 @@ std::vector<Option> declare_setup_options(SetupOptions& options) {
 }
 
 std::string config_text(const ConfigFile& file) {
-  std::string out = heads;
+  std::string out = config_header;
   out += "host: {id: " + std::to_string(file.id) + ", name: " + double_quoted(file.name) + "}\n";
   const std::string endpoint = endpoint_of(file.address).value_or("");
   const std::string listen = "tcp://*" + endpoint.substr(endpoint.rfind(':'));
-  if (listen != usual_listen) out += "listen: " + double_quoted(listen.substr(6)) + "\n";
+  if (listen != default_listen) out += "listen: " + double_quoted(listen.substr(6)) + "\n";
   out += "secret_key_file: " + double_quoted(file.key_file) + "\nhosts:\n";
   for (const api::MemberRow& host : file.hosts) out += host_line(host);
   if (file.networks.empty()) {
@@ -101,9 +101,9 @@ KeyPair load_or_create_keys(const std::string& file) {
       return {public_key_of(secret), secret};
     }
     fs::create_directories(fs::path(file).parent_path(), ignored);
-    const KeyPair made = generate_keys();
-    write_secret_key(file, made);
-    return made;
+    const KeyPair keys = generate_keys();
+    write_secret_key(file, keys);
+    return keys;
   } catch (const KeyError& error) {
     throw Refusal{exit_failed, error.what(), ::geteuid() == 0 ? "" : "run this command as root"};
   }
@@ -132,10 +132,10 @@ void write_config(const std::string& path, const std::string& text) {
 }
 
 bool start_units(const SetupOptions& setup, Warnings& warnings) {
-  const std::string usual = default_config_file;
+  const std::string default_file = default_config_file;
   if (setup.no_start) return false;
-  if (setup.config != usual) {
-    warnings.Add("the systemd units read only " + usual +
+  if (setup.config != default_file) {
+    warnings.Add("the systemd units read only " + default_file +
                  "; start the agent with: agentd --config " + quote_argument(setup.config));
     return false;
   }

@@ -14,19 +14,19 @@
 namespace cierzo::ctl {
 namespace {
 
-struct BackupOptions : ChangeOptions {
+struct CatalogOptions : ChangeOptions {
   std::string file;
 };
 
-constexpr std::size_t backup_max = 64 * 1024 * 1024;  // Base64 of a full catalog takes 8 MiB.
+constexpr std::size_t catalog_file_max = 64 * 1024 * 1024;  // Base64 of a full catalog takes 8 MiB.
 
-std::string held_in(const api::CatalogExport& view) {
+std::string describe_contents(const api::CatalogExport& view) {
   return counted(view.declared().resources().size(), "resource") + " with secrets, " +
          counted(view.declared().types().size(), "type") + ", " +
          counted(view.hosts().size(), "host");
 }
 
-// A restore does not add hosts, because each must be reachable and have its key. This prints the
+// An import does not add hosts, because each must be reachable and have its key. This prints the
 // commands that add them.
 void report_hosts(Context& context, const api::CatalogExport& view, const api::StatusView& now) {
   std::set<std::string> known;
@@ -51,28 +51,28 @@ void report_other_resources(Context& context, const Declarations& declared,
 }
 
 // Returns a resource with those of its types that are not in `known`.
-Declarations with_types(const Resource& resource, const Declarations& whole,
+Declarations with_types(const Resource& resource, const Declarations& catalog,
                         const Declarations& known) {
   Declarations more;
   more.resources.push_back(resource);
   for (const std::string& key : {resource.type_digest, resource.type}) {
-    const auto type = whole.types.find(key);
-    if (type != whole.types.end() && !known.types.contains(key)) more.types.insert(*type);
+    const auto type = catalog.types.find(key);
+    if (type != catalog.types.end() && !known.types.contains(key)) more.types.insert(*type);
   }
   return more;
 }
 
 // Splits the catalog into parts that each fit into one request.
-std::vector<Declarations> parts_of(const Declarations& whole) {
+std::vector<Declarations> split_catalog(const Declarations& catalog) {
   std::vector<Declarations> parts(1);
   std::size_t bytes = 0;
-  for (const Resource& resource : whole.resources) {
-    Declarations more = with_types(resource, whole, parts.back());
+  for (const Resource& resource : catalog.resources) {
+    Declarations more = with_types(resource, catalog, parts.back());
     std::size_t added = api::to_json(to_request(more)).size();
     if (bytes > 0 && bytes + added > api::body_max) {
       parts.emplace_back();
       bytes = 0;
-      more = with_types(resource, whole, {});
+      more = with_types(resource, catalog, {});
       added = api::to_json(to_request(more)).size();
     }
     bytes += added;
@@ -82,7 +82,7 @@ std::vector<Declarations> parts_of(const Declarations& whole) {
   return parts;
 }
 
-int run_backup(Context& context, const BackupOptions& options) {
+int run_catalog_export(Context& context, const CatalogOptions& options) {
   const auto view = api_get<api::CatalogExport>(context, "/v1/catalog");
   const std::string text = api::to_json(view) + "\n";
   if (options.file.empty() || options.file == "-") {
@@ -94,14 +94,14 @@ int run_backup(Context& context, const BackupOptions& options) {
     return exit_done;
   }
   write_private(options.file, text);
-  context.err << options.file << ": " << held_in(view)
+  context.err << options.file << ": " << describe_contents(view)
               << "; VM disks are not included. Keep the file private.\n";
   return exit_done;
 }
 
-int run_restore(Context& context, const BackupOptions& options) {
+int run_catalog_import(Context& context, const CatalogOptions& options) {
   std::string error;
-  const auto text = read_text(options.file, context.in, backup_max, error);
+  const auto text = read_text(options.file, context.in, catalog_file_max, error);
   api::CatalogExport view;
   std::optional<Declarations> declared;
   if (text) error = api::parse_json(*text, view).value_or(api::JsonError{}).text;
@@ -117,11 +117,12 @@ int run_restore(Context& context, const BackupOptions& options) {
     return exit_done;
   }
   const auto status = api_get<api::StatusView>(context, "/v1/status");
-  context.err << options.file << ": exported at " << view.time() << ": " << held_in(view) << "\n";
+  context.err << options.file << ": exported at " << view.time() << ": " << describe_contents(view)
+              << "\n";
   report_hosts(context, view, status);
   report_other_resources(context, *declared, status);
   // All parts are stored before waiting, so that a VM that cannot start does not block the others.
-  std::vector<Declarations> parts = parts_of(*declared);
+  std::vector<Declarations> parts = split_catalog(*declared);
   Stored all;
   all.answer.set_outcome(api::ApplyOutcome::accepted);
   for (std::size_t i = 0; i < parts.size(); ++i) {
@@ -149,7 +150,7 @@ int run_restore(Context& context, const BackupOptions& options) {
   return finish_change(context, options, std::move(all.answer), all.goals, true);
 }
 
-std::vector<Option> declare_backup(BackupOptions& options) {
+std::vector<Option> declare_catalog_export(CatalogOptions& options) {
   return {
       Option("FILE", &options.file, "File to write, with mode 0600 (default: standard output)")};
 }
@@ -166,9 +167,9 @@ The file contains all secrets in clear text. It does not contain VM disks. Needs
 root.
 )",
      .examples = {"agentctl catalog export /root/catalog.json"}},
-    declare_backup, run_backup);
+    declare_catalog_export, run_catalog_export);
 
-std::vector<Option> declare_restore(BackupOptions& options) {
+std::vector<Option> declare_catalog_import(CatalogOptions& options) {
   return {Option("FILE", &options.file, "Exported catalog, or - for standard input").require(),
           yes_option(options.yes), new_disks_option(options.new_disks), no_wait_option(options),
           timeout_option(options)};
@@ -185,7 +186,7 @@ with empty disks. Up to 4 MiB is one atomic change; larger files are imported in
 parts. Needs confirmation.
 )",
      .examples = {"agentctl catalog import /root/catalog.json"}},
-    declare_restore, run_restore);
+    declare_catalog_import, run_catalog_import);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -12,7 +12,7 @@ struct InitOptions : SetupOptions {
   std::string timing;  // "default", "fast" or empty.
 };
 
-constexpr const char* invite_next =
+constexpr const char* invite_hint =
     "to add a host, run here: agentctl host invite; then on the new host: agentctl host join\n";
 
 api::SetupView view_of(const Config& config, const std::string& file) {
@@ -33,9 +33,11 @@ api::SetupView view_of(const Config& config, const std::string& file) {
 std::vector<std::string> differences(const InitOptions& options, const Config& config,
                                      const api::SetupView& view) {
   std::vector<std::string> found;
-  const auto compare = [&](const char* what, const std::string& given, const std::string& there) {
-    if (!given.empty() && given != there) {
-      found.push_back(std::string(what) + " is '" + there + "' in the file, not '" + given + "'");
+  const auto compare = [&](const char* what, const std::string& given,
+                           const std::string& existing) {
+    if (!given.empty() && given != existing) {
+      found.push_back(std::string(what) + " is '" + existing + "' in the file, not '" + given +
+                      "'");
     }
   };
   compare("name", options.name, view.name());
@@ -56,13 +58,13 @@ int check_existing_config(Context& context, const InitOptions& options) {
     for (const auto& problem : read.diagnostics) {
       refusal.details.push_back(to_string(problem));
     }
-    refusal.next = "fix the errors, or move the file away";
+    refusal.hint = "fix the errors, or move the file away";
     throw refusal;
   }
   api::SetupView view = view_of(*read.config, options.config);
   refusal.details = differences(options, *read.config, view);
   if (!refusal.details.empty()) {
-    refusal.next = "edit the file, then run: agentd --check && systemctl restart agentd";
+    refusal.hint = "edit the file, then run: agentd --check && systemctl restart agentd";
     throw refusal;
   }
   view.set_started(start_units(options, *view.mutable_warnings()));
@@ -70,15 +72,15 @@ int check_existing_config(Context& context, const InitOptions& options) {
   return exit_done;
 }
 
-std::string either(const std::string& given, const std::string& found) {
+std::string given_or(const std::string& given, const std::string& found) {
   return given.empty() ? found : given;
 }
 
-ConfigFile filled(const InitOptions& options, Warnings& warnings) {
+ConfigFile detect_settings(const InitOptions& options, Warnings& warnings) {
   const Guess found = guess(interfaces(), default_route());
   ConfigFile file;
-  file.name = either(options.name, host_name());
-  file.address = either(options.address, found.address);
+  file.name = given_or(options.name, host_name());
+  file.address = given_or(options.address, found.address);
   file.key_file = options.key_file;
   if (!options.timing.empty()) {
     api::SettingRow& profile = file.settings.emplace_back();
@@ -92,10 +94,10 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
   }
   api::NetworkRow network;
   network.set_name("guests");
-  network.set_bridge(either(options.bridge, found.bridge));
-  const bool as_found = network.bridge() == found.bridge;
-  network.set_cidr(either(options.network, as_found ? found.cidr : std::string()));
-  network.set_gateway(either(options.gateway, as_found ? found.gateway : std::string()));
+  network.set_bridge(given_or(options.bridge, found.bridge));
+  const bool is_detected = network.bridge() == found.bridge;
+  network.set_cidr(given_or(options.network, is_detected ? found.cidr : std::string()));
+  network.set_gateway(given_or(options.gateway, is_detected ? found.gateway : std::string()));
   if (!network.bridge().empty() && !network.cidr().empty()) {
     file.networks.push_back(network);
     if (!has_interface(network.bridge())) {
@@ -117,7 +119,7 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
 int run_cluster_init(Context& context, const InitOptions& options) {
   if (path_exists(options.config)) return check_existing_config(context, options);
   api::SetupView view;
-  ConfigFile file = filled(options, *view.mutable_warnings());
+  ConfigFile file = detect_settings(options, *view.mutable_warnings());
   view.set_key(load_or_create_keys(options.key_file).public_key);
   api::MemberRow& self = file.hosts.emplace_back();
   self.set_id(file.id);
@@ -139,7 +141,7 @@ int run_cluster_init(Context& context, const InitOptions& options) {
 
   view.set_started(start_units(options, *view.mutable_warnings()));
   print_setup(context, view);
-  context.err << invite_next;
+  context.err << invite_hint;
   return exit_done;
 }
 

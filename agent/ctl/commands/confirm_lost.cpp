@@ -19,7 +19,7 @@ struct ConfirmLostOptions {
 constexpr const char* confirm_lost_warning =
     "If a host is still running, its VMs will run twice and can corrupt their data.";
 
-std::string starts(const api::ConfirmView& view) {
+std::string action_lines(const api::ConfirmView& view) {
   std::string out;
   for (const api::ActionRow& action : view.actions()) out += "  " + action.text() + "\n";
   return out.empty() ? "  no VM can be failed over now\n" : out;
@@ -45,7 +45,7 @@ int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
     print_warnings(context, view.warnings());
     const std::string names = join(options.hosts, ", ");
     context.err << "confirm-lost " << names << ":\n"
-                << starts(view) << confirm_lost_warning << "\n";
+                << action_lines(view) << confirm_lost_warning << "\n";
     require_confirmation(context, "Have you checked that the power of " + names + " is off?");
     request.set_dry_run(false);
     view = api_post<api::ConfirmView>(context, "/v1/confirm-lost", request);

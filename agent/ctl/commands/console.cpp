@@ -17,31 +17,31 @@ namespace {
 
 struct ConsoleOptions {
   std::string name;
-  bool take = false;
+  bool force = false;
 };
 
-constexpr char leave_key = 0x1d;                            // Ctrl-]
+constexpr char escape_key = 0x1d;                           // Ctrl-]
 constexpr auto console_timeout = std::chrono::seconds(15);  // For failing requests.
 
-termios usual_mode;
+termios original_mode;
 
 // Keeps the terminal in raw mode while it exists. A fatal signal also restores the mode.
-class RawKeys {
+class RawTerminal {
  public:
-  RawKeys() {
-    ::tcgetattr(STDIN_FILENO, &usual_mode);
-    termios mode = usual_mode;
+  RawTerminal() {
+    ::tcgetattr(STDIN_FILENO, &original_mode);
+    termios mode = original_mode;
     ::cfmakeraw(&mode);
-    for (const int number : {SIGTERM, SIGHUP, SIGINT}) std::signal(number, give_back);
+    for (const int number : {SIGTERM, SIGHUP, SIGINT}) std::signal(number, restore_and_exit);
     ::tcsetattr(STDIN_FILENO, TCSANOW, &mode);
   }
-  ~RawKeys() { ::tcsetattr(STDIN_FILENO, TCSANOW, &usual_mode); }
-  RawKeys(const RawKeys&) = delete;
-  RawKeys& operator=(const RawKeys&) = delete;
+  ~RawTerminal() { ::tcsetattr(STDIN_FILENO, TCSANOW, &original_mode); }
+  RawTerminal(const RawTerminal&) = delete;
+  RawTerminal& operator=(const RawTerminal&) = delete;
 
  private:
-  static void give_back(int number) {
-    ::tcsetattr(STDIN_FILENO, TCSANOW, &usual_mode);
+  static void restore_and_exit(int number) {
+    ::tcsetattr(STDIN_FILENO, TCSANOW, &original_mode);
     ::_exit(128 + number);
   }
 };
@@ -67,7 +67,7 @@ class Session {
 
   void open() {
     api::ConsoleRequest request;
-    request.set_force(options_.take);
+    request.set_force(options_.force);
     const auto view = api_post<api::ConsoleView>(context_, path_, request);
     session_ = view.session();
     context_.err << "connected to " << options_.name << " on " << view.host()
@@ -76,17 +76,17 @@ class Session {
 
   // Relays input and output until Ctrl-] is pressed or a request fails permanently.
   std::optional<Refusal> run() {
-    const RawKeys raw;
+    const RawTerminal raw;
     std::string keys;
     auto last_answer = std::chrono::steady_clock::now();
     while (true) {
       const bool more = read_keys(keys);
-      const std::size_t leave = keys.find(leave_key);
+      const std::size_t leave = keys.find(escape_key);
       if (leave != keys.npos || !more) {
-        talk(keys.substr(0, leave), true);
+        exchange_data(keys.substr(0, leave), true);
         return std::nullopt;
       }
-      auto refusal = talk(keys, false);
+      auto refusal = exchange_data(keys, false);
       const auto now = std::chrono::steady_clock::now();
       if (!refusal) {
         last_answer = now;
@@ -94,8 +94,8 @@ class Session {
         continue;
       }
       // Input is sent again only after "no leader". After other failures it may have arrived.
-      const bool may_come = refusal->exit == exit_no_leader || refusal->exit == exit_unreachable;
-      if (!may_come || now - last_answer > console_timeout) return refusal;
+      const bool transient = refusal->exit == exit_no_leader || refusal->exit == exit_unreachable;
+      if (!transient || now - last_answer > console_timeout) return refusal;
       if (refusal->exit != exit_no_leader) keys.clear();
       // Pause before the retry, so that an election or a restart of the agent can finish.
       std::this_thread::sleep_for(context_.poll);
@@ -103,7 +103,7 @@ class Session {
   }
 
  private:
-  std::optional<Refusal> talk(const std::string& keys, bool close) {
+  std::optional<Refusal> exchange_data(const std::string& keys, bool close) {
     api::ConsoleRequest request;
     request.set_session(session_);
     request.set_input(keys);
@@ -136,7 +136,7 @@ int run_console(Context& context, const ConsoleOptions& options) {
 
 std::vector<Option> declare_console(ConsoleOptions& options) {
   return {instance_argument(options.name),
-          Option("--force", &options.take, "Disconnect the current user")};
+          Option("--force", &options.force, "Disconnect the current user")};
 }
 
 const Registration console_subcommand({.name = "console",

@@ -22,7 +22,7 @@ std::string line(std::string name, const std::string& value, const Style& style)
 std::string show_host(const api::HostRow& host, bool itself, const Style& style) {
   std::string out = itself ? "" : "\nhost " + host.name() + "\n";
   out +=
-      line("state", painted(state_cell(host.state()), style.color) + prefixed(": ", host.reason()),
+      line("state", colorize(state_cell(host.state()), style.color) + prefixed(": ", host.reason()),
            style);
   if (!itself) return out;
   out += line("address", host.address(), style);
@@ -41,9 +41,9 @@ std::string show_host(const api::HostRow& host, bool itself, const Style& style)
 std::string show_instance(const api::InstanceRow& instance, const Style& style) {
   std::string out =
       line("state",
-           painted(state_cell(instance.state()), style.color) + prefixed(": ", instance.reason()),
+           colorize(state_cell(instance.state()), style.color) + prefixed(": ", instance.reason()),
            style);
-  out += line("health", painted(health_cell(instance), style.color), style);
+  out += line("health", colorize(health_cell(instance), style.color), style);
   out += line("roles", join(instance.roles(), ", "), style);
   out += line("address", instance.address(), style);
   return out + line("host", instance.host().empty() ? "none" : instance.host(), style);
@@ -85,7 +85,7 @@ std::string show_described(const api::DescribeView& view, const Style& style) {
     out += show_instance(view.resources(0).instances(0), style);
   }
   if (view.kind() == "resource" && !view.resources().empty()) {
-    out += line("state", painted(state_cell(view.resources(0).state()), style.color), style);
+    out += line("state", colorize(state_cell(view.resources(0).state()), style.color), style);
     out += line("ensure", api::word(view.resources(0).ensure()), style);
   }
   out += show_facts(view, style);

@@ -1,4 +1,4 @@
-// agentctl disk list, restore, purge and abandon. The last three say what will happen and ask for
+// agentctl disk list, restore, purge and abandon. The last three show their effects and ask for
 // confirmation. Without a terminal they refuse unless --yes is given.
 #include <algorithm>
 
@@ -15,7 +15,7 @@ struct DiskOptions : WaitOptions {
   bool all = false, yes = false, dry_run = false;
 };
 
-// The retained disks that the command line selects, the newest first.
+// Returns the retained disks that the command line selects, newest first.
 api::DisksView select_disks(const Context& context, const DiskOptions& options) {
   auto view = api_get<api::DisksView>(context, "/v1/disks");
   erase_rows(*view.mutable_disks(), [&](const api::DiskRow& disk) {
@@ -131,7 +131,7 @@ void await_restore(Context& context, const DiskOptions& options, const api::Disk
       "disk " + disk.id() + " is not restored yet; the restore continues in the background", see};
 }
 
-// The resource of the instance if it is to run; otherwise empty.
+// Returns the instance's resource if its desired state is running, otherwise an empty string.
 std::string running_resource_of(const Context& context, const std::string& instance) {
   const auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status");
   const auto* status = std::get_if<api::StatusView>(&answer);

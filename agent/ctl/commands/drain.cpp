@@ -32,16 +32,16 @@ api::DrainView request_drain(const Context& context, const DrainOptions& options
       ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain", body_of(options, dry_run)));
 }
 
-bool loses(const api::EvacuationRow& row) {
+bool will_lose_disk(const api::EvacuationRow& row) {
   return row.loses_disk() && row.state() != api::Evacuation::blocked;
 }
-bool stays(const api::EvacuationRow& row) { return row.state() == api::Evacuation::blocked; }
+bool is_blocked(const api::EvacuationRow& row) { return row.state() == api::Evacuation::blocked; }
 
 Refusal needs_yes(const Context& context, const DrainOptions& options, const api::DrainView& view) {
   const std::string command = command_hint(context, "drain " + quote_argument(options.host));
   std::vector<std::string> details;
   for (const api::EvacuationRow& row : view.instances()) {
-    if (loses(row))
+    if (will_lose_disk(row))
       details.push_back(row.instance() +
                         ": would restart on an empty disk; its old disk would be retained");
   }
@@ -67,12 +67,12 @@ void report_changes(Waiting& waiting, const api::DrainView& view,
   known = std::move(now);
 }
 
-int end(Context& context, const api::DrainView& view, const std::string& why) {
+int report_incomplete_drain(Context& context, const api::DrainView& view, const std::string& why) {
   for (const api::EvacuationRow& row : view.instances()) {
     if (is_on_host(row)) context.err << row.instance() << " " << describe_evacuation(row) << "\n";
   }
   const bool stuck = std::ranges::all_of(
-      view.instances(), [](const auto& row) { return stays(row) || !is_on_host(row); });
+      view.instances(), [](const auto& row) { return is_blocked(row) || !is_on_host(row); });
   context.err << "drain failed: " << why << "; " << view.host()
               << " stays drained and accepts no new VMs\n"
               << (stuck ? "free capacity on other hosts, or stop the resources of these VMs before "
@@ -99,22 +99,24 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
     report_changes(waiting, view, known);
     const auto& rows = view.instances();
     if (std::ranges::none_of(rows, is_on_host)) return print_answer(context, view, show_drain);
-    const auto leaves = [](const auto& row) { return is_on_host(row) && !stays(row); };
+    const auto leaves = [](const auto& row) { return is_on_host(row) && !is_blocked(row); };
     if (std::ranges::any_of(rows, leaves)) moved = waiting.elapsed();
     if (waiting.elapsed() - moved >= stuck_timeout) {
-      return end(context, view, "some VMs cannot be evacuated from " + view.host());
+      return report_incomplete_drain(context, view,
+                                     "some VMs cannot be evacuated from " + view.host());
     }
   } while (waiting.again());
-  return end(context, view,
-             "the host is not empty after " + std::to_string(options.timeout.count()) + " s");
+  return report_incomplete_drain(
+      context, view,
+      "the host is not empty after " + std::to_string(options.timeout.count()) + " s");
 }
 
-int run_drain(Context& context, const DrainOptions& wanted) {
-  DrainOptions options = wanted;
+int run_drain(Context& context, const DrainOptions& given) {
+  DrainOptions options = given;
   const api::DrainView preview = request_drain(context, options, true);
   if (options.dry_run) return print_answer(context, preview, show_drain);
   const auto& rows = preview.instances();
-  if (!options.yes && std::ranges::any_of(rows, loses)) {
+  if (!options.yes && std::ranges::any_of(rows, will_lose_disk)) {
     if (!context.interactive) throw needs_yes(context, options, preview);
     context.err << show_drain(preview)
                 << "The old disks are retained (agentctl disk list), but not used. To leave these "

@@ -22,7 +22,7 @@ struct EventsOptions {
 
 // The duration of a long poll. It is short so that a leader change is noticed soon.
 constexpr auto follow_wait = std::chrono::seconds(5);
-constexpr std::size_t followed_from = 10;  // --follow starts with this many events, like tail -f.
+constexpr std::size_t follow_backlog = 10;  // --follow starts with this many events, like tail -f.
 
 void print_event(Context& context, const api::EventRow& event) {
   if (context.output == Output::yaml) context.out << "---\n";
@@ -50,7 +50,7 @@ void keep_last(google::protobuf::RepeatedPtrField<api::EventRow>& events, std::s
 }
 
 int follow(Context& context, const EventsOptions& options, const EventFilter& filter,
-           bool from_given) {
+           bool has_start) {
   std::set<std::string> seen;  // Event IDs.
   std::string source, problem;
   std::uint64_t after = options.after;
@@ -76,12 +76,12 @@ int follow(Context& context, const EventsOptions& options, const EventFilter& fi
     const bool first = source.empty();
     source = view.source();
     after = std::max(after, api::to_integer(view.last()));
-    google::protobuf::RepeatedPtrField<api::EventRow> fresh;
+    google::protobuf::RepeatedPtrField<api::EventRow> unseen;
     for (const api::EventRow& event : view.events()) {
-      if (event.id().empty() || seen.insert(event.id()).second) *fresh.Add() = event;
+      if (event.id().empty() || seen.insert(event.id()).second) *unseen.Add() = event;
     }
-    if (first && !from_given) keep_last(fresh, options.lines.value_or(followed_from));
-    for (const api::EventRow& event : fresh) print_event(context, event);
+    if (first && !has_start) keep_last(unseen, options.lines.value_or(follow_backlog));
+    for (const api::EventRow& event : unseen) print_event(context, event);
   }
   return exit_done;
 }
@@ -97,8 +97,8 @@ int run_events(Context& context, const EventsOptions& options) {
     }
   }
   const EventFilter filter{options.name, since};
-  const bool from_given = since || options.after > 0;
-  if (options.follow) return follow(context, options, filter, from_given);
+  const bool has_start = since || options.after > 0;
+  if (options.follow) return follow(context, options, filter, has_start);
   auto view = api_get<api::EventsView>(context, filter.target(options.after, false));
   if (options.lines) keep_last(*view.mutable_events(), *options.lines);
   for (const api::EventRow& event : view.events()) print_event(context, event);

@@ -16,8 +16,8 @@ struct HostOptions {
 
 // Confirmation is asked only on a terminal. The leader refuses an unsafe removal in any case.
 int run_host_change(Context& context, const HostOptions& options) {
-  const bool takes_out = options.action == "remove" || options.action == "replace";
-  if (takes_out && !options.yes && context.interactive) {
+  const bool removes_host = options.action == "remove" || options.action == "replace";
+  if (removes_host && !options.yes && context.interactive) {
     require_confirmation(context, options.action == "remove"
                                       ? "Remove " + options.name + " from the cluster?"
                                       : "Replace " + options.name + " with a new host?");

@@ -66,7 +66,7 @@ std::string read_token(Context& context, const JoinOptions& options) {
 // Returns the advice for a host that already belongs to a cluster, usually because `cluster init`
 // was run on every host. The disks of its VMs must be moved away, or the new cluster would delete
 // them as orphans.
-std::string way_out(const std::string& config) {
+std::string leave_cluster_hint(const std::string& config) {
   const ConfigRead read = load_config(config);
   const std::string state = read.config ? read.config->state : "/var/lib/cierzo";
   const std::string clear = "systemctl stop agentd && rm " + quote_argument(config) + " " +
@@ -87,7 +87,7 @@ api::JoinView read_join_response(const api::ApiResponse& response) {
 }
 
 // Adapts the cluster's networks to the bridge of this host.
-void fit_networks(const SetupOptions& options, ConfigFile& file, Warnings& warnings) {
+void adapt_networks(const SetupOptions& options, ConfigFile& file, Warnings& warnings) {
   for (api::NetworkRow& network : file.networks) {
     if (!options.bridge.empty()) network.set_bridge(options.bridge);
     if (!has_interface(network.bridge())) {
@@ -115,7 +115,7 @@ void wait_until_online(Context& context, api::SetupView& view) {
 }
 
 // Explains how many hosts will vote.
-std::string about_votes(std::size_t hosts) {
+std::string describe_voters(std::size_t hosts) {
   const std::size_t wanted = recommended_voters(hosts);
   return "the cluster now has " + std::to_string(hosts) + " hosts and " +
          (wanted == 1 ? "1 voter; with a third host, all three vote"
@@ -130,7 +130,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
     throw Refusal{
         exit_failed,
         options.config + " exists: this host already belongs to a cluster; nothing was changed",
-        way_out(options.config)};
+        leave_cluster_hint(options.config)};
   }
   api::JoinView cluster;
   try {
@@ -165,7 +165,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
                     {cluster.members().begin(), cluster.members().end()},
                     {cluster.networks().begin(), cluster.networks().end()},
                     {cluster.settings().begin(), cluster.settings().end()}};
-    fit_networks(options, file, *view.mutable_warnings());
+    adapt_networks(options, file, *view.mutable_warnings());
     write_config(options.config, config_text(file));
 
   } catch (const KeyError& error) {
@@ -176,7 +176,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
   view.set_started(start_units(options, *view.mutable_warnings()));
   if (view.started()) wait_until_online(context, view);
   print_setup(context, view);
-  context.err << about_votes(static_cast<std::size_t>(cluster.members_size()));
+  context.err << describe_voters(static_cast<std::size_t>(cluster.members_size()));
   return exit_done;
 }
 

@@ -7,27 +7,27 @@ namespace cierzo::ctl {
 namespace {
 
 constexpr Duration hand_over_timeout =
-    std::chrono::seconds(10);  // An election takes less than one.
+    std::chrono::seconds(10);  // An election takes less than a second.
 
 int run_leader_handover(Context& context, const std::string& host) {
   api::HandOverRequest request;
   request.set_host(host);
   const auto done = api_post(context, "/v1/leader/handover", request);
-  const std::string wanted = done.changes().empty() ? "" : done.changes(0).name();
-  std::string leads;
+  const std::string target = done.changes().empty() ? "" : done.changes(0).name();
+  std::string current;
   Waiting waiting(context, hand_over_timeout);
   do {
     const auto status = waiting.ask<api::StatusView>("GET", "/v1/hosts");
     const auto* view = std::get_if<api::StatusView>(&status);
-    leads =
+    current =
         view != nullptr && !view->local_view() && view->has_leader() ? view->leader().name() : "";
-    if (leads == wanted) {
-      print(context, done, wanted + " is now the leader\n");
+    if (current == target) {
+      print(context, done, target + " is now the leader\n");
       return exit_done;
     }
   } while (waiting.again());
   throw Refusal{exit_failed,
-                wanted + " did not become the leader" + prefixed("; the leader is ", leads),
+                target + " did not become the leader" + prefixed("; the leader is ", current),
                 "see: agentctl hosts"};
 }
 

@@ -14,7 +14,7 @@ struct LogsOptions {
   bool follow = false;
 };
 
-constexpr std::size_t lines_usual = 40;
+constexpr std::size_t default_lines = 40;
 
 // Prints a part, with a heading if it is from another log than the `last` one.
 void print_part(Context& context, const api::LogPart& part, std::string& last) {
@@ -32,27 +32,27 @@ int run_logs(Context& context, const LogsOptions& options) {
   api::LogsRequest request;
   request.set_role(options.role);
   request.set_lines(static_cast<std::int32_t>(
-      std::min<std::size_t>(options.lines.value_or(lines_usual), INT32_MAX)));
-  std::string last, lacked;
+      std::min<std::size_t>(options.lines.value_or(default_lines), INT32_MAX)));
+  std::string last, last_warning;
   while (true) {
     auto answer = ask_view<api::LogsView>(
         context, "POST", "/v1/instances/" + encode_path_segment(options.name) + "/logs",
         api::to_json(request));
-    std::string lacks;
+    std::string warning;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // After the first response, --follow tolerates changes of the leader and the host.
       if (!options.follow || request.offsets().empty()) throw *refusal;
-      lacks = refusal->message;
+      warning = refusal->message;
     } else {
       const auto& view = std::get<api::LogsView>(answer);
-      lacks = view.warning();
+      warning = view.warning();
       for (const api::LogPart& part : view.parts()) {
         print_part(context, part, last);
         (*request.mutable_offsets())[part.source()] = part.offset();
       }
     }
-    if (lacks != lacked && !lacks.empty()) context.err << "logs: " << lacks << "\n";
-    lacked = lacks;
+    if (warning != last_warning && !warning.empty()) context.err << "logs: " << warning << "\n";
+    last_warning = warning;
     if (!options.follow || !context.out.good()) return exit_done;
     // Logs have no long poll. Each request runs a command in the guest, so poll at half the rate.
     std::this_thread::sleep_for(2 * context.poll);

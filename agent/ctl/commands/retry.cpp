@@ -7,7 +7,7 @@
 namespace cierzo::ctl {
 namespace {
 
-int run_reset(Context& context, const std::string& name) {
+int run_retry(Context& context, const std::string& name) {
   const std::size_t slash = name.find('/');
   api::RetryRequest request;
   if (slash != std::string::npos) request.set_instance(name.substr(slash + 1));
@@ -16,7 +16,7 @@ int run_reset(Context& context, const std::string& name) {
   return print_answer(context, answer, show_changes);
 }
 
-std::vector<Option> declare_reset(std::string& name) {
+std::vector<Option> declare_retry(std::string& name) {
   return {
       resource_argument(name, "Resource name, or RESOURCE/INSTANCE for one instance").require()};
 }
@@ -30,7 +30,7 @@ Closes their circuit breakers and resets the backoff. The restart policy begins
 again at its first step.
 )",
                                      .examples = {"agentctl retry myweb/myweb-server-1"}},
-                                    declare_reset, run_reset);
+                                    declare_retry, run_retry);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -14,7 +14,7 @@ struct ScaleOptions : ResourceOptions {
 };
 
 // Parses "server=4". Returns nothing for any other form.
-std::optional<std::pair<std::string, std::int32_t>> count_of(const std::string& text) {
+std::optional<std::pair<std::string, std::int32_t>> parse_count(const std::string& text) {
   const std::size_t equals = text.find('=');
   if (equals == std::string::npos || equals == 0) return std::nullopt;
   std::int32_t number = 0;
@@ -26,8 +26,8 @@ std::optional<std::pair<std::string, std::int32_t>> count_of(const std::string& 
 }
 
 // Returns "server: 4 -> 2" for each role that is scaled in.
-std::string shrinks(const api::StatusView& status, const std::string& name,
-                    const api::ScaleRequest& request) {
+std::string describe_scale_in(const api::StatusView& status, const std::string& name,
+                              const api::ScaleRequest& request) {
   std::string text;
   for (const api::ResourceRow& resource : status.resources()) {
     for (const api::ScaleRow& role : resource.scale()) {
@@ -46,7 +46,7 @@ int run_scale(Context& context, const ScaleOptions& options) {
   api::ScaleRequest request;
   std::vector<std::string> errors;
   for (const std::string& word : options.counts) {
-    const auto count = count_of(word);
+    const auto count = parse_count(word);
     if (!count) {
       errors.push_back("'" + word + "': must be ROLE=N, where N is 0 or more");
     } else if (!request.mutable_roles()->insert({count->first, count->second}).second) {
@@ -58,7 +58,7 @@ int run_scale(Context& context, const ScaleOptions& options) {
   }
   if (context.interactive && !options.yes) {
     const std::string less =
-        shrinks(api_get<api::StatusView>(context, "/v1/status"), options.name, request);
+        describe_scale_in(api_get<api::StatusView>(context, "/v1/status"), options.name, request);
     const std::string question =
         less + ": surplus VMs will be stopped and their disks retained. Scale in?";
     if (!less.empty()) require_confirmation(context, question);

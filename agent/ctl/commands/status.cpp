@@ -85,8 +85,8 @@ int watch(Context& context, const StatusOptions& options) {
       const auto lines = watch.update(*view, elapsed);
       const Style style{context.color, context.columns, !options.name.empty()};
       if (draws) {
-        const std::string under_way = watch.progress(*view, style);
-        shown = under_way + (under_way.empty() ? "" : "\n") + show_status(*view, style);
+        const std::string progress = watch.progress(*view, style);
+        shown = progress + (progress.empty() ? "" : "\n") + show_status(*view, style);
       } else if (context.output != Output::table) {
         const std::string json = api::to_json(*view);
         if (json != shown) print(context, *view, {});

@@ -20,11 +20,12 @@ int run_validate(Context& context, const std::vector<std::string>& files) {
   for (const std::string& line : view.errors()) context.err << line << "\n";
   if (!view.valid()) {
     context.err << "validate failed: " << counted(view.errors().size(), "error") << " in "
-                << named(declared.files) << "\n";
+                << describe_files(declared.files) << "\n";
   }
   print(context, view,
-        view.valid() ? named(declared.files) + ": valid: " + join(view.resources(), ", ") + "\n"
-                     : std::string());
+        view.valid()
+            ? describe_files(declared.files) + ": valid: " + join(view.resources(), ", ") + "\n"
+            : std::string());
   return view.valid() ? exit_done : exit_failed;
 }
 

@@ -120,8 +120,9 @@ std::string show_hosts(const api::StatusView& view, bool color) {
   for (const api::HostRow& host : view.hosts()) {
     if (!host.version().empty()) versions.insert(host.version());
   }
-  Row heads = {{"ID"}, {"HOST"}, {"STATE"}, {"ROLE"}, {"ADDRESS"}, {"MEMORY FREE"}, {"CPUS FREE"}};
-  if (versions.size() > 1) heads.push_back({"VERSION"});
+  Row headers = {{"ID"},      {"HOST"},        {"STATE"},    {"ROLE"},
+                 {"ADDRESS"}, {"MEMORY FREE"}, {"CPUS FREE"}};
+  if (versions.size() > 1) headers.push_back({"VERSION"});
   std::vector<Row> rows;
   for (const api::HostRow& host : view.hosts()) {
     const bool known = host.memory_total_kib() != 0;
@@ -140,7 +141,7 @@ std::string show_hosts(const api::StatusView& view, bool color) {
     if (versions.size() > 1) rows.back().push_back({host.version().empty() ? "-" : host.version()});
     if (!host.reason().empty()) rows.push_back({{host.reason()}});
   }
-  return banner(view) + (view.has_leader() ? "" : leader_line(view)) + table(heads, rows, color);
+  return banner(view) + (view.has_leader() ? "" : leader_line(view)) + table(headers, rows, color);
 }
 
 std::string show_plan(const api::PlanView& view) {

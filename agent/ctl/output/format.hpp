@@ -12,7 +12,7 @@ namespace cierzo::ctl {
 struct Style {
   bool color = false;
   std::size_t columns = 0;  // The width of the terminal. Zero turns off wrapping.
-  bool whole = false;       // List healthy instances even in a large cluster.
+  bool list_all = false;    // List healthy instances even in a large cluster.
 };
 
 // Shows the leader, the problems with their advice, and each resource with its instances.

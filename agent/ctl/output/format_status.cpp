@@ -27,7 +27,7 @@ std::string hosts_line(const api::StatusView& view) {
 }
 
 // Shows the intended conditions of hosts, such as maintenance.
-std::string wanted_lines(const api::StatusView& view, const Style& style) {
+std::string host_notes(const api::StatusView& view, const Style& style) {
   std::string out;
   for (const api::HostRow& host : view.hosts()) {
     if (host.healthy() && !host.reason().empty()) {
@@ -40,10 +40,10 @@ std::string wanted_lines(const api::StatusView& view, const Style& style) {
 std::string show_problems(const std::vector<Problem>& found, const Style& style) {
   if (found.empty()) return {};
   std::string out =
-      "\n" + painted({counted(found.size(), "problem") + ":", Paint::bad}, style.color) + "\n";
+      "\n" + colorize({counted(found.size(), "problem") + ":", Paint::bad}, style.color) + "\n";
   for (const Problem& problem : found) {
-    out += wrap_text("- ", problem.what, style.columns);
-    if (!problem.next.empty()) out += wrap_text("    => ", problem.next, style.columns);
+    out += wrap_text("- ", problem.text, style.columns);
+    if (!problem.hint.empty()) out += wrap_text("    => ", problem.hint, style.columns);
   }
   return out;
 }
@@ -53,7 +53,7 @@ bool is_healthy(const api::InstanceRow& instance) {
          instance.reason().empty();
 }
 
-std::string scaled(const api::ResourceRow& resource) {
+std::string scaling_lines(const api::ResourceRow& resource) {
   std::string out;
   for (const api::ScaleRow& scale : resource.scale()) {
     if (scale.desired() == scale.addresses()) continue;
@@ -67,36 +67,36 @@ std::string scaled(const api::ResourceRow& resource) {
 }
 
 // Drops the columns ROLES and ADDRESS if the terminal is too narrow.
-std::string fitting(const std::vector<Row>& rows, const Style& style) {
-  Row heads = {{"INSTANCE"}, {"ROLES"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}};
+std::string fitted_table(const std::vector<Row>& rows, const Style& style) {
+  Row headers = {{"INSTANCE"}, {"ROLES"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}};
   std::vector<Row> left = rows;
   for (int dropped = 0; dropped < 2; ++dropped) {
-    if (style.columns == 0 || table_width(heads, left) <= style.columns) break;
-    heads.erase(heads.begin() + 1);
+    if (style.columns == 0 || table_width(headers, left) <= style.columns) break;
+    headers.erase(headers.begin() + 1);
     for (Row& row : left) {
       if (row.size() > 1) row.erase(row.begin() + 1);
     }
   }
-  return table(heads, left, style.color);
+  return table(headers, left, style.color);
 }
 
-std::string show_resource(const api::ResourceRow& resource, bool whole, const Style& style) {
+std::string show_resource(const api::ResourceRow& resource, bool list_all, const Style& style) {
   const auto running = std::ranges::count_if(resource.instances(), [](const api::InstanceRow& one) {
     return one.state() == api::InstanceState::running;
   });
   std::string out = "\n" + resource.type() + " " + resource.name() + ": " +
-                    painted(state_cell(resource.state()), style.color);
+                    colorize(state_cell(resource.state()), style.color);
   if (resource.ensure() != api::DesiredState::running &&
       api::word(resource.ensure()) != api::word(resource.state()))
     out += " (desired: " + api::word(resource.ensure()) + ")";
   if (!resource.instances().empty()) {
     out += fmt::format(", {} of {} running", running, resource.instances().size());
   }
-  out += "\n" + scaled(resource);
+  out += "\n" + scaling_lines(resource);
   std::vector<Row> rows;
   std::size_t skipped = 0;
   for (const api::InstanceRow& instance : resource.instances()) {
-    if (!whole && is_healthy(instance)) {
+    if (!list_all && is_healthy(instance)) {
       ++skipped;
       continue;
     }
@@ -116,7 +116,7 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const St
     }
     rows.push_back({{remark}});
   }
-  if (!rows.empty()) out += fitting(rows, style);
+  if (!rows.empty()) out += fitted_table(rows, style);
   if (skipped > 0 && !rows.empty()) {
     out += fmt::format("{} healthy instances are not shown; see: agentctl status {}\n", skipped,
                        resource.name());
@@ -144,17 +144,17 @@ std::string banner(const api::StatusView& view) {
 }
 
 std::string show_status(const api::StatusView& view, const Style& style) {
-  std::string out = banner(view) + leader_line(view) + hosts_line(view) +
-                    wanted_lines(view, style) + show_problems(find_problems(view), style);
+  std::string out = banner(view) + leader_line(view) + hosts_line(view) + host_notes(view, style) +
+                    show_problems(find_problems(view), style);
   if (view.resources().empty()) {
     return out + "\nno resources; create one with: agentctl apply FILE\n";
   }
   int instances = 0;
   for (const api::ResourceRow& resource : view.resources())
     instances += resource.instances().size();
-  const bool whole = style.whole || instances <= instances_shown_max;
+  const bool list_all = style.list_all || instances <= instances_shown_max;
   for (const api::ResourceRow& resource : view.resources()) {
-    out += show_resource(resource, whole, style);
+    out += show_resource(resource, list_all, style);
   }
   return out;
 }

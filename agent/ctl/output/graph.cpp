@@ -8,8 +8,8 @@
 namespace cierzo::ctl {
 namespace {
 
-std::vector<const api::InstanceRow*> in_role(const api::DescribeView& view,
-                                             const std::string& role) {
+std::vector<const api::InstanceRow*> instances_in_role(const api::DescribeView& view,
+                                                       const std::string& role) {
   std::vector<const api::InstanceRow*> found;
   for (const api::ResourceRow& resource : view.resources()) {
     for (const api::InstanceRow& one : resource.instances()) {
@@ -20,7 +20,8 @@ std::vector<const api::InstanceRow*> in_role(const api::DescribeView& view,
   return found;
 }
 
-// How many others start before it, one after the other. Roles that are not declared hold up nobody.
+// Returns the length of each role's longest chain of start dependencies. Dependencies on roles that
+// the resource does not have are ignored.
 std::map<std::string, std::size_t> dependency_levels(
     const google::protobuf::RepeatedPtrField<api::RoleRow>& roles) {
   std::map<std::string, std::size_t> levels;
@@ -54,7 +55,7 @@ std::string draw(const api::DescribeView& view, const Style& style) {
   std::string out = view.name();
   if (!view.resources().empty()) {
     out = view.resources(0).type() + " " + view.name() + ": " +
-          painted(state_cell(view.resources(0).state()), style.color);
+          colorize(state_cell(view.resources(0).state()), style.color);
   }
   out += "\n";
   const auto levels = dependency_levels(view.roles());
@@ -72,9 +73,9 @@ std::string draw(const api::DescribeView& view, const Style& style) {
       out += "  [" + role.name() + "]  " + role.count();
       if (!role.after().empty()) out += ", after " + join(role.after(), ", ");
       out += "\n";
-      for (const api::InstanceRow* one : in_role(view, role.name())) {
+      for (const api::InstanceRow* one : instances_in_role(view, role.name())) {
         out += "      " + one->name() + std::string(names - width(one->name()) + 2, ' ') +
-               painted(condition_of(*one), style.color) + prefixed(" on ", one->host()) + "\n";
+               colorize(condition_of(*one), style.color) + prefixed(" on ", one->host()) + "\n";
       }
     }
   }
@@ -84,11 +85,12 @@ std::string draw(const api::DescribeView& view, const Style& style) {
 std::string to_dot(const api::DescribeView& view) {
   std::string out = "digraph " + double_quoted(view.name()) +
                     " {\n  rankdir=LR;\n  compound=true;\n  node [shape=box, style=filled];\n";
-  std::map<std::string, std::string> anchors;  // Of each role's cluster: edges join nodes only.
+  std::map<std::string, std::string>
+      anchors;  // One node per role: DOT edges cannot join subgraphs.
   for (const api::RoleRow& role : view.roles()) {
     out += "  subgraph " + double_quoted("cluster_" + role.name()) +
            " {\n    label=" + double_quoted(role.name() + " (" + role.count() + ")") + ";\n";
-    for (const api::InstanceRow* one : in_role(view, role.name())) {
+    for (const api::InstanceRow* one : instances_in_role(view, role.name())) {
       const std::string node = role.name() + "/" + one->name();
       anchors.emplace(role.name(), node);
       out += "    " + double_quoted(node) + " [label=" +

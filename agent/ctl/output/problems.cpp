@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t named_max = 5;         // Names in a problem that affects many objects.
 constexpr std::size_t listed_hosts_max = 3;  // More hosts in one state form a single problem.
 
-std::string some_of(const std::vector<std::string>& names) {
+std::string abbreviated_list(const std::vector<std::string>& names) {
   if (names.size() <= named_max) return join(names, ", ");
   const std::vector<std::string> first(names.begin(), names.begin() + named_max);
   return join(first, ", ") + " and " + std::to_string(names.size() - named_max) + " more";
@@ -22,8 +22,8 @@ std::string some_of(const std::vector<std::string>& names) {
 
 std::string host_advice(const api::HostRow& host) {
   if (host.reason_has_advice()) return {};
-  // A host that leads a rival cluster is silent but still runs its VMs. Confirming it lost would
-  // run them twice. (status_view.cpp, rival_cluster)
+  // A host that leads a rival cluster sends no heartbeats but still runs its VMs. Confirming it
+  // lost would run them twice. (status_view.cpp, rival_cluster)
   if (host.reason_code() == api::HostReason::rival_cluster) return {};
   if (host.state() == api::HostState::stopped) {
     return "run systemctl start agentd on that host; if it is powered off, run: agentctl "
@@ -39,20 +39,21 @@ std::string host_advice(const api::HostRow& host) {
 }
 
 void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
-  std::map<std::string, std::vector<const api::HostRow*>> away;
+  std::map<std::string, std::vector<const api::HostRow*>> offline;
   for (const api::HostRow& host : view.hosts()) {
     if (host.state() != api::HostState::online) {
-      away[api::word(host.state())].push_back(&host);
+      offline[api::word(host.state())].push_back(&host);
     } else if (!host.reason().empty() && !host.healthy()) {
       found.push_back({host.name() + ": " + host.reason(), {}});
     }
   }
-  for (const auto& [state, hosts] : away) {
+  for (const auto& [state, hosts] : offline) {
     if (hosts.size() > listed_hosts_max) {
       std::vector<std::string> names;
       for (const api::HostRow* host : hosts) names.push_back(host->name());
-      found.push_back({counted(hosts.size(), "host") + " are " + state + ": " + some_of(names),
-                       "see: agentctl hosts"});
+      found.push_back(
+          {counted(hosts.size(), "host") + " are " + state + ": " + abbreviated_list(names),
+           "see: agentctl hosts"});
       continue;
     }
     for (const api::HostRow* host : hosts) {
@@ -69,7 +70,7 @@ std::string state_of(const api::InstanceRow& instance) {
                                         : api::word(instance.state());
 }
 
-std::string is(const api::InstanceRow& instance, bool many) {
+std::string state_phrase(const api::InstanceRow& instance, bool many) {
   if (instance.state() == api::InstanceState::failed) return many ? " have failed" : " has failed";
   return (many ? " are " : " is ") + state_of(instance);
 }
@@ -96,31 +97,32 @@ std::string placement_advice(const std::string& reason_code) {
 Problem instance_problem(const std::string& resource,
                          const std::vector<const api::InstanceRow*>& instances) {
   const api::InstanceRow& first = *instances.front();
-  const std::string why = first.reason().empty() ? "" : ": " + first.reason();
+  const std::string reason = first.reason().empty() ? "" : ": " + first.reason();
   Problem problem;
   if (instances.size() == 1) {
-    problem.what = first.name() + is(first, false) + prefixed(" on ", first.host()) + why;
+    problem.text =
+        first.name() + state_phrase(first, false) + prefixed(" on ", first.host()) + reason;
   } else {
     std::vector<std::string> names;
     for (const api::InstanceRow* one : instances) names.push_back(one->name());
-    problem.what = counted(instances.size(), "instance") + " of " + resource + is(first, true) +
-                   why + " (" + some_of(names) + ")";
+    problem.text = counted(instances.size(), "instance") + " of " + resource +
+                   state_phrase(first, true) + reason + " (" + abbreviated_list(names) + ")";
   }
   if (first.reason_has_advice() || first.state() == api::InstanceState::unknown) return problem;
-  problem.next = placement_advice(first.reason_code());
-  if (!problem.next.empty()) return problem;
+  problem.hint = placement_advice(first.reason_code());
+  if (!problem.hint.empty()) return problem;
   const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent;
-  problem.next =
+  problem.hint =
       std::string(runs ? "see: agentctl logs " : "see: agentctl describe ") + first.name();
   return problem;
 }
 
 // More memory helps only if nothing else prevents the placement.
 std::string failover_capacity_advice(const std::string& reason_code) {
-  const std::string without =
+  const std::string how_to_disable =
       "; to disable this check, set recovery.failover_capacity to 0 in agentd.yaml";
   const std::string other = placement_advice(reason_code);
-  return (other.empty() ? "add a host or memory, or run fewer VMs" : other) + without;
+  return (other.empty() ? "add a host or memory, or run fewer VMs" : other) + how_to_disable;
 }
 
 }  // namespace
@@ -145,16 +147,17 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
   std::vector<Problem> found;
   add_hosts(view, found);
   for (const api::ResourceRow& resource : view.resources()) {
-    std::vector<std::pair<std::string, std::string>> order;  // State and reason, as they come.
-    std::map<std::pair<std::string, std::string>, std::vector<const api::InstanceRow*>> alike;
+    std::vector<std::pair<std::string, std::string>>
+        order;  // The keys of `groups` in order of appearance.
+    std::map<std::pair<std::string, std::string>, std::vector<const api::InstanceRow*>> groups;
     for (const api::InstanceRow& instance : resource.instances()) {
       if (!has_problem(instance, resource)) continue;
       const std::pair key{state_of(instance), instance.reason()};
-      if (alike[key].empty()) order.push_back(key);
-      alike[key].push_back(&instance);
+      if (groups[key].empty()) order.push_back(key);
+      groups[key].push_back(&instance);
     }
     for (const auto& key : order) {
-      found.push_back(instance_problem(resource.name(), alike[key]));
+      found.push_back(instance_problem(resource.name(), groups[key]));
     }
   }
   if (!view.failover_capacity().empty()) {

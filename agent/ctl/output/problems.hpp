@@ -8,8 +8,8 @@
 namespace cierzo::ctl {
 
 struct Problem {
-  std::string what;  // "myweb-server-1 failed on node2: start failed 3 times: ..."
-  std::string next;  // The advice. Empty if there is none or if `what` includes it.
+  std::string text;  // "myweb-server-1 failed on node2: start failed 3 times: ..."
+  std::string hint;  // The advice. Empty if there is none or if `text` includes it.
 };
 
 // Returns the problems of hosts first. Instances with the same state and reason form one problem.

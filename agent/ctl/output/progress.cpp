@@ -14,15 +14,15 @@ bool has_reached(const api::ResourceRow& resource, Ensure goal) {
          resource.ensure() == api::DesiredState::stopped;
 }
 
-bool there(const api::InstanceRow& instance, Ensure goal) {
+bool is_at_goal(const api::InstanceRow& instance, Ensure goal) {
   // A deleted instance may still wait for a host to report that its disk is gone.
   if (goal == Ensure::absent && !instance.reason().empty()) return false;
   if (goal != Ensure::running) return is_down(instance);
   return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
 }
 
-// Returns "myweb-server-1: booting on node2". For an instance without a VM, the reason alone says
-// more than the word "absent".
+// Returns "myweb-server-1: booting on node2". For an instance without a VM, the reason replaces the
+// word "absent".
 std::string progress_line(const api::InstanceRow& instance, const std::string& reason) {
   if (instance.state() == api::InstanceState::absent && !reason.empty())
     return instance.name() + ": " + reason;
@@ -39,13 +39,13 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     std::string& last = states_[instance.name()];
     const std::string reason = notable_reason(instance);
     // The first state is no transition if it is the goal, or if the VM is just about to be started.
-    const bool unremarkable =
-        there(instance, goal) || (instance.state() == api::InstanceState::absent && reason.empty());
+    const bool unremarkable = is_at_goal(instance, goal) ||
+                              (instance.state() == api::InstanceState::absent && reason.empty());
     if (last != api::word(instance.state()) && !(last.empty() && unremarkable))
       lines.push_back(progress_line(instance, reason));
     last = api::word(instance.state());
-    ++all_;
-    there_ += there(instance, goal) ? 1 : 0;
+    ++total_;
+    done_ += is_at_goal(instance, goal) ? 1 : 0;
   }
   // The resource's state decides, because it also covers health checks, drains and stray VMs.
   if (has_reached(resource, goal)) return;
@@ -63,7 +63,7 @@ std::vector<std::string> Progress::update(const api::StatusView& status, Duratio
   std::map<std::string, const api::ResourceRow*> rows;
   for (const api::ResourceRow& resource : status.resources()) rows[resource.name()] = &resource;
   open_.clear();
-  there_ = all_ = 0;
+  done_ = total_ = 0;
   for (const auto& [name, goal] : goals_) {
     const auto row = rows.find(name);
     if (row != rows.end()) {
@@ -76,10 +76,10 @@ std::vector<std::string> Progress::update(const api::StatusView& status, Duratio
 }
 
 std::string Progress::summary() const {
-  std::string out = std::to_string(there_) + " of " + std::to_string(all_) + " done";
+  std::string out = std::to_string(done_) + " of " + std::to_string(total_) + " done";
   for (const auto& [name, pending] : open_) {
     for (const api::InstanceRow& instance : pending.instances) {
-      if (there(instance, goals_.at(name))) continue;
+      if (is_at_goal(instance, goals_.at(name))) continue;
       return out + "; " + progress_line(instance, notable_reason(instance));
     }
     out += "; " + name + ": " + pending.state;
@@ -92,7 +92,7 @@ std::vector<std::string> Progress::open() const {
   for (const auto& [name, pending] : open_) {
     const std::size_t before = out.size();
     for (const api::InstanceRow& instance : pending.instances) {
-      if (!there(instance, goals_.at(name))) {
+      if (!is_at_goal(instance, goals_.at(name))) {
         out.push_back(progress_line(instance, instance.reason()));
       }
     }

@@ -47,7 +47,7 @@ class Progress {
   std::map<std::string, std::string> states_;  // The last state of each instance.
   std::map<std::string, Pending> open_;        // The resources that have not reached their goal.
   std::map<std::string, Duration> failed_since_;
-  std::size_t there_ = 0, all_ = 0;  // Instances.
+  std::size_t done_ = 0, total_ = 0;  // Counts of instances.
   bool failed_ = false;
 };
 

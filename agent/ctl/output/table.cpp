@@ -5,7 +5,7 @@
 namespace cierzo::ctl {
 namespace {
 
-std::string_view code(Paint paint) {
+std::string_view escape_sequence(Paint paint) {
   switch (paint) {
     case Paint::plain:
       break;
@@ -21,24 +21,23 @@ std::string_view code(Paint paint) {
   return "";
 }
 
-std::string line(const Row& row, const std::vector<std::size_t>& widths, bool color) {
-  if (row.size() == 1 && widths.size() > 1) return "  " + painted(row[0], color) + "\n";
-  std::size_t last = row.size();  // Behind the last cell that says anything.
+std::string format_row(const Row& row, const std::vector<std::size_t>& widths, bool color) {
+  if (row.size() == 1 && widths.size() > 1) return "  " + colorize(row[0], color) + "\n";
+  std::size_t last = row.size();  // Trailing empty cells are not printed.
   while (last > 0 && row[last - 1].text.empty()) --last;
   std::string out;
   for (std::size_t i = 0; i < last; ++i) {
-    out += painted(row[i], color);
+    out += colorize(row[i], color);
     if (i + 1 < last) out.append(widths[i] - width(row[i].text) + 2, ' ');
   }
   return out + "\n";
 }
 
-// Of each column.
-std::vector<std::size_t> widths_of(const Row& heads, const std::vector<Row>& rows) {
+std::vector<std::size_t> column_widths(const Row& headers, const std::vector<Row>& rows) {
   std::vector<std::size_t> widths;
-  for (const Cell& head : heads) widths.push_back(width(head.text));
+  for (const Cell& head : headers) widths.push_back(width(head.text));
   for (const Row& row : rows) {
-    if (row.size() == 1 && heads.size() > 1) continue;
+    if (row.size() == 1 && headers.size() > 1) continue;
     for (std::size_t i = 0; i < row.size() && i < widths.size(); ++i) {
       widths[i] = std::max(widths[i], width(row[i].text));
     }
@@ -48,28 +47,28 @@ std::vector<std::size_t> widths_of(const Row& heads, const std::vector<Row>& row
 
 }  // namespace
 
-// Combining and double-width ones do not occur in our names.
+// Combining and double-width characters do not occur in names, so they need no special handling.
 std::size_t width(std::string_view text) {
   return static_cast<std::size_t>(std::ranges::count_if(
       text, [](char c) { return (static_cast<unsigned char>(c) & 0xc0) != 0x80; }));
 }
 
-std::size_t table_width(const Row& heads, const std::vector<Row>& rows) {
+std::size_t table_width(const Row& headers, const std::vector<Row>& rows) {
   std::size_t all = 0;
-  for (const std::size_t one : widths_of(heads, rows)) all += one + 2;
+  for (const std::size_t one : column_widths(headers, rows)) all += one + 2;
   return all - 2;
 }
 
-std::string painted(const Cell& cell, bool color) {
-  const std::string_view begin = code(cell.paint);
+std::string colorize(const Cell& cell, bool color) {
+  const std::string_view begin = escape_sequence(cell.paint);
   if (!color || begin.empty() || cell.text.empty()) return cell.text;
   return std::string(begin) + cell.text + "\x1b[0m";
 }
 
-std::string table(const Row& heads, const std::vector<Row>& rows, bool color) {
-  const std::vector<std::size_t> widths = widths_of(heads, rows);
-  std::string out = line(heads, widths, color);
-  for (const Row& row : rows) out += line(row, widths, color);
+std::string table(const Row& headers, const std::vector<Row>& rows, bool color) {
+  const std::vector<std::size_t> widths = column_widths(headers, rows);
+  std::string out = format_row(headers, widths, color);
+  for (const Row& row : rows) out += format_row(row, widths, color);
   return out;
 }
 

@@ -22,11 +22,11 @@ using Row = std::vector<Cell>;
 [[nodiscard]] std::size_t width(std::string_view text);
 
 // Returns the width of the longest line of table(), ignoring remarks.
-[[nodiscard]] std::size_t table_width(const Row& heads, const std::vector<Row>& rows);
+[[nodiscard]] std::size_t table_width(const Row& headers, const std::vector<Row>& rows);
 
-// With `color`, cells are painted with ANSI escape sequences.
-[[nodiscard]] std::string table(const Row& heads, const std::vector<Row>& rows, bool color);
+// With `color`, cells are colored with ANSI escape sequences.
+[[nodiscard]] std::string table(const Row& headers, const std::vector<Row>& rows, bool color);
 
-[[nodiscard]] std::string painted(const Cell& cell, bool color);
+[[nodiscard]] std::string colorize(const Cell& cell, bool color);
 
 }  // namespace cierzo::ctl

@@ -11,14 +11,14 @@ namespace cierzo::ctl {
 namespace {
 
 constexpr std::size_t bar_characters = 26;
-constexpr std::size_t moving_shown_max = 8;  // Further VMs are only counted.
+constexpr std::size_t transitions_shown_max = 8;  // Further VMs are only counted.
 
-bool is_there(const api::InstanceRow& one, const api::ResourceRow& resource) {
+bool is_converged(const api::InstanceRow& one, const api::ResourceRow& resource) {
   if (resource.ensure() != api::DesiredState::running) return is_down(one);
   return one.state() == api::InstanceState::running && !is_unhealthy(one);
 }
 
-bool moves(const api::InstanceRow& one) {
+bool is_in_transition(const api::InstanceRow& one) {
   using State = api::InstanceState;
   static const std::set<State::Value> moving = {State::starting, State::booting, State::configuring,
                                                 State::draining, State::stopping};
@@ -39,13 +39,13 @@ std::string bar(std::size_t done, std::size_t all, std::size_t characters) {
   return out + "]";
 }
 
-void Watch::note(const std::string& what, const std::string& state, const std::string& more,
-                 std::vector<std::string>& lines) {
-  const auto [known, fresh] = seen_.try_emplace(what);
+void Watch::record(const std::string& subject, const std::string& state, const std::string& more,
+                   std::vector<std::string>& lines) {
+  const auto [known, inserted] = seen_.try_emplace(subject);
   Seen& seen = known->second;
-  if (!fresh && seen.state == state) return;
+  if (!inserted && seen.state == state) return;
   if (!first_) {
-    lines.push_back(what + ": " + (fresh ? "" : seen.state + " => ") + state + more);
+    lines.push_back(subject + ": " + (inserted ? "" : seen.state + " => ") + state + more);
   }
   seen = {state, now_, first_};
 }
@@ -53,29 +53,29 @@ void Watch::note(const std::string& what, const std::string& state, const std::s
 std::vector<std::string> Watch::update(const api::StatusView& view, Duration elapsed) {
   now_ = elapsed;
   std::vector<std::string> lines;
-  std::set<std::string> there = {"leader"};
-  note("leader", view.has_leader() ? view.leader().name() : "none",
-       view.has_leader() ? "" : ": " + view.no_leader(), lines);
+  std::set<std::string> present = {"leader"};
+  record("leader", view.has_leader() ? view.leader().name() : "none",
+         view.has_leader() ? "" : ": " + view.no_leader(), lines);
   // The local view of a host says nothing new about the other hosts.
   if (view.local_view()) return lines;
   for (const api::HostRow& host : view.hosts()) {
-    there.insert("host " + host.name());
-    note("host " + host.name(), api::word(host.state()), prefixed(": ", host.reason()), lines);
+    present.insert("host " + host.name());
+    record("host " + host.name(), api::word(host.state()), prefixed(": ", host.reason()), lines);
   }
   for (const api::ResourceRow& resource : view.resources()) {
     for (const api::InstanceRow& one : resource.instances()) {
-      there.insert(one.name());
-      note(one.name(),
-           api::word(one.state()) + (is_unhealthy(one) ? ", " + api::word(one.health()) : ""),
-           prefixed(" on ", one.host()) + prefixed(": ", notable_reason(one)), lines);
+      present.insert(one.name());
+      record(one.name(),
+             api::word(one.state()) + (is_unhealthy(one) ? ", " + api::word(one.health()) : ""),
+             prefixed(" on ", one.host()) + prefixed(": ", notable_reason(one)), lines);
     }
-    there.insert(resource.type() + " " + resource.name());
-    note(resource.type() + " " + resource.name(), api::word(resource.state()), "", lines);
+    present.insert(resource.type() + " " + resource.name());
+    record(resource.type() + " " + resource.name(), api::word(resource.state()), "", lines);
   }
   for (const auto& [name, seen] : seen_) {
-    if (!there.contains(name)) lines.push_back(name + ": removed");
+    if (!present.contains(name)) lines.push_back(name + ": removed");
   }
-  std::erase_if(seen_, [&](const auto& entry) { return !there.contains(entry.first); });
+  std::erase_if(seen_, [&](const auto& entry) { return !present.contains(entry.first); });
   first_ = false;
   return lines;
 }
@@ -85,29 +85,29 @@ std::string Watch::progress(const api::StatusView& view, const Style& style) con
   for (const api::ResourceRow& resource : view.resources()) {
     const auto done = static_cast<std::size_t>(std::ranges::count_if(
         resource.instances(),
-        [&](const api::InstanceRow& one) { return is_there(one, resource); }));
+        [&](const api::InstanceRow& one) { return is_converged(one, resource); }));
     const auto all = static_cast<std::size_t>(resource.instances().size());
-    const bool on_its_way = done < all || (resource.state() != api::ResourceState::running &&
+    const bool converging = done < all || (resource.state() != api::ResourceState::running &&
                                            resource.state() != api::ResourceState::stopped);
-    if (!on_its_way) continue;
-    out += painted({bar(done, all, bar_characters), Paint::busy}, style.color) + " " +
+    if (!converging) continue;
+    out += colorize({bar(done, all, bar_characters), Paint::busy}, style.color) + " " +
            resource.name() + ": " + std::to_string(done) + " of " + std::to_string(all) +
            (resource.ensure() == api::DesiredState::running ? " running" : " stopped") + "\n";
     std::size_t shown = 0;
     for (const api::InstanceRow& one : resource.instances()) {
-      if (!moves(one) || ++shown > moving_shown_max) continue;
+      if (!is_in_transition(one) || ++shown > transitions_shown_max) continue;
       const auto seen = seen_.find(one.name());
       std::string text = api::word(one.state());
       if (seen != seen_.end()) {
-        text += (seen->second.from_begin ? " for more than " : " for ") +
+        text += (seen->second.from_start ? " for more than " : " for ") +
                 seconds(now_ - seen->second.since);
       }
       text += prefixed(" on ", one.host()) + prefixed(", load: ", one.load()) +
               prefixed(": ", notable_reason(one));
       out += wrap_text("  " + one.name() + " ", text, style.columns);
     }
-    if (shown > moving_shown_max)
-      out += "  and " + std::to_string(shown - moving_shown_max) + " more\n";
+    if (shown > transitions_shown_max)
+      out += "  and " + std::to_string(shown - transitions_shown_max) + " more\n";
   }
   return out;
 }

@@ -24,10 +24,10 @@ class Watch {
   struct Seen {
     std::string state;
     Duration since{};
-    bool from_begin = true;  // It already had this state when watching began.
+    bool from_start = true;  // It already had this state when watching began.
   };
-  void note(const std::string& what, const std::string& state, const std::string& more,
-            std::vector<std::string>& lines);
+  void record(const std::string& subject, const std::string& state, const std::string& more,
+              std::vector<std::string>& lines);
 
   std::map<std::string, Seen> seen_;  // "host node1", "web-server-1"
   Duration now_{};

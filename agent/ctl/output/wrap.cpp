@@ -10,7 +10,7 @@ std::string wrap_text(std::string_view first, std::string_view text, std::size_t
   if (columns == 0) return out + std::string(text) + "\n";
   const std::string indent(width(first) + hang, ' ');
   std::size_t used = width(first);
-  bool begins = true;  // A line: no space before its first word.
+  bool begins = true;  // The first word of a line needs no space.
   while (!text.empty()) {
     const std::size_t end = std::min(text.find(' '), text.size());
     const std::string_view word = text.substr(0, end);

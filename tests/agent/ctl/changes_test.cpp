@@ -1,4 +1,4 @@
-// agentctl where it changes what is declared: what it shows, when it asks, what it refuses.
+// Tests the previews, confirmations and refusals of subcommands that change the catalog.
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
@@ -26,16 +26,16 @@ class CtlChanging : public Ctl {
     return message<api::ChangeRow>(R"pb(name: "mine"
                                         change: changed
                                         details: "vm_ncpu: 1 -> 2"
-                                        effects: "started anew: mine-one-1"
+                                        effects: "rolling update: mine-one-1"
                                         ensure: running
                                         before: "7")pb");
   }
   Declarations sent() { return declarations_in(last_request().body); }
-  int apply(const std::string& answer, bool asks, std::vector<std::string> more = {}) {
+  int apply(const std::string& answer, bool interactive, std::vector<std::string> more = {}) {
     std::vector<std::string> words = {"apply", "--no-wait", "--types", types(),
                                       file("m.yaml", manifest)};
     words.insert(words.end(), more.begin(), more.end());
-    return run(words, answer, asks);
+    return run(words, answer, interactive);
   }
   Declarations three_resources() {
     apply("", false);
@@ -48,38 +48,39 @@ class CtlChanging : public Ctl {
     script("GET /v1/status", api::StatusView{});
     return declared;
   }
-  std::string write_backup(const Declarations& declared) {
+  std::string write_export(const Declarations& declared) {
     api::CatalogExport saved;
     saved.set_format(api::catalog_export_format);
     *saved.mutable_declared() = to_request(declared);
-    return file("cluster.backup", api::to_json(saved));
+    return file("catalog.json", api::to_json(saved));
   }
-  // A file of more than one request holds: two resources and one.
-  std::string large_backup() {
+  // Writes an export that needs two requests: one with two resources and one with the third.
+  std::string large_export() {
     Declarations declared = three_resources();
     for (Resource& resource : declared.resources) {
       resource.attributes["text"] = std::string(api::body_max * 3 / 10, 'x');
     }
-    return write_backup(declared);
+    return write_export(declared);
   }
 };
 
-TEST_F(CtlChanging, ApplyShowsWhatChangesAndAsksOnATerminal) {
+TEST_F(CtlChanging, ApplyShowsChangesAndAsksOnATerminal) {
   EXPECT_EQ(apply("n\n", true), exit_failed);
   EXPECT_EQ(out_,
-            "mine: changed\n  vm_ncpu: 1 -> 2\n  => started anew: mine-one-1\n\nnothing to do\n");
+            "mine: changed\n  vm_ncpu: 1 -> 2\n  => rolling update: mine-one-1\n\nnothing to do\n");
   EXPECT_EQ(err_, "Apply these changes? [y/N] nothing was changed\n");
   EXPECT_EQ(requests(), "POST /v1/plan\n");
   EXPECT_EQ(apply("y\n", true), exit_done);
-  EXPECT_EQ(out_.find("mine: changed"), out_.rfind("mine: changed")) << "said once";
+  EXPECT_EQ(out_.find("mine: changed"), out_.rfind("mine: changed"))
+      << "the change is printed once";
   EXPECT_EQ(sent().planned, (std::map<std::string, std::string>{{"mine", "7"}}))
-      << "what was shown is done, or nothing";
+      << "the request names the revision that was shown";
 }
 
-TEST_F(CtlChanging, ApplyAsksNobodyInAScriptNorWhereNothingChanges) {
+TEST_F(CtlChanging, ApplyDoesNotAskWithoutATerminalOrWithoutChanges) {
   EXPECT_EQ(apply("", false), exit_done);
   EXPECT_EQ(out_,
-            "mine: changed\n  vm_ncpu: 1 -> 2\n  => started anew: mine-one-1\n"
+            "mine: changed\n  vm_ncpu: 1 -> 2\n  => rolling update: mine-one-1\n"
             "stored; to see the progress, run: agentctl status\n");
   EXPECT_EQ(apply("", true, {"--yes"}), exit_done);
   EXPECT_EQ(requests(), "POST /v1/apply\nPOST /v1/apply\n");
@@ -90,7 +91,7 @@ TEST_F(CtlChanging, ApplyAsksNobodyInAScriptNorWhereNothingChanges) {
   EXPECT_EQ(err_, "");
 }
 
-TEST_F(CtlChanging, DisksThatGoAreNamedInTheQuestion) {
+TEST_F(CtlChanging, TheQuestionWarnsOfDeletedDisks) {
   api::PlanView view;
   *view.add_changes() = changed();
   view.mutable_changes(0)->set_removes_disks(true);
@@ -100,22 +101,22 @@ TEST_F(CtlChanging, DisksThatGoAreNamedInTheQuestion) {
             "Disks will be deleted permanently. Apply these changes? [y/N] nothing was changed\n");
 }
 
-TEST_F(CtlChanging, APlanIsKeptAndDoneAsItWas) {
-  const std::string kept = folder_.path + "/kept";
-  EXPECT_EQ(run({"plan", "--types", types(), "--out", kept, file("m.yaml", manifest)}), exit_done);
-  EXPECT_EQ(err_, "to apply this plan, run: agentctl apply --plan " + kept + "\n");
+TEST_F(CtlChanging, ASavedPlanIsAppliedUnchanged) {
+  const std::string path = directory_.path + "/kept";
+  EXPECT_EQ(run({"plan", "--types", types(), "--out", path, file("m.yaml", manifest)}), exit_done);
+  EXPECT_EQ(err_, "to apply this plan, run: agentctl apply --plan " + path + "\n");
   struct stat status {};
-  ASSERT_EQ(stat(kept.c_str(), &status), 0);
-  EXPECT_EQ(status.st_mode & 0777U, 0600U) << "it may have secrets";
-  EXPECT_EQ(run({"apply", "--no-wait", "--plan", kept}), exit_done) << err_;
+  ASSERT_EQ(stat(path.c_str(), &status), 0);
+  EXPECT_EQ(status.st_mode & 0777U, 0600U) << "a plan may contain secrets";
+  EXPECT_EQ(run({"apply", "--no-wait", "--plan", path}), exit_done) << err_;
   EXPECT_EQ(sent().planned.at("mine"), "7");
   EXPECT_EQ(sent().resources.at(0).slots.at({"one"}).at(0).address, "10.77.1.11");
   EXPECT_EQ(run({"apply", "--plan", file("other", "{}")}), exit_failed);
   EXPECT_NE(err_.find("not a plan file; nothing was changed"), std::string::npos) << err_;
-  EXPECT_EQ(run({"apply", "--plan", kept, "m.yaml"}), exit_usage);
+  EXPECT_EQ(run({"apply", "--plan", path, "m.yaml"}), exit_usage);
 }
 
-TEST_F(CtlChanging, RollbackAsksOrRefuses) {
+TEST_F(CtlChanging, RollbackNeedsConfirmation) {
   EXPECT_EQ(run({"rollback", "mine", "--to", "3"}), exit_failed);
   EXPECT_NE(err_.find(" rollback --yes mine --to 3\n"), std::string::npos) << err_;
   EXPECT_EQ(run({"rollback", "mine"}, "n\n", true), exit_failed);
@@ -148,7 +149,7 @@ TEST_F(CtlChanging, HistoryIsATable) {
             "1         2024-05-01T09:00:00.000Z  alice on node1  created\n");
 }
 
-TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
+TEST_F(CtlChanging, ScaleInAsksOnATerminal) {
   api::StatusView status;
   merge(status, R"pb(resources {
                        type: "pair"
@@ -163,11 +164,13 @@ TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
   EXPECT_EQ(err_,
             "one: 4 -> 2: surplus VMs will be stopped and their disks retained. Scale in? [y/N] "
             "nothing was changed\n");
-  EXPECT_EQ(run({"scale", "mine", "one=5", "--no-wait"}, "", true), exit_done) << "nothing goes";
-  EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}), exit_done) << "a script has said it";
+  EXPECT_EQ(run({"scale", "mine", "one=5", "--no-wait"}, "", true), exit_done)
+      << "scale-out does not ask";
+  EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}), exit_done)
+      << "no terminal, so no question";
 }
 
-TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
+TEST_F(CtlChanging, AnExportIsPrivateAndIsImportedAtomically) {
   api::CatalogExport saved;
   saved.set_format(api::catalog_export_format);
   saved.set_time("2024-05-01T10:00:00.000Z");
@@ -182,19 +185,19 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
   apply("", false);
   *saved.mutable_declared() = to_request(sent());
   script("GET /v1/catalog", saved);
-  const std::string kept = folder_.path + "/cluster.backup";
-  EXPECT_EQ(run({"catalog", "export", kept}), exit_done);
+  const std::string path = directory_.path + "/catalog.json";
+  EXPECT_EQ(run({"catalog", "export", path}), exit_done);
   EXPECT_NE(err_.find("1 resource with secrets, 1 type, 1 host"), std::string::npos) << err_;
   struct stat status {};
-  ASSERT_EQ(stat(kept.c_str(), &status), 0);
+  ASSERT_EQ(stat(path.c_str(), &status), 0);
   EXPECT_EQ(status.st_mode & 0777U, 0600U);
 
   api::StatusView now;
   merge(now, R"pb(resources { type: "pair" name: "other" ensure: running state: running })pb");
   script("GET /v1/status", now);
-  EXPECT_EQ(run({"catalog", "import", kept}), exit_failed) << "nobody can be asked";
-  EXPECT_NE(err_.find("catalog import --yes " + kept), std::string::npos) << err_;
-  EXPECT_EQ(run({"catalog", "import", kept, "--no-wait"}, "y\n", true), exit_done);
+  EXPECT_EQ(run({"catalog", "import", path}), exit_failed) << "there is no terminal";
+  EXPECT_NE(err_.find("catalog import --yes " + path), std::string::npos) << err_;
+  EXPECT_EQ(run({"catalog", "import", path, "--no-wait"}, "y\n", true), exit_done);
   EXPECT_NE(err_.find("agentctl host add node9 --id 9 --address 192.0.2.9 --key 'its key'\n"),
             std::string::npos)
       << err_;
@@ -208,18 +211,18 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
       << err_;
 }
 
-// A catalog may hold more than a request does.
-TEST_F(CtlChanging, ALargeBackupIsRestoredInParts) {
-  const std::string kept = large_backup();
-  EXPECT_EQ(run({"catalog", "import", kept, "--yes", "--no-wait"}), exit_done) << err_;
+// A catalog can be larger than the limit for one request.
+TEST_F(CtlChanging, ALargeCatalogIsImportedInParts) {
+  const std::string path = large_export();
+  EXPECT_EQ(run({"catalog", "import", path, "--yes", "--no-wait"}), exit_done) << err_;
   EXPECT_NE(err_.find("part 1 of 2: 2 resources\npart 2 of 2: 1 resource\n"), std::string::npos)
       << err_;
   EXPECT_EQ(sent().resources.at(0).name.value, "third");
   EXPECT_EQ(sent().types.size(), 1U);
 
-  // The first part never gets well; the second is declared all the same.
+  // The second part is stored although the first one never converges.
   const std::size_t before = requests().size();
-  EXPECT_EQ(run({"catalog", "import", kept, "--yes", "--timeout", "1s"}), exit_failed);
+  EXPECT_EQ(run({"catalog", "import", path, "--yes", "--timeout", "1s"}), exit_failed);
   EXPECT_TRUE(requests().substr(before).starts_with(
       "GET /v1/status\nPOST /v1/apply\nPOST /v1/apply\nGET /v1/status\n"))
       << requests();
@@ -227,22 +230,22 @@ TEST_F(CtlChanging, ALargeBackupIsRestoredInParts) {
       << err_;
 }
 
-TEST_F(CtlChanging, ARefusedPartOfABackupIsNamed) {
-  const std::string kept = large_backup();
+TEST_F(CtlChanging, ARefusedPartOfAnImportIsNamed) {
+  const std::string path = large_export();
   script("POST /v1/apply", {ApiResponse{200, api::to_json(api::ApplyAnswer{})},
                             api::refused("nothing was changed", {"third: no such address"})});
-  EXPECT_EQ(run({"catalog", "import", kept, "--yes", "--timeout", "1s"}), exit_failed);
+  EXPECT_EQ(run({"catalog", "import", path, "--yes", "--timeout", "1s"}), exit_failed);
   EXPECT_NE(err_.find("part 2 and later parts were not imported; run the same command again"),
             std::string::npos)
       << err_;
 }
 
-// Most resources of a cluster share a few types, which travel once.
-TEST_F(CtlChanging, ATypeCountsOnceInABackup) {
+// Most resources of a cluster share a few types, which are sent only once.
+TEST_F(CtlChanging, ASharedTypeCountsOnceInAnImport) {
   Declarations declared = three_resources();
   declared.types.begin()->second["large"] = std::string(api::body_max * 3 / 10, 'x');
-  const std::string kept = write_backup(declared);
-  EXPECT_EQ(run({"catalog", "import", kept, "--yes", "--no-wait"}), exit_done) << err_;
+  const std::string path = write_export(declared);
+  EXPECT_EQ(run({"catalog", "import", path, "--yes", "--no-wait"}), exit_done) << err_;
   EXPECT_EQ(err_.find("part 1"), std::string::npos) << err_;
   EXPECT_EQ(sent().resources.size(), 3U);
 }

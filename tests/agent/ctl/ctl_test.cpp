@@ -1,5 +1,4 @@
-// agentctl against a scripted agent, over the real socket: what is printed, what is sent, and with
-// which code it ends.
+// Tests the output, requests and exit codes of agentctl against a scripted agent.
 #include <gtest/gtest.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -55,7 +54,7 @@ constexpr const char* manifest =
     "pair:\n  mine:\n    ensure: running\n    one: {ip: 10.77.1.11, image: a.qcow2}\n"
     "    other: {ip: 10.77.1.12, image: a.qcow2}\n";
 
-TEST_F(Ctl, StatusShowsWhatIsWrongAndWhy) {
+TEST_F(Ctl, StatusShowsProblemsWithHints) {
   script("GET /v1/status",
          cluster("degraded", "running", "absent", "no host can take it: node1 full"));
   EXPECT_EQ(run({"status"}), exit_done);
@@ -76,7 +75,7 @@ TEST_F(Ctl, StatusShowsWhatIsWrongAndWhy) {
   EXPECT_EQ(err_, "");
 }
 
-TEST_F(Ctl, ColourTakesNoWidthAndNoColourMeansNone) {
+TEST_F(Ctl, ColorIsOptionalAndKeepsTheLayout) {
   script("GET /v1/status", cluster("running", "running", "running"));
   run({"status"});
   const std::string plain = out_;
@@ -95,7 +94,7 @@ TEST_F(Ctl, ColourTakesNoWidthAndNoColourMeansNone) {
   EXPECT_EQ(stripped, plain);
 }
 
-TEST_F(Ctl, StatusOfOneAndInOtherForms) {
+TEST_F(Ctl, StatusSupportsANameJsonAndYaml) {
   script("GET /v1/status", cluster("running", "running", "running"));
   EXPECT_EQ(run({"status", "mine", "--output", "json"}), exit_done);
   EXPECT_EQ(out_, api::to_json(cluster("running", "running", "running")) + "\n");
@@ -105,7 +104,7 @@ TEST_F(Ctl, StatusOfOneAndInOtherForms) {
   EXPECT_EQ(err_, "status failed: no resource 'mien'\ndid you mean 'mine'?\n");
 }
 
-TEST_F(Ctl, WithoutALeaderShowsTheLocalViewAndSaysSo) {
+TEST_F(Ctl, WithoutALeaderTheLocalViewIsShown) {
   api::StatusView view = cluster("converging", "running", "unknown");
   view.clear_leader();
   view.set_local_view(true);
@@ -118,7 +117,7 @@ TEST_F(Ctl, WithoutALeaderShowsTheLocalViewAndSaysSo) {
   EXPECT_EQ(out_.rfind("no leader: 1 of 2 voters", 0), 0u);
 }
 
-TEST_F(Ctl, HostsShowsPartsAndWhatIsFree) {
+TEST_F(Ctl, HostsShowsRolesAndFreeCapacity) {
   script("GET /v1/hosts", cluster("running", "running", "running"));
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_EQ(out_,
@@ -144,19 +143,20 @@ TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
       << out_;
 }
 
-TEST_F(Ctl, ApplySendsEverythingAndWaitsThroughALeaderChange) {
+TEST_F(Ctl, ApplyWaitsThroughALeaderChange) {
   api::ApplyAnswer answer;
   answer.set_outcome(api::ApplyOutcome::accepted);
   merge(answer, R"pb(changes { name: "mine" change: created })pb");
   script("POST /v1/apply", answer);
-  api::StatusView headless;
-  headless.set_local_view(true);
-  headless.set_no_leader("missing: node2");
+  api::StatusView leaderless;
+  leaderless.set_local_view(true);
+  leaderless.set_no_leader("missing: node2");
   const auto ok = [](const api::StatusView& view) { return ApiResponse{200, api::to_json(view)}; };
-  script("GET /v1/status", {ok(cluster("converging", "booting", "absent", "waits for one")),
-                            ok(headless), ok(headless), api::outcome_unknown("the leader changed"),
-                            ok(cluster("converging", "running", "starting")),
-                            ok(cluster("running", "running", "running"))});
+  script("GET /v1/status",
+         {ok(cluster("converging", "booting", "absent", "waits for one")), ok(leaderless),
+          ok(leaderless), api::outcome_unknown("the leader changed"),
+          ok(cluster("converging", "running", "starting")),
+          ok(cluster("running", "running", "running"))});
   EXPECT_EQ(run({"apply", file("m.yaml", manifest), "--types", types()}), exit_done) << err_;
   EXPECT_EQ(out_,
             "mine: created\n"
@@ -182,7 +182,7 @@ TEST(ProgressTest, LinesDoNotRepeatTheState) {
   EXPECT_TRUE(progress.update(view, {}).empty());
 }
 
-TEST_F(Ctl, WithoutWaitingItSaysWhetherAnythingWasStored) {
+TEST_F(Ctl, NoWaitReportsWhetherAnythingChanged) {
   script("POST /v1/resources/mine/stop",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: changed }
                                         outcome: accepted)pb"));
@@ -201,17 +201,17 @@ TEST_F(Ctl, ApplySendsResourcesWithTheTypesTheyUse) {
   const Declarations request = declarations_in(last_request().body);
   ASSERT_EQ(request.resources.size(), 1u);
   EXPECT_EQ(request.resources[0].slots.at({"other"}).at(0).address, "10.77.1.12");
-  ASSERT_EQ(request.types.size(), 1u) << "only those used";
+  ASSERT_EQ(request.types.size(), 1u) << "only the types in use are sent";
   EXPECT_EQ(request.types.at("pair").at("go"), "#!/bin/sh\nexit 0\n");
 }
 
-TEST_F(Ctl, ApplyFindsAllMistakesOfAllFilesAndSendsNothing) {
+TEST_F(Ctl, ApplyReportsAllErrorsOfAllFilesAndSendsNothing) {
   const std::string one = file("a/one.yaml",
                                "pair:\n  mine:\n    ensure: running\n    flavour: big\n"
                                "    one: {ip: 10.77.1.11, image: a.qcow2}\n"
                                "pairs:\n  other:\n    ensure: running\n");
   const std::string two = file("a/two.pp", "pair { 'second': ensure => runing, }\n");
-  EXPECT_EQ(run({"apply", folder_.path + "/a", "--types", types()}), exit_failed);
+  EXPECT_EQ(run({"apply", directory_.path + "/a", "--types", types()}), exit_failed);
   EXPECT_NE(err_.find(one + ":4:5: "), std::string::npos) << err_;
   EXPECT_NE(err_.find(one + ":6:1: pairs: unknown type; did you mean 'pair'?"), std::string::npos)
       << err_;
@@ -244,7 +244,7 @@ TEST_F(Ctl, RefusalsCarryTheirReasonsAndCodes) {
   EXPECT_EQ(apply({500, "<html>"}), exit_failed);
 }
 
-TEST_F(Ctl, ApplyGivesUpInTime) {
+TEST_F(Ctl, ApplyTimesOut) {
   script("POST /v1/apply", api::ApplyAnswer{});
   script("GET /v1/status", cluster("converging", "running", "absent", "no host can take it"));
   EXPECT_EQ(run({"apply", "--timeout", "1s", "--types", types(), "--output", "json",
@@ -259,7 +259,7 @@ TEST_F(Ctl, ApplyGivesUpInTime) {
       << out_;
 }
 
-TEST_F(Ctl, PlanPrintsActionsInOrderAndWhatWaits) {
+TEST_F(Ctl, PlanPrintsActionsAndWaitingInstances) {
   api::PlanView view;
   merge(view, R"pb(actions {
                      action: "start"
@@ -283,7 +283,7 @@ TEST_F(Ctl, PlanPrintsActionsInOrderAndWhatWaits) {
   EXPECT_EQ(requests(), "POST /v1/plan\nPOST /v1/plan\n") << "a dry run changes nothing";
 }
 
-TEST_F(Ctl, DeleteAsksOrRefuses) {
+TEST_F(Ctl, DeleteNeedsConfirmation) {
   script("DELETE /v1/resources/mine",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: removed }
                                         outcome: accepted)pb"));
@@ -300,8 +300,8 @@ TEST_F(Ctl, DeleteAsksOrRefuses) {
             "mine: deleted\ndone in 0 s\n");
 }
 
-// All of it is down, and its name is not free yet: whoever waits is told why.
-TEST_F(Ctl, DeleteSaysWhomItWaitsFor) {
+// All VMs are stopped, but the resource still exists, so the progress must give the reason.
+TEST_F(Ctl, DeleteNamesTheHostThatItWaitsFor) {
   script("DELETE /v1/resources/mine",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: removed }
                                         outcome: accepted)pb"));
@@ -312,33 +312,33 @@ TEST_F(Ctl, DeleteSaysWhomItWaitsFor) {
   EXPECT_NE(out_.find("mine-other-1: waits for node3\n"), out_.npos) << out_;
 }
 
-TEST_F(Ctl, TheBrakeStandsFirst) {
+TEST_F(Ctl, MassFailureNoticeComesFirst) {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 3 })pb");
-  view.set_mass_failure("brake: 2 of 3 hosts lost or suspect");
+  view.set_mass_failure("mass-failure protection: 2 of 3 hosts are offline");
   script("GET /v1/status", view);
   script("GET /v1/hosts", view);
   for (const char* subcommand : {"status", "hosts"}) {
     EXPECT_EQ(run({subcommand}), exit_done);
-    EXPECT_TRUE(out_.starts_with("brake: 2 of 3 hosts lost or suspect\n\n")) << out_;
+    EXPECT_TRUE(out_.starts_with("mass-failure protection: 2 of 3 hosts are offline\n\n")) << out_;
   }
 }
 
-TEST_F(Ctl, StatusWarnsOfTheNextLoss) {
+TEST_F(Ctl, StatusWarnsOfMissingFailoverCapacity) {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 3 })pb");
   view.set_failover_capacity(
-      "no room for the loss of node2: 1 instance (mine-one-1) would not fit elsewhere");
+      "no failover capacity for node2: 1 instance (mine-one-1) would not fit elsewhere");
   script("GET /v1/status", view);
-  EXPECT_EQ(run({"status"}), exit_done) << "it is no failure";
-  EXPECT_NE(out_.find("1 problem:\n- no room for the loss of node2"), out_.npos) << out_;
-  EXPECT_NE(out_.find("recovery.failover_capacity: 0"), out_.npos) << out_;
+  EXPECT_EQ(run({"status"}), exit_done) << "a warning is not a failure";
+  EXPECT_NE(out_.find("1 problem:\n- no failover capacity for node2"), out_.npos) << out_;
+  EXPECT_NE(out_.find("recovery.failover_capacity to 0"), out_.npos) << out_;
 }
 
-TEST_F(Ctl, StopAndStartWaitForTheirOwnEnd) {
+TEST_F(Ctl, StopAndStartWaitForTheNewState) {
   script("POST /v1/resources/mine/stop", api::ApplyAnswer{});
   script("POST /v1/resources/mine/start", api::ApplyAnswer{});
-  // At first the old state is seen; it must not pass for the new one.
+  // The first poll still returns the old state, which must not end the wait.
   script("GET /v1/status", {{200, api::to_json(cluster("running", "running", "running"))},
                             {200, api::to_json(cluster("stopped", "absent", "absent"))}});
   EXPECT_EQ(run({"stop", "mine"}), exit_done);
@@ -351,13 +351,13 @@ TEST_F(Ctl, StopAndStartWaitForTheirOwnEnd) {
   EXPECT_EQ(last_request().target, "/v1/resources/my%20web/stop");
 }
 
-TEST_F(Ctl, ScaleSendsNumbersAndSaysWhatIsNone) {
+TEST_F(Ctl, ScaleSendsCountsAndRejectsInvalidOnes) {
   EXPECT_EQ(run({"scale", "mine", "other", "one=-1", "two=3x", "other=1", "other=2"}), exit_usage);
   EXPECT_NE(err_.find("'other': must be ROLE=N, where N is 0 or more"), std::string::npos) << err_;
   EXPECT_NE(err_.find("'one=-1'"), std::string::npos);
   EXPECT_NE(err_.find("'two=3x'"), std::string::npos);
   EXPECT_NE(err_.find("'other=2': other is given twice"), std::string::npos);
-  EXPECT_EQ(requests(), "") << "nothing was asked";
+  EXPECT_EQ(requests(), "") << "no request was sent";
   script("POST /v1/resources/mine/scale",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: changed }
                                         outcome: accepted)pb"));
@@ -375,7 +375,7 @@ TEST_F(Ctl, OutputsAreATable) {
   EXPECT_NE(out_.find("one   port   80\nmine-one-1  one   token  (secret)\n"), out_.npos) << out_;
 }
 
-TEST_F(Ctl, StatusShowsWhatIsScaled) {
+TEST_F(Ctl, StatusShowsScaledRoles) {
   api::StatusView view = cluster("running", "running", "running");
   merge(*view.mutable_resources(0),
         R"pb(scale { role: "other" desired: 1 declared: 3 addresses: 4 }
@@ -390,7 +390,7 @@ TEST_F(Ctl, StatusShowsWhatIsScaled) {
   EXPECT_EQ(out_.find("full:"), std::string::npos);
 }
 
-TEST_F(Ctl, ResetNamesAResourceOrOneInstance) {
+TEST_F(Ctl, RetryAcceptsAResourceOrOneInstance) {
   script("POST /v1/resources/mine/retry",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine-one-1 one" change: reset }
                                         outcome: accepted)pb"));
@@ -402,7 +402,7 @@ TEST_F(Ctl, ResetNamesAResourceOrOneInstance) {
   EXPECT_EQ(last_request().body, api::to_json(api::RetryRequest{}));
 }
 
-TEST_F(Ctl, EventsAreLines) {
+TEST_F(Ctl, EventsPrintOnePerLine) {
   api::EventsView view;
   view.set_source("s");
   merge(view, R"pb(events {
@@ -419,13 +419,13 @@ TEST_F(Ctl, EventsAreLines) {
                      host: "node1"
                      kind: "host"
                      subject: "node2"
-                     message: "node2: alive => lost"
+                     message: "node2: online => lost"
                    })pb");
   script("GET /v1/events?after=0", view);
   EXPECT_EQ(run({"events"}), exit_done);
   EXPECT_EQ(out_,
             "2024-05-01T10:00:00.000Z  node1  node1 leads\n"
-            "2024-05-01T10:00:01.000Z  node1  node2: alive => lost\n");
+            "2024-05-01T10:00:01.000Z  node1  node2: online => lost\n");
   EXPECT_EQ(run({"events", "--output", "json"}), exit_done);
   EXPECT_EQ(out_, api::to_json(view.events(0)) + "\n" + api::to_json(view.events(1)) + "\n");
 }
@@ -450,8 +450,8 @@ TEST_F(Ctl, TypesAndVersion) {
   EXPECT_NE(out_.find("agent 0.9 on node1\n"), std::string::npos);
 }
 
-TEST_F(Ctl, WithoutAnAgent) {
-  const std::string none = folder_.path + "/none.sock";
+TEST_F(Ctl, AMissingAgentIsReported) {
+  const std::string none = directory_.path + "/none.sock";
   EXPECT_EQ(run_bare({"agentctl", "status", "--socket", none}), exit_unreachable);
   EXPECT_EQ(err_.rfind("status failed: no agent: " + none + " does not exist\n", 0), 0u) << err_;
   EXPECT_EQ(run_bare({"agentctl", "version", "--socket", none}), exit_done);
@@ -465,9 +465,9 @@ TEST_F(Ctl, ValidateNeedsNoAgent) {
   const std::string good = file("m.yaml", manifest);
   EXPECT_EQ(run_bare({"agentctl", "validate", good, "--types", types()}), exit_done) << err_;
   EXPECT_EQ(out_, good + ": valid: pair mine\n");
-  EXPECT_EQ(run_bare({"agentctl", "validate", folder_.path + "/none.yaml"}), exit_failed);
-  EXPECT_EQ(err_, folder_.path + "/none.yaml: cannot be read: No such file or directory\n" +
-                      "validate failed: 1 error in " + folder_.path + "/none.yaml\n");
+  EXPECT_EQ(run_bare({"agentctl", "validate", directory_.path + "/none.yaml"}), exit_failed);
+  EXPECT_EQ(err_, directory_.path + "/none.yaml: cannot be read: No such file or directory\n" +
+                      "validate failed: 1 error in " + directory_.path + "/none.yaml\n");
   EXPECT_EQ(run_bare({"agentctl", "validate", "-", "--output", "json", "--types", types()},
                      "pair:\n  mine: {}\n"),
             exit_failed);
@@ -483,7 +483,7 @@ TEST_F(Ctl, ConvertKeepsTheMeaning) {
   EXPECT_NE(err_.find("convert failed: 1 error in -\n"), std::string::npos) << err_;
 }
 
-TEST_F(Ctl, ConvertGoesToTheOtherSyntaxAndSaysWhatItCarries) {
+TEST_F(Ctl, ConvertDefaultsToTheOtherSyntaxAndWarnsOfSecrets) {
   const std::string text =
       "# kept nowhere\n$n = 'node'\nWeb { pool => [\"${n}1\"], root_password => 'hunter2' }\n"
       "web { ['a', 'b']: ensure => running, text => \"it's \\$5\" }\n";
@@ -504,7 +504,7 @@ TEST_F(Ctl, ConvertGoesToTheOtherSyntaxAndSaysWhatItCarries) {
   EXPECT_EQ(out_, yaml);
 }
 
-TEST_F(Ctl, VersionAndHelpAreWhereOneLooksForThem) {
+TEST_F(Ctl, VersionAndHelpNeedNoAgent) {
   EXPECT_EQ(run_bare({"agentctl", "--version"}), exit_done);
   EXPECT_EQ(out_, std::string("agentctl ") + CIERZO_VERSION + "\n");
   EXPECT_EQ(run_bare({"agentctl", "help"}), exit_done);
@@ -517,16 +517,17 @@ TEST_F(Ctl, VersionAndHelpAreWhereOneLooksForThem) {
   EXPECT_EQ(requests(), "");
 }
 
-TEST_F(Ctl, TypesWithoutAnAgentAreThoseOfThisMachine) {
-  EXPECT_EQ(run_bare({"agentctl", "types", "--socket", folder_.path + "/none", "--types", types()}),
-            exit_done);
+TEST_F(Ctl, TypesWithoutAnAgentListsLocalTypes) {
+  EXPECT_EQ(
+      run_bare({"agentctl", "types", "--socket", directory_.path + "/none", "--types", types()}),
+      exit_done);
   EXPECT_NE(out_.find("pair      Two of something\n"), std::string::npos) << out_;
   EXPECT_NE(out_.find("web "), std::string::npos) << out_;
   EXPECT_NE(err_.find("showing the types installed on this host\n"), std::string::npos) << err_;
 }
 
-// Both places where both are known; all mistakes at once, also of resources that have others.
-TEST_F(Ctl, ConflictsHaveTheirPlaces) {
+// Conflicts are reported even if the same resources have other errors.
+TEST_F(Ctl, ConflictsNameBothLocations) {
   const std::string a = file("c/a.yaml", manifest);
   const std::string b = file("c/b.yaml",
                              "pair:\n  yours:\n    ensure: runing\n"
@@ -534,7 +535,7 @@ TEST_F(Ctl, ConflictsHaveTheirPlaces) {
                              "    other: {ips: /nowhere, image: a.qcow2}\n"
                              "  third:\n    ensure: running\n"
                              "    one: [10.77.1.12, a.qcow2]\n");
-  EXPECT_EQ(run_bare({"agentctl", "validate", folder_.path + "/c", "--types", types()}),
+  EXPECT_EQ(run_bare({"agentctl", "validate", directory_.path + "/c", "--types", types()}),
             exit_failed);
   EXPECT_EQ(err_, b +
                       ":3:13: pair.yours.ensure: unknown value 'runing'; did you mean 'running'? "
@@ -544,39 +545,39 @@ TEST_F(Ctl, ConflictsHaveTheirPlaces) {
                       ":5:17) and by third-one-1\nvalidate failed: 3 errors in 2 files\n");
 }
 
-TEST_F(Ctl, FilesThatAreNoneAreRefusedAllAtOnce) {
-  const std::string folder = folder_.path;
+TEST_F(Ctl, AllUnreadableFilesAreReported) {
+  const std::string directory = directory_.path;
   const std::string ips = file("ips", "10.77.1.12\n10.77.1.13\n10.77.1.12\n");
   const std::string binary = file("binary", std::string("\x7f\x45LF\0", 5));
   const std::string path =
-      file("m.yaml", "pair:\n  a:\n    ensure: running\n    one: {ips: " + folder +
+      file("m.yaml", "pair:\n  a:\n    ensure: running\n    one: {ips: " + directory +
                          ", image: i}\n    other: {ips: " + ips + ", images: " + binary +
-                         "}\n    vm_domain: " + folder + "/none.xml\n");
+                         "}\n    vm_domain: " + directory + "/none.xml\n");
   EXPECT_EQ(run_bare({"agentctl", "validate", path, "--types", types()}), exit_failed);
   EXPECT_EQ(
       err_,
       binary + ":1:5: pair.a.other: NUL byte: the file must be text, with one entry per line\n" +
-          path + ":4:16: pair.a.one: " + folder + ": is a directory\n" + path +
-          ":6:16: pair.a.vm_domain: " + folder +
+          path + ":4:16: pair.a.one: " + directory + ": is a directory\n" + path +
+          ":6:16: pair.a.vm_domain: " + directory +
           "/none.xml: No such file or directory\nvalidate failed: 3 errors in " + path + "\n");
 }
 
-TEST_F(Ctl, ABrokenTypeStopsOnlyThoseWhoUseIt) {
+TEST_F(Ctl, ABrokenTypeFailsOnlyManifestsThatUseIt) {
   const std::string path = file("m.yaml", manifest);
-  const std::string folder = types();
+  const std::string directory = types();
   const std::string broken = file("types/web/type.yaml", "type: web\nroles: {a: {count: many}}\n");
-  EXPECT_EQ(run_bare({"agentctl", "validate", path, "--types", folder}), exit_done) << err_;
+  EXPECT_EQ(run_bare({"agentctl", "validate", path, "--types", directory}), exit_done) << err_;
   EXPECT_NE(err_.find(broken + ":2:20: warning: roles.a.count"), std::string::npos) << err_;
   const std::string web = file("w.yaml", "web:\n  w:\n    ensure: running\n");
-  EXPECT_EQ(run_bare({"agentctl", "validate", web, "--types", folder}), exit_failed);
+  EXPECT_EQ(run_bare({"agentctl", "validate", web, "--types", directory}), exit_failed);
   EXPECT_EQ(err_, web + ":2:3: web: the type definition has errors\n" + broken +
                       ":2:20: roles.a.count: must be a number, '0..1' or '1..', got 'many'\n"
                       "validate failed: 2 errors in " +
                       web + "\n");
 }
 
-TEST_F(Ctl, KeygenMakesAnIdentityAndKeepsIt) {
-  const std::string path = folder_.path + "/secret.key";
+TEST_F(Ctl, KeygenOverwritesAKeyOnlyWithForce) {
+  const std::string path = directory_.path + "/secret.key";
   ASSERT_EQ(run_bare({"agentctl", "keygen", path}), exit_done) << err_;
   const std::string key = out_.substr(0, out_.size() - 1);
   EXPECT_EQ(public_key_of(read_secret_key(path)), key);
@@ -589,7 +590,7 @@ TEST_F(Ctl, KeygenMakesAnIdentityAndKeepsIt) {
   EXPECT_NE(public_key_of(read_secret_key(path)), key);
 }
 
-TEST_F(Ctl, UsageIsOne) {
+TEST_F(Ctl, UsageErrorsExitWithOne) {
   EXPECT_EQ(run({"aply"}), exit_usage);
   EXPECT_EQ(err_, "agentctl: unknown subcommand 'aply'; did you mean 'apply'?\n");
   EXPECT_EQ(run({"join"}), exit_usage);

@@ -1,4 +1,4 @@
-// agentctl disk: nothing is given up or deleted without confirmation.
+// Tests `agentctl disk`, which must not abandon or delete a disk without confirmation.
 #include "resources/storage/reasons.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
@@ -38,7 +38,7 @@ TEST_F(Ctl, DiskListShowsOneInstanceAndWarnsOfOfflineHosts) {
   EXPECT_EQ(err_, "warning: node3 is offline\n");
 }
 
-TEST_F(Ctl, DiskAbandonAsksOrRefuses) {
+TEST_F(Ctl, DiskAbandonNeedsConfirmation) {
   script("POST /v1/disks/abandon", message<api::ApplyAnswer>(R"pb(changes {
                                                                     name: "db-data-1"
                                                                     change: abandoned
@@ -59,7 +59,7 @@ TEST_F(Ctl, DiskAbandonAsksOrRefuses) {
   EXPECT_FALSE(was_dry_run());
 }
 
-TEST_F(Ctl, DiskPurgeDeletesOnlyWhatIsNamedAndConfirmed) {
+TEST_F(Ctl, DiskPurgeDeletesOnlyNamedAndConfirmedDisks) {
   script("GET /v1/disks", two_disks());
   script("POST /v1/disks/purge", api::ApplyAnswer{});
   EXPECT_EQ(run({"disk", "purge", "--yes"}), exit_usage);
@@ -71,7 +71,7 @@ TEST_F(Ctl, DiskPurgeDeletesOnlyWhatIsNamedAndConfirmed) {
   EXPECT_NE(last_request().body.find("aaaaaaaa"), std::string::npos);
 }
 
-TEST_F(Ctl, DiskRestoreFailsWhenTheLeaderHasGivenItUp) {
+TEST_F(Ctl, DiskRestoreFailsWhenTheLeaderCancelsIt) {
   script("GET /v1/disks", two_disks());
   script("POST /v1/disks/restore",
          message<api::ApplyAnswer>(R"pb(changes { name: "db-data-1" change: restored })pb"));

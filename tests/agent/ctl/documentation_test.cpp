@@ -304,13 +304,13 @@ std::set<std::string> headings(const std::string& path) {
 std::set<std::string> anchors(const std::string& path) {
   std::set<std::string> found;
   for (const std::string& heading : headings(path)) {
-    std::string made = "#";
+    std::string result = "#";
     for (const char letter : heading) {
       const auto c = static_cast<unsigned char>(letter);
-      if (std::isalnum(c) || c == '-' || c == '_') made += static_cast<char>(std::tolower(c));
-      if (c == ' ') made += '-';
+      if (std::isalnum(c) || c == '-' || c == '_') result += static_cast<char>(std::tolower(c));
+      if (c == ' ') result += '-';
     }
-    found.insert(made);
+    found.insert(result);
   }
   return found;
 }

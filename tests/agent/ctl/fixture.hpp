@@ -1,4 +1,4 @@
-// agentctl against a scripted agent, over the real socket. For ctl_*_test.cpp.
+// A fixture that runs agentctl against a scripted agent over a real socket.
 #pragma once
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
@@ -40,7 +40,7 @@ inline Declarations declarations_in(const std::string& body) {
 
 class Ctl : public testing::Test {
  protected:
-  // What to answer to "GET /v1/status": one after the other, the last one for ever.
+  // Sets the responses to a request such as "GET /v1/status". The last one repeats.
   void script(const std::string& request, std::vector<ApiResponse> answers) {
     const std::lock_guard lock(mutex_);
     answers_[request] = {answers.begin(), answers.end()};
@@ -50,17 +50,17 @@ class Ctl : public testing::Test {
     script(request, {ApiResponse{200, api::to_json(view)}});
   }
 
-  int run(std::vector<std::string> words, const std::string& input = {}, bool asks = false) {
+  int run(std::vector<std::string> words, const std::string& input = {}, bool interactive = false) {
     words.insert(words.begin(), {"agentctl", "--socket", server_.socket()});
-    return run_bare(words, input, asks);
+    return run_bare(words, input, interactive);
   }
   int run_bare(const std::vector<std::string>& words, const std::string& input = {},
-               bool asks = false) {
+               bool interactive = false) {
     std::vector<const char*> argv;
     for (const std::string& word : words) argv.push_back(word.c_str());
     std::istringstream in(input);
     std::ostringstream out, err;
-    Terminal terminal{in, out, err, asks, false, color_, std::chrono::milliseconds(1)};
+    Terminal terminal{in, out, err, interactive, false, color_, std::chrono::milliseconds(1)};
     const int code = ctl::run(static_cast<int>(argv.size()), argv.data(), terminal);
     out_ = out.str();
     err_ = err.str();
@@ -68,38 +68,38 @@ class Ctl : public testing::Test {
   }
 
   std::string file(const std::string& name, const std::string& text) {
-    const std::string path = folder_.path + "/" + name;
+    const std::string path = directory_.path + "/" + name;
     std::filesystem::create_directories(std::filesystem::path(path).parent_path());
     std::ofstream(path) << text;
     return path;
   }
-  // A type of its own, so that these tests do not change with those that come with the program.
+  // Creates a test type, so that these tests do not depend on the built-in types.
   std::string types() {
     file("types/pair/type.yaml",
          "type: pair\nsummary: Two of something\nroles:\n"
          "  one: {count: 1, start: go}\n  other: {count: 0.., after: [one], start: go}\n");
     file("types/pair/go", "#!/bin/sh\nexit 0\n");
-    return folder_.path + "/types";
+    return directory_.path + "/types";
   }
   std::string requests() {
     const std::lock_guard lock(mutex_);
     std::string all;
-    for (const auto& request : router_) all += request.method + " " + request.target + "\n";
+    for (const auto& request : requests_) all += request.method + " " + request.target + "\n";
     return all;
   }
   api::ApiRequest last_request() {
     const std::lock_guard lock(mutex_);
-    return router_.back();
+    return requests_.back();
   }
 
   std::string out_, err_;
   bool color_ = false;
-  test::ScratchFolder folder_;
+  test::ScratchFolder directory_;
 
  private:
   ApiResponse next(const api::ApiRequest& request) {
     const std::lock_guard lock(mutex_);
-    router_.push_back(request);
+    requests_.push_back(request);
     const auto found = answers_.find(request.method + " " + request.target);
     if (found == answers_.end()) return api::not_found("not in the script: " + request.target);
     const ApiResponse answer = found->second.front();
@@ -109,7 +109,7 @@ class Ctl : public testing::Test {
 
   std::mutex mutex_;
   std::map<std::string, std::deque<ApiResponse>> answers_;
-  std::vector<api::ApiRequest> router_;
+  std::vector<api::ApiRequest> requests_;
   test::ApiServer server_{
       [this](const api::ApiRequest& request, const api::Answer& answer) { answer(next(request)); }};
 };

@@ -1,14 +1,14 @@
-// agentctl where a wrong word costs data: confirm-lost, cluster recover and host remove say what
-// will happen, ask on a terminal, and without one name the command that does not ask.
+// Tests the subcommands that act on hosts. confirm-lost, cluster recover and host remove can
+// destroy data, so they ask for confirmation.
 #include "agent/ctl/output/format.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
-// It says what would be started, and the danger; without a terminal it names the command that does
-// not ask, and changes nothing.
-TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
+// The subcommand lists the VMs that it would start and warns of the risk. Without a terminal it
+// changes nothing and suggests --yes.
+TEST_F(Ctl, ConfirmLostNeedsConfirmation) {
   api::ConfirmView view;
   merge(view, R"pb(hosts { name: "node2" change: confirmed }
                    hosts { name: "node3" change: unchanged })pb");
@@ -19,7 +19,7 @@ TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
                      reason: "host node2 lost"
                      text: "start mine-one-1 on node1: host node2 lost"
                    })pb");
-  merge(view, R"pb(warnings: "node2 is held")pb");
+  merge(view, R"pb(warnings: "node2 is stopped")pb");
   script("POST /v1/confirm-lost", view);
   const auto dry_run = [this] {
     const auto sent = api::from_json<api::ConfirmRequest>(last_request().body);
@@ -34,9 +34,9 @@ TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
   EXPECT_TRUE(dry_run());
   EXPECT_EQ(run({"confirm-lost", "node2", "node3"}, "y\n", true), exit_done);
   EXPECT_FALSE(dry_run());
-  EXPECT_NE(err_.find("warning: node2 is held"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("warning: node2 is stopped"), std::string::npos) << err_;
   EXPECT_EQ(out_,
-            "node2: confirmed lost\nnode3: already confirmed lost\nwarning: node2 is held\n"
+            "node2: confirmed lost\nnode3: already confirmed lost\nwarning: node2 is stopped\n"
             "start mine-one-1 on node1: host node2 lost\n");
   EXPECT_EQ(run({"confirm-lost", "--yes", "node2", "--output", "json"}), exit_done);
   EXPECT_FALSE(dry_run());
@@ -44,8 +44,8 @@ TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
   EXPECT_EQ(run({"confirm-lost"}), exit_usage);
 }
 
-// It says what becomes of every host, and wants the name of this one typed.
-TEST_F(Ctl, ClusterRecoverAsksForTheNameOrRefuses) {
+// The subcommand shows the effect on every host before it asks.
+TEST_F(Ctl, ClusterRecoverNeedsTheHostNameTyped) {
   script("POST /v1/cluster/recover",
          message<api::RecoverView>(R"pb(host: "node1"
                                         catalog: "change 7 of term 3 by node2"
@@ -89,12 +89,12 @@ TEST_F(Ctl, HostRemoveAsksOnATerminal) {
   EXPECT_EQ(requests(), "");
   EXPECT_EQ(run({"host", "remove", "node4"}, "y\n", true), exit_done);
   EXPECT_EQ(run({"host", "remove", "--yes", "node4"}, "", true), exit_done);
-  EXPECT_EQ(run({"host", "remove", "node4"}), exit_done) << "a script has decided";
+  EXPECT_EQ(run({"host", "remove", "node4"}), exit_done) << "no terminal, so no question";
   EXPECT_EQ(run({"host", "remove", "--help"}), exit_done);
   EXPECT_NE(out_.find("agentctl host remove node4"), std::string::npos) << out_;
 }
 
-TEST_F(Ctl, HelpFindsWhatStandsBelowAVerb) {
+TEST_F(Ctl, HelpFindsNestedSubcommands) {
   EXPECT_EQ(run_bare({"agentctl", "help", "host", "join"}), exit_done) << err_;
   EXPECT_NE(out_.find("Usage: agentctl host join"), std::string::npos) << out_;
   EXPECT_EQ(run_bare({"agentctl", "help", "host", "jion"}), exit_done);
@@ -109,7 +109,7 @@ api::DrainView draining(const std::vector<api::EvacuationRow>& instances) {
   return view;
 }
 
-// ---- What takes its time is waited for, also while nobody leads.
+// The following subcommands keep waiting while there is no leader.
 
 TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
   const auto web = message<api::EvacuationRow>(R"pb(instance: "web-1" state: in_progress)pb");
@@ -129,7 +129,7 @@ TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
             "   0 s  web-2 has left node2\nnode2 runs no VMs and can be shut down\n");
 }
 
-TEST_F(Ctl, DrainSaysWhoseTimeWasOver) {
+TEST_F(Ctl, DrainReportsATimeout) {
   const ApiResponse first{
       200, api::to_json(draining({message<api::EvacuationRow>(R"pb(instance: "web-1"
                                                                    state: in_progress)pb")}))};
@@ -139,7 +139,7 @@ TEST_F(Ctl, DrainSaysWhoseTimeWasOver) {
   EXPECT_NE(err_.find("agentctl drain node2 --dry-run"), std::string::npos) << err_;
 }
 
-TEST_F(Ctl, RebalanceMovesWhatWasAgreedToAndNoMore) {
+TEST_F(Ctl, RebalancePerformsOnlyApprovedMoves) {
   const auto one = message<api::MoveRow>(
       R"pb(instance: "web-1" from: "node1" to: "node2" reason: "node1 is fuller")pb");
   const auto other = message<api::MoveRow>(
@@ -166,7 +166,7 @@ TEST_F(Ctl, RebalanceMovesWhatWasAgreedToAndNoMore) {
 
 TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {
   script("POST /v1/leader/handover",
-         message<api::ApplyAnswer>(R"pb(changes { name: "node3" change: is_to_lead })pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "node3" change: next_leader })pb"));
   api::StatusView before, between, after;
   merge(before, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
   between.set_local_view(true);

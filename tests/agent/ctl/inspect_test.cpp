@@ -1,4 +1,4 @@
-// What agentctl shows of a cluster: at a glance, in full, as it goes on.
+// Tests the subcommands that show the cluster or access a VM.
 #include <gtest/gtest.h>
 
 #include "agent/ctl/output/graph.hpp"
@@ -34,14 +34,14 @@ api::InstanceRow instance(const std::string& name, const std::string& state,
   return row;
 }
 
-// Forty machines on four hosts, one of which is lost; one service does not start.
+// Returns 40 VMs on four hosts. One host is lost, and one service fails to start.
 api::StatusView large() {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 12 })pb");
   for (const char* name : {"node1", "node2", "node3"}) *view.add_hosts() = host(name, "online");
-  *view.add_hosts() = host("node4", "lost",
-                           "not heard for 42 s; its permit has ended: what runs on its own "
-                           "disk is paused there");
+  *view.add_hosts() =
+      host("node4", "lost",
+           "no heartbeat for 42 s. Its lease has expired, so its VMs on local disks are fenced.");
   auto web =
       message<api::ResourceRow>(R"pb(type: "web" name: "myweb" ensure: running state: degraded)pb");
   for (int i = 1; i <= 40; ++i) {
@@ -50,7 +50,7 @@ api::StatusView large() {
       *web.add_instances() = instance(
           name, "failed", "start of server failed 4 times: exit status 1: port 80 is in use");
     } else if (i > 32) {
-      *web.add_instances() = instance(name, "unknown", "host node4 is suspect", "node4");
+      *web.add_instances() = instance(name, "unknown", "host node4 is offline", "node4");
     } else {
       *web.add_instances() = instance(name, "running");
     }
@@ -59,20 +59,20 @@ api::StatusView large() {
   return view;
 }
 
-TEST(Status, AnswersAtAGlanceHoweverLargeTheCluster) {
+TEST(Status, StaysShortForALargeCluster) {
   const std::string text = show_status(large(), {false, 80, false});
   EXPECT_EQ(text.substr(0, text.find("\nweb myweb")),
             "leader: node1 (id 1, term 12)\n"
             "hosts:  3 online, 1 lost\n"
             "\n"
             "3 problems:\n"
-            "- node4 is lost: not heard for 42 s; its permit has ended: what runs on its own\n"
-            "    disk is paused there\n"
+            "- node4 is lost: no heartbeat for 42 s. Its lease has expired, so its VMs on\n"
+            "    local disks are fenced.\n"
             "    => check the host; if it is powered off, run: agentctl confirm-lost node4\n"
             "- myweb-server-7 has failed on node1: start of server failed 4 times: exit\n"
             "    status 1: port 80 is in use\n"
             "    => see: agentctl logs myweb-server-7\n"
-            "- 8 instances of myweb are unknown: host node4 is suspect (myweb-server-33,\n"
+            "- 8 instances of myweb are unknown: host node4 is offline (myweb-server-33,\n"
             "    myweb-server-34, myweb-server-35, myweb-server-36, myweb-server-37 and 3\n"
             "    more)\n");
   EXPECT_NE(text.find("\n31 healthy instances are not shown; see: agentctl status myweb\n"),
@@ -82,11 +82,11 @@ TEST(Status, AnswersAtAGlanceHoweverLargeTheCluster) {
   std::size_t count = 0;
   for (std::string line; std::getline(lines, line); ++count) EXPECT_LE(line.size(), 80U) << line;
   EXPECT_LE(count, 30U) << text;
-  const std::string whole = show_status(large(), {false, 0, true});
-  EXPECT_NE(whole.find("myweb-server-1 "), std::string::npos) << "asked for by name: all of them";
+  const std::string list_all = show_status(large(), {false, 0, true});
+  EXPECT_NE(list_all.find("myweb-server-1 "), std::string::npos) << "a name lists all instances";
 }
 
-TEST(Status, WhatIsUnderWayIsNotWrong) {
+TEST(Status, WorkInProgressIsNotAProblem) {
   auto web = message<api::ResourceRow>(
       R"pb(type: "web" name: "myweb" ensure: running state: converging)pb");
   *web.add_instances() = instance("myweb-server-1", "booting");
@@ -101,32 +101,30 @@ TEST(Status, WhatIsUnderWayIsNotWrong) {
   unplaced.set_reason_code("image_missing");
   ASSERT_EQ(find_problems(view).size(), 1U);
   EXPECT_EQ(
-      find_problems(view)[0].next,
+      find_problems(view)[0].hint,
       "copy the image to /var/lib/cierzo/images on one host; Cierzo distributes it from there");
   unplaced.set_reason(
       "no host can take it: node9 is in its pool but no host of this cluster; node1 is not in its "
       "pool");
   unplaced.set_reason_code("unknown_pool_host");
-  EXPECT_NE(find_problems(view)[0].next.find("correct the pool"), std::string::npos);
+  EXPECT_NE(find_problems(view)[0].hint.find("correct the pool"), std::string::npos);
   unplaced.set_reason_has_advice(true);
-  EXPECT_EQ(find_problems(view).at(0).next, "");
+  EXPECT_EQ(find_problems(view).at(0).hint, "");
   unplaced.set_reason_code("waiting_for_dependency");
   EXPECT_TRUE(find_problems(view).empty()) << "the code decides, not the text";
 }
 
-// It is silent here because it leads a cluster of its own: confirmed lost, its VMs would run twice.
-TEST(Status, NobodyIsAdvisedToConfirmARivalLost) {
+// The host is unreachable because it leads another cluster. Confirming it lost would run its VMs
+// twice.
+TEST(Status, ConfirmLostIsNotSuggestedForARivalCluster) {
   api::StatusView view;
-  *view.add_hosts() =
-      host("node2", "lost",
-           "not heard for 9 s; node2 has made another cluster out of this one: there stop "
-           "its agent, and rm /var/lib/cierzo/state.db*");
+  *view.add_hosts() = host("node2", "lost", "no heartbeat for 9 s; node2 leads a rival cluster");
   view.mutable_hosts(0)->set_reason_code(api::HostReason::rival_cluster);
   ASSERT_EQ(find_problems(view).size(), 1U);
-  EXPECT_EQ(find_problems(view)[0].next, "");
+  EXPECT_EQ(find_problems(view)[0].hint, "");
 }
 
-TEST(Status, ColumnsGoWhereATerminalIsNarrow) {
+TEST(Status, ColumnsAreDroppedOnANarrowTerminal) {
   api::StatusView view = large();
   view.mutable_resources(0)->mutable_instances()->DeleteSubrange(3, 37);
   EXPECT_NE(show_status(view, {false, 80, false}).find("ROLES"), std::string::npos);
@@ -135,13 +133,13 @@ TEST(Status, ColumnsGoWhereATerminalIsNarrow) {
   EXPECT_NE(narrow.find("HEALTH"), std::string::npos) << narrow;
 }
 
-TEST(Fold, BreaksBetweenWords) {
+TEST(Wrap, BreaksBetweenWords) {
   EXPECT_EQ(wrap_text("- ", "one two three", 0), "- one two three\n");
   EXPECT_EQ(wrap_text("- ", "one two three", 9), "- one two\n    three\n");
   EXPECT_EQ(wrap_text("", "extraordinarily long", 5), "extraordinarily\n  long\n");
 }
 
-TEST(WatchTest, TellsChangesAndHowFarItIs) {
+TEST(WatchTest, ReportsChangesAndProgress) {
   auto web = message<api::ResourceRow>(
       R"pb(type: "web" name: "myweb" ensure: running state: converging)pb");
   *web.add_instances() = instance("a-1", "running");
@@ -152,7 +150,7 @@ TEST(WatchTest, TellsChangesAndHowFarItIs) {
   *view.add_hosts() = host("node1", "online");
   *view.add_resources() = web;
   Watch watch;
-  EXPECT_TRUE(watch.update(view, 0s).empty()) << "the first look changes nothing";
+  EXPECT_TRUE(watch.update(view, 0s).empty()) << "the first update reports no changes";
   *view.mutable_resources(0)->mutable_instances(2) = instance("a-3", "booting");
   EXPECT_EQ(watch.update(view, 3s), std::vector<std::string>{"a-3: absent => booting on node1"});
   EXPECT_EQ(watch.progress(view, {}),
@@ -171,23 +169,24 @@ TEST(WatchTest, TellsChangesAndHowFarItIs) {
             std::vector<std::string>{"leader: node1 => none: 1 of 3 voters reachable"});
   view.mutable_leader()->set_name("node2");
   EXPECT_EQ(watch.update(view, 11s), std::vector<std::string>{"leader: none => node2"})
-      << "and nothing is new that was so before";
+      << "unchanged objects are not reported again";
   view.clear_resources();
   EXPECT_EQ(watch.update(view, 12s).size(), 4U) << "three instances and their resource are gone";
 }
 
-TEST(Since, ReadsWhatPeopleWrite) {
+TEST(Since, ParsesAgesAndDates) {
   const std::chrono::sys_seconds now{1'714'557'600s};  // 2024-05-01T10:00:00Z
   EXPECT_EQ(read_since("10m", now), now - 10min);
   EXPECT_EQ(read_since("2d", now), now - 48h);
   EXPECT_EQ(read_since("2024-05-01T09:00:30Z", now), now - 59min - 30s);
-  EXPECT_EQ(read_since("2024-05-01T09:00:30.250Z", now), now - 59min - 30s) << "as events have it";
+  EXPECT_EQ(read_since("2024-05-01T09:00:30.250Z", now), now - 59min - 30s)
+      << "the format of events";
   for (const char* wrong : {"", "yesterday", "10x", "2024-13-01", "2024-05-01T09:00 CET"}) {
     EXPECT_FALSE(read_since(wrong, now)) << wrong;
   }
 }
 
-TEST_F(Ctl, EventsAreOfOneThingAndTheLastFew) {
+TEST_F(Ctl, EventsAreFilteredByNameAndTail) {
   api::EventsView view;
   view.set_source("s");
   for (std::uint64_t i = 1; i <= 3; ++i) {
@@ -204,8 +203,8 @@ TEST_F(Ctl, EventsAreOfOneThingAndTheLastFew) {
   EXPECT_NE(err_.find("use an age such as 90s, 10m"), std::string::npos) << err_;
 }
 
-// Nobody waits for what a restart of the agent does not bring: a permission, a socket elsewhere.
-TEST_F(Ctl, FollowingBeginsOnlyWhereThereIsAnAnswer) {
+// Waiting would not fix a missing permission or a wrong socket path.
+TEST_F(Ctl, FollowFailsIfTheFirstRequestFails) {
   script(
       "GET /v1/events?after=0",
       {{403, api::to_json(message<api::ErrorView>(R"pb(error: "alice may not" hint: "ask")pb"))}});
@@ -234,7 +233,7 @@ TEST_F(Ctl, ExecPassesStreamsAndItsExitCode) {
   view.set_timed_out(true);
   script("POST /v1/instances/web-1/exec?wait=120", view);
   EXPECT_EQ(run({"exec", "--timeout", "2m", "web-1", "--", "ls"}), exit_timed_out) << err_;
-  EXPECT_EQ(run({"exec", "nobody", "--", "ls"}), exit_not_run) << "not taken for the command's";
+  EXPECT_EQ(run({"exec", "nobody", "--", "ls"}), exit_not_run) << "a distinct exit code";
 }
 
 TEST_F(Ctl, LogsHaveHeadings) {
@@ -249,7 +248,7 @@ TEST_F(Ctl, LogsHaveHeadings) {
   EXPECT_EQ(last_request().body, api::to_json(message<api::LogsRequest>(R"pb(lines: 5)pb")));
 }
 
-TEST_F(Ctl, AConsoleWantsATerminal) {
+TEST_F(Ctl, ConsoleNeedsATerminal) {
   EXPECT_EQ(run({"console", "web-1"}), exit_failed);
   EXPECT_NE(err_.find("agentctl exec web-1 -- CMD"), std::string::npos) << err_;
 }
@@ -271,7 +270,7 @@ TEST_F(Ctl, DescribeAndGraphShowAResource) {
                      name: "breaker"
                      value: "open: start failed 10 times"
                    })pb");
-  merge(view, R"pb(hints: "when the cause is mended: agentctl retry myweb/myweb-server-1")pb");
+  merge(view, R"pb(hints: "after fixing the cause: agentctl retry myweb/myweb-server-1")pb");
   merge(view, R"pb(events {
                      sequence: 1
                      time: "T1"
@@ -286,7 +285,7 @@ TEST_F(Ctl, DescribeAndGraphShowAResource) {
   for (const char* part :
        {"resource myweb\n",
         "\nmyweb-server-1 server\n  breaker:        open: start failed 10 times\n",
-        "\nsuggested actions\n  when the cause is mended: agentctl retry myweb/myweb-server-1\n",
+        "\nsuggested actions\n  after fixing the cause: agentctl retry myweb/myweb-server-1\n",
         "\nrecent events\n  T1  it failed\n"}) {
     EXPECT_NE(out_.find(part), std::string::npos) << part << out_;
   }

@@ -1,5 +1,4 @@
-// What makes a machine a host: its guesses, its configuration, the verbs; completion and the
-// manual.
+// Tests host detection, cluster init, host invite and join, shell completion and the man page.
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -17,39 +16,40 @@ namespace {
 
 const Interface uplink{"eth0", "192.0.2.11", 24, false};
 const Interface bridge{"br0", "10.77.0.11", 16, true};
-const Interface libvirts{"virbr0", "192.168.122.1", 24, true};
+const Interface libvirt_bridge{"virbr0", "192.168.122.1", 24, true};
 
-TEST(GuessTest, the_default_route_says_where_others_reach_this_host) {
-  const Guess made = guess({bridge, uplink, libvirts}, DefaultRoute{"eth0", "192.0.2.1"});
-  EXPECT_EQ(made.address, "192.0.2.11");
-  EXPECT_EQ(made.bridge, "br0");
-  EXPECT_EQ(made.cidr, "10.77.0.0/16");
-  EXPECT_EQ(made.gateway, "") << "the way out is another network's";
+TEST(GuessTest, TheDefaultRouteSelectsTheAddress) {
+  const Guess result = guess({bridge, uplink, libvirt_bridge}, DefaultRoute{"eth0", "192.0.2.1"});
+  EXPECT_EQ(result.address, "192.0.2.11");
+  EXPECT_EQ(result.bridge, "br0");
+  EXPECT_EQ(result.cidr, "10.77.0.0/16");
+  EXPECT_EQ(result.gateway, "") << "the gateway is on another network";
 }
 
-TEST(GuessTest, guests_use_the_way_out_of_their_own_bridge) {
-  const Guess made = guess({bridge}, DefaultRoute{"br0", "10.77.0.1"});
-  EXPECT_EQ(made.address, "10.77.0.11");
-  EXPECT_EQ(made.gateway, "10.77.0.1");
+TEST(GuessTest, VmsUseTheGatewayOfTheirBridge) {
+  const Guess result = guess({bridge}, DefaultRoute{"br0", "10.77.0.1"});
+  EXPECT_EQ(result.address, "10.77.0.11");
+  EXPECT_EQ(result.gateway, "10.77.0.1");
 }
 
-TEST(GuessTest, what_is_not_clear_is_not_guessed) {
+TEST(GuessTest, AmbiguousSettingsStayEmpty) {
   EXPECT_EQ(guess({uplink, bridge}, std::nullopt).address, "");
-  EXPECT_EQ(guess({bridge, libvirts}, std::nullopt).address, "10.77.0.11");
-  EXPECT_EQ(guess({libvirts}, std::nullopt).bridge, "") << "it joins no guests of several hosts";
+  EXPECT_EQ(guess({bridge, libvirt_bridge}, std::nullopt).address, "10.77.0.11");
+  EXPECT_EQ(guess({libvirt_bridge}, std::nullopt).bridge, "") << "virbr0 does not connect hosts";
   Interface second = bridge;
   second.name = "br1";
   EXPECT_EQ(guess({uplink, bridge, second}, DefaultRoute{"eth0", ""}).bridge, "");
 }
 
-TEST(GuessTest, the_kernels_routes_are_read) {
-  const std::string heads = "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\n";
+TEST(GuessTest, TheKernelRoutingTableIsParsed) {
+  const std::string headers =
+      "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\n";
   const auto route =
-      read_default_route(heads + "br0\t00004D0A\t00000000\t1\t0\t0\t0\t0000FFFF\t0\n" +
+      read_default_route(headers + "br0\t00004D0A\t00000000\t1\t0\t0\t0\t0000FFFF\t0\n" +
                          "br0\t00000000\t01004D0A\t3\t0\t0\t0\t00000000\t0\n");
   ASSERT_TRUE(route);
   EXPECT_EQ(route->interface + " " + route->gateway, "br0 10.77.0.1");
-  EXPECT_FALSE(read_default_route(heads));
+  EXPECT_FALSE(read_default_route(headers));
   EXPECT_FALSE(read_default_route(""));
 }
 
@@ -62,10 +62,11 @@ class CtlSetup : public Ctl {
     words.insert(words.end(), more.begin(), more.end());
     return words;
   }
-  const std::string config_ = folder_.path + "/etc/agentd.yaml", key_ = folder_.path + "/etc/key";
+  const std::string config_ = directory_.path + "/etc/agentd.yaml",
+                    key_ = directory_.path + "/etc/key";
 };
 
-TEST_F(CtlSetup, a_cluster_is_made_of_one_host_and_not_made_twice) {
+TEST_F(CtlSetup, InitCreatesAOneHostClusterOnlyOnce) {
   ASSERT_EQ(run(init()), exit_done) << err_;
   const ConfigRead read = load_config(config_);
   ASSERT_TRUE(read.config);
@@ -75,13 +76,13 @@ TEST_F(CtlSetup, a_cluster_is_made_of_one_host_and_not_made_twice) {
   struct stat status {};
   ASSERT_EQ(::stat(key_.c_str(), &status), 0);
   EXPECT_EQ(status.st_mode & 0777, 0600U);
-  EXPECT_EQ(run(init()), exit_done) << "once more it changes nothing";
+  EXPECT_EQ(run(init()), exit_done) << "a second run changes nothing";
   EXPECT_NE(out_.find("unchanged"), std::string::npos);
   EXPECT_EQ(run({"cluster", "init", "--config", config_, "--name", "other"}), exit_failed);
   EXPECT_NE(err_.find("name is 'node1' in the file, not 'other'"), std::string::npos) << err_;
 }
 
-TEST_F(CtlSetup, a_cluster_begins_with_the_timing_that_was_asked_for) {
+TEST_F(CtlSetup, InitUsesTheRequestedTiming) {
   ASSERT_EQ(run(init({"--timing", "fast"})), exit_done) << err_;
   EXPECT_EQ(load_config(config_).config->timing, election::fast_timing());
   EXPECT_EQ(run(init({"--timing", "fast"})), exit_done) << err_;
@@ -89,12 +90,12 @@ TEST_F(CtlSetup, a_cluster_begins_with_the_timing_that_was_asked_for) {
   EXPECT_NE(err_.find("timing is 'fast' in the file"), std::string::npos) << err_;
 }
 
-TEST_F(CtlSetup, nothing_is_half_made) {
+TEST_F(CtlSetup, AFailedInitWritesNoConfiguration) {
   EXPECT_EQ(run(init({"--gateway", "rubbish"})), exit_failed);
   EXPECT_FALSE(std::filesystem::exists(config_));
 }
 
-TEST_F(CtlSetup, what_a_cluster_says_becomes_a_good_configuration) {
+TEST_F(CtlSetup, AJoinResponseBecomesAValidConfiguration) {
   const KeyPair keys = load_or_create_keys(key_);
   const std::string other = generate_keys().public_key;
   ConfigFile file{2, "node2", "192.0.2.12:7500", key_, {}, {}, {}};
@@ -122,7 +123,7 @@ TEST_F(CtlSetup, what_a_cluster_says_becomes_a_good_configuration) {
   EXPECT_THROW(write_config(config_, config_text(file)), Refusal) << "never overwritten";
 }
 
-TEST_F(CtlSetup, a_token_is_printed_and_its_secret_told_to_nobody) {
+TEST_F(CtlSetup, InvitePrintsATokenAndSendsOnlyItsPublicKey) {
   auto view = message<api::InviteView>(
       R"pb(expires: "2030-01-01T00:00:00.000Z"
            members { id: 1 name: "node1" address: "192.0.2.11" voter: true })pb");
@@ -139,22 +140,20 @@ TEST_F(CtlSetup, a_token_is_printed_and_its_secret_told_to_nobody) {
   EXPECT_EQ(err_.find(out_.substr(0, 20)), std::string::npos);
 }
 
-TEST_F(CtlSetup, a_token_is_not_asked_for_where_nobody_can_answer) {
+TEST_F(CtlSetup, JoinDoesNotPromptWithoutATerminal) {
   EXPECT_EQ(run({"host", "join", "--config", config_}), exit_failed);
   EXPECT_NE(err_.find("agentctl host join - < FILE"), std::string::npos) << err_;
   EXPECT_EQ(run({"host", "join", "-", "--config", config_}, "cierzo1_rubbish\n"), exit_failed);
   EXPECT_NE(err_.find("copy all of it"), std::string::npos) << err_;
-  EXPECT_EQ(err_.find("rubbish"), std::string::npos) << "what is typed may be a secret";
+  EXPECT_EQ(err_.find("rubbish"), std::string::npos) << "the input may be a secret";
 }
 
-TEST_F(CtlSetup, a_host_of_a_cluster_does_not_join_another) {
+TEST_F(CtlSetup, AClusterMemberCannotJoinAnotherCluster) {
   file("etc/agentd.yaml", "host: {}\n");
   EXPECT_EQ(run({"host", "join", "-", "--config", config_}, "x\n"), exit_failed);
   EXPECT_NE(err_.find("belongs to a cluster"), std::string::npos) << err_;
   EXPECT_NE(err_.find("systemctl stop agentd && rm "), std::string::npos) << err_;
 }
-
-// ---- What is made of the table of verbs
 
 std::vector<std::string> candidates(const std::vector<std::string>& words) {
   return complete(command_table(), words, [](Completion kind) -> std::vector<std::string> {
@@ -164,22 +163,22 @@ std::vector<std::string> candidates(const std::vector<std::string>& words) {
   });
 }
 
-TEST(CompletionTest, verbs_options_values_and_names) {
+TEST(CompletionTest, OffersSubcommandsOptionsValuesAndNames) {
   using Words = std::vector<std::string>;
   EXPECT_EQ(candidates({"sca"}), Words{"scale"});
   EXPECT_EQ(candidates({"host", "in"}), Words{"invite"});
   EXPECT_EQ(candidates({"--output", ""}), (Words{"dot", "json", "table", "yaml"}));
-  EXPECT_EQ(candidates({"--output", "=", "j"}), Words{"json"}) << "as bash takes it apart";
+  EXPECT_EQ(candidates({"--output", "=", "j"}), Words{"json"}) << "bash splits at '='";
   EXPECT_EQ(candidates({"--output", "json", "stop", ""}), Words{"myweb"});
   EXPECT_EQ(candidates({"host", "set", "node2", "--vo"}), Words{"--voter"});
   EXPECT_EQ(candidates({"host", "set", "node2", "--voter", ""}), (Words{"no", "yes"}));
   EXPECT_EQ(candidates({"host", "remove", ""}), (Words{"node1", "node2"}));
   EXPECT_EQ(candidates({"confirm-lost", "node1", "node"}), (Words{"node1", "node2"}));
   EXPECT_EQ(candidates({"apply", "web"}), Words{":files"});
-  EXPECT_EQ(candidates({"stop", "myweb", ""}), Words{}) << "it takes one";
+  EXPECT_EQ(candidates({"stop", "myweb", ""}), Words{}) << "stop takes one name";
 }
 
-TEST(ManualTest, has_every_verb_and_option) {
+TEST(ManualTest, HasEverySubcommandAndOption) {
   const Subcommand table = command_table();
   const std::string page = manual_page(table, "1");
   ASSERT_GT(table.subcommands.size(), 15U);
