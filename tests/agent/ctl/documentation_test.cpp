@@ -167,6 +167,8 @@ TEST(Documents, FencedAndIndentedBlocksAreFound) {
 TEST(Documents, CommandsInCodeBlocksParse) {
   std::size_t tried = 0;
   for (const Document& document : documents()) {
+    // This page defines the scenario language, whose agentctl commands have their own syntax.
+    if (document.path == "tests/scenarios/README.md") continue;
     for (const std::string& block : split_markdown(document.text).blocks) {
       for (const auto& words : commands(block)) {
         std::vector<const char*> argv;
