@@ -1,5 +1,6 @@
 // A receiving ZeroMQ socket on the main loop. Its descriptor is edge-triggered and only a hint, so
-// Endpoint polls the socket before it sleeps (TRAPS Z1-Z5, Z9). Include this only in agent/net.
+// Endpoint polls the socket before it sleeps (PITFALLS.md Z1-Z5, Z9). Include this only in
+// agent/net.
 #pragma once
 #include <chrono>
 #include <functional>

@@ -73,7 +73,7 @@ class JoinClient {
     const std::shared_ptr<Endpoint> watch = watched(socket);
     socket.connect(endpoint);
     const Outcome outcome = wait(socket, text);
-    // Stop the monitor before its reader. (TRAPS Z10)
+    // Stop the monitor before its reader. (PITFALLS.md Z10)
     zmq_socket_monitor(socket.handle(), nullptr, 0);
     watch->stop();
     return outcome;

@@ -79,7 +79,7 @@ void PeerConnection::connect(Instant now) {
 }
 
 // Stops the monitor before its reader. Otherwise libzmq's only I/O thread would block forever on an
-// unread event. (TRAPS Z10)
+// unread event. (PITFALLS.md Z10)
 void PeerConnection::disconnect() {
   if (socket_) zmq_socket_monitor(socket_->handle(), nullptr, 0);
   if (monitor_) {

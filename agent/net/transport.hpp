@@ -1,8 +1,8 @@
 // The transport between agents: ZeroMQ with CURVE, on the main loop.
 //
 // One bound PULL socket receives everything, and one PUSH socket per peer sends. Traffic is
-// one-way, so there are no routing IDs to spoof (TRAPS R1-R3). The sender's key is looked up for
-// every message, so removing a key takes effect at once, even on open connections (S5).
+// one-way, so there are no routing IDs to spoof (PITFALLS.md R1-R3). The sender's key is looked up
+// for every message, so removing a key takes effect at once, even on open connections (S5).
 //
 // Images (ImageBytes) and live migrations (TunnelPart) use separate connections to the same socket,
 // so heartbeats do not wait behind them.

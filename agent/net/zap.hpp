@@ -1,5 +1,5 @@
 // The ZAP handler, which decides which keys may connect. It denies by default and never blocks,
-// because that would stall every handshake (TRAPS S8). Include this only in agent/net.
+// because that would stall every handshake (PITFALLS.md S8). Include this only in agent/net.
 //
 // The user ID that it assigns is the public key, not a host ID. The key is looked up for every
 // message, so a connection whose key was removed delivers nothing (S5).

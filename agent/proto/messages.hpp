@@ -1,5 +1,5 @@
 // The messages between agents, apart from those of the election. No message names its sender, which
-// the connection's key identifies. (TRAPS S5)
+// the connection's key identifies. (PITFALLS.md S5)
 #pragma once
 #include <string>
 #include <variant>

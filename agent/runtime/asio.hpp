@@ -1,5 +1,5 @@
 // Include Boost.Asio only through this header: Boost 1.74's awaitable.hpp does not compile without
-// <utility> (TRAPS T3). The implementation is compiled in asio.cpp.
+// <utility> (PITFALLS.md T3). The implementation is compiled in asio.cpp.
 //
 // Prefer plain handlers to coroutines. In coroutines:
 // - Put no lambda and no `Type{...}` in a co_await expression; g++ 12.2 destroys it twice (T1).

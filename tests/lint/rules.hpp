@@ -22,8 +22,9 @@ struct File {
 // arguments.
 [[nodiscard]] std::vector<std::string> purity(const File& file);
 
-// Bans known toolchain traps: zmq::buffer of a literal sends its NUL (TRAPS Z8), g++ 12 destroys a
-// lambda inside a co_await expression twice (T1), and asio::detached swallows exceptions (T6).
+// Bans known toolchain traps: zmq::buffer of a literal sends its NUL (PITFALLS.md Z8), g++ 12
+// destroys a lambda inside a co_await expression twice (T1), and asio::detached swallows exceptions
+// (T6).
 [[nodiscard]] std::vector<std::string> traps(const File& file);
 
 // Checks the line length and #pragma once, and bans notes of unfinished work.
