@@ -27,7 +27,7 @@ void GracefulStop::request_record(Time give_up) {
   outcome_unknown_ = true;
   router_.hold_self([this, give_up](api::Router::Hold outcome) {
     if (finished_) return;
-    if (outcome == api::Router::Hold::held) return finish(true);
+    if (outcome == api::Router::Hold::recorded) return finish(true);
     outcome_unknown_ = outcome == api::Router::Hold::unknown;
     if (executor_.now() >= give_up) return finish(false);
     executor_.after(stop_record_retry, [this, give_up] { request_record(give_up); });

@@ -157,7 +157,7 @@ void Router::hold_self(std::function<void(Hold)> done) {
                   {std::string(hold_route.method), std::string(hold_route.path), run},
                   {&hold_route},
                   [done = std::move(done)](const ApiResponse& response) {
-                    if (response.status == 200) return done(Hold::held);
+                    if (response.status == 200) return done(Hold::recorded);
                     done(response.status == status_outcome_unknown ? Hold::unknown : Hold::refused);
                   }};
   if (deps_.cluster.active_leader() != nullptr) return record_stopped_host(call, self, run);

@@ -40,7 +40,7 @@ class Router {
   [[nodiscard]] std::size_t waiting() const { return forwarder_.pending(); }
 
   // Asks the leader to record this host as stopped, for a graceful stop. (rule 14)
-  enum class Hold { held, refused, unknown };  // `unknown`: the record may have been stored.
+  enum class Hold { recorded, refused, unknown };  // `unknown`: the record may have been stored.
   void hold_self(std::function<void(Hold)> done);
 
  private:

@@ -45,7 +45,7 @@ void put(const Forward& from, wire::Envelope& to) {
   forward.set_target(from.target);
   forward.set_body(from.body);
   *forward.mutable_term() = codec::put(from.term);
-  forward.set_heard(from.heard.count());
+  forward.set_heartbeat_at(from.heartbeat_at.count());
   forward.set_valid(from.valid.count());
   forward.set_user(from.user);
 }
@@ -113,7 +113,7 @@ Forward get(const wire::Forward& from, Checker& check) {
           from.target(),
           from.body(),
           codec::get(from.term()),
-          Time(from.heard()),
+          Time(from.heartbeat_at()),
           Duration(from.valid()),
           check.name(from.user(), "forward: name of a user too long")};
 }

@@ -44,7 +44,7 @@ struct StoppedHostRecord {
   std::vector<InstanceName> instances;
   bool operator==(const StoppedHostRecord&) const = default;
 };
-[[nodiscard]] std::string encode_stopped_host(const StoppedHostRecord& held);
+[[nodiscard]] std::string encode_stopped_host(const StoppedHostRecord& record);
 [[nodiscard]] std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes,
                                                                    std::string& error);
 

@@ -178,7 +178,7 @@ Arrival get(wire::Arrival from, Checker& check) {
 wire::Leave put(const Leave& from) {
   wire::Leave to;
   to.set_state(from.state == Leave::State::left          ? wire::LEAVE_LEFT
-               : from.state == Leave::State::in_progress ? wire::LEAVE_UNDER_WAY
+               : from.state == Leave::State::in_progress ? wire::LEAVE_IN_PROGRESS
                                                          : wire::LEAVE_NONE);
   to.set_to(from.to.value);
   *to.mutable_copy() = codec::put(from.copy);
@@ -192,7 +192,7 @@ Leave get(const wire::Leave& from, Checker& check) {
   check.require(from.has_copy() && from.state() <= wire::LEAVE_LEFT && from.state() >= 0,
                 "report: invalid migration state");
   Leave to;
-  if (from.state() == wire::LEAVE_UNDER_WAY) to.state = Leave::State::in_progress;
+  if (from.state() == wire::LEAVE_IN_PROGRESS) to.state = Leave::State::in_progress;
   if (from.state() == wire::LEAVE_LEFT) to.state = Leave::State::left;
   to.to = HostId{from.to()};
   to.copy = codec::get(from.copy(), check);

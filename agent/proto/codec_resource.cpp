@@ -256,9 +256,9 @@ std::optional<BootRecord> decode_boots(std::string_view bytes, std::string& erro
   });
 }
 
-std::string encode_stopped_host(const StoppedHostRecord& held) {
+std::string encode_stopped_host(const StoppedHostRecord& record) {
   wire::StoppedHostRecord to;
-  for (const InstanceName& name : held.instances) to.add_instances(name.value);
+  for (const InstanceName& name : record.instances) to.add_instances(name.value);
   return to.SerializeAsString();
 }
 

@@ -51,13 +51,13 @@ struct ReportRequest {
 };
 
 // An API request that is forwarded to the leader. Only the leader of `term` may begin a change, and
-// only within `valid` after it sent the heartbeat `heard`, by its own clock. Thus a change never
-// begins after its sender has reported an unknown outcome. (rule 10)
+// only within `valid` after it sent the heartbeat `heartbeat_at`, by its own clock. Thus a change
+// never begins after its sender has reported an unknown outcome. (rule 10)
 struct Forward {
   std::string id;  // Matches the response. Random, and new for each attempt.
   std::string method, target, body;
   Term term{};
-  Time heard{};  // Heartbeat::at of the sender's newest heartbeat from the leader.
+  Time heartbeat_at{};  // Heartbeat::at of the sender's newest heartbeat from the leader.
   Duration valid{};
   std::string user{};  // api::ApiRequest::user
 };

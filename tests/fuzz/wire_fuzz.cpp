@@ -54,7 +54,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_roundtrip(bytes, "message", decode, encode);
   check_roundtrip(bytes, "resource", decode_resource, encode_resource);
   check_roundtrip(bytes, "type", decode_type_files, encode_type_files);
-  check_roundtrip(bytes, "held", decode_stopped_host, encode_stopped_host);
+  check_roundtrip(bytes, "stopped", decode_stopped_host, encode_stopped_host);
   check_roundtrip(bytes, "record", decode_record, encode_record);
   check_roundtrip(bytes, "command", decode_command, encode_command);
   check_roundtrip(bytes, "drain", decode_drain, encode_drain);

@@ -86,11 +86,11 @@ void record_stopped_host(const Call& call, HostId host, const std::string& run) 
   if (leader == nullptr || leader->report_of(host) == nullptr) {
     return call.answer(refused("the leader does not know the VMs of this host yet", {}));
   }
-  const StoppedHostRecord held{leader->possible_instances(host)};
+  const StoppedHostRecord record{leader->possible_instances(host)};
   // The host is reachable, so its fencing record is void. If it stayed, it would cancel this one.
   write_changes(call,
                 {{election::stopped_key(host), run},
-                 {instances_at_stop_key(host), encode_stopped_host(held)},
+                 {instances_at_stop_key(host), encode_stopped_host(record)},
                  {election::lost_key(host), std::nullopt}},
                 accepted_answer());
 }

@@ -51,7 +51,7 @@ class ChangeTest : public test::RouterTest {
   }
 };
 
-TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
+TEST_F(ChangeTest, AnImageChangeRemovesNoDisk) {
   const auto with = [](const std::string& image) {
     Declarations request = plain("shop", "10.0.0.11");
     for (auto& [role, slots] : request.resources.at(0).slots) {
@@ -62,7 +62,7 @@ TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
   for (const char* image : {"a", "b"}) apply(with(image));
   const api::ChangeRow row = plan(with("c")).changes().at(0);
   EXPECT_FALSE(row.removes_disks());
-  EXPECT_NE(row.effects().at(0).find("(the old disks are retained), one at a time: cluster-app-1"),
+  EXPECT_NE(row.effects().at(0).find("(the old disks are retained), one at a time: shop-app-1"),
             std::string::npos);
 }
 
@@ -81,9 +81,9 @@ TEST_F(ChangeTest, PlanAndApplyReportTheSameChanges) {
   EXPECT_EQ(
       test::texts(row.details()),
       (std::vector<std::string>{"app: 1 address -> 2, new: 10.0.0.12", "vm_mem: 1 GiB -> 2 GiB"}));
-  EXPECT_EQ(test::texts(row.effects()),
-            std::vector<std::string>{
-                "VMs to restart on their current disks, one at a time: cluster-app-1"});
+  EXPECT_EQ(
+      test::texts(row.effects()),
+      std::vector<std::string>{"VMs to restart on their current disks, one at a time: shop-app-1"});
   EXPECT_EQ(test::texts(view<api::ApplyAnswer>(apply(request)).changes().at(0).details()),
             test::texts(row.details()));
 }
@@ -203,7 +203,7 @@ TEST_F(ChangeTest, DropsHistoryWhenTheCatalogIsFull) {
 }
 
 // A database must not restart on an empty disk without the administrator's consent.
-TEST_F(ChangeTest, ANewImageForAStatefulRoleRequiresNewDisks) {
+TEST_F(ChangeTest, AStatefulImageChangeRequiresNewDisks) {
   const std::map<std::string, std::string> files = {
       {"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}};
   Declarations request = plain("shop", "10.0.0.11");

@@ -104,7 +104,7 @@ TEST_F(EventStreamTest, SendsNoEventTwice) {
 }
 
 // Another leader has its own sequence numbers, which may be lower.
-TEST_F(EventStreamTest, RestartsTheSequenceForANewLeader) {
+TEST_F(EventStreamTest, RestartsTheSequenceAfterAnElection) {
   events_.push_back(test::make<EventRow>(2, "t", "node1", "host", "node3", "node3 is online"));
   watch(received_);
   executor_.run_for(1s);

@@ -124,7 +124,7 @@ TEST_F(RouterTest, SendsTheNewestHeartbeatWithARequest) {
   EXPECT_FALSE(ask("POST", "/v1/resources/shop/stop", "", 100ms));
   ASSERT_EQ(forwards().size(), 1U);
   EXPECT_EQ(forwards()[0].term, (Term{9, HostId{2}}));
-  EXPECT_EQ(forwards()[0].heard, Time(77s));
+  EXPECT_EQ(forwards()[0].heartbeat_at, Time(77s));
   EXPECT_EQ(forwards()[0].valid, Duration(3500ms));
 }
 
@@ -175,7 +175,7 @@ TEST_F(RouterTest, DoesNotForwardAgainToTheNextLeader) {
 }
 
 // The sender retries a request that was refused as late, until its own timeout.
-TEST_F(RouterTest, RetriesALateChangeWithANewId) {
+TEST_F(RouterTest, RetriesALateChangeWithAnotherId) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;

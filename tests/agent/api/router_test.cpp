@@ -300,9 +300,9 @@ TEST_F(RouterTest, RecordsAllInstancesOfAStoppedHost) {
   EXPECT_EQ(written_[0][0].key, election::stopped_key(HostId{2}));
   EXPECT_EQ(written_[0][0].value, "run");
   std::string error;
-  const auto held = decode_stopped_host(*written_[0][1].value, error);
-  ASSERT_TRUE(held) << error;
-  EXPECT_EQ(held->instances.size(), 3U);
+  const auto recorded = decode_stopped_host(*written_[0][1].value, error);
+  ASSERT_TRUE(recorded) << error;
+  EXPECT_EQ(recorded->instances.size(), 3U);
   EXPECT_EQ(written_[0][2].key, election::lost_key(HostId{2}));
   EXPECT_FALSE(written_[0][2].value) << "the fencing record must be deleted";
 }
@@ -415,9 +415,9 @@ TEST_F(RouterTest, ConfirmsOnlyHostsThatAreNotOnline) {
         ask("POST", "/v1/confirm-lost", test::json<api::ConfirmRequest>(names, dry_run));
     return answer.value_or(api::ApiResponse{0, ""});
   };
-  const auto alive = confirm({"node2", "node1"}, false);
-  EXPECT_EQ(alive.status, 409);
-  EXPECT_NE(alive.body.find("node1 is online"), std::string::npos) << alive.body;
+  const auto online = confirm({"node2", "node1"}, false);
+  EXPECT_EQ(online.status, 409);
+  EXPECT_NE(online.body.find("node1 is online"), std::string::npos) << online.body;
   const auto unknown = confirm({"node22"}, false);
   EXPECT_EQ(unknown.status, 409);
   EXPECT_NE(unknown.body.find("did you mean 'node2'?"), std::string::npos) << unknown.body;
@@ -467,11 +467,11 @@ TEST_F(RouterTest, ReportsTheOutcomeOfRecordingAStop) {
   std::optional<api::Router::Hold> outcome;
   const auto hold = [&](WriteOutcome stored) {
     done_ = stored;
-    router_.hold_self([&](api::Router::Hold held) { outcome = held; });
+    router_.hold_self([&](api::Router::Hold recorded) { outcome = recorded; });
     executor_.run_for(1s);
     return outcome;
   };
-  EXPECT_EQ(hold(WriteOutcome::committed), api::Router::Hold::held);
+  EXPECT_EQ(hold(WriteOutcome::committed), api::Router::Hold::recorded);
   EXPECT_EQ(hold(WriteOutcome::unknown), api::Router::Hold::unknown);
   EXPECT_EQ(hold(WriteOutcome::refused), api::Router::Hold::refused);
 }

@@ -67,8 +67,8 @@ TEST(Codec, stored_records_survive_a_round_trip) {
 
   const TypeFiles files = {{"type.yaml", "roles: []\n"}, {"start.sh", std::string("\0\xff", 2)}};
   EXPECT_EQ(decode_type_files(encode_type_files(files), error), files);
-  const StoppedHostRecord held{{InstanceName{"a"}, InstanceName{"b"}}};
-  EXPECT_EQ(decode_stopped_host(encode_stopped_host(held), error), held);
+  const StoppedHostRecord stopped{{InstanceName{"a"}, InstanceName{"b"}}};
+  EXPECT_EQ(decode_stopped_host(encode_stopped_host(stopped), error), stopped);
   EXPECT_EQ(decode_stopped_host(encode_stopped_host({}), error), StoppedHostRecord{});
   CircuitBreaker breaker;
   fields::Filler().fill(breaker);
