@@ -13,7 +13,7 @@ constexpr Duration install_timeout = std::chrono::minutes(10);
 
 // Health checks get the same inputs as `start`. If those have changed, `start` runs next.
 std::string health_check_reason(const Subject& s) {
-  if (s.vm->checks_digest.empty()) return "none are set yet";
+  if (s.vm->checks_digest.empty()) return "no health checks are set up yet";
   bool started = true;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
     const std::string& before = role_of(*s.vm, s.instance.roles[i]).configured_digest;
