@@ -47,6 +47,12 @@ bool has_vms(const std::vector<Instance>& vms, const RoleName& role) {
   });
 }
 
+// True for the words with which other tools turn anti-affinity on or off.
+bool is_switch_word(std::string_view word) {
+  constexpr std::string_view words[] = {"yes", "no", "on", "off", "hard", "soft", "strict"};
+  return std::ranges::count(words, word) > 0;
+}
+
 }  // namespace
 
 bool is_rule_field(std::string_view name) {
@@ -73,8 +79,8 @@ void read_rule(const manifests::Entry& entry, const RoleName& role, const std::s
     } else if (std::ranges::count(keywords, *text) > 0) {
       if (is_list) reject("a list has only names (the role's own name means required)");
       rules.one_per_host = *text == "required";
-    } else if (!is_list && manifests::nearest(*text, keywords)) {
-      // A misspelled keyword must not pass as a name, or the rule would have no effect.
+    } else if (!is_list && (manifests::nearest(*text, keywords) || is_switch_word(*text))) {
+      // A wrong keyword must not pass as a name, or the rule would have no effect.
       reject("must be required or preferred (write a similar name as a list)");
     } else {
       rules.anti_affinity.insert(*text);

@@ -28,3 +28,8 @@ web:
     database: {ip: 10.0.4.1, image: a, affinity: server}
     server: {ip: 10.0.4.2, image: a, affinity: database}
     balancer: {ip: 10.0.4.3, image: a}
+  switch:
+    ensure: running
+    database: {ip: 10.0.9.1, image: a}
+    server: {ip: 10.0.9.2, image: a, anti_affinity: yes}
+    balancer: {ip: 10.0.9.3, image: a}
