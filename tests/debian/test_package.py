@@ -73,7 +73,7 @@ def test_a_purge_asks_whether_to_remove_the_state(system):
     used(system)
     output = system.run("env", "DEBIAN_FRONTEND=teletype", "dpkg", "--purge", "cierzo",
                         text="yes\n")
-    assert "and the disks of its VMs?" in output
+    assert "images and VM disks?" in output
     assert not (system.root / "var/lib/cierzo").exists()
 
 

@@ -125,11 +125,11 @@ def test_a_host_without_libvirtd_is_reported_and_used_when_it_returns(lacking):
 
 def test_all_manifest_errors_are_reported_with_their_positions(lacking):
     before = qemu_pids()
-    directory = lacking.directory / "mistakes"
+    directory = lacking.directory / "invalid"
     directory.mkdir()
     wrong_template = directory / "wrong.xml"
     wrong_template.write_text("<domain><name>no end", encoding="utf-8")
-    one = write(lacking, "mistakes/one.yaml", f"""\
+    one = write(lacking, "invalid/one.yaml", f"""\
 bare:
   twice:
     ensure: running

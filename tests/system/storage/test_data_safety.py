@@ -9,7 +9,6 @@ import http.client
 import json
 import re
 import shutil
-import textwrap
 import threading
 import time
 import urllib.request
@@ -115,9 +114,9 @@ class TestReadmeWebSite:
     def web_site(self, cluster):
         """Applies the manifest exactly as the README prints it."""
         readme = (REPOSITORY / "README.md").read_text(encoding="utf-8")
-        block = re.search(r"^    web:\n(?:      .*\n)+", readme, re.MULTILINE)
-        assert block, "README.md has no indented web manifest"
-        samples.apply(cluster, cluster.leader(), textwrap.dedent(block[0]), seconds=WEB_SECONDS)
+        block = re.search(r"^web:\n(?:  .*\n)+", readme, re.MULTILINE)
+        assert block, "README.md has no web manifest"
+        samples.apply(cluster, cluster.leader(), block[0], seconds=WEB_SECONDS)
         yield
         agentctl(cluster, "delete", "--yes", "--no-wait", "myweb")
 
