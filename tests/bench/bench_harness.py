@@ -199,8 +199,8 @@ class Sections:
         process.
         """
         if self._current not in self.result:
-            self._record_problem(self._current, f"the time limit of {self._options.minutes:g} min "
-                                                "was reached")
+            self._record_problem(self._current,
+                                 f"the time limit of {self._options.minutes:g} min was reached")
         log(f"   {self._current}: timed out")
         self.__exit__()
         os._exit(int(self.failed))

@@ -131,8 +131,8 @@ class Scenarios:
         for number in (1, 2):
             queue.send_job(f"first{number}", f"queue-compute-{number}", waits=False)
         for number in (1, 2):
-            queue.wait(lambda: queue.done(f"first{number}", number), f"the job on node {number} "
-                                                                     "has finished")
+            queue.wait(lambda: queue.done(f"first{number}", number),
+                       f"the job on node {number} has finished")
 
     def test_killed_daemons_are_restarted_and_jobs_keep_running(self, queue):
         for role, daemon in queue.daemons:

@@ -65,9 +65,8 @@ class Booted:
                 ["sh", "-c", GROUP, "boot", str(self._directory), name, BOOT],
                 stdin=subprocess.DEVNULL,
                 stdout=console, stderr=console, preexec_fn=enclosure.die_with_parent)
-        wait_until(lambda: self.shell("systemctl is-system-running")[1] in ("running",
-                                                                            "degraded"), 120,
-                   f"{name} has booted", logs=(self._directory / "console").read_text, poll=0.5)
+        wait_until(lambda: self.shell("systemctl is-system-running")[1] in ("running", "degraded"),
+                   120, f"{name} has booted", logs=(self._directory / "console").read_text, poll=0.5)
 
     def close(self):
         """Kills the system, and removes its cgroups."""

@@ -17,9 +17,9 @@ def main():
     parser = argparse.ArgumentParser(prog="tests/run chaos", description="Real agents, guards, "
                                      "libvirtds and QEMU under random faults.")
     parser.add_argument("--faults", type=int, default=8, help="number of faults (default: 8)")
-    parser.add_argument("--seed", type=int, default=1, help="first seed; every 40 faults use a "
-                                                            "new cluster and the next seed "
-                                                            "(default: 1)")
+    parser.add_argument("--seed", type=int, default=1,
+                        help="first seed; every 40 faults use a new cluster and the "
+                        "next seed (default: 1)")
     parser.add_argument("--kinds", help="comma-separated kinds of faults (default: all): "
                         + ", ".join(schedule.KINDS))
     parser.add_argument("--programs", type=pathlib.Path, default=BUILD / "bin", metavar="DIRECTORY",

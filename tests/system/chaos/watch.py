@@ -103,8 +103,8 @@ class Poller:
                 names.setdefault(name, []).append((pid, started))
         for name, vm_processes in names.items():
             # The first process may have been stopped before the second was read, so check again.
-            if len(vm_processes) > 1 and all(runs_now(pid, started) for pid,
-                                             started in vm_processes):
+            if len(vm_processes) > 1 and all(runs_now(pid, started)
+                                             for pid, started in vm_processes):
                 self._emit(now, "duplicate", name=name, pids=[pid for pid, _ in vm_processes])
 
 

@@ -136,7 +136,8 @@ def test_a_returning_host_clears_its_confirmation(cluster):
         cluster.wait_until(lambda: host_row(cluster, "node4")["state"] == "online", 30,
                            "node4 is online")
         assert host_row(cluster, "node4")["fencing_status"] == "none"
-        assert any("node4" in text and "fencing record is deleted" in text for text in events(cluster, "host"))
+        assert any("node4" in text and "fencing record is deleted" in text
+                   for text in events(cluster, "host"))
         for name in ("own", "iso", "common"):
             wait_for_state(cluster, name, "running")
         assert qemu_pids() == elsewhere and watch.duplicates == []
@@ -179,7 +180,8 @@ def test_mass_failure_protection_blocks_failover_until_the_hosts_are_confirmed_l
         cluster.wait_until(lambda: gone <= set(qemu_pids()), 30, "the VMs fail over")
         assert cluster.status()["mass_failure"] == ""
         assert watch.duplicates == []
-    assert any(text.startswith("mass-failure protection has ended") for text in events(cluster, "mass-failure"))
+    assert any(text.startswith("mass-failure protection has ended")
+               for text in events(cluster, "mass-failure"))
     assert cluster.controller.asked("node3") == [], \
         "no host may be fenced during mass-failure protection"
 

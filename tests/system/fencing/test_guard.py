@@ -78,8 +78,8 @@ def wait_resumed(cluster, pid):
     assert runs(pid), "the VM was paused again"
 
 
-def test_an_isolated_host_pauses_its_vms_and_resumes_those_that_did_not_fail_over(running, victim,
-                                                                                  pids):
+def test_an_isolated_host_pauses_its_vms_and_resumes_those_that_did_not_fail_over(
+        running, victim, pids):
     guest = ManagedVm(victim, "stay-node-1")
     running.wait_until(guest.answers, BOOT_SECONDS, "the guest agent answers")
     incarnation = instances(running, "stay")["stay-node-1"]["incarnation"]

@@ -95,8 +95,8 @@ def test_an_isolated_host_kills_only_the_vm_with_a_shared_disk(
     assert qemu_pids_on(victim)["island-node-1"] == pids["island-node-1"]
 
 
-def test_a_host_without_a_guard_gets_no_new_vms_and_its_agent_pauses_the_others(running, victim,
-                                                                                pids):
+def test_a_host_without_a_guard_gets_no_new_vms_and_its_agent_pauses_the_others(
+        running, victim, pids):
     """Simulates `systemctl stop cierzo-guard` on a healthy host."""
     victim.stop("guard", signal.SIGTERM)
     assert all(lives(pid) for pid in pids.values()), "a stopping guard may kill only paused VMs"
@@ -108,8 +108,8 @@ def test_a_host_without_a_guard_gets_no_new_vms_and_its_agent_pauses_the_others(
     file = write(running, "new.yaml", manifest("bare", "new", {"node": "10.77.21.9"},
                                                pool=[victim.name]))
     running.agentctl(running.leader(), "--types", TYPES, "apply", "--no-wait", file)
-    running.wait_until(lambda: "cannot self-fence" in instances(running,
-                                                             "new")["new-node-1"]["reason"],
+    running.wait_until(
+        lambda: "cannot self-fence" in instances(running, "new")["new-node-1"]["reason"],
                        TIMEOUT, "status explains why the new VM is not placed")
     # The host lease expires, and the agent pauses the VMs in place of the guard.
     for name in ("stay-node-1", "common-box-1"):

@@ -202,7 +202,8 @@ def test_a_megabyte_of_script_output_is_reduced_to_one_line(cluster):
 
 
 def test_a_hanging_health_check_counts_as_failed(cluster):
-    cluster.wait_for_row("stuck", {"health": "failing", "reason": r"check of stuck failed 2 times: killed.*asks the till"})
+    cluster.wait_for_row("stuck", {"health": "failing",
+                                   "reason": r"check of stuck failed 2 times: killed.*asks the till"})
 
 
 def test_a_flapping_health_check_is_reported_and_restarts_nothing(cluster):

@@ -42,8 +42,8 @@ def test_exec_passes_arguments_streams_and_exit_code(cluster, elsewhere):
     assert ran(cluster, elsewhere, NAME, "--", "sh", "-c", 'echo "$1"; echo oops >&2; exit 7',
                "sh", "it's  one") == \
         (7, "it's  one\n", "oops\n")
-    assert ran(cluster, elsewhere, "--stdin", NAME, "--", "cat", given="typed\n") == (0,
-                                                                                      "typed\n", "")
+    assert ran(cluster, elsewhere, "--stdin", NAME, "--", "cat", given="typed\n") == \
+        (0, "typed\n", "")
     code, output, errors = ran(cluster, elsewhere, "--timeout", "2s", NAME, "--", "sh", "-c",
                                "echo begun; sleep 60")
     assert (code, output) == (124, "begun\n"), errors

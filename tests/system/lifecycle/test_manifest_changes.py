@@ -66,8 +66,8 @@ def test_a_changed_attribute_reruns_the_scripts_and_restarts_no_vm(running):
     assert qemu_pids() == before
     for name in NODES:
         role = name.split("-")[1]
-        assert script_log(running, name) == [f"start {role} one", "serves", f"start {role} two",
-                                             "serves"]
+        assert script_log(running, name) == \
+            [f"start {role} one", "serves", f"start {role} two", "serves"]
 
 
 def test_a_changed_pool_moves_no_running_vm(running):

@@ -123,9 +123,8 @@ def test_a_node_joins_again_after_a_scale_out(cluster):
 
 def test_scale_in_removes_the_least_loaded_node_first(cluster):
     assert inside(cluster, "farm-node-2").shell("echo 5 >/data/load")[0] == 0
-    cluster.wait_until(lambda: [row(cluster, name)["load"] for name in NODES] == ["node=0",
-                                                                                  "node=5"], 30,
-                       "both nodes report their load")
+    cluster.wait_until(lambda: [row(cluster, name)["load"] for name in NODES] == ["node=0", "node=5"],
+                       30, "both nodes report their load")
     cluster.agentctl(cluster.host(1), "scale", "farm", "node=1", "--no-wait")
     cluster.wait_until(lambda: "farm-node-1" not in domains(cluster), 90,
                        "the idle node has stopped")

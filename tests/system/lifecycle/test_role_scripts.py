@@ -116,7 +116,8 @@ def test_repeated_start_failures_open_a_circuit_breaker_that_survives_a_restart(
 
     def late():
         tries = read(failing, "/data/tries")
-        return float(read(failing, "/proc/uptime")[0].split()[0]) > float(tries[-1]) + 1.5 * PAUSE and len(tries)
+        uptime = float(read(failing, "/proc/uptime")[0].split()[0])
+        return uptime > float(tries[-1]) + 1.5 * PAUSE and len(tries)
     assert cluster.wait_until(late, 60, "the time for a third attempt has passed") == TRIES
     cluster.wait_until(breaker_row, 30, "status still reports the open circuit breaker")
 

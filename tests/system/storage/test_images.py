@@ -57,5 +57,5 @@ def test_an_image_is_copied_to_the_host_that_needs_it_and_boots_there(cluster):
     assert not list(there.glob(".*")), "temporary files were left behind"
     cluster.wait_until(lambda: {row["sha256"] for row in rows(cluster).values()} == {digest}, 60,
                        "both hosts report the image's digest")
-    assert {host: row["reason"] for host, row in rows(cluster).items()} == {"node1": "",
-                                                                            "node2": ""}
+    assert {host: row["reason"] for host, row in rows(cluster).items()} == \
+        {"node1": "", "node2": ""}

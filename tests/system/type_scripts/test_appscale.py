@@ -1,4 +1,4 @@
-"""The appscale type's scripts, with fakes of AppScale's tools of 2012 and of its last release.
+"""The appscale type's scripts, with fakes of AppScale's tools of 2012 and 2020.
 
 The scripts run directly in the enclosure, with a tmpfs on /root. The VMs are loopback addresses, on
 which a server acknowledges every command of the tools.
@@ -146,7 +146,7 @@ LAYOUTS = {
 
 
 @pytest.mark.parametrize("name", LAYOUTS)
-def test_the_tools_of_2012_accept_the_generated_layout(master, name):
+def test_the_2012_tools_accept_the_generated_layout(master, name):
     master.install(["appscale-run-instances", "appscale-terminate-instances"])
     roles, ips, _ = LAYOUTS[name]
     roles = {**roles, "load_balancer": A}  # These tools have no separate balancer.
@@ -160,7 +160,7 @@ def test_the_tools_of_2012_accept_the_generated_layout(master, name):
     assert master.script("controller-stop", **roles) == (0, ""), "a second stop must succeed"
 
 
-def test_the_tools_of_2012_terminate_a_running_platform_before_a_start(master):
+def test_the_2012_tools_terminate_a_running_platform_before_a_start(master):
     """The terminate tool is missing here, so the failure shows that it was called."""
     master.install(["appscale-run-instances"])
     assert master.script("controller-start", **THESIS) == (0, "")
@@ -172,7 +172,7 @@ def test_the_tools_of_2012_terminate_a_running_platform_before_a_start(master):
 
 
 @pytest.mark.parametrize("name", LAYOUTS)
-def test_the_last_tools_accept_the_generated_layout(master, name):
+def test_the_2020_tools_accept_the_generated_layout(master, name):
     master.install(["appscale", "appscale-run-instances"])
     roles, _, layout = LAYOUTS[name]
     assert master.script("controller-start", **roles) == (0, "")
@@ -216,7 +216,7 @@ def test_a_stale_locations_file_after_a_power_cut_is_ignored(master, tools, file
     assert not noted.exists() or noted.read_text(encoding="utf-8") != "stale"
 
 
-def test_the_last_tools_terminate_a_running_platform_before_a_start(master):
+def test_the_2020_tools_terminate_a_running_platform_before_a_start(master):
     master.install(["appscale"])
     assert master.script("controller-start", **THESIS) == (0, "")
     with ports_open(CONTROLLER):
@@ -243,7 +243,7 @@ def test_immutable_settings_cannot_change_while_the_platform_runs(master, tools,
 
 
 @pytest.mark.parametrize("role", ["search", "search2", "load_balancer"])
-def test_a_vm_with_only_a_newer_role_requires_the_last_tools(master, role):
+def test_a_vm_with_only_a_newer_role_requires_the_2020_tools(master, role):
     roles = {"master": A, "compute": B, "database": C, "zookeeper": A, "load_balancer": A}
     roles[role] = f"{D} {roles.get(role, '')}".strip()
     master.install(["appscale"])

@@ -111,8 +111,8 @@ def test_the_head_keeps_a_surplus_node_until_it_leaves(slurm):
     CONF.unlink()  # Simulates a reboot that keeps only the state directory.
     assert slurm.run("start", "head", **ONE) == (0, "", ["slurmctld"])
     assert configured() == ["1", "2"]
-    assert slurm.run("start", "head", CIERZO_MEMBER_NAME="q-compute-2", **ONE) == (0, "",
-                                                                                   ["slurmctld"])
+    assert slurm.run("start", "head", CIERZO_MEMBER_NAME="q-compute-2", **ONE) == \
+        (0, "", ["slurmctld"])
     assert configured() == ["1"]
     assert slurm.run("start", "head", CIERZO_MEMBER_NAME="q-compute-2", **ONE) == (0, "", [])
     assert slurm.run("start", "head") == (0, "", ["slurmctld"])

@@ -175,8 +175,8 @@ def test_the_balancer_skips_a_dead_server_and_drops_a_removed_one(cluster, guest
 
 
 @pytest.mark.parametrize("seconds, restarted", [(4, False), (1000, True)])
-def test_the_balancer_start_returns_only_when_the_new_servers_are_in_effect(guests, seconds,
-                                                                            restarted):
+def test_the_balancer_start_returns_only_when_the_new_servers_are_in_effect(
+        guests, seconds, restarted):
     """A removed server is stopped next. Here nginx's master is slow or hung while its workers
     serve.
     """
