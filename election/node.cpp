@@ -91,8 +91,8 @@ void Node::State::step(Time now, HostId from, const Message& message) {
     const auto released = released_terms.find(from);
     // Ignore all later messages of a released term. (rule 8)
     if (released != released_terms.end() && term->counter <= released->second) return;
-    // Do not adopt a recovered cluster's terms; the former cluster's must stay below them. (rule
-    // 22)
+    // Do not adopt a recovered cluster's terms; the former cluster's must stay below them.
+    // (rule 22)
     if (message.cluster == record.cluster || record.cluster.empty() || message.cluster.empty())
       observe_term(*term);
   }
@@ -206,16 +206,16 @@ void Node::State::change_catalog(const CatalogDelta& delta) {
   }
 }
 
-// Describes the present voters, or the former ones if a change of voters lacks their quorum. (rule
-// 21)
+// Describes the present voters, or the former ones if a change of voters lacks their quorum.
+// (rule 21)
 QuorumStatus Node::State::quorum_status(Time now) const {
   const auto among = [&](const std::vector<HostId>& voters) {
     QuorumStatus quorum_status;
     quorum_status.needed = quorum_of(voters.size());
     quorum_status.voters = voters.size();
     for (const HostId id : voters) {
-      const auto heard = last_seen.find(id);
-      const bool recent = heard != last_seen.end() && now < heard->second + 2 * timing.leader_lease;
+      const auto seen = last_seen.find(id);
+      const bool recent = seen != last_seen.end() && now < seen->second + 2 * timing.leader_lease;
       if (id == config.self || recent)
         ++quorum_status.reachable;
       else
@@ -279,9 +279,8 @@ Output Node::recover(Time now, const Recovery& recovery) {
 }
 
 bool Node::is_rival(HostId host, Time now) const {
-  const auto heard = state_->rivals_seen.find(host);
-  return heard != state_->rivals_seen.end() &&
-         now < heard->second + 2 * state_->timing.leader_lease;
+  const auto seen = state_->rivals_seen.find(host);
+  return seen != state_->rivals_seen.end() && now < seen->second + 2 * state_->timing.leader_lease;
 }
 
 Output Node::release(Time now) {

@@ -40,8 +40,8 @@
 
 namespace cierzo::election {
 
-using WriteId =
-    Id<struct WriteTag, std::uint64_t>;  // The caller's ID for a write, unique per Node.
+// The caller's ID for a write, unique per Node.
+using WriteId = Id<struct WriteTag, std::uint64_t>;
 
 struct Config {
   HostId self;
@@ -75,30 +75,43 @@ struct QuorumStatus {
 std::string to_string(const QuorumStatus& quorum_status, const Members& members);
 
 // Facts are the state changes that a Node reports, in the order in which they happened.
+
+// The term's owner leads, as far as this host knows.
 struct LeaderChanged {
   std::optional<Term> leader;
-};  // The term's owner leads, as far as this host knows.
+};
+
+// This host leads, but has not recovered the catalog yet.
 struct LeaderLeaseBegan {
   Term term;
-};  // This host leads, but has not recovered the catalog yet.
+};
+
+// The catalog is recovered, so the leader may act. (rule 5)
 struct LeadershipReady {
   Term term;
-};  // The catalog is recovered, so the leader may act. (rule 5)
+};
+
 struct LeaderLeaseEnded {
   Term term;
 };
+
+// Leader only.
 struct CatalogCommitted {
   Stamp stamp;
   std::vector<std::string> keys;
   bool whole = false;
-};  // Leader only.
+};
+
 struct WriteCommitted {
   WriteId write;
   Stamp stamp;
 };
+
+// The leader lease ended during the write, which may or may not be stored. (rule 10)
 struct WriteUnknown {
   WriteId write;
-};  // The leader lease ended during the write, which may or may not be stored. (rule 10)
+};
+
 enum class RefusalReason {
   not_leader,
   recovering,
@@ -108,11 +121,14 @@ enum class RefusalReason {
   voter_unreachable,  // The future voter does not answer or cannot be admitted.
   no_quorum,          // Too few of the required voters answer.
 };
+
+// Nothing was stored.
 struct WriteRefused {
   WriteId write;
   RefusalReason reason;
   QuorumStatus quorum_status;
-};  // Nothing was stored.
+};
+
 struct HostOnline {
   HostId host;
   std::string boot;
@@ -128,30 +144,41 @@ struct HostStopped {
 struct HostLost {
   HostId host;
 };
+
+// The digest or the host's lease epoch changed, or this is the first digest of the term.
 struct InventoryDigest {
   HostId host;
   std::string digest;
-};  // The digest or the host's lease epoch changed, or this is the first digest of the term.
+};
+
+// Node::members() changed, so the transport needs the new peers.
 struct MembersChanged {
   Members members;
-};  // Node::members() changed, so the transport needs the new peers.
+};
+
+// This host founded the cluster. (rule 22)
 struct ClusterFounded {
   std::string cluster;
-};  // This host founded the cluster. (rule 22)
+};
+
+// This host was admitted and now has state. (rule 22)
 struct StateJoined {
   std::string cluster;
   Stamp catalog;
-};  // This host was admitted and now has state. (rule 22)
+};
+
+// This host has moved to a recovered cluster. (rule 22)
 struct ClusterRecovered {
   std::string former, cluster;
   bool here = false;  // True if this host ran the recovery, false if it joined.
-};                    // This host has moved to a recovered cluster. (rule 22)
+};
+
+// `by` leads a cluster that was recovered from this live one. Reported once. (rule 22)
 struct RivalCluster {
   HostId by;
   std::string cluster;
-  // `by` leads a cluster that was recovered from this one while it was alive. Reported once. (rule
-  // 22)
 };
+
 using Fact = std::variant<LeaderChanged, LeaderLeaseBegan, LeadershipReady, LeaderLeaseEnded,
                           CatalogCommitted, WriteCommitted, WriteUnknown, WriteRefused, HostOnline,
                           HostUnreachable, HostStopped, HostLost, InventoryDigest, MembersChanged,
@@ -257,9 +284,8 @@ class Node {
   const Timing& timing() const;
 
   // ---- This host's lease
-  bool host_lease_valid(
-      // True if the lease of the highest term is valid. Call it with a fresh clock. (rules 12, 17)
-      Time now) const;
+  // True if the lease of the highest term is valid. Call it with a fresh clock. (rules 12, 17)
+  bool host_lease_valid(Time now) const;
   Term host_lease_term() const;               // The highest term of a received heartbeat. (rule 12)
   std::uint64_t lease_epoch(Time now) const;  // 0 without a valid lease. (rule 17)
   Time deadline() const;  // When the guard must pause this host's VMs. (rules 12, 13)

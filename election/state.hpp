@@ -138,7 +138,7 @@ struct Node::State {
   // reconfiguration.cpp
   void load_members();
   void update_members_from_catalog();
-  [[nodiscard]] bool learn_members(const Configuration& heard);
+  [[nodiscard]] bool learn_members(const Configuration& received);
   void use_members(Stamp as_of, Members in_force);
   void apply_members_to_leadership(const Members& former);
   Configuration configuration(const Stamp& peer_version) const;
@@ -251,8 +251,8 @@ struct Node::State {
   Timing timing;
 
   std::uint64_t seen_counter = 0;  // The highest term counter in any message.
-  std::map<HostId, std::uint64_t>
-      released_terms;  // By owner: the highest released term counter. (rule 8)
+  // By owner: the highest released term counter. (rule 8)
+  std::map<HostId, std::uint64_t> released_terms;
   std::map<HostId, Time> last_seen;
   ElectionTimeouts timeouts;
   LeaseGrant grant;

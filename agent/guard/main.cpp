@@ -29,10 +29,10 @@ constexpr const char* usage =
     "  -- AGENT ARGUMENT...  Command that restarts a dead or hung agent, for hosts\n"
     "                        without systemd\n";
 
-volatile std::sig_atomic_t stop_wanted = 0;
+volatile std::sig_atomic_t stop_requested = 0;
 
 // Keeps the guard punctual on a host that is short of memory or CPU. Failures are only logged.
-void claim_resources(const cierzo::guard::StderrLog& logger) {
+void request_privileges(const cierzo::guard::StderrLog& logger) {
   if (mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
     logger.write_line("cannot lock memory: ", std::strerror(errno),
                       "; grant CAP_IPC_LOCK or set LimitMEMLOCK=infinity");
@@ -80,7 +80,7 @@ int main(int count, char** words) {
     config.shared_memory = words[++i];
   }
   struct sigaction action {};
-  action.sa_handler = [](int) { stop_wanted = 1; };
+  action.sa_handler = [](int) { stop_requested = 1; };
   sigaction(SIGTERM, &action, nullptr);
   sigaction(SIGINT, &action, nullptr);
   std::signal(SIGPIPE, SIG_IGN);
@@ -88,9 +88,9 @@ int main(int count, char** words) {
   const cierzo::guard::StderrLog logger;
   try {
     cierzo::guard::Enforcer enforcer(std::move(config));
-    claim_resources(logger);
+    request_privileges(logger);
     logger.write_line("version " CIERZO_VERSION " is guarding this host's VMs");
-    while (stop_wanted == 0) enforcer.run_once();
+    while (stop_requested == 0) enforcer.run_once();
     enforcer.end();
   } catch (const std::exception& error) {
     logger.write_line(error.what());

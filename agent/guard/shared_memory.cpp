@@ -21,7 +21,7 @@ namespace {
 
 constexpr std::array<char, 8> layout_magic = {'c', 'i', 'e', 'r', 'z', 'o', 'G', '\n'};
 
-std::string reason() { return std::strerror(errno); }
+std::string errno_text() { return std::strerror(errno); }
 
 [[noreturn]] void refuse(const std::string& path, const std::string& why) {
   throw std::runtime_error("the guard's shared memory " + path + " " + why);
@@ -39,7 +39,7 @@ void* map_file(int fd) {
 }
 
 struct Verdict {
-  enum class Is { ours, of_another_version, of_another_boot, invalid } is;
+  enum class Is { ours, other_version, other_boot, invalid } is;
   std::string why;  // The reason, unless the file is ours.
 };
 
@@ -47,7 +47,7 @@ struct Verdict {
 Verdict inspect_file(int fd, const std::string& boot, std::uint32_t version) {
   using Is = Verdict::Is;
   struct stat file {};
-  if (fstat(fd, &file) != 0) return {Is::invalid, "cannot be read: " + reason()};
+  if (fstat(fd, &file) != 0) return {Is::invalid, "cannot be read: " + errno_text()};
   SharedMemory header;
   constexpr auto length = offsetof(SharedMemory, guard_beat);
   static_assert(length < 128);
@@ -67,9 +67,9 @@ Verdict inspect_file(int fd, const std::string& boot, std::uint32_t version) {
   }
   const std::size_t size = strnlen(header.boot.data(), header.boot.size());
   if (boot != std::string(header.boot.data(), size)) {
-    return {Is::of_another_boot, "is from an earlier boot"};
+    return {Is::other_boot, "is from an earlier boot"};
   }
-  if (header.version != version) return {Is::of_another_version, versions};
+  if (header.version != version) return {Is::other_version, versions};
   if (header.size != sizeof(SharedMemory))
     return {Is::invalid, "is corrupt: it has the wrong size"};
   return {Is::ours, {}};
@@ -120,7 +120,7 @@ class CreationLock {
     const std::size_t name = path.rfind('/');
     const std::string directory = name == std::string::npos ? "." : path.substr(0, name + 1);
     fd_ = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd_ < 0) refuse(path, "cannot be created: " + directory + ": " + reason());
+    if (fd_ < 0) refuse(path, "cannot be created: " + directory + ": " + errno_text());
     if (flock(fd_, LOCK_EX | LOCK_NB) == 0) return;
     ::close(fd_);
     refuse(path, "is being created by another guard");
@@ -154,7 +154,7 @@ void MappedMemory::close() {
 std::string MappedMemory::map(int fd) {
   close();
   void* const memory = map_file(fd);
-  if (memory == nullptr) return "cannot be mapped: " + reason();
+  if (memory == nullptr) return "cannot be mapped: " + errno_text();
   shm_ = static_cast<SharedMemory*>(memory);
   fd_ = fd;
   return {};
@@ -165,7 +165,7 @@ std::string MappedMemory::map_other(int fd) {
   struct stat file {};
   const auto size = fstat(fd, &file) == 0 ? static_cast<std::size_t>(file.st_size) : 0;
   void* const other = mmap(nullptr, size, PROT_READ, MAP_SHARED, fd, 0);
-  if (other == MAP_FAILED) return "cannot be mapped: " + reason();
+  if (other == MAP_FAILED) return "cannot be mapped: " + errno_text();
   other_ = static_cast<const SharedMemory*>(other);
   other_size_ = size;
   return {};
@@ -177,10 +177,10 @@ void MappedMemory::make(const std::string& path, const std::string& boot,
   const std::string made = path + ".new";
   unlink(made.c_str());
   const int fd = ::open(made.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0) refuse(path, "cannot be created: " + made + ": " + reason());
+  if (fd < 0) refuse(path, "cannot be created: " + made + ": " + errno_text());
   if (ftruncate(fd, sizeof(SharedMemory)) != 0 || !map(fd).empty())
     refuse(path, "cannot be created");
-  if (flock(fd, LOCK_EX | LOCK_NB) != 0) refuse(path, "cannot be locked: " + reason());
+  if (flock(fd, LOCK_EX | LOCK_NB) != 0) refuse(path, "cannot be locked: " + errno_text());
   shm_->magic = layout_magic;
   shm_->version = version_;
   shm_->size = sizeof(SharedMemory);
@@ -190,14 +190,14 @@ void MappedMemory::make(const std::string& path, const std::string& boot,
   if (other != nullptr) copy_common(*other, *shm_);
   boot.copy(shm_->boot.data(), shm_->boot.size() - 1);
   if (rename(made.c_str(), path.c_str()) != 0)
-    refuse(path, "cannot be moved into place: " + reason());
+    refuse(path, "cannot be moved into place: " + errno_text());
 }
 
 void MappedMemory::create(const std::string& path, const std::string& boot) {
   const CreationLock only_one(path);
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
   if (fd < 0 && errno == ENOENT) return make(path, boot);
-  if (fd < 0) refuse(path, "cannot be opened: " + reason());
+  if (fd < 0) refuse(path, "cannot be opened: " + errno_text());
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
     ::close(fd);
     refuse(path, "is in use by another guard");
@@ -207,10 +207,10 @@ void MappedMemory::create(const std::string& path, const std::string& boot) {
     case Verdict::Is::ours:
       if (const std::string why = map(fd); !why.empty()) refuse(path, why);
       return;
-    case Verdict::Is::of_another_boot:  // None of its processes is alive.
+    case Verdict::Is::other_boot:  // None of its processes is alive.
       ::close(fd);
       return make(path, boot);
-    case Verdict::Is::of_another_version:
+    case Verdict::Is::other_version:
       return take_over(path, boot, fd);
     case Verdict::Is::invalid:
       ::close(fd);
@@ -235,7 +235,8 @@ std::string MappedMemory::open(const std::string& path, const std::string& boot,
   older = {};
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
   if (fd < 0) {
-    const std::string why = errno == ENOENT ? std::string() : " (" + path + ": " + reason() + ")";
+    const std::string why =
+        errno == ENOENT ? std::string() : " (" + path + ": " + errno_text() + ")";
     return "the guard is not running" + why + "; " + start_hint();
   }
   Verdict verdict = inspect_file(fd, boot, version_);
@@ -244,7 +245,7 @@ std::string MappedMemory::open(const std::string& path, const std::string& boot,
     if (verdict.why.empty()) return {};
   }
   std::string next = start_hint();
-  if (verdict.is == Verdict::Is::of_another_version) {
+  if (verdict.is == Verdict::Is::other_version) {
     // Keep the mapping, because it has the running VMs and their deadline.
     if (const std::string why = map_other(fd); !why.empty()) verdict.why = why;
     const bool is_older = other_ != nullptr && other_->version < version_;

@@ -61,8 +61,8 @@ struct SharedMemory {
   std::uint32_t version;
   std::uint32_t size;
   std::array<char, 48> boot;  // The boot ID. Times from another boot mean nothing.
-  std::uint32_t slots_at, slot_size, slot_count,
-      unused;  // The offset, size and number of the slots.
+  // The offset, size and number of the slots.
+  std::uint32_t slots_at, slot_size, slot_count, unused;
 
   // Written by the guard.
   std::atomic<std::int64_t> guard_beat;  // The time of the guard's last pass.

@@ -36,17 +36,17 @@ std::optional<int> ConnectionLimiter::authenticated(int connection, HostId from,
   known->second.host = from;
   known->second.since = now;
   std::size_t count = 0;
-  auto leaves = known;
+  auto victim = known;
   for (auto it = open_.begin(); it != open_.end(); ++it) {
     if (it->second.host != from) continue;
     ++count;
-    const Connection &one = it->second, &worst = leaves->second;
+    const Connection &one = it->second, &worst = victim->second;
     if (one.unread > worst.unread || (one.unread == worst.unread && one.since < worst.since)) {
-      leaves = it;
+      victim = it;
     }
   }
   if (count <= per_host_max) return std::nullopt;
-  return open_.extract(leaves).key();
+  return open_.extract(victim).key();
 }
 
 bool ConnectionLimiter::admits(int connection, std::size_t bytes, Instant now) {

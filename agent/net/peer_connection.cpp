@@ -26,8 +26,8 @@ constexpr int ticks_until_down = 2;
 constexpr std::uint64_t malformed_log_interval = 1000;
 constexpr std::uint64_t malformed_in_a_row_max = 64;
 constexpr std::uint64_t unread_log_interval = 100'000;
-constexpr int bulk_queued_max =
-    4;  // Image chunks are requested one at a time, so more would be duplicates.
+// Image chunks are requested one at a time, so more would be duplicates.
+constexpr int bulk_queued_max = 4;
 constexpr milliseconds tunnel_linger{1000};  // Time for the last data to be sent.
 constexpr milliseconds bulk_idle_timeout{10'000};
 
@@ -185,8 +185,8 @@ void PeerConnection::tick(Instant now) {
   if (link_.up && (ticks_unconnected_ >= ticks_until_down || silent)) {
     set_link_up(false);
     pause_ = pause_min;
-    next_connect_ =
-        silent ? now : now + pause_;  // If disconnected, libzmq is already reconnecting.
+    // If disconnected, libzmq is already reconnecting.
+    next_connect_ = silent ? now : now + pause_;
     next_hello_ = now;
   }
   if (!link_.up && now >= next_connect_) connect(now);

@@ -33,12 +33,13 @@ struct Ends {
   std::string far;
 };
 std::optional<Ends> ends_of(int fd) {
-  const auto look = [fd](auto get, sockaddr_storage& address) {
+  const auto query_address = [fd](auto get, sockaddr_storage& address) {
     socklen_t size = sizeof address;
     return get(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0;
   };
   sockaddr_storage near{}, far{};
-  if (!look(::getsockname, near) || !look(::getpeername, far)) return std::nullopt;
+  if (!query_address(::getsockname, near) || !query_address(::getpeername, far))
+    return std::nullopt;
   char text[INET6_ADDRSTRLEN] = {};
   Ends ends;
   if (near.ss_family == AF_INET && far.ss_family == AF_INET) {
@@ -285,13 +286,13 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   if (!reserved_descriptor_.take()) return drop(connection);
   const auto ends = ends_of(connection);
   if (!ends) return;  // Already closed; the event will follow.
-  const auto leaves = limiter_.accepted(connection, ends->far, instant_now());
-  if (leaves && ++dropped_ % dropped_log_interval == 1) {
+  const auto victim = limiter_.accepted(connection, ends->far, instant_now());
+  if (victim && ++dropped_ % dropped_log_interval == 1) {
     log("warning: too many unauthenticated connections, the latest from " + ends->far +
         ": closed " + std::to_string(dropped_) +
         " so far; allow only cluster hosts to reach port " + std::to_string(port_));
   }
-  drop(leaves);
+  drop(victim);
 }
 
 // libzmq retries accept() in a loop and does nothing else until it succeeds.

@@ -31,8 +31,8 @@ struct RoundContext {
   const Members& members;
   HostId self;
   HostId just_expired;  // The leader whose grant expired. The round does not wait for it. (rule 3)
-  const std::map<HostId, Time>&
-      stood;  // When each lower ID began to stand in this election. (rule 6)
+  // When each lower ID began to stand in this election. (rule 6)
+  const std::map<HostId, Time>& stood;
   const Timing& timing;
   const ElectionTimeouts& timeouts;
   int failures = 0;  // This host's failed candidacies since the last leader.

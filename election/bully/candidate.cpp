@@ -138,8 +138,8 @@ void Node::State::elected(Time now) {
 
   candidacy.reset();
   failures = 0;
-  if (lead)
-    end_leadership(now);  // This host led an older term and outbid a higher promise. (rule 12)
+  // This host led an older term and outbid a higher promise. (rule 12)
+  if (lead) end_leadership(now);
   stop_suspecting();
   lead.emplace(std::move(next_lead));
   lead->elected_at = now;

@@ -21,6 +21,7 @@ CatalogDelta whole_of(const Catalog& catalog) {
   return delta;
 }
 
+// The key prefixes and the words of the records are stored formats, and keep their old names.
 std::string stopped_key(HostId host) { return "held/" + std::to_string(host.value); }
 
 std::string lost_key(HostId host) { return "lost/" + std::to_string(host.value); }
@@ -60,44 +61,41 @@ std::optional<Term> first_term(const Catalog& catalog) {
 
 std::string settled_key(const std::string& resource) { return settled_prefix + resource; }
 
-std::string encode(const FencingRecord& fencing_record) {
+std::string encode(const FencingRecord& record) {
   std::ostringstream out;
-  const char* kind = fencing_record.added    ? "added"
-                     : fencing_record.fenced ? "fenced"
-                                             : "confirmed";
-  out << kind << " term=" << fencing_record.term.counter << "." << fencing_record.term.owner.value
-      << " seq=" << fencing_record.seq << " boot=" << fencing_record.boot
-      << " state=" << fencing_record.state_id
-      << (fencing_record.in_mass_failure ? " in-brake" : "");
+  const char* kind = record.added ? "added" : record.fenced ? "fenced" : "confirmed";
+  out << kind << " term=" << record.term.counter << "." << record.term.owner.value
+      << " seq=" << record.seq << " boot=" << record.boot << " state=" << record.state_id
+      << (record.in_mass_failure ? " in-brake" : "");
   return out.str();
 }
 
 std::optional<FencingRecord> decode_fencing_record(const std::string& text) {
   std::istringstream in(text);
-  FencingRecord fencing_record;
+  FencingRecord record;
   std::string word;
   if (!(in >> word)) return std::nullopt;
-  fencing_record.fenced = word == "fenced";
-  fencing_record.added = word == "added";
-  if (!fencing_record.fenced && !fencing_record.added && word != "confirmed") return std::nullopt;
+  record.fenced = word == "fenced";
+  record.added = word == "added";
+  if (!record.fenced && !record.added && word != "confirmed") return std::nullopt;
   const auto skip = [&in](const char* name) {
     in >> std::ws;
     for (; *name != '\0'; ++name)
       if (in.get() != *name) in.setstate(std::ios::failbit);
   };
   skip("term=");
-  in >> fencing_record.term.counter;
+  in >> record.term.counter;
   skip(".");
-  in >> fencing_record.term.owner.value;
+  in >> record.term.owner.value;
   skip("seq=");
-  in >> fencing_record.seq;
+  in >> record.seq;
   if (!in) return std::nullopt;
   while (in >> word) {
-    if (word.starts_with("boot=")) fencing_record.boot = word.substr(5);
-    if (word.starts_with("state=")) fencing_record.state_id = word.substr(6);
-    if (word == "in-brake") fencing_record.in_mass_failure = true;
+    if (word.starts_with("boot=")) record.boot = word.substr(5);
+    if (word.starts_with("state=")) record.state_id = word.substr(6);
+    if (word == "in-brake") record.in_mass_failure = true;
   }
-  return fencing_record;
+  return record;
 }
 
 }  // namespace cierzo::election

@@ -61,8 +61,8 @@ struct FencingRecord {
   bool operator==(const FencingRecord&) const = default;
 };
 std::string lost_key(HostId host);
-std::string encode(const FencingRecord& fencing_record);  // "confirmed|fenced|added term=3.1 seq=17
-                                                          // boot=... state=..."
+std::string encode(const FencingRecord& record);  // "confirmed|fenced|added term=3.1 seq=17
+                                                  // boot=... state=..."
 std::optional<FencingRecord> decode_fencing_record(const std::string& text);
 
 // The IDs of the clusters that this one was recovered from, oldest first. (rule 22)
@@ -82,8 +82,8 @@ std::string settled_key(const std::string& resource);
 inline constexpr const char* settled_prefix = "settled/";
 
 // The key that records a member of the former cluster that has neither joined nor been confirmed
-// lost. It may be running any VM under another leader, so it never becomes lost by timeout. (rule
-// 22)
+// lost. It may be running any VM under another leader, so it never becomes lost by timeout.
+// (rule 22)
 std::string unjoined_key(HostId host);
 
 }  // namespace cierzo::election

@@ -124,8 +124,8 @@ void Node::State::on(Time now, HostId from, const Stored& message) {
   if (!lead || message.term != lead->term || !members.is_voter(from)) return;
   Stamp& stamp = lead->stamps[from];
   stamp = std::max(stamp, message.catalog);
-  if (message.whole_wanted && message.catalog < catalog.stamp)
-    send_whole(now, from, "");  // The delta does not apply to the voter's catalog. (rule 20)
+  // The delta does not apply to the voter's catalog. (rule 20)
+  if (message.whole_wanted && message.catalog < catalog.stamp) send_whole(now, from, "");
   try_commit(now);
 }
 
@@ -134,8 +134,8 @@ void Node::State::store_again(Time now, HostId voter_id) {
   if (lead->phase == Phase::fetching) return;
   const auto stamp = lead->stamps.find(voter_id);
   if (stamp == lead->stamps.end() || stamp->second >= catalog.stamp) return;
-  const auto heard = last_seen.find(voter_id);
-  if (heard == last_seen.end() || now >= heard->second + timing.leader_lease) return;
+  const auto seen = last_seen.find(voter_id);
+  if (seen == last_seen.end() || now >= seen->second + timing.leader_lease) return;
   if (lead->in_flight && lead->in_flight->delta.follows == stamp->second)
     return send(voter_id, Store{lead->term, lead->in_flight->delta, ""});
   const auto sent = lead->whole_sent.find(voter_id);

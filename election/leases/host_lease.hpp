@@ -16,9 +16,9 @@ namespace cierzo::election {
 class HostLease {
  public:
   // Restores the state of an earlier run, which may have held a lease in that term.
-  HostLease(std::string boot, Time deadline, Term heard, std::uint64_t interruptions)
+  HostLease(std::string boot, Time deadline, Term last_term, std::uint64_t interruptions)
       : boot_(std::move(boot)),
-        term_(heard),
+        term_(last_term),
         deadline_(deadline),
         interruptions_(interruptions),
         held_(true) {}
@@ -80,12 +80,10 @@ struct HostStatus {
   // therefore never becomes lost by timeout. Zero for other hosts. (rules 13, 14)
   Time fencing_due{};
   bool has_fencing_record = false;  // A record exists, valid or void, so the host gets no commands.
-  std::optional<FencingRecord>
-      fencing_record;  // The record, unless the host has answered since it was written.
-  bool unjoined =
-      // The host has not answered since the cluster's recovery, so its state stays unknown. (rule
-      // 22)
-      false;
+  // The record, unless the host has answered since it was written.
+  std::optional<FencingRecord> fencing_record;
+  // The host has not answered since the cluster's recovery, so its state stays unknown. (rule 22)
+  bool unjoined = false;
 };
 
 // A host's records in the committed catalog. (rule 14)

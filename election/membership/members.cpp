@@ -50,6 +50,7 @@ std::vector<std::string> validate(const Timing& timing) {
   return found;
 }
 
+// This is a stored format. Its names differ from the configuration keys and must not change.
 std::string encode(const Timing& timing) {
   std::ostringstream out;
   out << "heartbeat=" << timing.heartbeat.count() << " lease=" << timing.leader_lease.count()

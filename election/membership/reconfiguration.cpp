@@ -49,18 +49,18 @@ void Node::State::update_members_from_catalog() {
 }
 
 // Adopts a newer membership. Returns false if its text is needed but missing or invalid.
-bool Node::State::learn_members(const Configuration& heard) {
-  if (heard.as_of <= members_as_of) return true;
-  if (heard.text.empty()) {
-    if (heard.version != members.version()) return false;
-    members_as_of = heard.as_of;
+bool Node::State::learn_members(const Configuration& received) {
+  if (received.as_of <= members_as_of) return true;
+  if (received.text.empty()) {
+    if (received.version != members.version()) return false;
+    members_as_of = received.as_of;
     return true;
   }
-  auto known = decode_members(heard.text);
+  auto known = decode_members(received.text);
   if (!known) return false;
-  record.members = heard;
+  record.members = received;
   record_changed = true;
-  use_members(heard.as_of, std::move(*known));
+  use_members(received.as_of, std::move(*known));
   return true;
 }
 

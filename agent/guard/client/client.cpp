@@ -43,7 +43,7 @@ Outcome no_answer() {
   return {FailureKind::unreachable, std::string("the guard does not respond; ") + start_hint};
 }
 
-Outcome not_held(const InstanceName& name) {
+Outcome not_managed(const InstanceName& name) {
   return {FailureKind::not_found,
           "cannot resume " + name.value + ": the guard does not manage its process"};
 }
@@ -123,7 +123,8 @@ void GuardClient::pause_unguarded(Time now) {
   const Time deadline{shm->deadline.load()};
   if (deadline == guard::disarmed || deadline > now) return;
   // A zero deadline means that there never was a lease, so destroy_after has no start. (rule 14)
-  const bool lets_go = deadline > Time{} && now >= deadline + Duration{shm->destroy_after.load()};
+  const bool releases_disks =
+      deadline > Time{} && now >= deadline + Duration{shm->destroy_after.load()};
   for (std::size_t i = 0; i < shm->slot_count; ++i) {
     const guard::Slot& slot = guard::slot_of(*shm, i);
     const SlotState state = slot.state;
@@ -133,7 +134,7 @@ void GuardClient::pause_unguarded(Time now) {
     const int pidfd = guard::open_process(slot.process.pid, slot.process.started);
     if (pidfd < 0) continue;
     const bool kill =
-        (flags & guard::flag_dma) != 0 || (lets_go && (flags & guard::flag_shared) != 0);
+        (flags & guard::flag_dma) != 0 || (releases_disks && (flags & guard::flag_shared) != 0);
     guard::send_signal(pidfd, kill ? SIGKILL : SIGSTOP);
     close(pidfd);
   }
@@ -261,29 +262,28 @@ guard::Slot* GuardClient::free_slot() const {
   return nullptr;
 }
 
-void GuardClient::put(const ManagedVm& domain, guard::Slot& slot) {
+void GuardClient::put(const ManagedVm& vm, guard::Slot& slot) {
   const auto index = static_cast<std::size_t>(&slot - shm()->slots.data());
   // Forget the slot's previous instance, or its name would refer to the new process.
   std::erase_if(slots_, [index](const auto& entry) { return entry.second == index; });
   slot.state = SlotState::empty;
-  slot.flags = (domain.ignore ? guard::flag_ignore : 0U) |
-               (domain.shared ? guard::flag_shared : 0U) |
-               (domain.process.dma ? guard::flag_dma : 0U);
-  slot.process.pid = domain.process.pid;
-  slot.process.started = domain.process.started;
+  slot.flags = (vm.ignore ? guard::flag_ignore : 0U) | (vm.shared ? guard::flag_shared : 0U) |
+               (vm.process.dma ? guard::flag_dma : 0U);
+  slot.process.pid = vm.process.pid;
+  slot.process.started = vm.process.started;
   slot.serial = ++shm()->serials;
   slot.name.fill('\0');
-  domain.name.value.copy(slot.name.data(), guard::name_max);
-  slots_[domain.name] = index;
+  vm.name.value.copy(slot.name.data(), guard::name_max);
+  slots_[vm.name] = index;
   slot.state = SlotState::offered;
 }
 
-Outcome GuardClient::manage(const ManagedVm& domain) {
+Outcome GuardClient::manage(const ManagedVm& vm) {
   std::unique_lock lock(mutex_);
   if (shm() == nullptr) return {FailureKind::unreachable, why_not_open_};
-  guard::Slot* slot = find(domain.name);
-  const bool same = slot != nullptr && slot->process.pid == domain.process.pid &&
-                    slot->process.started == domain.process.started;
+  guard::Slot* slot = find(vm.name);
+  const bool same = slot != nullptr && slot->process.pid == vm.process.pid &&
+                    slot->process.started == vm.process.started;
   if (same && slot->state == SlotState::held) return {};
   if (!same) {
     slot = free_slot();
@@ -291,7 +291,7 @@ Outcome GuardClient::manage(const ManagedVm& domain) {
       return {FailureKind::no_capacity,
               "the guard cannot manage more than " + std::to_string(guard::slots_max) + " VMs"};
     }
-    put(domain, *slot);
+    put(vm, *slot);
   }
   const auto mapped = mapped_;
   const std::uint64_t serial = slot->serial;
@@ -301,14 +301,14 @@ Outcome GuardClient::manage(const ManagedVm& domain) {
   const auto decided = [&] { return slot->state != SlotState::offered || slot->serial != serial; };
   if (!await_answer(shared, decided)) return no_answer();
   if (slot->state == SlotState::held && slot->serial == serial) return {};
-  return {FailureKind::not_found, "the process of " + domain.name.value + " has exited"};
+  return {FailureKind::not_found, "the process of " + vm.name.value + " has exited"};
 }
 
 Outcome GuardClient::resume(const InstanceName& name, guard::Generation generation) {
   std::unique_lock lock(mutex_);
   if (shm() == nullptr) return {FailureKind::unreachable, why_not_open_};
   guard::Slot* const slot = find(name);
-  if (slot == nullptr || slot->state != SlotState::held) return not_held(name);
+  if (slot == nullptr || slot->state != SlotState::held) return not_managed(name);
   if (slot->stopped_under == 0) return {};
   if (generation == 0) return refused(name);
   const auto mapped = mapped_;
@@ -324,7 +324,7 @@ Outcome GuardClient::resume(const InstanceName& name, guard::Generation generati
     guard::Generation asked = generation;
     if (slot->continue_under.compare_exchange_strong(asked, 0)) return no_answer();
   }
-  if (slot->serial != serial || slot->state != SlotState::held) return not_held(name);
+  if (slot->serial != serial || slot->state != SlotState::held) return not_managed(name);
   return slot->stopped_under == 0 ? Outcome{} : refused(name);
 }
 

@@ -38,7 +38,7 @@ class GuardClient : public Guard {
   [[nodiscard]] std::uint64_t mapping_id() const override;
   [[nodiscard]] std::uint64_t changes() const override;
   [[nodiscard]] guard::Generation stopped_under(const InstanceName& name) const override;
-  [[nodiscard]] Outcome manage(const ManagedVm& domain) override;
+  [[nodiscard]] Outcome manage(const ManagedVm& vm) override;
   [[nodiscard]] Outcome resume(const InstanceName& name, guard::Generation generation) override;
 
  private:
@@ -47,7 +47,7 @@ class GuardClient : public Guard {
   [[nodiscard]] guard::SharedMemory* shm() const { return mapped_ ? mapped_->get() : nullptr; }
   // The read-only view, which may be outdated or of another version.
   [[nodiscard]] const guard::SharedMemory* seen() const { return seen_ ? seen_->seen() : nullptr; }
-  void put(const ManagedVm& domain, guard::Slot& slot);
+  void put(const ManagedVm& vm, guard::Slot& slot);
   [[nodiscard]] guard::Slot* find(const InstanceName& name) const;
   [[nodiscard]] guard::Slot* free_slot() const;
   void replace_guard(Time now);

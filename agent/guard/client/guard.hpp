@@ -62,7 +62,7 @@ class Guard {
 
   // Registers the process and waits about a second at most until the guard has a pidfd for it.
   // Fails with `not_found` if the process has exited.
-  [[nodiscard]] virtual Outcome manage(const ManagedVm& domain) = 0;
+  [[nodiscard]] virtual Outcome manage(const ManagedVm& vm) = 0;
   // Asks the guard to resume a process that it paused under `generation`, and waits for the answer.
   // Succeeds if the process is already running. Fails with `not_found` unless manage() was called
   // first, because an unmanaged VM must not run. (rule 17)
