@@ -1,5 +1,4 @@
-// Members: their text, what a majority is while voters change, and which changes are allowed.
-// (rule 23)
+// Tests the encoding of members, the joint quorum, and the validation of changes. (rule 23)
 #include "election/membership/members.hpp"
 
 #include <gtest/gtest.h>
@@ -26,7 +25,7 @@ bool has_quorum(const Members& members, const std::set<HostId>& has) {
   return members.has_quorum([&](HostId id) { return has.count(id) > 0; });
 }
 
-TEST(MembersTextTest, DecodesWhatItEncodes) {
+TEST(MembersTextTest, RoundTrips) {
   std::vector<Member> all = voters({1, 2, 3});
   all[1].witness = true;
   all.push_back({n4, "node4", false, false, "", ""});
@@ -39,43 +38,43 @@ TEST(MembersTextTest, DecodesWhatItEncodes) {
   EXPECT_EQ(back->version(), version);
 }
 
-TEST(MembersTextTest, DecodesNothingElse) {
+TEST(MembersTextTest, RejectsMalformedText) {
   const std::string text = encode(Members(voters({1, 2}), {}, version));
   EXPECT_TRUE(decode_members(text));
   EXPECT_FALSE(decode_members(""));
   EXPECT_FALSE(decode_members(text + "more\n"));
-  EXPECT_FALSE(decode_members(text + "host 2 voter other - -\n")) << "an id twice";
+  EXPECT_FALSE(decode_members(text + "host 2 voter other - -\n")) << "duplicate ID";
   EXPECT_FALSE(decode_members(text + "host 3 king other - -\n"));
   EXPECT_FALSE(decode_members(text + "host 3 voter other - - -\n"));
   EXPECT_FALSE(decode_members("before x\n" + text));
 }
 
-// A majority of each: two of the three before, and two of the three present ones.
-TEST(MembersChangeTest, BothMajoritiesAreNeededUntilItIsFinished) {
+// The quorum is two of the three former voters and two of the three present ones.
+TEST(MembersChangeTest, NeedsBothQuorumsUntilFinished) {
   const Members before(voters({1, 2, 3}));
   std::vector<Member> to = voters({1, 2, 4});
   to.push_back(before.all()[2]);
   to.back().voter = false;
   const Members both = joint(before, to, version);
   EXPECT_TRUE(both.changing());
-  EXPECT_FALSE(has_quorum(both, {n1, n4})) << "one of the three before";
-  EXPECT_FALSE(has_quorum(both, {n1, n3})) << "one of the three present ones";
+  EXPECT_FALSE(has_quorum(both, {n1, n4})) << "only one former voter";
+  EXPECT_FALSE(has_quorum(both, {n1, n3})) << "only one present voter";
   EXPECT_TRUE(has_quorum(both, {n1, n2}));
   EXPECT_TRUE(has_quorum(both, {n1, n3, n4}));
   EXPECT_EQ(both.reached([](HostId id) { return id == n4 ? 9s : id == n1 ? 8s : 1s; }), 1s);
   const Members after = finished(both, version);
   EXPECT_TRUE(has_quorum(after, {n1, n4}));
-  EXPECT_TRUE(after.is_member(n3)) << "it only stopped voting";
+  EXPECT_TRUE(after.is_member(n3)) << "node 3 only lost its vote";
 }
 
-TEST(MembersChangeTest, OneThatIsRemovedVotesUntilItIsFinished) {
+TEST(MembersChangeTest, RemovedVoterVotesUntilFinished) {
   const Members both = joint(Members(voters({1, 2, 3})), voters({1, 2}), version);
   EXPECT_TRUE(both.is_voter(n3));
   EXPECT_FALSE(both.stays_voter(n3));
   EXPECT_FALSE(finished(both, version).is_member(n3));
 }
 
-TEST(MembersChangeTest, AnotherMachineDoesNotSpeakForTheOneBefore) {
+TEST(MembersChangeTest, NewMachineDoesNotVoteForTheReplacedOne) {
   std::vector<Member> to = voters({1, 2, 3});
   to[2].key = "other";
   const Members both = joint(Members(voters({1, 2, 3})), to, version);
@@ -87,13 +86,14 @@ TEST(MembersChangeTest, OneVoterChangesAtATime) {
   const Members three(voters({1, 2, 3}));
   EXPECT_TRUE(errors_of_change(three, voters({1, 2, 3, 4})).empty());
   EXPECT_TRUE(errors_of_change(three, voters({1, 2})).empty());
-  EXPECT_TRUE(errors_of_change(three, voters({1, 2, 4})).empty()) << "one for another";
+  EXPECT_TRUE(errors_of_change(three, voters({1, 2, 4})).empty()) << "one voter replaces another";
   EXPECT_FALSE(errors_of_change(three, voters({1, 2, 3, 4, 5})).empty());
   EXPECT_FALSE(errors_of_change(three, voters({1, 4, 5})).empty());
-  EXPECT_FALSE(errors_of_change(Members(voters({1})), {}).empty()) << "the last one";
+  EXPECT_FALSE(errors_of_change(Members(voters({1})), {}).empty())
+      << "the last voter cannot be removed";
 }
 
-TEST(MembersChangeTest, HostsWithoutAVoteComeAndGoAtOnce) {
+TEST(MembersChangeTest, NonVotersChangeInOneWrite) {
   std::vector<Member> to = voters({1, 2, 3});
   to.push_back({n4, "node4", false});
   const Members more = joint(Members(voters({1, 2, 3})), to, version);

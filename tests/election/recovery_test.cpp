@@ -1,6 +1,5 @@
-// Recovering a cluster from one voter: when it is refused, what it leaves in the catalog, and what
-// a host does that is called into it. (rule 22) Whole clusters:
-// tests/simulation/cluster/directed.cpp.
+// Tests cluster recovery on single nodes: refusals, catalog entries, and hosts that are called to
+// join (rule 22). tests/simulation/cluster/directed.cpp tests whole clusters.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -26,7 +25,7 @@ std::vector<Member> voters(const std::set<std::uint32_t>& ids) {
   return members;
 }
 
-// With its state, of the cluster "former".
+// Returns a voter of the cluster "former" that has its state.
 std::unique_ptr<Node> node(HostId self, const Members& members,
                            const std::map<std::string, std::string>& entries = {}) {
   Config config;
@@ -51,7 +50,7 @@ std::optional<RecoveryRefusal> refused(const Members& members, const std::set<Ho
   return node(n1, members)->recovery_refused(later, lost);
 }
 
-TEST(RecoveryTest, IsRefusedWhereTheOthersCouldElectALeader) {
+TEST(RecoveryTest, IsRefusedIfTheOthersHaveQuorum) {
   const Members members(voters({1, 2, 3}));
   EXPECT_EQ(refused(members, {}), RecoveryRefusal::others_have_quorum);
   EXPECT_EQ(refused(members, {n3}), std::nullopt);
@@ -59,8 +58,8 @@ TEST(RecoveryTest, IsRefusedWhereTheOthersCouldElectALeader) {
             RecoveryRefusal::had_leader_recently);
 }
 
-// Host 4 is about to vote in the place of host 3. Nobody knows which of the others know that.
-TEST(RecoveryTest, IsRefusedWhereTheySufficeBeforeOrAfterAChangeOfVoters) {
+// Host 4 is replacing host 3 as a voter, and the other hosts may or may not know that.
+TEST(RecoveryTest, IsRefusedIfEitherSetOfVotersHasQuorum) {
   std::vector<Member> to = voters({1, 2, 4});
   to.push_back(voters({3}).front());
   to.back().voter = false;
@@ -68,19 +67,20 @@ TEST(RecoveryTest, IsRefusedWhereTheySufficeBeforeOrAfterAChangeOfVoters) {
   ASSERT_TRUE(both.changing());
   EXPECT_EQ(refused(both, {}), RecoveryRefusal::others_have_quorum);
   EXPECT_EQ(refused(both, {n3}), RecoveryRefusal::others_have_quorum)
-      << "2 and 4 of the present ones";
-  EXPECT_EQ(refused(both, {n4}), RecoveryRefusal::others_have_quorum) << "2 and 3 of those before";
+      << "2 and 4 are a quorum of the present voters";
+  EXPECT_EQ(refused(both, {n4}), RecoveryRefusal::others_have_quorum)
+      << "2 and 3 are a quorum of the former voters";
   EXPECT_EQ(refused(both, {n2}), std::nullopt);
 }
 
-TEST(RecoveryTest, KeepsWitnessesAsSuchAndForgetsWhatWasSettledBefore) {
+TEST(RecoveryTest, KeepsWitnessesAndClearsSettledRecords) {
   std::vector<Member> members = voters({1, 2, 3});
   members[2].witness = true;
   const auto one =
       node(n1, Members(members), {{settled_key("shop"), ""}, {stopped_key(n2), "run"}});
   ASSERT_EQ(one->recovery_refused(later, {n2}), std::nullopt);
   (void)one->recover(later, Recovery{"new", members, {n2}});
-  EXPECT_TRUE(one->has_leader_lease(later)) << "it votes alone";
+  EXPECT_TRUE(one->has_leader_lease(later)) << "it is the only voter";
   const Members now = one->members();
   EXPECT_EQ(now.voters(), std::vector<HostId>{n1});
   ASSERT_NE(now.find(n3), nullptr);
@@ -95,9 +95,9 @@ TEST(RecoveryTest, KeepsWitnessesAsSuchAndForgetsWhatWasSettledBefore) {
   EXPECT_LE(*first_term(one->local_view()), one->term());
 }
 
-// What is not in the recovered catalog may have been a host of the former cluster, and run
-// anything; elsewhere nothing can be on a host that is new. (rules 14, 22)
-TEST(RecoveryTest, AHostThatIsAddedAfterwardsIsUnknownAndElsewhereEmpty) {
+// A host that is added after a recovery may have belonged to the former cluster and may run any VM.
+// In other clusters, a new host is known to be empty. (rules 14, 22)
+TEST(RecoveryTest, AddedHostIsUnjoinedOnlyAfterARecovery) {
   const auto records_of_added = [](Node& leads, Time now, std::vector<Member> members) {
     members.push_back(voters({4}).front());
     members.back().voter = false;
@@ -124,9 +124,9 @@ TEST(RecoveryTest, AHostThatIsAddedAfterwardsIsUnknownAndElsewhereEmpty) {
   EXPECT_EQ(records_of_added(*never, now, voters({1})), (std::pair{false, true}));
 }
 
-// A voter that has just started waits for a lease: it must have heard a call by then. And it may
-// know this host under a wrong address, so it must be told the members, too.
-TEST(RecoveryTest, TheOthersAreCalledOftenAndToldTheMembers) {
+// A restarted voter must receive a call within its wait of one lease. It also needs the membership,
+// because it may have a wrong address for this host.
+TEST(RecoveryTest, CallsAreFrequentAndCarryTheMembership) {
   const std::vector<Member> members = voters({1, 2, 3});
   const auto one = node(n1, Members(members));
   ASSERT_EQ(one->recovery_refused(later, {n2}), std::nullopt);
@@ -148,8 +148,8 @@ TEST(RecoveryTest, TheOthersAreCalledOftenAndToldTheMembers) {
   EXPECT_GE(texts, 2);
 }
 
-// Host 2 votes alone in the former cluster, of which host 1 was a host.
-TEST(RecoveryTest, WhoIsCalledStaysStillAndItsTermsStayBelow) {
+// Host 2 is the only voter of the former cluster, in which host 1 was a non-voter.
+TEST(RecoveryTest, CalledHostStopsVotingAndKeepsItsTerms) {
   std::vector<Member> members = voters({2});
   members.push_back(voters({1}).front());
   members.back().voter = false;
@@ -160,45 +160,45 @@ TEST(RecoveryTest, WhoIsCalledStaysStillAndItsTermsStayBelow) {
   for (; now < started + 1900ms; now += 100ms) {
     (void)called->step(now, n1, {"new", call});
     (void)called->tick(now);
-    EXPECT_FALSE(called->leader()) << "it would have led after a lease";
+    EXPECT_FALSE(called->leader()) << "a called host must not stand";
   }
   for (; now < started + 6s; now += 10ms) (void)called->tick(now);
-  ASSERT_TRUE(called->leader()) << "nobody calls any more";
+  ASSERT_TRUE(called->leader()) << "the calls have ended";
   EXPECT_LT(called->leader()->counter, 1'000'000U);
   (void)called->step(now, n1, {"new", call});
-  EXPECT_EQ(called->record().cluster, "former") << "no working leader is called away";
+  EXPECT_EQ(called->record().cluster, "former") << "a leader ignores calls";
   EXPECT_TRUE(called->leader());
 }
 
-TEST(RecoveryTest, WhoIsCalledJoinsWhenNobodyHasLedItForAPermit) {
+TEST(RecoveryTest, CalledHostJoinsAfterAHostLeaseWithoutALeader) {
   const auto called = node(n2, Members(voters({1, 2, 3})));
   const MembersNews call{{1'000'003, n1}, {}, {"older", "former"}};
   (void)called->step(started + 1s, n1, {"new", call});
   EXPECT_EQ(called->record().cluster, "former");
   (void)called->step(started + 3s, n1, {"other", MembersNews{{1'000'003, n1}, {}, {"others"}}});
-  EXPECT_EQ(called->record().cluster, "former") << "that one was not made out of its cluster";
+  EXPECT_EQ(called->record().cluster, "former") << "that cluster was not recovered from this one";
   (void)called->step(started + 3s, n1, {"new", call});
   EXPECT_EQ(called->record().cluster, "new");
   EXPECT_FALSE(called->record().votes);
 }
 
-// Rule 10: by a leader's heartbeat it is known how old at most is what was forwarded to it.
-TEST(BeatTest, TheNewestOfTheLeaderIsKnownAndItsAgeToTheLeaderAlone) {
+// Rule 10: a leader's heartbeat bounds the age of a forwarded request.
+TEST(HeartbeatStampTest, FollowerKeepsTheNewestAndOnlyTheLeaderKnowsItsAge) {
   const Members members(voters({1, 2, 3}));
   auto led = node(n2, members);
   const Term term{9, n1};
   EXPECT_FALSE(led->last_heartbeat());
   (void)led->step(later, n1, {"former", Coordinator{term, default_timing(), {}}});
-  const auto hear = [&](std::uint64_t seq, Time at) {
+  const auto receive = [&](std::uint64_t seq, Time at) {
     (void)led->step(later, n1, {"former", Heartbeat{term, seq, {}, {}, default_timing(), at}});
     return led->last_heartbeat()->at;
   };
-  EXPECT_EQ(hear(2, 7s), Time(7s)) << "of another clock";
-  EXPECT_EQ(hear(1, 6s), Time(7s)) << "an older one that comes later";
+  EXPECT_EQ(receive(2, 7s), Time(7s)) << "the time is on the leader's clock";
+  EXPECT_EQ(receive(1, 6s), Time(7s)) << "an older heartbeat is ignored";
   EXPECT_EQ(led->last_heartbeat()->term, term);
-  EXPECT_FALSE(led->age_of(*led->last_heartbeat(), later)) << "it does not lead";
+  EXPECT_FALSE(led->age_of(*led->last_heartbeat(), later)) << "only the leader knows the age";
   (void)led->tick(later + 1min);
-  EXPECT_FALSE(led->last_heartbeat()) << "nobody leads that it knows of";
+  EXPECT_FALSE(led->last_heartbeat()) << "the leader has expired";
 
   auto leads = node(n1, Members(voters({1})));
   Time now = later;
@@ -209,11 +209,11 @@ TEST(BeatTest, TheNewestOfTheLeaderIsKnownAndItsAgeToTheLeaderAlone) {
   EXPECT_EQ(leads->age_of({own, now - 3s}, now), Duration(3s));
   EXPECT_FALSE(leads->age_of({own, now + 1ns}, now)) << "never sent";
   EXPECT_FALSE(leads->age_of({own, Time{}}, now)) << "no heartbeat is named";
-  EXPECT_FALSE(leads->age_of({{own.counter - 1, n1}, now - 3s}, now)) << "of an earlier term";
+  EXPECT_FALSE(leads->age_of({{own.counter - 1, n1}, now - 3s}, now)) << "the term is older";
 }
 
-// Node 1 is dead. What it sent last arrives just before the recovered cluster calls.
-TEST(RecoveryTest, AHeartbeatThatWasLongOnItsWayKeepsNobodyFromJoining) {
+// Node 1 is dead. Its last heartbeat arrives just before the recovered cluster calls.
+TEST(RecoveryTest, DelayedHeartbeatDoesNotPreventJoining) {
   const MembersNews call{{1'000'003, n3}, {}, {"former"}};
   const auto called_after = [&](Duration age, bool guarded) {
     const auto host = node(n2, Members(voters({1, 2, 3})));
@@ -228,31 +228,31 @@ TEST(RecoveryTest, AHeartbeatThatWasLongOnItsWayKeepsNobodyFromJoining) {
     }
     return host->record().cluster;
   };
-  EXPECT_EQ(called_after(3s, true), "new") << "longer than a permit";
-  EXPECT_EQ(called_after(1s, true), "former") << "its leader may well live";
-  EXPECT_EQ(called_after(3s, false), "former") << "without a guard nobody can tell";
+  EXPECT_EQ(called_after(3s, true), "new") << "the echo is older than a host lease";
+  EXPECT_EQ(called_after(1s, true), "former") << "the leader may be alive";
+  EXPECT_EQ(called_after(3s, false), "former") << "without a guard, any heartbeat counts";
 }
 
-// Its leader, node 1, has restarted when the other cluster calls again; so has it itself.
-TEST(RecoveryTest, WhoIsCalledWhileLedIgnoresThatClusterForGood) {
+// Both the host and its leader have restarted when the rival cluster calls again.
+TEST(RecoveryTest, HostWithALeaderIgnoresTheRivalClusterForGood) {
   const Members members(voters({1, 2, 3}));
   auto led = node(n2, members);
   Time now = later;
   (void)led->step(now, n1, {"former", Coordinator{{9, n1}, default_timing(), {}}});
-  const BootTime lately{"boot", now - 50ms};
-  (void)led->step(now, n1, {"former", Heartbeat{{9, n1}, 1, lately, {}, default_timing()}});
+  const BootTime recent{"boot", now - 50ms};
+  (void)led->step(now, n1, {"former", Heartbeat{{9, n1}, 1, recent, {}, default_timing()}});
   ASSERT_TRUE(led->leader());
   const MembersNews call{{1'000'003, n3}, {}, {"former"}};
-  const Output told = led->step(now, n3, {"new", call});
-  ASSERT_TRUE(told.persist.record) << "before anything else happens";
-  EXPECT_EQ(told.persist.record->rivals, std::vector<std::string>{"new"});
-  EXPECT_TRUE(std::any_of(told.facts.begin(), told.facts.end(), [](const Fact& fact) {
+  const Output result = led->step(now, n3, {"new", call});
+  ASSERT_TRUE(result.persist.record) << "the rival is stored first";
+  EXPECT_EQ(result.persist.record->rivals, std::vector<std::string>{"new"});
+  EXPECT_TRUE(std::any_of(result.facts.begin(), result.facts.end(), [](const Fact& fact) {
     return std::holds_alternative<RivalCluster>(fact);
   }));
   EXPECT_TRUE(led->is_rival(n3, now));
   EXPECT_FALSE(led->is_rival(n1, now));
 
-  Durable durable{*told.persist.record, led->local_view()};
+  Durable durable{*result.persist.record, led->local_view()};
   Config config;
   config.self = n2;
   config.members = members.all();
@@ -261,14 +261,15 @@ TEST(RecoveryTest, WhoIsCalledWhileLedIgnoresThatClusterForGood) {
   led = std::make_unique<Node>(std::move(config), std::move(durable), now);
   bool stood = false;
   for (const Time end = now + 10s; now < end; now += 100ms) {
-    EXPECT_TRUE(led->step(now, n3, {"new", call}).facts.empty()) << "it was told";
+    EXPECT_TRUE(led->step(now, n3, {"new", call}).facts.empty())
+        << "the rival is reported only once";
     (void)led->tick(now);
     stood = stood || led->role() == Role::candidate;
   }
   EXPECT_EQ(led->record().cluster, "former");
-  EXPECT_TRUE(stood) << "nor does it stay still";
+  EXPECT_TRUE(stood) << "the host still campaigns";
   (void)led->step(now, n3, {"newer", MembersNews{{2'000'003, n3}, {}, {"former", "new"}}});
-  EXPECT_EQ(led->record().cluster, "newer") << "that one it did not hear while it was led";
+  EXPECT_EQ(led->record().cluster, "newer") << "that cluster is no known rival";
 }
 
 }  // namespace

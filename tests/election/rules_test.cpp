@@ -1,4 +1,4 @@
-// The pure pieces of the rules: grants and authority, permits, rounds, commands.
+// Tests the pure parts of the election: leader lease, host leases, rounds and commands.
 #include <gtest/gtest.h>
 
 #include "election/bully/bully.hpp"
@@ -21,7 +21,7 @@ Members voters(std::uint32_t count) {
   return Members(members);
 }
 
-TEST(AuthorityTest, RunsFromTheSendingOfTheNewestThatAMajorityGranted) {
+TEST(LeaderLeaseTest, RunsFromTheNewestHeartbeatThatAQuorumGranted) {
   const Members five = voters(5);
   LeaderLease leader_lease(five, n1);
   leader_lease.sent(0, 1s, default_timing());
@@ -36,7 +36,7 @@ TEST(AuthorityTest, RunsFromTheSendingOfTheNewestThatAMajorityGranted) {
   EXPECT_EQ(leader_lease.until(), 1s + 595ms);
 }
 
-TEST(AuthorityTest, CountsAVoterOnceAndNobodyElse) {
+TEST(LeaderLeaseTest, CountsOnlyVotersAndEachOnce) {
   const Members three = voters(3);
   LeaderLease leader_lease(three, n1);
   leader_lease.sent(0, 1s, default_timing());
@@ -47,7 +47,7 @@ TEST(AuthorityTest, CountsAVoterOnceAndNobodyElse) {
   EXPECT_EQ(leader_lease.until(), 0s);
 }
 
-TEST(AuthorityTest, KnowsWhatItWouldBeWithoutAVoter) {
+TEST(LeaderLeaseTest, ComputesTheLeaseWithoutAVoter) {
   const Members three = voters(3);
   LeaderLease leader_lease(three, n1);
   leader_lease.sent(0, 1s, default_timing());
@@ -59,46 +59,46 @@ TEST(AuthorityTest, KnowsWhatItWouldBeWithoutAVoter) {
 class HostLeaseTest : public testing::Test {
  protected:
   HostLease holder{"boot", 0s, Term{}, 0};
-  void hear(Term term, std::optional<BootTime> echo, Time now) {
+  void receive(Term term, std::optional<BootTime> echo, Time now) {
     holder.on_heartbeat(term, echo, 2s, now, {});
   }
 };
 
 TEST_F(HostLeaseTest, RunsFromItsOwnStamp) {
-  hear(t1, BootTime{"boot", 10s}, 11s);
+  receive(t1, BootTime{"boot", 10s}, 11s);
   EXPECT_EQ(holder.deadline(), 12s);
   EXPECT_TRUE(holder.valid(12s - 1ns));
   EXPECT_FALSE(holder.valid(12s));
 }
 
 TEST_F(HostLeaseTest, IgnoresOtherBootsAndTheFuture) {
-  hear(t1, BootTime{"other", 10s}, 11s);
-  hear(t1, BootTime{"boot", 11s + 1ns}, 11s);
-  hear(t1, std::nullopt, 11s);
+  receive(t1, BootTime{"other", 10s}, 11s);
+  receive(t1, BootTime{"boot", 11s + 1ns}, 11s);
+  receive(t1, std::nullopt, 11s);
   EXPECT_EQ(holder.deadline(), 0s);
 }
 
 TEST_F(HostLeaseTest, AnExtensionNeverShortens) {
-  hear(t1, BootTime{"boot", 10s}, 11s);
-  hear(t1, BootTime{"boot", 9s}, 11s);
+  receive(t1, BootTime{"boot", 10s}, 11s);
+  receive(t1, BootTime{"boot", 9s}, 11s);
   EXPECT_EQ(holder.deadline(), 12s);
 }
 
-TEST_F(HostLeaseTest, ANewTermCommandsOnlyWithItsOwnPermit) {
-  hear(t1, BootTime{"boot", 10s}, 11s);
-  hear(t2, std::nullopt, 11s);
+TEST_F(HostLeaseTest, HigherTermCommandsOnlyWithItsOwnLease) {
+  receive(t1, BootTime{"boot", 10s}, 11s);
+  receive(t2, std::nullopt, 11s);
   EXPECT_EQ(holder.deadline(), 12s) << "the VMs run on";
   EXPECT_FALSE(holder.valid(11s));
-  hear(t2, BootTime{"boot", 10s + 500ms}, 11s);
+  receive(t2, BootTime{"boot", 10s + 500ms}, 11s);
   EXPECT_TRUE(holder.valid(11s));
 }
 
-TEST_F(HostLeaseTest, EachUnbrokenStretchHasANumber) {
+TEST_F(HostLeaseTest, EachInterruptionRaisesTheEpoch) {
   EXPECT_EQ(holder.epoch(9s), 0U);
-  hear(t1, BootTime{"boot", 10s}, 10s);
+  receive(t1, BootTime{"boot", 10s}, 10s);
   EXPECT_EQ(holder.epoch(11s), 1U);
-  EXPECT_EQ(holder.epoch(13s), 0U) << "it has ended";
-  hear(t1, BootTime{"boot", 13s}, 13s);
+  EXPECT_EQ(holder.epoch(13s), 0U) << "the lease has expired";
+  receive(t1, BootTime{"boot", 13s}, 13s);
   EXPECT_EQ(holder.epoch(13s), 2U);
   HostLease restarted{"boot", 0s, t1, holder.interruptions()};
   restarted.on_heartbeat(t1, BootTime{"boot", 14s}, 2s, 14s, {});
@@ -106,7 +106,7 @@ TEST_F(HostLeaseTest, EachUnbrokenStretchHasANumber) {
 }
 
 TEST_F(HostLeaseTest, LoweringNeverRaises) {
-  hear(t1, BootTime{"boot", 10s}, 11s);
+  receive(t1, BootTime{"boot", 10s}, 11s);
   holder.lower(20s);
   EXPECT_EQ(holder.deadline(), 12s);
   holder.lower(11s + 500ms);
@@ -130,7 +130,7 @@ class HostLeaseLedgerTest : public testing::Test {
   }
 
   Time at_bound() { return status(110s, {term, false, std::nullopt}).bound; }
-  bool hear(Time now, std::uint64_t seq, const std::string& boot) {
+  bool receive(Time now, std::uint64_t seq, const std::string& boot) {
     HostStatus status;
     status.id = n4;
     status.stamp = {boot, 5s};
@@ -141,20 +141,20 @@ class HostLeaseLedgerTest : public testing::Test {
   HostLeaseLedger ledger;
 };
 
-TEST_F(HostLeaseLedgerTest, ASilentHostHasTheBoundOfRule15) {
+TEST_F(HostLeaseLedgerTest, AnUnseenHostHasTheBoundOfRule15) {
   EXPECT_EQ(at(102s), Liveness::unreachable);
   EXPECT_EQ(at(102s + 51ms), Liveness::lost);
 }
 
-TEST_F(HostLeaseLedgerTest, NobodyIsLostWhileTheMarksAreUnknown) {
+TEST_F(HostLeaseLedgerTest, NoHostIsLostUntilTheRecordsAreKnown) {
   EXPECT_EQ(ledger.status(n4, 200s, timing, std::nullopt, {}).liveness, Liveness::unreachable);
   EXPECT_EQ(at(200s, true), Liveness::stopped);
 }
 
-// Rule 14: an administrator's word proves what time cannot, but does not shorten the wait: who
-// takes a host that is cut off for a dead one must not thereby run twice what its guard pauses.
-TEST_F(HostLeaseLedgerTest, AConfirmedLossIsProofButNoShortcut) {
-  EXPECT_TRUE(hear(110s, 7, "b"));
+// Rule 14: an administrator's confirmation fences a host, but does not shorten the wait. The host
+// may only be cut off, and its guard needs the time to pause the VMs.
+TEST_F(HostLeaseLedgerTest, AConfirmationDoesNotShortenTheWait) {
+  EXPECT_TRUE(receive(110s, 7, "b"));
   (void)ledger.echo(n4, timing);
   EXPECT_EQ(status(111s, confirmed(7)).liveness, Liveness::unreachable);
   EXPECT_EQ(status(112s + 69ms, confirmed(7)).liveness, Liveness::unreachable);
@@ -164,38 +164,39 @@ TEST_F(HostLeaseLedgerTest, AConfirmedLossIsProofButNoShortcut) {
   EXPECT_EQ(lost.fencing_record->boot, "b");
 }
 
-TEST_F(HostLeaseLedgerTest, AConfirmedLossEndsHeld) {
+TEST_F(HostLeaseLedgerTest, AConfirmationMakesAStoppedHostLost) {
   EXPECT_EQ(at(200s, true), Liveness::stopped);
   EXPECT_EQ(status(200s, confirmed(0, true)).liveness, Liveness::lost);
 }
 
-// A power cut is a fact: no permit is waited for. Not so by a leader that has heard nobody yet.
+// After a power cut by a fence program, the lease is not awaited, unless the leader has not seen
+// the host yet.
 TEST_F(HostLeaseLedgerTest, AFencedHostIsLostAtOnce) {
   EXPECT_EQ(status(101s, fenced(0)).liveness, Liveness::unreachable);
   EXPECT_EQ(status(102s + 51ms, fenced(0)).liveness, Liveness::lost);
-  EXPECT_TRUE(hear(110s, 7, "b"));
+  EXPECT_TRUE(receive(110s, 7, "b"));
   (void)ledger.echo(n4, timing);
   EXPECT_EQ(status(110s + 499ms, fenced(7)).liveness, Liveness::online);
   EXPECT_EQ(status(110s + 500ms, fenced(7)).liveness, Liveness::lost);
 }
 
-// Heard after it was said to be off: whoever said so was wrong, or it is on again. It gets no
-// command before that is written down.
-TEST_F(HostLeaseLedgerTest, AMarkIsVoidOnceItsHostIsHeardAgain) {
-  EXPECT_TRUE(hear(110s, 7, "b"));
+// A host that answers after it was fenced voids its record, but gets no commands until the record
+// is removed.
+TEST_F(HostLeaseLedgerTest, AFencingRecordIsVoidOnceItsHostAnswers) {
+  EXPECT_TRUE(receive(110s, 7, "b"));
   EXPECT_TRUE(status(120s, confirmed(7)).fencing_record.has_value());
-  EXPECT_TRUE(hear(121s, 8, "c"));
+  EXPECT_TRUE(receive(121s, 8, "c"));
   for (const Time later : {121s, 125s, 500s}) {
     EXPECT_FALSE(status(later, confirmed(7)).fencing_record) << later.count();
     EXPECT_FALSE(status(later, fenced(7)).fencing_record) << later.count();
     EXPECT_TRUE(status(later, confirmed(7)).has_fencing_record) << later.count();
   }
-  // One of an earlier leader's term, about what this one has heard itself.
+  // A record of an earlier term is void too, because this leader has seen the host.
   const HostRecords earlier{term, false, encode(FencingRecord{false, {3, n2}, 900, "b", "s"})};
   EXPECT_FALSE(status(500s, earlier).fencing_record);
 }
 
-TEST_F(HostLeaseLedgerTest, AMarkThatCannotBeReadProvesNothing) {
+TEST_F(HostLeaseLedgerTest, AnUnreadableFencingRecordIsIgnored) {
   for (const char* text : {"", "confirmed", "confirmed term=1 seq=1", "confirmed term=1.1 seq=x",
                            "perhaps term=1.1 seq=1 boot=b state=s"}) {
     const HostStatus found = status(500s, {term, true, text});
@@ -206,37 +207,36 @@ TEST_F(HostLeaseLedgerTest, AMarkThatCannotBeReadProvesNothing) {
   EXPECT_EQ(decode_fencing_record(encode(fencing_record)), fencing_record);
   const FencingRecord unknown{false, {7, n2}, 0, "", ""};
   EXPECT_EQ(decode_fencing_record(encode(unknown)), unknown);
-  const FencingRecord braked{false, {7, n2}, 12, "boot-id", "state-id", true};
-  EXPECT_EQ(decode_fencing_record(encode(braked)), braked);
+  const FencingRecord in_mass_failure{false, {7, n2}, 12, "boot-id", "state-id", true};
+  EXPECT_EQ(decode_fencing_record(encode(in_mass_failure)), in_mass_failure);
   const FencingRecord added{false, {}, 0, "", "", false, true};
   EXPECT_EQ(decode_fencing_record(encode(added)), added);
 }
 
-// Rule 22: after a recovery others may lead it, in the cluster that it has not left.
-TEST_F(HostLeaseLedgerTest, AHostThatHasNotJoinedTheRecoveredClusterIsUnknownHoweverLong) {
+// Rule 22: after a recovery, the host may still follow a leader of the former cluster.
+TEST_F(HostLeaseLedgerTest, AnUnjoinedHostIsNeverLostByTimeout) {
   HostRecords host_records{term, true, std::nullopt, true};
   EXPECT_EQ(status(500s, host_records).liveness, Liveness::unreachable);
   EXPECT_TRUE(status(500s, host_records).unjoined);
   host_records.lost = encode(FencingRecord{});
-  EXPECT_EQ(status(500s, host_records).liveness, Liveness::lost)
-      << "an administrator's word ends it";
+  EXPECT_EQ(status(500s, host_records).liveness, Liveness::lost) << "a confirmation ends the wait";
   host_records.lost.reset();
   host_records.stopped = false;
-  EXPECT_TRUE(hear(510s, 7, "b"));
+  EXPECT_TRUE(receive(510s, 7, "b"));
   EXPECT_EQ(status(510s, host_records).liveness, Liveness::online);
   EXPECT_FALSE(status(510s, host_records).unjoined);
-  EXPECT_EQ(status(520s, host_records).liveness, Liveness::lost) << "as any host of the cluster";
+  EXPECT_EQ(status(520s, host_records).liveness, Liveness::lost) << "it is a normal member now";
 }
 
-// Rule 14: 102 s + 50 ms of the guard + 5 s until it kills + 1 s to die, each by the slowest clock.
+// Rule 14: 102 s + guard_delay + destroy_after + time_to_kill, each by the slowest clock.
 TEST_F(HostLeaseLedgerTest, SharedDisksAreFreeWhenTheGuardMustHaveKilled) {
   EXPECT_EQ(status(103s, {term, false, std::nullopt}).disks_released_at, 102s + 6110500us);
 }
 
-// Rules 13 and 14: its last word was that nobody guards its VMs, so nobody pauses them when its
-// permit ends. Time proves nothing of it; an administrator's word does.
+// Rules 13 and 14: a host that last reported no guard does not self-fence, so it becomes lost only
+// by a fencing record.
 TEST_F(HostLeaseLedgerTest, AnUnguardedHostIsNotLostByTime) {
-  EXPECT_TRUE(hear(110s, 1, "b"));
+  EXPECT_TRUE(receive(110s, 1, "b"));
   (void)ledger.echo(n4, timing);
   HostStatus unguarded;
   unguarded.id = n4;
@@ -245,29 +245,30 @@ TEST_F(HostLeaseLedgerTest, AnUnguardedHostIsNotLostByTime) {
   EXPECT_FALSE(ledger.echo(n4, timing));
   EXPECT_EQ(at(112s), Liveness::unreachable);
   EXPECT_EQ(at(500s), Liveness::unreachable);
-  // But a fence program may prove it, as late as it would be lost had it had a guard: heard last at
-  // 111 s, 2.02 s of a permit by the slowest clock, and the guard's delay.
-  EXPECT_EQ(status(111s + 400ms, {term, false, std::nullopt}).fencing_due, Time{}) << "it is alive";
+  // The fence program is due when a guarded host would be lost: last seen at 111 s, plus 2.02 s of
+  // host lease by the slowest clock, plus guard_delay.
+  EXPECT_EQ(status(111s + 400ms, {term, false, std::nullopt}).fencing_due, Time{})
+      << "the host is online";
   EXPECT_EQ(status(112s, {term, false, std::nullopt}).fencing_due, 111s + 2070500us);
   EXPECT_EQ(status(500s, {term, false, std::nullopt}).fencing_due, 111s + 2070500us);
-  EXPECT_EQ(status(500s, confirmed(2)).fencing_due, Time{}) << "nothing is left to be proved";
+  EXPECT_EQ(status(500s, confirmed(2)).fencing_due, Time{}) << "the host is already fenced";
   EXPECT_EQ(status(500s, confirmed(2)).liveness, Liveness::lost);
-  EXPECT_TRUE(hear(600s, 3, "b"));
-  EXPECT_EQ(at(700s), Liveness::lost) << "it had a guard again when it was heard last";
+  EXPECT_TRUE(receive(600s, 3, "b"));
+  EXPECT_EQ(at(700s), Liveness::lost) << "the host last reported a guard";
 }
 
 TEST_F(HostLeaseLedgerTest, AnEchoMovesTheBoundFromTheReceiptOfItsStamp) {
-  EXPECT_TRUE(hear(110s, 1, "b"));
-  EXPECT_EQ(at_bound(), 102s) << "heard, but not yet permitted";
+  EXPECT_TRUE(receive(110s, 1, "b"));
+  EXPECT_EQ(at_bound(), 102s) << "no lease was granted yet";
   EXPECT_EQ(ledger.echo(n4, timing), (BootTime{"b", 5s}));
   EXPECT_EQ(at_bound(), 110s + 2020ms);
   EXPECT_EQ(at(110s + 499ms), Liveness::online);
   EXPECT_EQ(at(110s + 500ms), Liveness::unreachable);
 }
 
-TEST_F(HostLeaseLedgerTest, OfTwoBootsTheOneThatAnsweredTheLaterHeartbeatIsTheNewer) {
-  EXPECT_TRUE(hear(110s, 9, "new"));
-  EXPECT_FALSE(hear(111s, 8, "old"));
+TEST_F(HostLeaseLedgerTest, TheHeartbeatSequenceOrdersBoots) {
+  EXPECT_TRUE(receive(110s, 9, "new"));
+  EXPECT_FALSE(receive(111s, 8, "old"));
   EXPECT_EQ(ledger.echo(n4, timing)->boot, "new");
 }
 
@@ -283,13 +284,13 @@ class RoundTest : public testing::Test {
   ElectionTimeouts timeouts;
 };
 
-TEST_F(RoundTest, WaitsForLowerIdsAndAMajority) {
+TEST_F(RoundTest, WaitsForLowerIdsAndAQuorum) {
   using K = AnswerKind;
   EXPECT_FALSE(goes(n3, {{n4, K::ok}, {n5, K::ok}}, 10s + 24ms)) << "n1 and n2 may still answer";
   EXPECT_TRUE(goes(n3, {{n4, K::ok}, {n5, K::ok}}, 10s + 25ms));
   EXPECT_FALSE(goes(n3, {{n4, K::ok}}, 10s + 25ms)) << "two of five";
   EXPECT_FALSE(goes(n3, {{n4, K::ok}, {n5, K::leader}}, 10s + 25ms)) << "there is a leader";
-  EXPECT_TRUE(goes(n1, {{n4, K::ok}, {n5, K::ok}}, 10s)) << "the lowest waits for nobody";
+  EXPECT_TRUE(goes(n1, {{n4, K::ok}, {n5, K::ok}}, 10s)) << "the lowest ID does not wait";
 }
 
 TEST_F(RoundTest, DoesNotWaitForTheLeaderWhoseGrantRanOut) {
@@ -297,7 +298,7 @@ TEST_F(RoundTest, DoesNotWaitForTheLeaderWhoseGrantRanOut) {
   EXPECT_TRUE(goes(n2, {{n4, K::ok}, {n5, K::ok}}, 10s, {}, n1));
 }
 
-TEST_F(RoundTest, OneThatStandsDelaysItOnce) {
+TEST_F(RoundTest, AStandingVoterDelaysTheCandidateOnce) {
   using K = AnswerKind;
   const std::map<HostId, AnswerKind> answers{{n1, K::stand}, {n3, K::ok}};
   EXPECT_FALSE(goes(n2, answers, 10s + 74ms, {{n1, 10s}}));
@@ -337,21 +338,22 @@ TEST_F(CommandTest, IsRefusedForEveryReasonOfRule17) {
   other = context;
   other.leader_term = t1;
   EXPECT_EQ(check_at_receipt(header, other), CommandVerdict::no_host_lease)
-      << "its term has given none yet";
+      << "the command's term has granted no lease yet";
   other = context;
   other.host_lease_valid = false;
   EXPECT_EQ(check_at_begin(header, other), CommandVerdict::no_host_lease);
   other = context;
   other.lease_epoch = 2;
-  EXPECT_EQ(check_at_begin(header, other), CommandVerdict::no_host_lease) << "interrupted since";
+  EXPECT_EQ(check_at_begin(header, other), CommandVerdict::no_host_lease)
+      << "the lease epoch has changed";
 }
 
-TEST(CommandLedgerTest, WithoutAnAnswerItCountsAsExecuted) {
+TEST(CommandLedgerTest, UnansweredCommandsCountAsExecuted) {
   CommandLedger ledger(t1);
   for (int i = 0; i < 4; ++i) ledger.issue(n4, "boot", "state", 1);
   EXPECT_EQ(ledger.outstanding(n4), (std::set<std::uint64_t>{1, 2, 3, 4}));
   ledger.answered(n4, 3);
-  ledger.inventory(n4, t2, 4);  // Of another term: says nothing.
+  ledger.inventory(n4, t2, 4);  // Another term's inventory is ignored.
   ledger.inventory(n4, t1, 1);
   EXPECT_EQ(ledger.outstanding(n4), (std::set<std::uint64_t>{2, 4}));
   ledger.lost(n4);
@@ -359,7 +361,7 @@ TEST(CommandLedgerTest, WithoutAnAnswerItCountsAsExecuted) {
   EXPECT_EQ(ledger.issue(n4, "boot", "state", 1).number, 5U) << "numbers are never used again";
 }
 
-TEST(IncarnationTest, TheHigherOneIsRightAcrossTerms) {
+TEST(IncarnationTest, TheHigherOneWinsAcrossTerms) {
   CommandLedger first(t1);
   CommandLedger second(t2);
   const Incarnation old_one = first.next_incarnation();

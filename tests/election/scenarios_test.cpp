@@ -1,19 +1,17 @@
-// The stories of tests/election/scenarios: simulated clusters, told as commands and what the hosts
-// log.
+// Runs the scenarios in tests/election/scenarios. Their commands are:
 //
-//   cluster voters=3 [others=1] [spares=1] [timing=fast]   all hosts are started; node1, node2,
-//   ...;
-//                                            spares are machines that the cluster's file does not
-//                                            name
-//   run 5s                                   prints what happens meanwhile, with the time since the
-//   start kill|start|power-off|boot|pause|resume|release|lose-disk|hold|isolate|deaf|mute NODE
-//   restart NODE after=5ms                   of the agent
-//   cut NODE NODE                            one way, from the first to the second
-//   mend                                     the whole network
-//   write NODE KEY                           asks that host for a write
-//   members NODE voters=1,2 [others=3]       asks that host to make these the members
-//   replace NODE                             by another machine: empty, under another key, off
-//   status                                   what each host knows
+//     cluster voters=3 [others=1] [spares=1] [timing=fast] [start=none]
+//                                          starts node1, node2, ...; spares are not configured
+//     run 5s                               advances the time and prints the events
+//     kill|start|power-off|boot|pause|resume|release|lose-disk|stop|isolate NODE
+//     drop-incoming|drop-outgoing NODE     cuts the host's network in one direction
+//     restart NODE after=5ms               restarts the agent
+//     cut NODE NODE                        drops messages from the first to the second
+//     heal                                 restores the whole network
+//     write NODE KEY                       proposes a write on that host
+//     members NODE voters=1,2 [others=3]   proposes a membership on that host
+//     replace NODE                         replaces the machine: empty, new key, powered off
+//     status                               prints each host's view
 #include <gtest/gtest.h>
 
 #include <cstdio>
@@ -31,14 +29,14 @@ namespace {
 using namespace election;
 using namespace std::chrono_literals;
 
-class Story {
+class Scenario {
  public:
   std::string operator()(const test::Command& command) {
     if (command.verb == "cluster") return cluster(command);
-    if (!world_) throw std::runtime_error("the first command is cluster");
+    if (!world_) throw std::runtime_error("the first command must be cluster");
     if (command.verb == "run") return run(length(command.words.at(0)));
     if (command.verb == "status") return status();
-    if (command.verb == "mend") return world_->heal_all(), taken();
+    if (command.verb == "heal") return world_->heal_all(), taken();
     if (command.verb == "cut") return world_->cut(node(command, 0), node(command, 1)), taken();
     if (command.verb == "write") return write(command);
     if (command.verb == "restart") return restart(command);
@@ -105,8 +103,8 @@ class Story {
               : leader ? "follows node" + std::to_string(leader->owner.value)
                        : "no leader: " + to_string(node.quorum_status(world_->clock(member.id)),
                                                    node.members());
-      text += node.host_lease_valid(world_->clock(member.id)) ? ", has a permit\n"
-                                                              : ", has no permit\n";
+      text += node.host_lease_valid(world_->clock(member.id)) ? ", has a host lease\n"
+                                                              : ", has no host lease\n";
     }
     return text;
   }
@@ -149,13 +147,13 @@ class Story {
     if (verb == "release") return world_->release(host);
     if (verb == "lose-disk") return world_->lose_disk(host);
     if (verb == "replace") return world_->replace_machine(host);
-    if (verb == "hold") return world_->stop_cleanly(host);
+    if (verb == "stop") return world_->stop_cleanly(host);
     if (verb == "isolate") return world_->isolate(host);
     for (const Member& other : world_->members()) {
       if (other.id == host) continue;
-      if (verb == "deaf")
+      if (verb == "drop-incoming")
         world_->cut(other.id, host);
-      else if (verb == "mute")
+      else if (verb == "drop-outgoing")
         world_->cut(host, other.id);
       else
         throw std::runtime_error("unknown command: " + verb);
@@ -181,15 +179,15 @@ class Story {
   std::string log_;
 };
 
-class Stories : public testing::TestWithParam<std::filesystem::path> {};
+class Scenarios : public testing::TestWithParam<std::filesystem::path> {};
 
-TEST_P(Stories, ReadAsWritten) {
-  Story story;
-  test::run_transcript(GetParam(), [&](const test::Command& command) { return story(command); });
-  EXPECT_EQ(story.checker().failures(), std::vector<std::string>{});
+TEST_P(Scenarios, MatchTranscript) {
+  Scenario scenario;
+  test::run_transcript(GetParam(), [&](const test::Command& command) { return scenario(command); });
+  EXPECT_EQ(scenario.checker().failures(), std::vector<std::string>{});
 }
 
-INSTANTIATE_TEST_SUITE_P(Election, Stories,
+INSTANTIATE_TEST_SUITE_P(Election, Scenarios,
                          testing::ValuesIn(test::transcripts_in("tests/election/scenarios")),
                          [](const auto& file) { return test::transcript_name(file.param); });
 

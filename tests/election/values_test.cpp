@@ -1,4 +1,4 @@
-// Members, timing, catalog and durable state: the small values.
+// Tests the election's value types: members, timing, catalog and durable state.
 #include <gtest/gtest.h>
 
 #include "election/durable.hpp"
@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(MembersTest, AMajorityIsMoreThanHalfOfTheVoters) {
+TEST(MembersTest, AQuorumIsMoreThanHalfOfTheVoters) {
   std::vector<Member> members;
   const std::vector<std::size_t> majority{1, 2, 2, 3, 3, 4, 4, 5, 5};
   for (std::uint32_t id = 1; id <= 9; ++id) {
@@ -21,7 +21,7 @@ TEST(MembersTest, AMajorityIsMoreThanHalfOfTheVoters) {
       << "a host without a vote does not count";
 }
 
-TEST(MembersTest, AllMistakesAreNamedAtOnce) {
+TEST(MembersTest, AllErrorsAreNamedAtOnce) {
   const auto found =
       validate({{HostId{0}, "a", false}, {HostId{2}, "b", false}, {HostId{2}, "c", false}});
   EXPECT_EQ(found, (std::vector<std::string>{"a: id must be at least 1, got 0",
@@ -29,12 +29,12 @@ TEST(MembersTest, AllMistakesAreNamedAtOnce) {
                                              "the cluster needs at least one voter"}));
 }
 
-TEST(TimingTest, TheProfilesHaveNoMistakes) {
+TEST(TimingTest, TheProfilesAreValid) {
   EXPECT_TRUE(validate(default_timing()).empty());
   EXPECT_TRUE(validate(fast_timing()).empty());
 }
 
-TEST(TimingTest, APermitIsAtLeastThreeLeases) {
+TEST(TimingTest, AHostLeaseIsAtLeastThreeLeaderLeases) {
   Timing timing = default_timing();
   timing.host_lease = 3 * timing.leader_lease - 1ns;
   EXPECT_EQ(validate(timing).size(), 1U);
@@ -46,11 +46,9 @@ TEST(TimingTest, RoundsTheBoundsToTheSafeSide) {
   EXPECT_EQ(timing.at_least(101ns), 99ns);
 }
 
-TEST(TimingTest, DecodesWhatItEncodes) {
-  EXPECT_EQ(decode_timing(encode(fast_timing())), fast_timing());
-}
+TEST(TimingTest, RoundTrips) { EXPECT_EQ(decode_timing(encode(fast_timing())), fast_timing()); }
 
-TEST(TimingTest, DecodesNothingElse) {
+TEST(TimingTest, RejectsMalformedText) {
   EXPECT_EQ(decode_timing(""), std::nullopt);
   EXPECT_EQ(decode_timing("lease"), std::nullopt);
   EXPECT_EQ(decode_timing(encode(fast_timing()) + " more=1"), std::nullopt);
@@ -58,7 +56,7 @@ TEST(TimingTest, DecodesNothingElse) {
   EXPECT_EQ(decode_timing(encode(fast_timing()) + " lease=5000000000000000000"), std::nullopt);
 }
 
-TEST(LongestTest, KeepsPermitMinusLeaseAsOneValue) {
+TEST(LongestTest, KeepsTheLongestDifferenceAsOneValue) {
   LongestLeases longest;
   EXPECT_TRUE(longest.include(fast_timing()));
   EXPECT_TRUE(longest.include(default_timing()));
@@ -66,7 +64,7 @@ TEST(LongestTest, KeepsPermitMinusLeaseAsOneValue) {
   Timing other = default_timing();
   other.leader_lease = 100ms;
   EXPECT_TRUE(longest.include(other));
-  EXPECT_EQ(longest, (LongestLeases{500ms, 2s, 1900ms}));  // 1900 is not 2000 - 500. (rule 15)
+  EXPECT_EQ(longest, (LongestLeases{500ms, 2s, 1900ms}));  // (rule 15)
 }
 
 TEST(CatalogTest, AWholeDeltaReplacesAndAnotherChanges) {
@@ -79,7 +77,7 @@ TEST(CatalogTest, AWholeDeltaReplacesAndAnotherChanges) {
   EXPECT_EQ(copy, catalog);
 }
 
-TEST(DurableTest, WhatIsNotPersistedStays) {
+TEST(DurableTest, APersistKeepsThePartsThatItOmits) {
   Durable durable;
   durable.record.cluster = "s";
   durable.catalog.entries["a"] = "1";

@@ -1,5 +1,5 @@
-// A guard that dies at any instant of a pause: the page as it is after each of the words that it
-// writes, found by stepping through a real round of it, is given to the next guard.
+// Tests a guard that dies at any instant of a pause. It single-steps through a real pass, records
+// the shared memory after each write, and gives each snapshot to a new guard.
 #include <gtest/gtest.h>
 #include <sys/ptrace.h>
 
@@ -15,10 +15,10 @@ using guard::SharedMemory;
 using guard::Slot;
 
 constexpr std::size_t processes = 3;
-// What of the page a round with so few processes can change.
-constexpr std::size_t looked_at = offsetof(SharedMemory, slots) + processes * sizeof(Slot);
+// The part of the shared memory that a pass with this many processes can change.
+constexpr std::size_t compared_bytes = offsetof(SharedMemory, slots) + processes * sizeof(Slot);
 
-// The file's bytes, and what the processes did then.
+// A snapshot of the shared memory and of the processes' states.
 struct Instant {
   std::string shm;
   bool stopped[processes];
@@ -26,12 +26,11 @@ struct Instant {
 
 class GuardCrash : public GuardProcess {
  protected:
-  // One round of a guard, one instruction at a time: every instant at which the page had changed.
-  // The guard is a process of its own, which is killed after it.
+  // Single-steps a guard process through one pass, and takes a snapshot after each change.
   std::vector<Instant> step_through_a_round(const std::vector<const Child*>& children) {
     const pid_t traced = fork();
     if (traced == 0) {
-      // It keeps the page from here on, as cierzo-guard does; nothing that throws may get out.
+      // The child owns the shared memory from here on. No exception may escape.
       try {
         guard::Enforcer enforcer(enforcer_config());
         if (ptrace(PTRACE_TRACEME, 0, nullptr, nullptr) != 0) _exit(1);
@@ -55,8 +54,9 @@ class GuardCrash : public GuardProcess {
       ptrace(PTRACE_SINGLESTEP, traced, nullptr, nullptr);
       if (waitpid(traced, &status, 0) != traced) break;
       ended = WIFSTOPPED(status) && WSTOPSIG(status) == SIGSTOP;
-      if (last.size() == looked_at && std::memcmp(last.data(), bytes, looked_at) == 0) continue;
-      last.assign(bytes, looked_at);
+      if (last.size() == compared_bytes && std::memcmp(last.data(), bytes, compared_bytes) == 0)
+        continue;
+      last.assign(bytes, compared_bytes);
       Instant instant{std::string(bytes, sizeof(SharedMemory)), {}};
       for (std::size_t i = 0; i < processes; ++i) {
         instant.stopped[i] = children[i]->state() == 'T';
@@ -65,7 +65,7 @@ class GuardCrash : public GuardProcess {
     }
     ::kill(traced, SIGKILL);
     waitpid(traced, &status, 0);
-    // And when all signals have arrived.
+    // Take a last snapshot after all signals have arrived.
     Instant end{std::string(bytes, sizeof(SharedMemory)), {}};
     for (std::size_t i = 0; i < processes; ++i) end.stopped[i] = becomes(*children[i], 'T');
     instants.push_back(std::move(end));
@@ -73,9 +73,9 @@ class GuardCrash : public GuardProcess {
   }
 };
 
-// The agent lives and gets a permit again before the next guard looks: the worst case, since then
-// only the page knows that these have to stand still.
-TEST_F(GuardCrash, between_two_words_of_the_page_forgets_no_pause) {
+// In the worst case, the agent renews the lease before the next guard starts. Then only the shared
+// memory shows that the processes must be paused.
+TEST_F(GuardCrash, between_any_two_writes_loses_no_pause) {
   const Child a, b, c;
   const std::vector<const Child*> children = {&a, &b, &c};
   start();
@@ -89,16 +89,16 @@ TEST_F(GuardCrash, between_two_words_of_the_page_forgets_no_pause) {
     mapped.get()->deadline = clock_.now().count();
   }
   const std::vector<Instant> instants = step_through_a_round(children);
-  ASSERT_GT(instants.size(), 2 * processes) << "each process is noted, then the pause as a whole";
+  ASSERT_GT(instants.size(), 2 * processes) << "each process is recorded, then the pause";
   bool all_ran = false, all_stopped = false, partial = false;
-  link_.reset();
+  client_.reset();
   for (std::size_t which = 0; which < instants.size(); ++which) {
     const Instant& instant = instants[which];
     for (std::size_t i = 0; i < processes; ++i) {
       ::kill(children[i]->pid(), instant.stopped[i] ? SIGSTOP : SIGCONT);
       EXPECT_TRUE(within(10s, [&] { return (children[i]->state() == 'T') == instant.stopped[i]; }));
     }
-    guard::Generation noted = 0;  // By some, and not yet by all.
+    guard::Generation noted = 0;  // The generation recorded so far.
     std::size_t noted_by = 0;
     for (std::size_t i = 0; i < processes; ++i) {
       const auto* slot =
@@ -116,15 +116,15 @@ TEST_F(GuardCrash, between_two_words_of_the_page_forgets_no_pause) {
     next.run_once();
     for (std::size_t i = 0; i < processes; ++i) {
       EXPECT_TRUE(becomes(*children[i], 'T')) << names[i] << " at instant " << which;
-      const auto under = link_->stopped_under({names[i]});
+      const auto under = client_->stopped_under({names[i]});
       EXPECT_NE(under, 0U) << names[i] << " at instant " << which;
-      // This is another pause: a command about the one that was cut short is refused.
+      // This is a new pause, so a command for the interrupted one is refused.
       if (noted_by < processes) {
         EXPECT_GT(under, noted) << names[i] << " at instant " << which;
       }
     }
   }
-  EXPECT_TRUE(partial && all_ran && all_stopped) << "the round went from one to the other";
+  EXPECT_TRUE(partial && all_ran && all_stopped) << "the snapshots cover the whole pause";
 }
 
 }  // namespace

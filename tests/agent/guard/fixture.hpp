@@ -1,5 +1,5 @@
-// What the tests of the guard stand on: processes in the place of hypervisors, an Enforcer that
-// goes round on a thread, and the agent's link, with a page in a temporary folder.
+// The fixture of the guard's tests: fake hypervisor processes, an Enforcer on a thread, and a
+// GuardClient, with the shared memory in a temporary directory.
 #pragma once
 #include <gtest/gtest.h>
 #include <sys/wait.h>
@@ -26,7 +26,7 @@ namespace cierzo::test {
 
 using namespace std::chrono_literals;
 
-// Stands for a hypervisor: it waits for its end.
+// A fake hypervisor process that sleeps until it is killed.
 class Child {
  public:
   Child() {
@@ -34,7 +34,7 @@ class Child {
     if (pipe(ready) != 0) std::abort();
     pid_ = fork();
     if (pid_ == 0) {
-      close_range(3, ~0U, 0);  // Above all the guard's lock; and the pipe, which says so.
+      close_range(3, ~0U, 0);  // Closes the guard's lock, and the pipe that signals it.
       for (;;) pause();
     }
     close(ready[1]);
@@ -63,7 +63,7 @@ class Child {
   bool reaped_ = false;
 };
 
-// A Keeper that goes round until it is destroyed.
+// Runs an Enforcer on a thread until it is destroyed.
 class Running {
  public:
   explicit Running(guard::EnforcerConfig config)
@@ -75,7 +75,7 @@ class Running {
   ~Running() {
     if (thread_.joinable()) halt();
   }
-  // Without a word to anybody, as one that is killed.
+  // Stops without cleanup, like a killed guard.
   void halt() {
     stop_ = true;
     thread_.join();
@@ -88,17 +88,17 @@ class Running {
   std::thread thread_;
 };
 
-// The guard looks every 20 ms: what it does not do in so long it does not do.
-inline constexpr Duration several_looks = 200ms;
+// Long enough for several passes of the guard, which runs every 20 ms.
+inline constexpr Duration several_passes = 200ms;
 
 class GuardProcess : public ::testing::Test {
  protected:
   GuardProcess() {
-    char made[] = "/tmp/cierzo-guard-XXXXXX";  // mkdtemp() wants these.
-    folder_ = mkdtemp(made);
-    shm_ = folder_ + "/page";
+    char made[] = "/tmp/cierzo-guard-XXXXXX";
+    directory_ = mkdtemp(made);
+    shm_ = directory_ + "/page";
   }
-  ~GuardProcess() override { std::filesystem::remove_all(folder_); }
+  ~GuardProcess() override { std::filesystem::remove_all(directory_); }
 
   [[nodiscard]] guard::EnforcerConfig enforcer_config(std::vector<std::string> agent = {}) const {
     guard::EnforcerConfig config;
@@ -106,7 +106,7 @@ class GuardProcess : public ::testing::Test {
     config.agent = std::move(agent);
     return config;
   }
-  [[nodiscard]] GuardClientConfig link_config() const {
+  [[nodiscard]] GuardClientConfig client_config() const {
     GuardClientConfig config;
     config.shared_memory = shm_;
     config.boot = boot_id();
@@ -114,24 +114,24 @@ class GuardProcess : public ::testing::Test {
   }
   void start(std::vector<std::string> agent = {}) {
     guard_ = std::make_unique<Running>(enforcer_config(std::move(agent)));
-    if (!link_) connect();
+    if (!client_) connect();
   }
   void connect() {
-    link_ = std::make_unique<GuardClient>(link_config());
-    link_->set_durations(10min, 10min);
+    client_ = std::make_unique<GuardClient>(client_config());
+    client_->set_durations(10min, 10min);
   }
   void host_lease(Duration length) {
     const Time now = clock_.now();
-    link_->set_deadline(now + length, now);
+    client_->set_deadline(now + length, now);
   }
   Outcome manage(const char* name, const Child& child, bool ignore = false, bool shared = false) {
-    return link_->manage({InstanceName{name}, child.process(), ignore, shared});
+    return client_->manage({InstanceName{name}, child.process(), ignore, shared});
   }
   static bool within(Duration limit, const std::function<bool()>& condition) {
     const auto end = std::chrono::steady_clock::now() + limit;
     while (!condition()) {
       if (std::chrono::steady_clock::now() > end) return false;
-      std::this_thread::sleep_for(1ms);  // A poll: the condition or the limit ends the loop.
+      std::this_thread::sleep_for(1ms);
     }
     return true;
   }
@@ -142,7 +142,7 @@ class GuardProcess : public ::testing::Test {
     guard::OlderGuard older;
     return mapped.open(shm_, boot_id(), older);
   }
-  // What a page of this program begins with, then changed at one place.
+  // Writes a valid shared memory file, then changes one byte and the size.
   void write_shm(std::size_t at, char value, std::size_t size) {
     { const Running once(enforcer_config()); }
     std::fstream file(shm_, std::ios::in | std::ios::out | std::ios::binary);
@@ -160,10 +160,10 @@ class GuardProcess : public ::testing::Test {
     }
   }
 
-  std::string folder_, shm_;
+  std::string directory_, shm_;
   Clock clock_;
   std::unique_ptr<Running> guard_;
-  std::unique_ptr<GuardClient> link_;
+  std::unique_ptr<GuardClient> client_;
 };
 
 }  // namespace cierzo::test

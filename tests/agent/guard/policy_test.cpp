@@ -1,5 +1,4 @@
-// The guard's rules, sentence by sentence (rules 13 and 14 of LEADERSHIP.md), without processes or
-// clocks.
+// Tests the guard's policy (rules 13 and 14 of LEADERSHIP.md) without processes or clocks.
 #include "agent/guard/policy.hpp"
 
 #include <gtest/gtest.h>
@@ -21,7 +20,7 @@ class GuardRules : public ::testing::Test {
   }
 
   Evaluation at(Time now) { return evaluate(lease_state_, now, memory_, processes_); }
-  // As the agent does it. (agent/guard/client/client.cpp)
+  // Mirrors GuardClient::set_deadline().
   void extend(Time deadline, Time now) {
     if (lease_state_.deadline <= now) ++lease_state_.late;
     lease_state_.deadline = deadline;
@@ -40,7 +39,7 @@ TEST_F(GuardRules, lets_everything_run_until_the_deadline) {
   EXPECT_EQ(memory_.generation, 0U);
 }
 
-TEST_F(GuardRules, stops_every_process_at_the_deadline_but_those_to_be_ignored) {
+TEST_F(GuardRules, pauses_all_but_ignored_processes_at_the_deadline) {
   processes_[1].ignore = true;
   EXPECT_TRUE(at(12s).paused);
   EXPECT_EQ(processes_[0].order, Order::stop);
@@ -54,13 +53,13 @@ TEST_F(GuardRules, stops_every_process_at_the_deadline_but_those_to_be_ignored) 
 
 TEST_F(GuardRules, stops_a_process_that_is_being_started_at_that_moment) {
   (void)at(12s);
-  processes_[2] = Process{};  // Handed over only now.
+  processes_[2] = Process{};  // Registered only now.
   (void)at(12s + 1ms);
   EXPECT_EQ(processes_[2].order, Order::stop);
   EXPECT_EQ(processes_[2].stopped_under, 1U);
 }
 
-TEST_F(GuardRules, a_permit_resumes_nothing) {
+TEST_F(GuardRules, a_host_lease_resumes_nothing) {
   (void)at(12s);
   extend(14s, 12s + 500ms);
   (void)at(13s);
@@ -68,10 +67,10 @@ TEST_F(GuardRules, a_permit_resumes_nothing) {
   EXPECT_NE(processes_[0].order, Order::resume);
 }
 
-TEST_F(GuardRules, continues_on_a_command_and_looks_again) {
+TEST_F(GuardRules, resumes_on_a_command_and_rechecks_the_deadline) {
   (void)at(12s);
   extend(14s, 12s + 500ms);
-  EXPECT_FALSE(at(12s + 500ms).paused) << "what stands still already is not paused again";
+  EXPECT_FALSE(at(12s + 500ms).paused) << "paused processes are not paused again";
   processes_[0].continue_under = 1;
   EXPECT_TRUE(at(13s).again) << "the deadline may have passed while it was continued";
   EXPECT_EQ(processes_[0].order, Order::resume);
@@ -80,7 +79,7 @@ TEST_F(GuardRules, continues_on_a_command_and_looks_again) {
   EXPECT_EQ(processes_[0].order, Order::none);
 }
 
-TEST_F(GuardRules, refuses_to_continue_what_another_pause_holds) {
+TEST_F(GuardRules, refuses_to_resume_under_an_old_generation) {
   (void)at(12s);
   extend(14s, 13s);
   (void)at(13s);
@@ -89,42 +88,42 @@ TEST_F(GuardRules, refuses_to_continue_what_another_pause_holds) {
   processes_[0].continue_under = 1;
   (void)at(15s);
   EXPECT_FALSE(runs());
-  EXPECT_EQ(processes_[0].continue_under, 0U) << "it is answered, and does not wait";
+  EXPECT_EQ(processes_[0].continue_under, 0U) << "the request is refused, not queued";
 }
 
-TEST_F(GuardRules, every_pause_raises_the_generation_of_what_is_stopped_already) {
+TEST_F(GuardRules, every_pause_raises_the_generation_of_paused_processes) {
   (void)at(12s);
   extend(14s, 13s);
   (void)at(13s);
   (void)at(14s);
-  EXPECT_EQ(processes_[0].stopped_under, 2U) << "a command from before must not continue it";
+  EXPECT_EQ(processes_[0].stopped_under, 2U) << "an earlier command must not resume it";
 }
 
-// A permit that came and went while the guard did not look: what was commanded under it is void.
-TEST_F(GuardRules, counts_the_pauses_that_it_slept_through) {
+// A lease came and went between two passes, so the commands given under it are void.
+TEST_F(GuardRules, counts_expirations_between_two_passes) {
   (void)at(12s);
   extend(14s, 13s);
   extend(17s, 15s);
   EXPECT_TRUE(at(16s).paused);
   EXPECT_EQ(processes_[0].stopped_under, 2U);
   extend(19s, 18s);
-  EXPECT_TRUE(at(20s).paused) << "also where it sees only its end";
+  EXPECT_TRUE(at(20s).paused) << "also if the guard sees only the expiry";
   EXPECT_EQ(processes_[0].stopped_under, 3U);
   extend(22s, 21s);
   EXPECT_FALSE(at(21s).paused);
 }
 
-TEST_F(GuardRules, refuses_to_continue_beyond_the_deadline) {
+TEST_F(GuardRules, refuses_to_resume_after_the_deadline) {
   (void)at(12s);
   processes_[0].continue_under = 1;
   (void)at(13s);
   EXPECT_FALSE(runs());
   extend(20s, 19s);
   (void)at(19s);
-  EXPECT_FALSE(runs()) << "the request was about a time that is over";
+  EXPECT_FALSE(runs()) << "the earlier request has lapsed";
 }
 
-// A host that was frozen past its permit must not slip through when it thaws. (rule 13)
+// A host that was frozen past its lease must not keep running when it thaws. (rule 13)
 TEST_F(GuardRules, an_extension_after_the_deadline_forces_a_pause_first) {
   (void)at(11s);
   extend(62s, 60s);  // The agent was faster than the guard.
@@ -133,7 +132,7 @@ TEST_F(GuardRules, an_extension_after_the_deadline_forces_a_pause_first) {
   EXPECT_FALSE(at(60s + 1ms).paused) << "one pause";
 }
 
-TEST_F(GuardRules, an_extension_in_time_is_none) {
+TEST_F(GuardRules, a_timely_extension_causes_no_pause) {
   extend(13s, 11s);
   (void)at(11s);
   extend(14s, 12s);
@@ -141,16 +140,16 @@ TEST_F(GuardRules, an_extension_in_time_is_none) {
   EXPECT_TRUE(runs());
 }
 
-TEST_F(GuardRules, no_deadline_lies_further_ahead_than_a_permit_is_long) {
+TEST_F(GuardRules, pauses_if_the_deadline_is_beyond_a_host_lease) {
   lease_state_.deadline = 14s;
   EXPECT_FALSE(at(12s).paused);
   lease_state_.deadline = 14s + 6ms;
-  EXPECT_TRUE(at(12s).paused) << "nobody gives such a permit";
+  EXPECT_TRUE(at(12s).paused) << "the deadline is invalid";
 }
 
-TEST_F(GuardRules, kills_what_has_a_shared_disk_some_time_after_the_permit_ended) {
+TEST_F(GuardRules, kills_vms_with_shared_disks_after_destroy_after) {
   processes_[1].shared = true;
-  EXPECT_EQ(at(12s + 40ms).next, 17s) << "counted from the permit's end, not from the pause";
+  EXPECT_EQ(at(12s + 40ms).next, 17s) << "counted from the expiry, not from the pause";
   EXPECT_EQ(processes_[1].order, Order::stop);
   (void)at(17s - 1ns);
   EXPECT_EQ(processes_[1].order, Order::none);
@@ -159,26 +158,26 @@ TEST_F(GuardRules, kills_what_has_a_shared_disk_some_time_after_the_permit_ended
   EXPECT_EQ(processes_[1].order, Order::kill);
 }
 
-// Others have its shared disks by then, and a new permit does not change that. (rule 14)
-TEST_F(GuardRules, kills_what_has_a_shared_disk_where_only_a_late_extension_tells) {
+// Other hosts may be using its shared disks by then, despite the new lease. (rule 14)
+TEST_F(GuardRules, kills_vms_with_shared_disks_after_a_long_freeze) {
   processes_[1].shared = true;
   (void)at(11s);
-  extend(62s, 60s);  // The whole host stood still, and the agent was faster than the guard.
+  extend(62s, 60s);  // The host was frozen, and the agent was faster than the guard.
   (void)at(60s);
   EXPECT_EQ(processes_[0].order, Order::stop);
   EXPECT_EQ(processes_[1].order, Order::kill);
-  processes_[1] = Process{};  // Started under that permit.
+  processes_[1] = Process{};  // Started under the new lease.
   processes_[1].shared = true;
   (void)at(61s);
   EXPECT_EQ(processes_[1].order, Order::none);
   (void)at(62s);
   EXPECT_EQ(processes_[1].order, Order::stop);
-  extend(92s, 90s);  // It stood still while they were paused.
+  extend(92s, 90s);  // The host was frozen during the pause.
   (void)at(90s);
   EXPECT_EQ(processes_[1].order, Order::kill);
 }
 
-TEST_F(GuardRules, kills_it_also_where_the_late_extension_has_ended_again) {
+TEST_F(GuardRules, kills_them_even_if_the_late_extension_has_expired) {
   processes_[1].shared = true;
   (void)at(11s);
   extend(60s + 1ms, 60s);
@@ -186,7 +185,7 @@ TEST_F(GuardRules, kills_it_also_where_the_late_extension_has_ended_again) {
   EXPECT_EQ(processes_[1].order, Order::kill);
 }
 
-TEST_F(GuardRules, pauses_what_stood_still_only_for_a_moment) {
+TEST_F(GuardRules, only_pauses_after_a_short_freeze) {
   processes_[1].shared = true;
   (void)at(11s);
   extend(18s, 16s);
@@ -194,7 +193,7 @@ TEST_F(GuardRules, pauses_what_stood_still_only_for_a_moment) {
   EXPECT_EQ(processes_[1].order, Order::stop);
 }
 
-TEST_F(GuardRules, does_not_kill_what_came_back_in_time) {
+TEST_F(GuardRules, kills_nothing_if_the_lease_returns_in_time) {
   processes_[1].shared = true;
   (void)at(12s);
   extend(18s, 16s);
@@ -205,20 +204,20 @@ TEST_F(GuardRules, does_not_kill_what_came_back_in_time) {
   EXPECT_FALSE(runs(1));
 }
 
-TEST_F(GuardRules, kills_at_once_what_writes_to_memory_by_itself) {
+TEST_F(GuardRules, kills_vms_with_dma_devices_at_once) {
   processes_[0].dma = true;
   (void)at(12s);
   EXPECT_EQ(processes_[0].order, Order::kill);
 }
 
-TEST_F(GuardRules, a_guard_that_stands_down_lets_everything_run) {
+TEST_F(GuardRules, a_disarmed_guard_lets_everything_run) {
   lease_state_.deadline = disarmed;
   EXPECT_EQ(at(1h).next, Time::max());
   EXPECT_TRUE(runs());
 }
 
-// What is in the page while it stands down is no deadline that has passed. (rule 14)
-TEST_F(GuardRules, arming_after_standing_down_is_not_a_passed_deadline) {
+// The `disarmed` value does not count as an expired deadline. (rule 14)
+TEST_F(GuardRules, arming_a_disarmed_guard_is_not_a_late_extension) {
   lease_state_.deadline = disarmed;
   (void)at(1h);
   extend(1h + 2s, 1h);
@@ -226,15 +225,15 @@ TEST_F(GuardRules, arming_after_standing_down_is_not_a_passed_deadline) {
   EXPECT_TRUE(runs());
 }
 
-TEST_F(GuardRules, where_there_never_was_a_permit_nothing_runs) {
+TEST_F(GuardRules, nothing_runs_before_the_first_lease) {
   lease_state_.deadline = Time{};
   processes_[1].shared = true;
   EXPECT_TRUE(at(100s).paused);
-  EXPECT_EQ(processes_[1].order, Order::stop) << "its time to let go of the disk begins now";
+  EXPECT_EQ(processes_[1].order, Order::stop) << "destroy_after starts now";
 }
 
-// The guard may be killed at any instant; what it must know is in the page.
-TEST_F(GuardRules, a_new_guard_goes_on_where_the_old_one_was) {
+// The guard may be killed at any instant, so all its state is in the shared memory.
+TEST_F(GuardRules, a_new_guard_continues_from_the_stored_state) {
   (void)at(12s);
   auto shm = processes_;
   PauseState memory = memory_;
@@ -242,7 +241,7 @@ TEST_F(GuardRules, a_new_guard_goes_on_where_the_old_one_was) {
   EXPECT_EQ(shm[0].stopped_under, 1U);
 }
 
-TEST_F(GuardRules, at_its_end_kills_what_is_paused_and_nothing_else) {
+TEST_F(GuardRules, shutdown_kills_only_paused_processes) {
   (void)at(12s);
   extend(14s, 13s);
   (void)at(13s);
@@ -250,13 +249,13 @@ TEST_F(GuardRules, at_its_end_kills_what_is_paused_and_nothing_else) {
   (void)at(13s);
   end(lease_state_, processes_);
   EXPECT_EQ(processes_[0].order, Order::none) << "it runs";
-  EXPECT_EQ(processes_[1].order, Order::kill) << "others would let it run";
+  EXPECT_EQ(processes_[1].order, Order::kill) << "other programs could resume it";
   lease_state_.deadline = disarmed;
   end(lease_state_, processes_);
   EXPECT_EQ(processes_[1].order, Order::none);
 }
 
-// Each rule switched off is noticed by what the tests above look at.
+// Each mutation changes the behavior that the tests above check.
 TEST_F(GuardRules, a_mutation_turns_its_rule_off) {
   const auto with = [](Mutation which) {
     Mutations mutations;

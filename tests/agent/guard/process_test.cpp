@@ -1,5 +1,4 @@
-// The guard with real processes: an Enforcer goes round on a thread, as in cierzo-guard, and the
-// agent's link talks to it over a page in a temporary folder.
+// Tests Enforcer and GuardClient together, with real processes and real shared memory.
 #include <gtest/gtest.h>
 
 #include <csignal>
@@ -11,25 +10,25 @@
 namespace cierzo::test {
 namespace {
 
-TEST_F(GuardProcess, pauses_at_the_deadline_what_it_holds_but_not_what_runs_when_isolated) {
+TEST_F(GuardProcess, pauses_only_managed_processes_that_are_not_ignored) {
   start();
   const Child paused, ignored, foreign;
   host_lease(500ms);
   EXPECT_TRUE(manage("a", paused).ok());
   EXPECT_TRUE(manage("b", ignored, true).ok());
-  EXPECT_EQ(link_->stopped_under({"a"}), 0U);
+  EXPECT_EQ(client_->stopped_under({"a"}), 0U);
   EXPECT_TRUE(becomes(paused, 'T'));
-  EXPECT_NE(link_->stopped_under({"a"}), 0U);
+  EXPECT_NE(client_->stopped_under({"a"}), 0U);
   EXPECT_NE(ignored.state(), 'T');
   EXPECT_NE(foreign.state(), 'T');
 }
 
-TEST_F(GuardProcess, stops_what_is_handed_over_after_the_deadline_before_it_says_so) {
+TEST_F(GuardProcess, pauses_a_late_process_before_acknowledging_it) {
   start();
   const Child child;
   host_lease(0ms);
   EXPECT_TRUE(manage("a", child).ok());
-  EXPECT_NE(link_->stopped_under({"a"}), 0U) << "told by then";
+  EXPECT_NE(client_->stopped_under({"a"}), 0U) << "paused before manage() returns";
   EXPECT_TRUE(becomes(child, 'T'));
 }
 
@@ -39,85 +38,86 @@ TEST_F(GuardProcess, resumes_by_generation_and_within_the_deadline_only) {
   host_lease(1ms);
   EXPECT_TRUE(manage("a", child).ok());
   ASSERT_TRUE(becomes(child, 'T'));
-  const auto generation = link_->stopped_under({"a"});
-  EXPECT_FALSE(link_->resume({"a"}, generation).ok()) << "there is no permit";
+  const auto generation = client_->stopped_under({"a"});
+  EXPECT_FALSE(client_->resume({"a"}, generation).ok()) << "there is no host lease";
   host_lease(5min);
-  EXPECT_FALSE(link_->resume({"a"}, 0).ok()) << "not what this command is about";
-  EXPECT_FALSE(link_->resume({"a"}, generation + 1).ok());
+  EXPECT_FALSE(client_->resume({"a"}, 0).ok()) << "wrong generation";
+  EXPECT_FALSE(client_->resume({"a"}, generation + 1).ok());
   EXPECT_TRUE(becomes(child, 'T'));
-  EXPECT_TRUE(link_->resume({"a"}, generation).ok());
+  EXPECT_TRUE(client_->resume({"a"}, generation).ok());
   EXPECT_TRUE(becomes(child, 'S'));
-  EXPECT_EQ(link_->stopped_under({"a"}), 0U);
-  EXPECT_TRUE(link_->resume({"a"}, generation).ok()) << "it runs already";
+  EXPECT_EQ(client_->stopped_under({"a"}), 0U);
+  EXPECT_TRUE(client_->resume({"a"}, generation).ok()) << "it runs already";
 }
 
-// Rule 17: what the guard does not hold does not run, whoever asks.
-TEST_F(GuardProcess, continues_nothing_that_it_does_not_hold) {
+// Rule 17: a process that the guard does not manage is never resumed.
+TEST_F(GuardProcess, resumes_no_unmanaged_process) {
   start();
   host_lease(5min);
-  EXPECT_EQ(link_->resume({"a"}, 0).kind, FailureKind::not_found) << "never handed over";
+  EXPECT_EQ(client_->resume({"a"}, 0).kind, FailureKind::not_found) << "never registered";
   auto child = std::make_unique<Child>();
   EXPECT_TRUE(manage("a", *child).ok());
-  EXPECT_TRUE(link_->resume({"a"}, 0).ok()) << "held, and it runs";
+  EXPECT_TRUE(client_->resume({"a"}, 0).ok()) << "managed and running";
   child.reset();
-  EXPECT_TRUE(within(10s, [&] { return link_->resume({"a"}, 0).kind == FailureKind::not_found; }));
+  EXPECT_TRUE(
+      within(10s, [&] { return client_->resume({"a"}, 0).kind == FailureKind::not_found; }));
 }
 
-// The slot of one that has ended is another's next: its name must not stand for that one.
-TEST_F(GuardProcess, never_takes_another_instance_for_the_one_that_is_meant) {
+// The slot of an exited process is reused, and its old name must not refer to the new process.
+TEST_F(GuardProcess, does_not_confuse_instances_that_share_a_slot) {
   start();
   host_lease(0ms);
   auto ended = std::make_unique<Child>();
   EXPECT_TRUE(manage("a", *ended).ok());
   ended.reset();
-  EXPECT_TRUE(within(10s, [&] { return link_->stopped_under({"a"}) == 0; }));
+  EXPECT_TRUE(within(10s, [&] { return client_->stopped_under({"a"}) == 0; }));
   const Child next;
   EXPECT_TRUE(manage("b", next).ok());
-  const auto generation = link_->stopped_under({"b"});
+  const auto generation = client_->stopped_under({"b"});
   EXPECT_NE(generation, 0U);
-  EXPECT_EQ(link_->stopped_under({"a"}), 0U);
+  EXPECT_EQ(client_->stopped_under({"a"}), 0U);
   host_lease(5min);
-  EXPECT_FALSE(link_->resume({"a"}, generation).ok());
+  EXPECT_FALSE(client_->resume({"a"}, generation).ok());
   EXPECT_TRUE(becomes(next, 'T'));
 }
 
-// A request that was answered with a failure must not be granted later, by the next guard.
-TEST_F(GuardProcess, takes_back_what_nobody_answers) {
+// The next guard must not grant a request that was reported as failed.
+TEST_F(GuardProcess, withdraws_an_unanswered_resume_request) {
   start();
   const Child child;
   host_lease(0ms);
   EXPECT_TRUE(manage("a", child).ok());
   host_lease(5min);
-  const auto generation = link_->stopped_under({"a"});
+  const auto generation = client_->stopped_under({"a"});
   guard_->halt();
-  EXPECT_EQ(link_->resume({"a"}, generation).kind, FailureKind::unreachable);
+  EXPECT_EQ(client_->resume({"a"}, generation).kind, FailureKind::unreachable);
   guard_.reset();
   start();
-  EXPECT_TRUE(within(10s, [&] { return link_->alive(clock_.now()); }));
+  EXPECT_TRUE(within(10s, [&] { return client_->alive(clock_.now()); }));
   const Time began = clock_.now();
-  ASSERT_TRUE(within(10s, [&] { return clock_.now() > began + several_looks; }));
+  ASSERT_TRUE(within(10s, [&] { return clock_.now() > began + several_passes; }));
   EXPECT_EQ(child.state(), 'T');
-  EXPECT_EQ(link_->stopped_under({"a"}), generation);
+  EXPECT_EQ(client_->stopped_under({"a"}), generation);
 }
 
-// What a survey has found complete says nothing of a page that was made while it ran.
-TEST_F(GuardProcess, a_survey_completes_only_the_page_that_it_has_filled) {
+// A full poll does not cover shared memory that was created during the poll.
+TEST_F(GuardProcess, a_poll_completes_only_the_mapping_that_it_began_with) {
   start();
-  const auto mapping_id = link_->mapping_id();
+  const auto mapping_id = client_->mapping_id();
   guard_.reset();
   std::filesystem::remove(shm_);
   start();
   ASSERT_TRUE(within(10s, [&] {
-    link_->beat(clock_.now());
-    return link_->mapping_id() != mapping_id && link_->alive(clock_.now());
+    client_->beat(clock_.now());
+    return client_->mapping_id() != mapping_id && client_->alive(clock_.now());
   }));
-  link_->set_complete(mapping_id);
-  EXPECT_FALSE(link_->complete());
-  link_->set_complete(link_->mapping_id());
-  EXPECT_TRUE(link_->complete());
+  client_->set_complete(mapping_id);
+  EXPECT_FALSE(client_->complete());
+  client_->set_complete(client_->mapping_id());
+  EXPECT_TRUE(client_->complete());
 }
 
-TEST_F(GuardProcess, undoes_what_others_continue) {
+TEST_F(GuardProcess, pauses_again_after_a_foreign_sigcont) {
   start();
   const Child child;
   host_lease(0ms);
@@ -126,129 +126,129 @@ TEST_F(GuardProcess, undoes_what_others_continue) {
   EXPECT_TRUE(becomes(child, 'T'));
 }
 
-TEST_F(GuardProcess, lets_go_of_a_shared_disk_by_killing) {
+TEST_F(GuardProcess, kills_a_process_with_a_shared_disk) {
   start();
   Child shared;
   const Child local;
-  link_->set_durations(10min, 300ms);
+  client_->set_durations(10min, 300ms);
   host_lease(1ms);
   EXPECT_TRUE(manage("a", shared, false, true).ok());
   EXPECT_TRUE(manage("b", local).ok());
   shared.reap();
   EXPECT_TRUE(becomes(local, 'T'));
-  EXPECT_TRUE(within(10s, [&] { return link_->stopped_under({"a"}) == 0; })) << "it is forgotten";
+  EXPECT_TRUE(within(10s, [&] { return client_->stopped_under({"a"}) == 0; })) << "it is forgotten";
 }
 
-// A device that was passed through (vfio) goes on writing to memory while its process stands still.
-TEST_F(GuardProcess, kills_what_writes_to_memory_by_itself_and_pauses_the_rest) {
+// A passed-through device (vfio) keeps writing to memory while its process is stopped.
+TEST_F(GuardProcess, kills_a_process_with_dma_and_pauses_the_rest) {
   start();
   Child passed_through;
   const Child other;
   host_lease(100ms);
   HypervisorProcess process = passed_through.process();
   process.dma = true;
-  EXPECT_TRUE(link_->manage({InstanceName{"a"}, process, false, false}).ok());
+  EXPECT_TRUE(client_->manage({InstanceName{"a"}, process, false, false}).ok());
   EXPECT_TRUE(manage("b", other).ok());
   passed_through.reap();
   EXPECT_TRUE(becomes(other, 'T'));
 }
 
-// A pid that belongs to another process by now is never touched.
-TEST_F(GuardProcess, never_takes_another_process_for_the_one_that_is_meant) {
+// A reused PID is never signaled.
+TEST_F(GuardProcess, ignores_a_reused_pid) {
   start();
   const Child child;
   host_lease(0ms);
   HypervisorProcess other = child.process();
   ++other.started;
-  EXPECT_EQ(link_->manage({InstanceName{"a"}, other, false, false}).kind, FailureKind::not_found);
+  EXPECT_EQ(client_->manage({InstanceName{"a"}, other, false, false}).kind, FailureKind::not_found);
   EXPECT_NE(child.state(), 'T');
 }
 
-TEST_F(GuardProcess, holds_the_newest_process_of_an_instance) {
+TEST_F(GuardProcess, manages_the_newest_process_of_an_instance) {
   start();
   auto old = std::make_unique<Child>();
   host_lease(5min);
   EXPECT_TRUE(manage("a", *old).ok());
   const Child next;
   EXPECT_TRUE(manage("a", next).ok());
-  EXPECT_TRUE(manage("a", next).ok()) << "once more";
+  EXPECT_TRUE(manage("a", next).ok()) << "registering twice is harmless";
   old.reset();
   host_lease(0ms);
   EXPECT_TRUE(becomes(next, 'T'));
-  EXPECT_NE(link_->stopped_under({"a"}), 0U);
+  EXPECT_NE(client_->stopped_under({"a"}), 0U);
 }
 
-TEST_F(GuardProcess, the_next_guard_goes_on_where_the_last_one_was) {
+TEST_F(GuardProcess, a_restarted_guard_takes_over_the_processes) {
   start();
   const Child running, stopped;
   host_lease(0ms);
   EXPECT_TRUE(manage("a", stopped).ok());
   host_lease(5min);
-  const auto generation = link_->stopped_under({"a"});
+  const auto generation = client_->stopped_under({"a"});
   EXPECT_TRUE(manage("b", running).ok());
   guard_->halt();
-  EXPECT_TRUE(within(10s, [&] { return !link_->alive(clock_.now()); }));
-  EXPECT_EQ(link_->manage({InstanceName{"c"}, running.process(), false, false}).kind,
+  EXPECT_TRUE(within(10s, [&] { return !client_->alive(clock_.now()); }));
+  EXPECT_EQ(client_->manage({InstanceName{"c"}, running.process(), false, false}).kind,
             FailureKind::unreachable);
   guard_.reset();
   start();
-  EXPECT_TRUE(within(10s, [&] { return link_->alive(clock_.now()); }));
-  EXPECT_EQ(link_->stopped_under({"a"}), generation);
+  EXPECT_TRUE(within(10s, [&] { return client_->alive(clock_.now()); }));
+  EXPECT_EQ(client_->stopped_under({"a"}), generation);
   EXPECT_TRUE(becomes(stopped, 'T'));
   host_lease(0ms);
   EXPECT_TRUE(becomes(running, 'T'));
 }
 
-// Nobody looked while the deadline passed: the next guard pauses first.
+// The deadline passed while no guard was running, so the next guard pauses first.
 TEST_F(GuardProcess, a_deadline_that_passed_without_a_guard_is_not_forgotten) {
   start();
   const Child child;
   host_lease(500ms);
   EXPECT_TRUE(manage("a", child).ok());
   guard_.reset();
-  // The passing of time is what is tested: nobody is there to say that the deadline has come.
-  ASSERT_TRUE(within(10s, [&] { return clock_.now() > link_->deadline(); }));
+  // Wait in real time, because no guard signals the deadline.
+  ASSERT_TRUE(within(10s, [&] { return clock_.now() > client_->deadline(); }));
   host_lease(5min);
   EXPECT_NE(child.state(), 'T');
   start();
   EXPECT_TRUE(becomes(child, 'T'));
 }
 
-TEST_F(GuardProcess, the_next_agent_finds_what_the_last_one_handed_over) {
+TEST_F(GuardProcess, a_restarted_agent_finds_the_registered_processes) {
   start();
   const Child child;
   host_lease(5min);
   EXPECT_TRUE(manage("a", child).ok());
-  link_->set_complete(link_->mapping_id());
-  const Time deadline = link_->deadline();
+  client_->set_complete(client_->mapping_id());
+  const Time deadline = client_->deadline();
   connect();
-  EXPECT_TRUE(link_->complete());
-  EXPECT_EQ(link_->deadline(), deadline);
+  EXPECT_TRUE(client_->complete());
+  EXPECT_EQ(client_->deadline(), deadline);
   host_lease(0ms);
   EXPECT_TRUE(becomes(child, 'T'));
-  EXPECT_NE(link_->stopped_under({"a"}), 0U);
+  EXPECT_NE(client_->stopped_under({"a"}), 0U);
 }
 
-TEST_F(GuardProcess, stands_down_and_arms_again) {
+TEST_F(GuardProcess, disarms_and_arms_again) {
   start();
   const Child child;
   host_lease(300ms);
-  const Time was = link_->deadline();
+  const Time was = client_->deadline();
   EXPECT_TRUE(manage("a", child).ok());
-  link_->disarm();
-  EXPECT_EQ(link_->deadline(), Time{});
-  // That nothing happens is what is tested: once the deadline that was has passed, for some looks.
-  ASSERT_TRUE(within(10s, [&] { return clock_.now() > was + several_looks; }));
+  client_->disarm();
+  EXPECT_EQ(client_->deadline(), Time{});
+  // Wait several passes beyond the old deadline, to check that nothing happens.
+  ASSERT_TRUE(within(10s, [&] { return clock_.now() > was + several_passes; }));
   EXPECT_NE(child.state(), 'T');
   host_lease(5min);
   const Time armed = clock_.now();
-  ASSERT_TRUE(within(10s, [&] { return clock_.now() > armed + several_looks; }));
-  EXPECT_NE(child.state(), 'T') << "arming after standing down is not a passed deadline";
+  ASSERT_TRUE(within(10s, [&] { return clock_.now() > armed + several_passes; }));
+  EXPECT_NE(child.state(), 'T') << "arming a disarmed guard is not a late extension";
   host_lease(0ms);
   EXPECT_TRUE(becomes(child, 'T'));
 }
 
-TEST_F(GuardProcess, kills_what_is_paused_when_it_ends_for_good) {
+TEST_F(GuardProcess, kills_paused_processes_on_shutdown) {
   start();
   Child paused;
   const Child ignored;
@@ -262,10 +262,10 @@ TEST_F(GuardProcess, kills_what_is_paused_when_it_ends_for_good) {
   EXPECT_NE(ignored.state(), 0);
 }
 
-// An agent that hangs is killed, awaited and started again; a child of ours plays it. (rule 8)
+// A hung agent, played by a child process, is killed, awaited and restarted. (rule 8)
 TEST_F(GuardProcess, replaces_an_agent_that_hangs) {
-  const std::string proof = folder_ + "/started";
-  start({"/bin/touch", proof});
+  const std::string marker = directory_ + "/started";
+  start({"/bin/touch", marker});
   Child agent;
   ::kill(agent.pid(), SIGSTOP);
   guard::MappedMemory shm;
@@ -274,18 +274,18 @@ TEST_F(GuardProcess, replaces_an_agent_that_hangs) {
   shm.get()->agent_beat = 0;
   shm.get()->agent.started = agent.process().started;
   shm.get()->agent.pid = agent.pid();
-  // That nothing happens is what is tested: longer than one that hangs is given.
+  // Wait longer than the timeout of a hung agent, to check that nothing happens.
   const Time starting = clock_.now();
-  ASSERT_TRUE(within(10s, [&] { return clock_.now() > starting + 1s + several_looks; }));
-  EXPECT_EQ(agent.state(), 'T') << "one that starts has not gone round yet";
-  EXPECT_FALSE(std::filesystem::exists(proof));
+  ASSERT_TRUE(within(10s, [&] { return clock_.now() > starting + 1s + several_passes; }));
+  EXPECT_EQ(agent.state(), 'T') << "a starting agent has a longer timeout";
+  EXPECT_FALSE(std::filesystem::exists(marker));
   shm.get()->agent_beat = 1;
   agent.reap();
-  EXPECT_TRUE(within(10s, [&] { return std::filesystem::exists(proof); }));
+  EXPECT_TRUE(within(10s, [&] { return std::filesystem::exists(marker); }));
 }
 
-// And a guard that hangs; but not the next one, which has not gone round yet.
-TEST_F(GuardProcess, that_hangs_is_killed_and_one_that_begins_is_not) {
+// The agent kills a hung guard, but not its successor before that has run its first pass.
+TEST_F(GuardProcess, a_hung_guard_is_killed_but_a_starting_one_is_not) {
   start();
   guard_->halt();
   guard::MappedMemory shm;
@@ -298,7 +298,7 @@ TEST_F(GuardProcess, that_hangs_is_killed_and_one_that_begins_is_not) {
   put(hung);
   Time now = clock_.now();
   const auto beats = [&](int count) {
-    for (int i = 0; i < count; ++i) link_->beat(now += GuardClient::beat_every);
+    for (int i = 0; i < count; ++i) client_->beat(now += GuardClient::beat_every);
   };
   beats(100);
   hung.reap();
@@ -314,7 +314,7 @@ TEST_F(GuardProcess, there_is_one_guard_at_a_time) {
   EXPECT_NE(refusal().find("is in use by another guard"), std::string::npos) << refusal();
 }
 
-TEST_F(GuardProcess, refuses_pages_that_are_none_and_says_what_to_do) {
+TEST_F(GuardProcess, refuses_corrupt_shared_memory_with_advice) {
   const std::size_t size = sizeof(guard::SharedMemory);
   write_shm(0, 'x', size);
   EXPECT_NE(refusal().find("belongs to another program"), std::string::npos) << refusal();
@@ -325,21 +325,21 @@ TEST_F(GuardProcess, refuses_pages_that_are_none_and_says_what_to_do) {
   std::filesystem::remove(shm_);
   write_shm(8, 1, size);
   EXPECT_NE(refusal().find("has layout version 1"), std::string::npos) << refusal();
-  const GuardClient link(link_config());
+  const GuardClient link(client_config());
   EXPECT_NE(link.error(clock_.now()).find("has layout version 1"), std::string::npos);
   EXPECT_FALSE(link.alive(clock_.now()));
 }
 
-TEST_F(GuardProcess, a_page_of_another_boot_is_made_anew) {
-  write_shm(16, 'x', sizeof(guard::SharedMemory));  // The first character of the boot id.
-  const GuardClient link(link_config());
+TEST_F(GuardProcess, recreates_shared_memory_of_an_earlier_boot) {
+  write_shm(16, 'x', sizeof(guard::SharedMemory));  // The first character of the boot ID.
+  const GuardClient link(client_config());
   EXPECT_NE(link.error(clock_.now()).find("earlier boot"), std::string::npos);
   EXPECT_EQ(refusal(), "");
 }
 
-TEST_F(GuardProcess, without_a_page_nothing_runs_and_the_cure_is_told) {
+TEST_F(GuardProcess, missing_shared_memory_is_an_error_with_advice) {
   const Child child;
-  GuardClient link(link_config());
+  GuardClient link(client_config());
   EXPECT_FALSE(link.alive(clock_.now()));
   EXPECT_NE(link.error(clock_.now()).find("systemctl start cierzo-guard"), std::string::npos);
   EXPECT_FALSE(link.manage({InstanceName{"a"}, child.process(), false, false}).ok());

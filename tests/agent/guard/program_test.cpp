@@ -1,5 +1,4 @@
-// cierzo-guard as it is installed: what it does about its surroundings, and what becomes of a host
-// whose guard an administrator stops.
+// Tests the cierzo-guard program: its logging and privileges, and a host whose guard is stopped.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <linux/capability.h>
@@ -35,7 +34,7 @@ long locked_kib(pid_t pid) {
   return kib;
 }
 
-// The program, with standard error where the test wants it.
+// Runs the program with standard error redirected.
 class Program {
  public:
   Program(const std::string& shm, int standard_error, Rights rights = Rights::inherited) {
@@ -52,7 +51,7 @@ class Program {
   Program& operator=(const Program&) = delete;
   ~Program() { end(SIGKILL); }
   [[nodiscard]] pid_t pid() const { return pid_; }
-  // Returns its exit status; -1: a signal ended it, or it has ended before.
+  // Returns the exit status, or -1 if a signal ended the program or it had already exited.
   int end(int number) {
     if (pid_ == 0) return -1;
     ::kill(pid_, number);
@@ -74,72 +73,73 @@ class GuardProgram : public GuardProcess {
     const std::string rest(4096, 'x');
     while (write(pipe_[1], rest.data(), rest.size()) > 0) {
     }
-    fcntl(pipe_[1], F_SETFL, 0);  // As whoever starts programs hands it over.
+    fcntl(pipe_[1], F_SETFL, 0);  // Programs usually inherit a blocking pipe.
   }
   ~GuardProgram() override {
     close(pipe_[0]);
     close(pipe_[1]);
   }
-  // The agent's link, once the program has made its page.
-  void connect_when_it_looks() {
+  // Connects the client once the program has created the shared memory.
+  void connect_when_ready() {
     ASSERT_TRUE(within(10s, [&] {
       connect();
-      return link_->alive(clock_.now());
-    })) << link_->error(clock_.now());
+      return client_->alive(clock_.now());
+    })) << client_->error(clock_.now());
   }
-  // All that is in the pipe.
+  // Drains the pipe.
   std::string read_log() {
     fcntl(pipe_[0], F_SETFL, O_NONBLOCK);
-    std::string said;
+    std::string output;
     char some[4096];
     for (ssize_t length = 0; (length = read(pipe_[0], some, sizeof some)) > 0;)
-      said.append(some, static_cast<std::size_t>(length));
-    return said;
+      output.append(some, static_cast<std::size_t>(length));
+    return output;
   }
-  // What the program says until it is at work.
-  std::string first_words() {
-    std::string said;
+  // Returns the program's log up to its startup message.
+  std::string startup_log() {
+    std::string output;
     EXPECT_TRUE(within(10s, [&] {
-      said += read_log();
-      return said.find("is guarding this host's VMs\n") != said.npos;
-    })) << said;
-    return said;
+      output += read_log();
+      return output.find("is guarding this host's VMs\n") != output.npos;
+    })) << output;
+    return output;
   }
-  int pipe_[2] = {};  // Full, and nobody reads it.
+  int pipe_[2] = {};  // Full and unread.
 };
 
-TEST_F(GuardProgram, waits_for_nobody_who_does_not_read_its_log) {
+TEST_F(GuardProgram, does_not_block_on_an_unread_log) {
   Program program(shm_, pipe_[1]);
-  connect_when_it_looks();
+  connect_when_ready();
   const Child child;
   host_lease(300ms);
   EXPECT_TRUE(manage("a", child).ok());
   EXPECT_TRUE(becomes(child, 'T'));
-  // It has said so, and goes on looking.
+  // The guard has tried to log the pause, and must still be running.
   const Time began = clock_.now();
-  ASSERT_TRUE(within(10s, [&] { return clock_.now() > began + several_looks; }));
-  EXPECT_TRUE(link_->alive(clock_.now()));
-  EXPECT_EQ(fcntl(pipe_[1], F_GETFL) & O_NONBLOCK, 0) << "others write there, too";
+  ASSERT_TRUE(within(10s, [&] { return clock_.now() > began + several_passes; }));
+  EXPECT_TRUE(client_->alive(clock_.now()));
+  EXPECT_EQ(fcntl(pipe_[1], F_GETFL) & O_NONBLOCK, 0) << "the shared pipe must stay blocking";
 }
 
-TEST_F(GuardProgram, is_locked_in_memory_and_runs_in_real_time_unless_it_says_otherwise) {
+TEST_F(GuardProgram, locks_memory_and_runs_in_real_time_or_logs_why_not) {
   (void)read_log();
   const Program program(shm_, pipe_[1]);
-  const std::string said = first_words();
+  const std::string output = startup_log();
   const int policy = sched_getscheduler(program.pid());
   EXPECT_EQ(policy == (SCHED_FIFO | SCHED_RESET_ON_FORK),
-            said.find("cannot get real-time") == said.npos)
-      << said;
-  EXPECT_EQ(locked_kib(program.pid()) > 0, said.find("cannot lock memory") == said.npos) << said;
+            output.find("cannot get real-time") == output.npos)
+      << output;
+  EXPECT_EQ(locked_kib(program.pid()) > 0, output.find("cannot lock memory") == output.npos)
+      << output;
 }
 
-TEST_F(GuardProgram, without_rights_says_what_to_allow_and_pauses_all_the_same) {
+TEST_F(GuardProgram, without_privileges_logs_advice_and_still_pauses) {
   (void)read_log();
   const Program program(shm_, pipe_[1], Rights::none);
-  const std::string said = first_words();
-  EXPECT_NE(said.find("grant CAP_IPC_LOCK"), said.npos) << said;
-  EXPECT_NE(said.find("grant CAP_SYS_NICE"), said.npos) << said;
-  connect_when_it_looks();
+  const std::string output = startup_log();
+  EXPECT_NE(output.find("grant CAP_IPC_LOCK"), output.npos) << output;
+  EXPECT_NE(output.find("grant CAP_SYS_NICE"), output.npos) << output;
+  connect_when_ready();
   const Child child;
   host_lease(300ms);
   EXPECT_TRUE(manage("a", child).ok());
@@ -148,66 +148,66 @@ TEST_F(GuardProgram, without_rights_says_what_to_allow_and_pauses_all_the_same) 
 
 // `guard.program`, for hosts without systemd.
 TEST_F(GuardProgram, is_started_by_the_agent_and_again_when_it_dies) {
-  GuardClientConfig config = link_config();
+  GuardClientConfig config = client_config();
   config.program = CIERZO_GUARD;
-  link_ = std::make_unique<GuardClient>(config);
+  client_ = std::make_unique<GuardClient>(config);
   pid_t killed = 0;
   for (int round = 0; round < 2; ++round) {
     pid_t looks = 0;
     ASSERT_TRUE(within(10s, [&] {
-      link_->beat(clock_.now());
+      client_->beat(clock_.now());
       guard::MappedMemory shm;
-      if (!link_->alive(clock_.now()) || !open_shm(shm).empty()) return false;
+      if (!client_->alive(clock_.now()) || !open_shm(shm).empty()) return false;
       looks = static_cast<pid_t>(shm.get()->guard.pid);
       return looks > 0 && looks != killed;
-    })) << link_->error(clock_.now());
+    })) << client_->error(clock_.now());
     ASSERT_EQ(::kill(looks, SIGKILL), 0);
     killed = looks;
   }
   EXPECT_EQ(waitpid(killed, nullptr, 0), killed);
 }
 
-// `systemctl stop cierzo-guard` while the host holds a permit: nothing is paused, so nothing is
-// killed. No stamps leave any more, and when the permit ends the agent stops what the guard held.
-TEST_F(GuardProgram, when_it_is_stopped_while_armed_the_agent_pauses_at_the_permits_end) {
+// `systemctl stop cierzo-guard` during a valid lease kills nothing, because nothing is paused. The
+// host sends no more stamps, and the agent pauses the VMs when the lease expires.
+TEST_F(GuardProgram, the_agent_pauses_vms_if_the_guard_was_stopped) {
   Program program(shm_, STDERR_FILENO);
-  connect_when_it_looks();
+  connect_when_ready();
   const Child child, ignored;
   host_lease(5min);
   EXPECT_TRUE(manage("a", child).ok());
   EXPECT_TRUE(manage("b", ignored, true).ok());
   EXPECT_EQ(program.end(SIGTERM), 0);
   EXPECT_TRUE(within(10s, [&] {
-    link_->beat(clock_.now());
-    return !link_->alive(clock_.now());
+    client_->beat(clock_.now());
+    return !client_->alive(clock_.now());
   })) << "no stamp without a guard";
-  EXPECT_NE(link_->error(clock_.now()).find("systemctl start cierzo-guard"), std::string::npos);
+  EXPECT_NE(client_->error(clock_.now()).find("systemctl start cierzo-guard"), std::string::npos);
   const Time gone = clock_.now();
   EXPECT_TRUE(within(10s, [&] {
-    link_->beat(clock_.now());
-    EXPECT_NE(child.state(), 'T') << "before its permit has ended";
-    return clock_.now() > gone + several_looks;
+    client_->beat(clock_.now());
+    EXPECT_NE(child.state(), 'T') << "paused before the lease expired";
+    return clock_.now() > gone + several_passes;
   }));
   host_lease(0ms);
   EXPECT_TRUE(within(10s, [&] {
-    link_->beat(clock_.now());
+    client_->beat(clock_.now());
     return child.state() == 'T';
   }));
   EXPECT_NE(ignored.state(), 'T');
-  // The next guard takes it for paused: a command resumes it.
+  // The next guard treats the process as paused, so a command resumes it.
   Program next(shm_, STDERR_FILENO);
-  EXPECT_TRUE(within(10s, [&] { return link_->alive(clock_.now()); }));
-  EXPECT_TRUE(within(10s, [&] { return link_->stopped_under({"a"}) != 0; }));
+  EXPECT_TRUE(within(10s, [&] { return client_->alive(clock_.now()); }));
+  EXPECT_TRUE(within(10s, [&] { return client_->stopped_under({"a"}) != 0; }));
   host_lease(5min);
-  EXPECT_TRUE(link_->resume({"a"}, link_->stopped_under({"a"})).ok());
+  EXPECT_TRUE(client_->resume({"a"}, client_->stopped_under({"a"})).ok());
   EXPECT_TRUE(becomes(child, 'S'));
 }
 
-// By then others may have them: so it must be where nobody starts the guard again.
-TEST_F(GuardProgram, when_it_is_gone_for_good_the_agent_lets_go_of_shared_disks) {
+// Other hosts may take over the shared disks even if the guard is never restarted.
+TEST_F(GuardProgram, the_agent_kills_vms_with_shared_disks_if_the_guard_is_gone) {
   Program program(shm_, STDERR_FILENO);
-  connect_when_it_looks();
-  link_->set_durations(10min, 500ms);
+  connect_when_ready();
+  client_->set_durations(10min, 500ms);
   const Child own, shared;
   host_lease(5min);
   EXPECT_TRUE(manage("a", own).ok());
@@ -215,24 +215,24 @@ TEST_F(GuardProgram, when_it_is_gone_for_good_the_agent_lets_go_of_shared_disks)
   EXPECT_EQ(program.end(SIGTERM), 0);
   host_lease(0ms);
   EXPECT_TRUE(within(10s, [&] {
-    link_->beat(clock_.now());
+    client_->beat(clock_.now());
     return shared.state() == 'Z';
   }));
   EXPECT_EQ(own.state(), 'T');
 }
 
-// Zero in the page is no time at which a permit ended.
-TEST_F(GuardProgram, when_it_is_gone_before_the_first_permit_the_agent_kills_nothing) {
+// A zero deadline is not the expiry time of a lease.
+TEST_F(GuardProgram, the_agent_kills_nothing_before_the_first_lease) {
   Program program(shm_, STDERR_FILENO);
-  connect_when_it_looks();
+  connect_when_ready();
   const Child shared;
   EXPECT_TRUE(manage("a", shared, false, true).ok());
   EXPECT_TRUE(becomes(shared, 'T'));
   (void)program.end(SIGKILL);
   const Time gone = clock_.now();
   EXPECT_TRUE(within(10s, [&] {
-    link_->beat(clock_.now());
-    return clock_.now() > gone + 5 * several_looks;
+    client_->beat(clock_.now());
+    return clock_.now() > gone + 5 * several_passes;
   }));
   EXPECT_EQ(shared.state(), 'T');
 }

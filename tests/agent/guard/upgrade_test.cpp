@@ -1,5 +1,5 @@
-// Guard and agent of different versions: an upgrade replaces them one after the other, in any
-// order, while VMs run. None is killed, and none is paused but by a deadline that passes.
+// Tests a guard and an agent of different versions. An upgrade replaces them in any order while VMs
+// run. No VM may be killed, and only an expired deadline may pause one.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -23,8 +23,8 @@ static_assert(offsetof(SharedMemory, deadline) == 176,
 
 class GuardUpgrade : public GuardProcess {
  protected:
-  // Makes of the page, whose guard is away, one as another version may have it: everything that
-  // is common at its place, and more behind the page's fields and each slot's.
+  // Rewrites the file in another version's layout, with `more` bytes after the header and each
+  // slot.
   void becomes_version(std::uint32_t version, std::size_t more = 24) {
     std::string old(sizeof(SharedMemory), '\0');
     std::ifstream(shm_, std::ios::binary).read(old.data(), sizeof(SharedMemory));
@@ -45,7 +45,7 @@ class GuardUpgrade : public GuardProcess {
     std::ofstream(shm_, std::ios::binary | std::ios::trunc) << made;
     forget_this_agent();
   }
-  // This process, which plays the agent, is not to be killed as another version's.
+  // Keeps the guard from killing this test process as the agent of another version.
   void forget_this_agent() {
     std::int64_t pid = 0;
     std::fstream file(shm_, std::ios::in | std::ios::out | std::ios::binary);
@@ -57,7 +57,7 @@ class GuardUpgrade : public GuardProcess {
     file.write(reinterpret_cast<const char*>(&pid), sizeof pid);
   }
   static constexpr std::uint32_t slots_of_other = 3;
-  // A process in the place of the guard that has made the page.
+  // Records `child` as the guard process.
   void name_guard(const Child& child) {
     const std::int64_t pid = child.pid();
     const std::uint64_t started = child.process().started;
@@ -66,79 +66,79 @@ class GuardUpgrade : public GuardProcess {
     file.write(reinterpret_cast<const char*>(&pid), sizeof pid);
     file.write(reinterpret_cast<const char*>(&started), sizeof started);
   }
-  // As the agent's main loop, which alone is left to pause.
+  // Runs the agent's beat until the agent itself has paused the process.
   bool is_paused_by(GuardClient& agent, const Child& child) {
     return within(10s, [&] {
       agent.beat(clock_.now());
       return child.state() == 'T';
     });
   }
-  void await_looks() {
+  void await_passes() {
     const Time began = clock_.now();
-    ASSERT_TRUE(within(10s, [&] { return clock_.now() > began + several_looks; }));
+    ASSERT_TRUE(within(10s, [&] { return clock_.now() > began + several_passes; }));
   }
 };
 
-TEST_F(GuardUpgrade, the_new_guard_goes_on_with_what_the_old_one_held) {
+TEST_F(GuardUpgrade, the_new_guard_takes_over_the_processes) {
   start();
   const Child running, ignored;
   host_lease(5min);
-  const Time deadline = link_->deadline();
+  const Time deadline = client_->deadline();
   EXPECT_TRUE(manage("a", running).ok());
   EXPECT_TRUE(manage("b", ignored, true).ok());
-  link_->set_complete(link_->mapping_id());
+  client_->set_complete(client_->mapping_id());
   guard_.reset();
   becomes_version(3);
   start();
   connect();
-  EXPECT_TRUE(within(10s, [&] { return link_->error(clock_.now()).empty(); }))
+  EXPECT_TRUE(within(10s, [&] { return client_->error(clock_.now()).empty(); }))
       << "alive and complete: its agent gets stamps";
-  EXPECT_EQ(link_->deadline(), deadline);
-  EXPECT_NE(running.state(), 'T') << "it has its permit yet";
-  EXPECT_TRUE(manage("a", running).ok()) << "held";
+  EXPECT_EQ(client_->deadline(), deadline);
+  EXPECT_NE(running.state(), 'T') << "the lease is still valid";
+  EXPECT_TRUE(manage("a", running).ok()) << "already managed";
   host_lease(0ms);
-  EXPECT_TRUE(becomes(running, 'T')) << "and is paused when that has passed";
+  EXPECT_TRUE(becomes(running, 'T')) << "paused when the lease expires";
   EXPECT_NE(ignored.state(), 'T');
 }
 
-TEST_F(GuardUpgrade, what_was_paused_stays_so_under_its_generation) {
+TEST_F(GuardUpgrade, paused_processes_keep_their_generation) {
   start();
   const Child child;
   host_lease(0ms);
   EXPECT_TRUE(manage("a", child).ok());
-  const auto generation = link_->stopped_under({"a"});
+  const auto generation = client_->stopped_under({"a"});
   guard_.reset();
   becomes_version(3);
   start();
   connect();
-  EXPECT_EQ(link_->stopped_under({"a"}), generation);
+  EXPECT_EQ(client_->stopped_under({"a"}), generation);
   host_lease(5min);
-  await_looks();
-  EXPECT_EQ(child.state(), 'T') << "a permit resumes nothing";
-  EXPECT_TRUE(link_->resume({"a"}, generation).ok());
+  await_passes();
+  EXPECT_EQ(child.state(), 'T') << "a host lease resumes nothing";
+  EXPECT_TRUE(client_->resume({"a"}, generation).ok());
   EXPECT_TRUE(becomes(child, 'S'));
 }
 
-// The usual way: the agent is stopped first, its host is held, and nothing is paused at all.
-TEST_F(GuardUpgrade, a_guard_that_stood_down_stands_down_in_the_next_version) {
+// In the usual upgrade the agent is stopped cleanly first, so nothing is paused.
+TEST_F(GuardUpgrade, a_disarmed_guard_stays_disarmed) {
   start();
   const Child child;
   host_lease(100ms);
   EXPECT_TRUE(manage("a", child).ok());
-  link_->disarm();
+  client_->disarm();
   guard_.reset();
   becomes_version(3);
   start();
   connect();
-  await_looks();
+  await_passes();
   EXPECT_NE(child.state(), 'T');
   host_lease(5min);
-  await_looks();
-  EXPECT_NE(child.state(), 'T') << "arming is no passed deadline";
+  await_passes();
+  EXPECT_NE(child.state(), 'T') << "arming is not a late extension";
 }
 
-// The old agent writes its deadlines to a page that nobody reads any more: the new guard kills it
-// at once, and its unit starts the installed one.
+// The old agent writes its deadlines to a file that is no longer read. The new guard kills it at
+// once, so that its unit starts the installed agent.
 TEST_F(GuardUpgrade, the_new_guard_replaces_the_agent_of_the_other_version) {
   start();
   host_lease(5min);
@@ -146,28 +146,27 @@ TEST_F(GuardUpgrade, the_new_guard_replaces_the_agent_of_the_other_version) {
   {
     guard::MappedMemory mapped;
     ASSERT_EQ(open_shm(mapped), "");
-    mapped.get()->host_lease =
-        Duration(10min).count();  // Were it waited for, that would be half of it.
+    // The timeout for a hung agent is half of this.
+    mapped.get()->host_lease = Duration(10min).count();
     mapped.get()->agent.started = agent.process().started;
     mapped.get()->agent.pid = agent.pid();
   }
   guard_.reset();
   becomes_version(3);
-  const std::string proof = folder_ + "/started";
-  start({"/bin/touch", proof});
+  const std::string marker = directory_ + "/started";
+  start({"/bin/touch", marker});
   ASSERT_TRUE(becomes(agent, 'Z'));
   agent.reap();
-  EXPECT_TRUE(within(10s, [&] { return std::filesystem::exists(proof); }));
+  EXPECT_TRUE(within(10s, [&] { return std::filesystem::exists(marker); }));
 }
 
-// The agent is newer: the guard that runs has to make room for the installed one, and must not kill
-// what is paused when it goes.
+// A newer agent replaces the running guard, which must not kill paused VMs when it exits.
 TEST_F(GuardUpgrade, the_new_agent_ends_an_older_guard_and_only_once) {
   start();
   const Child paused;
   host_lease(0ms);
   EXPECT_TRUE(manage("a", paused).ok());
-  const auto generation = link_->stopped_under({"a"});
+  const auto generation = client_->stopped_under({"a"});
   guard_.reset();
   auto old_guard = std::make_unique<Child>();
   name_guard(*old_guard);
@@ -179,7 +178,7 @@ TEST_F(GuardUpgrade, the_new_agent_ends_an_older_guard_and_only_once) {
   name_guard(again);
   forget_this_agent();
   newer.beat(clock_.now());
-  EXPECT_TRUE(becomes(again, 'S')) << "if the same one comes back, a person has to look";
+  EXPECT_TRUE(becomes(again, 'S')) << "an older guard is killed only once";
   EXPECT_EQ(paused.state(), 'T');
   const Running installed({shm_, {}, guard::layout_version + 1});
   EXPECT_TRUE(within(10s, [&] {
@@ -190,24 +189,24 @@ TEST_F(GuardUpgrade, the_new_agent_ends_an_older_guard_and_only_once) {
   EXPECT_EQ(paused.state(), 'T');
 }
 
-// No guard comes for that page: it ends as it says all the same.
-TEST_F(GuardUpgrade, an_agent_pauses_by_a_page_of_another_version_when_its_deadline_passes) {
+// No guard takes over this file, but its deadline is still enforced.
+TEST_F(GuardUpgrade, the_agent_enforces_the_deadline_of_another_version) {
   start();
   const Child running, ignored;
   host_lease(300ms);
-  const Time deadline = link_->deadline();
+  const Time deadline = client_->deadline();
   EXPECT_TRUE(manage("a", running).ok());
   EXPECT_TRUE(manage("b", ignored, true).ok());
-  link_.reset();
+  client_.reset();
   guard_.reset();
   becomes_version(3);
-  GuardClient agent(link_config());
+  GuardClient agent(client_config());
   EXPECT_TRUE(is_paused_by(agent, running));
   EXPECT_GE(clock_.now(), deadline);
   EXPECT_NE(ignored.state(), 'T');
 }
 
-TEST_F(GuardUpgrade, an_agent_whose_page_is_gone_or_torn_pauses_by_what_it_said) {
+TEST_F(GuardUpgrade, the_agent_enforces_the_deadline_of_a_removed_or_corrupt_file) {
   for (const bool torn : {false, true}) {
     start();
     connect();
@@ -217,25 +216,25 @@ TEST_F(GuardUpgrade, an_agent_whose_page_is_gone_or_torn_pauses_by_what_it_said)
     guard_.reset();
     std::filesystem::remove(shm_);
     if (torn) std::ofstream(shm_) << "torn";
-    EXPECT_TRUE(is_paused_by(*link_, running)) << torn;
+    EXPECT_TRUE(is_paused_by(*client_, running)) << torn;
     std::filesystem::remove(shm_);
   }
 }
 
-// An agent that has been upgraded starts before the installed guard has made its page.
-TEST_F(GuardUpgrade, the_new_agent_keeps_the_permit_that_the_older_page_holds) {
+// An upgraded agent starts before the installed guard has converted the file.
+TEST_F(GuardUpgrade, the_new_agent_keeps_the_lease_of_the_older_version) {
   start();
   const Child child;
   host_lease(5min);
-  const Time deadline = link_->deadline();
+  const Time deadline = client_->deadline();
   EXPECT_TRUE(manage("a", child).ok());
-  link_.reset();
+  client_.reset();
   guard_.reset();
   forget_this_agent();
   const Child old_guard;
   name_guard(old_guard);
   GuardClient newer({shm_, boot_id(), {}, guard::layout_version + 1});
-  EXPECT_EQ(newer.deadline(), deadline) << "its node begins with that one";
+  EXPECT_EQ(newer.deadline(), deadline) << "the election starts with this deadline";
   EXPECT_FALSE(newer.alive(clock_.now()));
   const Running installed({shm_, {}, guard::layout_version + 1});
   EXPECT_TRUE(within(10s, [&] {
@@ -252,14 +251,14 @@ TEST_F(GuardUpgrade, an_older_agent_leaves_the_newer_guard_alone) {
   const Child newer;
   name_guard(newer);
   connect();
-  const std::string why = link_->error(clock_.now());
+  const std::string why = client_->error(clock_.now());
   EXPECT_NE(why.find("systemctl restart agentd"), std::string::npos) << why;
   EXPECT_TRUE(becomes(newer, 'S')) << "not killed";
 }
 
-// Each finds no page, another boot's or another version's, and makes one: the second must not put
-// another in its place.
-TEST_F(GuardUpgrade, guards_that_start_at_once_leave_one_page) {
+// Both guards find a missing or outdated file. The second must not replace the first one's new
+// file.
+TEST_F(GuardUpgrade, concurrent_guards_create_one_file) {
   enum class Before { nothing, another_boot, another_version };
   for (const Before before : {Before::nothing, Before::another_boot, Before::another_version}) {
     for (int round = 0; round < 200; ++round) {
@@ -279,7 +278,7 @@ TEST_F(GuardUpgrade, guards_that_start_at_once_leave_one_page) {
           pages[which].create(shm_, boot_id());
           made[which] = true;
         } catch (const std::runtime_error&) {
-          return;  // There is another: what is asked for.
+          return;  // The other guard won.
         }
       };
       std::thread other([&] { create(1); });
@@ -291,7 +290,7 @@ TEST_F(GuardUpgrade, guards_that_start_at_once_leave_one_page) {
   }
 }
 
-TEST_F(GuardUpgrade, refuses_a_page_whose_slots_are_not_in_it) {
+TEST_F(GuardUpgrade, refuses_a_truncated_file) {
   start();
   guard_.reset();
   becomes_version(3);

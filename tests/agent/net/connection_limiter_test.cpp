@@ -1,4 +1,4 @@
-// Who may stay connected, and how much of him is read.
+// Tests the connection limiter and the rate limit.
 #include "agent/net/connection_limiter.hpp"
 
 #include <gtest/gtest.h>
@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 const ConnectionLimiter::Instant start = ConnectionLimiter::Instant() + 1h;
 constexpr HostId one{1}, two{2};
 
-TEST(ConnectionLimiter, strangers_who_say_nothing_are_hung_up_on_in_time) {
+TEST(ConnectionLimiter, drops_unauthenticated_connections_after_a_timeout) {
   ConnectionLimiter limiter;
   EXPECT_EQ(limiter.accepted(5, "192.0.2.9", start), std::nullopt);
   EXPECT_TRUE(limiter.overdue(start + ConnectionLimiter::authentication_timeout).empty());
@@ -22,18 +22,18 @@ TEST(ConnectionLimiter, strangers_who_say_nothing_are_hung_up_on_in_time) {
   EXPECT_EQ(limiter.connections(), 0U);
 }
 
-TEST(ConnectionLimiter, who_has_said_who_he_is_may_be_silent_for_ever) {
+TEST(ConnectionLimiter, keeps_idle_authenticated_connections) {
   ConnectionLimiter limiter;
   (void)limiter.accepted(5, "192.0.2.1", start);
   EXPECT_EQ(limiter.authenticated(5, one, start + 1s), std::nullopt);
   EXPECT_TRUE(limiter.overdue(start + 24h).empty());
 }
 
-TEST(ConnectionLimiter, of_too_many_strangers_the_oldest_of_the_busiest_address_goes) {
+TEST(ConnectionLimiter, drops_the_oldest_connection_of_the_busiest_address) {
   ConnectionLimiter limiter;
   limiter.set_hosts(2);
   const std::size_t most = ConnectionLimiter::unauthenticated_max + 2;
-  (void)limiter.accepted(1, "192.0.2.1", start);  // A host whose handshake is under way.
+  (void)limiter.accepted(1, "192.0.2.1", start);  // A host in the middle of its handshake.
   (void)limiter.accepted(2, "192.0.2.2", start);
   for (std::size_t i = 2; i < most; ++i) {
     EXPECT_EQ(limiter.accepted(static_cast<int>(i) + 100, "192.0.2.9", start + 1s * i),
@@ -46,11 +46,11 @@ TEST(ConnectionLimiter, of_too_many_strangers_the_oldest_of_the_busiest_address_
   EXPECT_EQ(limiter.authenticated(1, one, start + 2h), std::nullopt);
   EXPECT_EQ(limiter.authenticated(2, two, start + 2h), std::nullopt);
   EXPECT_EQ(limiter.accepted(20'000, "192.0.2.9", start + 2h), std::nullopt)
-      << "hosts that have spoken are no strangers";
+      << "authenticated hosts do not count";
 }
 
-// Whoever has the address that sorts last must not be the one that always goes, nor the first.
-TEST(ConnectionLimiter, of_addresses_with_as_many_the_oldest_connection_goes) {
+// The choice must not depend on how the addresses sort.
+TEST(ConnectionLimiter, breaks_ties_between_addresses_by_age) {
   for (const bool turned : {false, true}) {
     ConnectionLimiter limiter;
     const std::string first = turned ? "192.0.2.9" : "192.0.2.1";
@@ -68,32 +68,32 @@ TEST(ConnectionLimiter, a_host_has_four_connections_and_the_newest_stay) {
   for (int i = 0; i < 5; ++i) (void)limiter.accepted(10 + i, "192.0.2.1", start);
   EXPECT_EQ(limiter.authenticated(10, one, start), std::nullopt);
   EXPECT_EQ(limiter.authenticated(11, one, start + 1s), std::nullopt);
-  EXPECT_EQ(limiter.authenticated(10, one, start + 2s), std::nullopt) << "it said so before";
+  EXPECT_EQ(limiter.authenticated(10, one, start + 2s), std::nullopt) << "already authenticated";
   EXPECT_EQ(limiter.authenticated(12, one, start + 3s), std::nullopt) << "one may be for images";
   EXPECT_EQ(limiter.authenticated(13, one, start + 3s), std::nullopt)
-      << "one for a domain that moves";
+      << "one for the migration tunnel";
   EXPECT_EQ(limiter.authenticated(14, one, start + 4s), 10);
-  EXPECT_EQ(limiter.authenticated(10, one, start + 5s), std::nullopt) << "what it had sent before";
+  EXPECT_EQ(limiter.authenticated(10, one, start + 5s), std::nullopt)
+      << "a queued message of a dropped connection";
   EXPECT_EQ(limiter.connections(), 4U);
 }
 
-TEST(ConnectionLimiter, of_a_host_that_has_too_many_whoever_floods_goes) {
+TEST(ConnectionLimiter, drops_the_flooding_connection_of_a_host_first) {
   ConnectionLimiter limiter;
   for (int i = 0; i < 6; ++i) (void)limiter.accepted(10 + i, "192.0.2.1", start);
-  EXPECT_EQ(limiter.authenticated(10, one, start), std::nullopt) << "its own agent's";
-  EXPECT_EQ(limiter.authenticated(14, one, start), std::nullopt) << "its own, for images";
-  EXPECT_EQ(limiter.authenticated(15, one, start), std::nullopt)
-      << "its own, for a domain that moves";
+  EXPECT_EQ(limiter.authenticated(10, one, start), std::nullopt) << "the agent's main connection";
+  EXPECT_EQ(limiter.authenticated(14, one, start), std::nullopt) << "the agent's image connection";
+  EXPECT_EQ(limiter.authenticated(15, one, start), std::nullopt) << "the agent's migration tunnel";
   EXPECT_EQ(limiter.authenticated(11, one, start + 1s), std::nullopt);
   EXPECT_FALSE(limiter.unread(11));
   EXPECT_EQ(limiter.authenticated(12, one, start + 2s), 11);
   EXPECT_FALSE(limiter.unread(12));
   EXPECT_FALSE(limiter.unread(12));
-  EXPECT_FALSE(limiter.unread(10)) << "as it began";
+  EXPECT_FALSE(limiter.unread(10)) << "limited when the flood began";
   EXPECT_EQ(limiter.authenticated(13, one, start + 3s), 12);
 }
 
-TEST(ConnectionLimiter, what_is_left_unread_of_a_connection_has_a_limit) {
+TEST(ConnectionLimiter, drops_a_connection_after_too_many_limited_messages) {
   ConnectionLimiter limiter;
   (void)limiter.accepted(10, "192.0.2.1", start);
   (void)limiter.authenticated(10, one, start);
@@ -101,10 +101,10 @@ TEST(ConnectionLimiter, what_is_left_unread_of_a_connection_has_a_limit) {
     EXPECT_FALSE(limiter.unread(10)) << i;
   EXPECT_TRUE(limiter.unread(10));
   EXPECT_EQ(limiter.connections(), 0U);
-  EXPECT_FALSE(limiter.unread(10)) << "what it had sent before ends nobody else's";
+  EXPECT_FALSE(limiter.unread(10)) << "a dropped connection is no longer counted";
 }
 
-TEST(ConnectionLimiter, a_number_that_is_used_again_is_another_connection) {
+TEST(ConnectionLimiter, a_reused_descriptor_is_a_new_connection) {
   ConnectionLimiter limiter;
   (void)limiter.accepted(5, "192.0.2.1", start);
   (void)limiter.authenticated(5, one, start);
@@ -113,13 +113,13 @@ TEST(ConnectionLimiter, a_number_that_is_used_again_is_another_connection) {
   EXPECT_EQ(limiter.overdue(start + 2h), std::vector<int>{5});
 }
 
-// Whoever floods with a host's key, over connections that are made again and again, takes nothing
-// of what its own agent may send over the one that lasts.
-TEST(ConnectionLimiter, each_connection_has_a_share_that_no_other_uses_up) {
+// A flood with a host's key over new connections cannot use up the limit of the real agent's
+// connection.
+TEST(ConnectionLimiter, each_connection_has_its_own_rate_limit) {
   ConnectionLimiter limiter;
   (void)limiter.accepted(10, "192.0.2.1", start);
-  EXPECT_FALSE(limiter.admits(10, 100, start)) << "it begins with nothing";
-  EXPECT_FALSE(limiter.admits(99, 100, start + 1s)) << "nobody told of that one";
+  EXPECT_FALSE(limiter.admits(10, 100, start)) << "a connection starts with an empty bucket";
+  EXPECT_FALSE(limiter.admits(99, 100, start + 1s)) << "unknown connection";
   int read_of_flood = 0;
   for (int i = 0; i < 100; ++i) {
     const ConnectionLimiter::Instant now = start + 1s + 100ms * i;
@@ -131,7 +131,7 @@ TEST(ConnectionLimiter, each_connection_has_a_share_that_no_other_uses_up) {
   EXPECT_EQ(read_of_flood, 0) << "connecting again and again gains nothing";
 }
 
-TEST(RateLimit, what_an_agent_sends_is_read_and_a_flood_is_not) {
+TEST(RateLimit, admits_normal_traffic_and_limits_a_flood) {
   RateLimit rate_limit = RateLimit::for_host(start);
   for (int i = 0; i < 100'000; ++i) EXPECT_TRUE(rate_limit.admit(1000, start + 2ms * i));
   RateLimit flooded = RateLimit::for_host(start);

@@ -1,7 +1,6 @@
-// Peers who mean harm, over real sockets: strangers who connect and never finish, garbage, lengths
-// that are lies, what was recorded and is played back; and hosts with a valid key that send rubbish
-// or far too much. Whatever they do, another host's messages arrive, and descriptors and memory
-// stay bounded. tests/system/membership/test_hostile_peers.py does the same to a whole cluster.
+// Tests hostile peers over real sockets: idle connections, garbage, false lengths, replays, and
+// floods with a valid key. Other hosts' messages must still arrive, and descriptors and memory must
+// stay bounded. tests/system/membership/test_hostile_peers.py attacks a whole cluster.
 #include <dirent.h>
 #include <sys/resource.h>
 
@@ -42,7 +41,7 @@ Tcp::endpoint where(const Host& host) {
           static_cast<unsigned short>(std::stoi(endpoint.substr(endpoint.rfind(':') + 1)))};
 }
 
-// The first 64 bytes of ZMTP 3.1 with CURVE, as a client says them.
+// A client's 64-byte greeting in ZMTP 3.1 with CURVE.
 std::string greeting() {
   std::string bytes("\xff\0\0\0\0\0\0\0\1\x7f\3\1CURVE", 17);
   bytes.resize(64, '\0');
@@ -61,13 +60,13 @@ class Hostile : public TransportTest {
     return socket;
   }
 
-  // Host 3 has its say, over a new connection and within a moment, whatever goes on meanwhile.
+  // Expects that host 3 can connect and deliver a message promptly, despite the attack.
   template <class Meanwhile>
   void expect_others_are_heard(Meanwhile meanwhile, const std::string& text) {
     zmq::socket_t good = stranger(host_, &keys_three_);
     const auto arrived = [&] {
       meanwhile();
-      say(good, encode(result(text)));
+      send_raw(good, encode(result(text)));
       return host_.has(text);
     };
     EXPECT_TRUE(eventually(io_, arrived, 20s)) << text;
@@ -80,7 +79,7 @@ class Hostile : public TransportTest {
   Host host_;
 };
 
-TEST_F(Hostile, connections_that_never_say_who_they_are_are_hung_up_on) {
+TEST_F(Hostile, unauthenticated_connections_are_dropped) {
   const std::size_t before = descriptors();
   std::vector<Tcp::socket> all;
   const auto more = [&] {
@@ -90,20 +89,20 @@ TEST_F(Hostile, connections_that_never_say_who_they_are_are_hung_up_on) {
     more();
     run_for(io_, 5ms);
   }
-  // Our own ends are among the descriptors of this process: libzmq's are what is left.
-  // Sooner than by the time that libzmq gives a handshake, which is 5 s.
+  // Subtract the test's own ends to count libzmq's descriptors. The limit must take effect before
+  // libzmq's handshake timeout of 5 s.
   EXPECT_TRUE(eventually(
       io_, [&] { return descriptors() - before - all.size() < 50; }, 4s))
       << descriptors() - before - all.size() << " of libzmq's";
   expect_others_are_heard([] {}, "beside four hundred");
-  EXPECT_TRUE(host_.has_said("too many unauthenticated connections"));
-  const auto lines = std::count_if(host_.said.begin(), host_.said.end(), [](const auto& line) {
+  EXPECT_TRUE(host_.has_logged("too many unauthenticated connections"));
+  const auto lines = std::count_if(host_.logged.begin(), host_.logged.end(), [](const auto& line) {
     return line.find("too many unauthenticated") != std::string::npos;
   });
-  EXPECT_EQ(lines, 1) << "who connects must not fill the disk with our log";
+  EXPECT_EQ(lines, 1) << "clients must not flood the log";
 }
 
-// Takes every descriptor that this process can have.
+// Uses up all file descriptors of this process.
 class NoDescriptors {
  public:
   NoDescriptors() {
@@ -131,11 +130,9 @@ std::chrono::nanoseconds processor_time() {
   return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
 }
 
-// libzmq leaves a connection in the kernel's queue that it has no descriptor for, and turns at full
-// speed until it has one.
-TEST_F(TransportTest, without_descriptors_whoever_connects_is_hung_up_on) {
-  // Connected both ways, so that no link is made anew meanwhile, which takes some and gives them
-  // back.
+// Without a descriptor, libzmq leaves the connection in the kernel's queue and spins.
+TEST_F(TransportTest, new_connections_are_dropped_when_descriptors_run_out) {
+  // Connect both ways first, because a reconnect would take and free descriptors.
   Host first(io_, one, keys_one_, {});
   Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
   first.transport->set_peers({peer(two, keys_two_, second.transport->endpoint())});
@@ -149,7 +146,7 @@ TEST_F(TransportTest, without_descriptors_whoever_connects_is_hung_up_on) {
       socket.non_blocking(true);
       char byte = 0;
       boost::system::error_code end;
-      // Sooner than by the time that libzmq gives a handshake, which is 5 s.
+      // This must happen before libzmq's handshake timeout of 5 s.
       const auto gone = [&] {
         socket.read_some(asio::buffer(&byte, 1), end);
         return end && end != asio::error::would_block;
@@ -159,20 +156,20 @@ TEST_F(TransportTest, without_descriptors_whoever_connects_is_hung_up_on) {
     const auto before = processor_time();
     run_for(io_, 500ms);
     EXPECT_LT(processor_time() - before, 250ms) << "it spins";
-    const auto lines = std::count_if(first.said.begin(), first.said.end(), [](const auto& line) {
-      return line.find("Too many open files") != std::string::npos;
-    });
+    const auto lines = std::count_if(
+        first.logged.begin(), first.logged.end(),
+        [](const auto& line) { return line.find("Too many open files") != std::string::npos; });
     EXPECT_EQ(lines, 1);
     EXPECT_TRUE(second.transport->send(one, result("over what is open")));
     EXPECT_TRUE(eventually(io_, [&] { return first.has("over what is open"); }));
   }
   EXPECT_TRUE(first.up() && second.up());
   zmq::socket_t again = stranger(first, &keys_two_);
-  say(again, encode(result("over a new one")));
+  send_raw(again, encode(result("over a new one")));
   EXPECT_TRUE(eventually(io_, [&] { return first.has("over a new one"); }));
 }
 
-TEST_F(Hostile, garbage_before_and_in_the_handshake_harms_nobody) {
+TEST_F(Hostile, garbage_before_and_in_the_handshake_is_harmless) {
   const std::string frame("\x04\x26\x05READY", 8);  // A command, where CURVE wants HELLO.
   std::vector<std::string> openings = {"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
                                        std::string(5000, '\xff'),
@@ -193,11 +190,11 @@ TEST_F(Hostile, garbage_before_and_in_the_handshake_harms_nobody) {
   for (const auto& [from, text] : host_.received) EXPECT_EQ(text, "after garbage");
 }
 
-// The length is announced before anything is proven: what is announced must not be allocated.
-TEST_F(Hostile, a_gigabyte_that_is_announced_or_sent_is_not_taken_in) {
+// The length is announced before authentication, so it must not be allocated.
+TEST_F(Hostile, oversized_frames_are_not_allocated) {
   const std::size_t before = resident_mib();
-  const std::string lie =
-      greeting() + std::string("\x06\0\0\0\0\x40\0\0\0", 9);  // 1 GiB, a command.
+  // 1 GiB, a command.
+  const std::string lie = greeting() + std::string("\x06\0\0\0\0\x40\0\0\0", 9);
   std::vector<Tcp::socket> all;
   const std::string block(1 << 20, 'x');
   for (int i = 0; i < 8; ++i) {
@@ -209,7 +206,7 @@ TEST_F(Hostile, a_gigabyte_that_is_announced_or_sent_is_not_taken_in) {
       run_for(io_, 1ms);
     }
   }
-  // Nor from a host with a key: less than a gigabyte, since this process has to encrypt it first.
+  // An authenticated host is limited too. The size is smaller because the test has to encrypt it.
   zmq::socket_t huge = stranger(host_, &keys_two_);
   ASSERT_TRUE(eventually(io_, [&] { return (huge.get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0; }));
   (void)huge.send(zmq::message_t(std::size_t{64} << 20), zmq::send_flags::dontwait);
@@ -218,7 +215,7 @@ TEST_F(Hostile, a_gigabyte_that_is_announced_or_sent_is_not_taken_in) {
   EXPECT_EQ(link_of_two().malformed, 0U);
 }
 
-// Keeps what goes to the host over each connection.
+// A proxy that records what each connection sends to the host.
 class Recorder {
  public:
   Recorder(asio::io_context& io, Tcp::endpoint target)
@@ -261,7 +258,7 @@ class Recorder {
   Tcp::acceptor acceptor_;
 };
 
-TEST_F(Hostile, what_was_recorded_and_is_played_back_is_nothing) {
+TEST_F(Hostile, replayed_traffic_is_rejected) {
   Recorder recorder(io_, where(host_));
   zmq::socket_t socket(context_, zmq::socket_type::push);
   socket.set(zmq::sockopt::linger, 0);
@@ -269,10 +266,10 @@ TEST_F(Hostile, what_was_recorded_and_is_played_back_is_nothing) {
   socket.set(zmq::sockopt::curve_publickey, keys_two_.public_key);
   socket.set(zmq::sockopt::curve_secretkey, keys_two_.secret_key);
   socket.connect(recorder.endpoint());
-  say(socket, encode(result("once")));
+  send_raw(socket, encode(result("once")));
   ASSERT_TRUE(eventually(io_, [&] { return host_.has("once"); }));
 
-  // The whole conversation anew, and its last frames behind a fresh greeting.
+  // Replay the whole conversation, and then its last frames after a new greeting.
   for (const std::string& played :
        {recorder.recorded, greeting() + recorder.recorded.substr(recorder.recorded.size() - 200)}) {
     Tcp::socket again = raw();
@@ -284,28 +281,28 @@ TEST_F(Hostile, what_was_recorded_and_is_played_back_is_nothing) {
   expect_others_are_heard([] {}, "after the replay");
 }
 
-TEST_F(Hostile, a_host_that_sends_nothing_but_rubbish_is_hung_up_on) {
+TEST_F(Hostile, a_host_that_sends_only_malformed_messages_is_dropped) {
   zmq::socket_t bad = stranger(host_, &keys_two_);
   const auto malformed = [&] {
-    for (int i = 0; i < 50; ++i) say(bad, "rubbish");
+    for (int i = 0; i < 50; ++i) send_raw(bad, "rubbish");
   };
   expect_others_are_heard(malformed, "beside rubbish");
-  // Made anew each time: what a connection sent before counts no more.
+  // Reconnect each time, which resets the connection's counters.
   EXPECT_TRUE(eventually(io_, [&] {
     malformed();
     return link_of_two().malformed > 1000;
   }));
-  const auto lines = std::count_if(host_.said.begin(), host_.said.end(), [](const auto& line) {
+  const auto lines = std::count_if(host_.logged.begin(), host_.logged.end(), [](const auto& line) {
     return line.find("dropped a malformed message from node2") != std::string::npos;
   });
   EXPECT_LE(lines, 3);
 }
 
-// More than is read: the rest is not even decoded, and the others are heard in time. So is the host
-// whose key it is, over the connection that its own agent has, however many flood.
-TEST_F(Hostile, a_host_that_floods_is_read_only_so_far) {
+// Excess messages are not decoded, and other hosts get through in time. So does the real agent
+// whose key the flood uses.
+TEST_F(Hostile, a_flooding_host_is_rate_limited) {
   zmq::socket_t own = stranger(host_, &keys_two_);
-  say(own, encode(result("before")));
+  send_raw(own, encode(result("before")));
   ASSERT_TRUE(eventually(io_, [&] { return host_.has("before"); }));
   const std::size_t before = resident_mib();
   std::atomic<bool> over = false;
@@ -331,17 +328,17 @@ TEST_F(Hostile, a_host_that_floods_is_read_only_so_far) {
   expect_others_are_heard([] {}, "beside a flood");
   for (int i = 0; i < 50; ++i) {
     const std::string text = "own " + std::to_string(i);
-    say(own, encode(result(text)));
+    send_raw(own, encode(result(text)));
     EXPECT_TRUE(eventually(io_, [&] { return host_.has(text); })) << text;
-    run_for(io_, 10ms);  // No agent says more than 200 messages a second: its connection's share.
+    run_for(io_, 10ms);  // An agent stays below its connection's limit of 200 messages a second.
   }
   over = true;
   for (std::thread* one : {&first, &second, &third}) one->join();
-  EXPECT_TRUE(host_.has_said("node2 exceeds the rate limit"));
+  EXPECT_TRUE(host_.has_logged("node2 exceeds the rate limit"));
   EXPECT_LT(resident_mib(), before + 400);
 }
 
-// Connections to the host's port that are established, as the kernel counts them.
+// Returns the kernel's count of established connections to the host's port.
 int established(const Host& host) {
   std::ifstream table("/proc/net/tcp");
   std::string line, number, near, far, state;
@@ -368,15 +365,14 @@ TEST_F(Hostile, a_host_has_no_more_connections_than_it_needs) {
     socket.connect(host_.transport->endpoint());
     const std::string text = "number " + std::to_string(i);
     ASSERT_TRUE(eventually(io_, [&] {
-      say(socket, encode(result(text)));
+      send_raw(socket, encode(result(text)));
       return host_.has(text);
     })) << i;
   }
   EXPECT_TRUE(eventually(io_, [&] { return established(host_) <= 4; })) << established(host_);
 }
 
-// A link that must be made anew just when no descriptor is left: the others go on, and it comes
-// back.
+// A link that cannot be created for lack of descriptors recovers later, and does not affect others.
 TEST_F(Hostile, without_descriptors_a_link_waits_and_comes_back) {
   const KeyPair keys_four = generate_keys();
   const Peer back = peer(one, keys_one_, host_.transport->endpoint());
@@ -388,9 +384,11 @@ TEST_F(Hostile, without_descriptors_a_link_waits_and_comes_back) {
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &before), 0);
   const rlimit none{3, before.rlim_max};
   ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &none), 0);
-  four.transport->set_peers({back, peer(two, keys_two_)});  // A link of its own for the new one.
-  const auto told = [&] { return four.has_said("cannot connect to node2: Too many open files"); };
-  EXPECT_TRUE(eventually(io_, told));
+  four.transport->set_peers({back, peer(two, keys_two_)});  // The new peer needs a new link.
+  const auto was_logged = [&] {
+    return four.has_logged("cannot connect to node2: Too many open files");
+  };
+  EXPECT_TRUE(eventually(io_, was_logged));
   EXPECT_TRUE(four.transport->send(one, result("beside")));
   EXPECT_FALSE(four.transport->send(two, result("nowhere")));
   EXPECT_TRUE(eventually(io_, [&] { return host_.has("beside"); }));

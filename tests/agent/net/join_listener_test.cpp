@@ -1,5 +1,4 @@
-// The door for hosts that have a token, over real sockets: what an invited key may say, and what
-// nobody gets by it.
+// Tests the join protocol over real sockets, and the limits on an invitation's key.
 #include <unistd.h>
 
 #include <thread>
@@ -12,7 +11,7 @@
 namespace cierzo {
 namespace {
 
-// An address of this process alone: others run these tests at the same time.
+// An address unique to this process, because these tests may run in parallel.
 std::string where(int port) {
   const int own = ::getpid();
   return "127." + std::to_string(1 + own / 250 / 250 % 250) + "." +
@@ -20,9 +19,9 @@ std::string where(int port) {
          std::to_string(port);
 }
 
-class GuestsTest : public TransportTest {
+class JoinListenerTest : public TransportTest {
  protected:
-  GuestsTest() {
+  JoinListenerTest() {
     TransportConfig config;
     config.self = one;
     config.listen = "127.0.0.1:0";
@@ -42,7 +41,7 @@ class GuestsTest : public TransportTest {
         test::make<api::MemberRow>(1, "node1", transport_->endpoint(), keys_one_.public_key, true));
   }
 
-  // As `agentctl host join` does it, on a port of its own.
+  // Sends a join request like `agentctl host join`.
   api::ApiResponse ask(const KeyPair& own, const std::string& address = where(17400)) {
     std::optional<api::ApiResponse> answer;
     std::atomic<bool> done = false;
@@ -58,15 +57,15 @@ class GuestsTest : public TransportTest {
     return *answer;
   }
 
-  // Says something by the invited key, and waits for whatever comes of it.
-  void say_as_guest(const std::string& bytes) {
+  // Sends bytes with the invitation's key and waits for the effect.
+  void send_as_invited(const std::string& bytes) {
     zmq::socket_t socket(context_, zmq::socket_type::push);
     socket.set(zmq::sockopt::linger, 0);
     socket.set(zmq::sockopt::curve_serverkey, keys_one_.public_key);
     socket.set(zmq::sockopt::curve_publickey, invitation_.public_key);
     socket.set(zmq::sockopt::curve_secretkey, invitation_.secret_key);
     socket.connect(transport_->endpoint());
-    say(socket, bytes);
+    send_raw(socket, bytes);
     run_for(io_, 700ms);
   }
 
@@ -77,14 +76,14 @@ class GuestsTest : public TransportTest {
   std::unique_ptr<Transport> transport_;
 };
 
-TEST_F(GuestsTest, a_host_with_a_token_is_heard_and_answered) {
+TEST_F(JoinListenerTest, a_host_with_a_token_is_answered) {
   EXPECT_EQ(ask(machine_).status, 200);
   ASSERT_EQ(asked_.size(), 1U);
-  EXPECT_EQ(asked_[0].invitation(), invitation_.public_key) << "what it has proven";
+  EXPECT_EQ(asked_[0].invitation(), invitation_.public_key) << "the authenticated key";
   EXPECT_EQ(asked_[0].key(), machine_.public_key);
 }
 
-TEST_F(GuestsTest, without_an_open_invitation_nobody_is_heard) {
+TEST_F(JoinListenerTest, a_token_without_an_open_invitation_is_rejected) {
   transport_->set_invited({});
   const auto answer = ask(machine_);
   EXPECT_EQ(answer.status, 409);
@@ -92,32 +91,32 @@ TEST_F(GuestsTest, without_an_open_invitation_nobody_is_heard) {
   EXPECT_TRUE(asked_.empty());
 }
 
-// Its own agent could not be reached either: so nothing is asked of the cluster.
-TEST_F(GuestsTest, a_host_that_is_not_where_it_says_is_not_let_in) {
+// The host's agent would be unreachable too, so the leader is not asked.
+TEST_F(JoinListenerTest, a_host_with_a_wrong_address_is_rejected) {
   const auto answer = ask(machine_, where(17401));
   EXPECT_EQ(answer.status, 503);
   EXPECT_NE(answer.body.find("cannot reach this host"), std::string::npos) << answer.body;
   EXPECT_TRUE(asked_.empty());
 }
 
-// Who names another's key does not get past the handshake of the way back.
-TEST_F(GuestsTest, a_host_joins_only_under_a_key_that_it_has) {
+// A host that names another host's key fails the handshake of the reply connection.
+TEST_F(JoinListenerTest, a_host_joins_only_under_a_key_that_it_has) {
   const auto request =
       test::make<api::JoinRequest>("", "node3", where(17400), keys_two_.public_key);
-  say_as_guest(api::to_json(request));
+  send_as_invited(api::to_json(request));
   EXPECT_TRUE(asked_.empty());
 }
 
-TEST_F(GuestsTest, an_invited_key_says_nothing_else) {
-  say_as_guest(encode(result("as if it were a host")));
-  say_as_guest("{\"name\": 7");
-  say_as_guest(std::string(100'000, ' '));
+TEST_F(JoinListenerTest, an_invited_key_may_send_only_join_requests) {
+  send_as_invited(encode(result("as if it were a host")));
+  send_as_invited("{\"name\": 7");
+  send_as_invited(std::string(100'000, ' '));
   EXPECT_EQ(messages_, 0);
   EXPECT_TRUE(asked_.empty());
 }
 
-// Only a host that the token names can answer: anybody may connect to a port that listens.
-TEST_F(GuestsTest, a_stranger_cannot_answer_in_the_clusters_place) {
+// Any client can connect to the joining host, but only the token's members may answer.
+TEST_F(JoinListenerTest, a_stranger_cannot_answer_in_the_clusters_place) {
   token_.mutable_members(0)->set_key(generate_keys().public_key);
   const auto answer = ask(machine_);
   EXPECT_EQ(answer.status, 503) << answer.body;

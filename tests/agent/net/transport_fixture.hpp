@@ -1,5 +1,4 @@
-// One agent's transport on a loopback socket, with what it received and said, and sockets of people
-// who play its peers.
+// The fixture of the transport's tests: transports on loopback sockets, and raw sockets as peers.
 #pragma once
 #include <gtest/gtest.h>
 
@@ -20,7 +19,7 @@ namespace cierzo {
 
 using namespace std::chrono_literals;
 
-// Runs the loop until it holds; false: it did not within the time.
+// Runs the loop until the condition holds. Returns false on timeout.
 template <class Condition>
 bool eventually(asio::io_context& io, Condition holds, std::chrono::milliseconds within = 10s) {
   const auto deadline = std::chrono::steady_clock::now() + within;
@@ -41,7 +40,7 @@ inline CommandResult result(const std::string& text) {
   return {{{1, HostId{1}}, 1}, false, false, text};
 }
 
-// One agent's transport, with what it received and said.
+// One agent's transport, with the messages that it received and the lines that it logged.
 struct Host {
   Host(asio::io_context& io, HostId id, const KeyPair& keys, std::vector<Peer> peers,
        const std::string& listen = "127.0.0.1:0") {
@@ -51,7 +50,7 @@ struct Host {
     config.secret_key = keys.secret_key;
     config.peers = std::move(peers);
     config.software = "test";
-    config.link_timeout = 300ms;  // Below what an unanswered Hello takes to be noticed.
+    config.link_timeout = 300ms;  // Shorter than the timeout of an unanswered Hello.
     Transport::Events events;
     events.message = [this](HostId from, PeerMessage message) {
       if (const auto* got = std::get_if<CommandResult>(&message))
@@ -60,7 +59,7 @@ struct Host {
       if (const auto* got = std::get_if<ImageBytes>(&message)) part_offsets.push_back(got->offset);
       if (const auto* got = std::get_if<TunnelPart>(&message)) passed.push_back(got->offset);
     };
-    events.log = [this](const std::string& line) { said.push_back(line); };
+    events.log = [this](const std::string& line) { logged.push_back(line); };
     events.refused = [this](HostId, const std::string& reason) { refusals.push_back(reason); };
     transport = std::make_unique<Transport>(io, std::move(config), std::move(events));
   }
@@ -69,8 +68,8 @@ struct Host {
     return std::any_of(received.begin(), received.end(),
                        [&](const auto& one) { return one.second == text; });
   }
-  [[nodiscard]] bool has_said(const std::string& text) const {
-    return std::any_of(said.begin(), said.end(), [&](const std::string& line) {
+  [[nodiscard]] bool has_logged(const std::string& text) const {
+    return std::any_of(logged.begin(), logged.end(), [&](const std::string& line) {
       return line.find(text) != std::string::npos;
     });
   }
@@ -79,9 +78,9 @@ struct Host {
 
   std::vector<std::pair<HostId, std::string>> received;
   std::vector<std::pair<HostId, HostId>> reports;
-  std::vector<std::uint64_t> part_offsets;  // Of images.
-  std::vector<std::uint64_t> passed;        // Of a domain that moves.
-  std::vector<std::string> said;
+  std::vector<std::uint64_t> part_offsets;  // From ImageBytes.
+  std::vector<std::uint64_t> passed;        // From TunnelPart.
+  std::vector<std::string> logged;
   std::vector<std::string> refusals;
   std::unique_ptr<Transport> transport;
 };
@@ -91,13 +90,13 @@ constexpr HostId two{2};
 
 class TransportTest : public testing::Test {
  protected:
-  // Whose address does not matter: the test connects the other way.
+  // The default address is a dummy, for tests that connect in the other direction.
   [[nodiscard]] Peer peer(HostId id, const KeyPair& keys,
                           const std::string& address = "127.0.0.1:1") const {
     return {id, "node" + std::to_string(id.value), address, keys.public_key};
   }
 
-  // A socket of somebody who knows the address, and where `keys` are given speaks CURVE.
+  // Returns a raw socket connected to `target`. It uses CURVE if `keys` are given.
   zmq::socket_t stranger(const Host& target, const KeyPair* keys) {
     zmq::socket_t socket(context_, zmq::socket_type::push);
     socket.set(zmq::sockopt::linger, 0);
@@ -110,7 +109,7 @@ class TransportTest : public testing::Test {
     return socket;
   }
 
-  static void say(zmq::socket_t& socket, const std::string& bytes) {
+  static void send_raw(zmq::socket_t& socket, const std::string& bytes) {
     (void)socket.send(zmq::const_buffer(bytes.data(), bytes.size()), zmq::send_flags::dontwait);
   }
 

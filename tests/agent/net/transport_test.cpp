@@ -1,5 +1,4 @@
-// Agents that talk over real loopback sockets, and people who should not get a word in. (TRAPS
-// S1-S10)
+// Tests the transport over real loopback sockets, including authentication. (TRAPS S1-S10)
 #include "agent/net/transport.hpp"
 
 #include <gtest/gtest.h>
@@ -15,7 +14,7 @@
 namespace cierzo {
 namespace {
 
-TEST_F(TransportTest, carries_messages_both_ways_with_the_proven_sender) {
+TEST_F(TransportTest, carries_messages_both_ways_with_the_authenticated_sender) {
   Host first(io_, one, keys_one_, {});
   Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
   first.transport->set_peers({peer(two, keys_two_, second.transport->endpoint())});
@@ -36,23 +35,22 @@ TEST_F(TransportTest, a_message_to_oneself_comes_back_through_the_loop) {
   EXPECT_EQ(host.received.front().first, one);
 }
 
-TEST_F(TransportTest, nobody_without_a_listed_key_gets_a_message_through) {
+TEST_F(TransportTest, unlisted_keys_are_refused) {
   const KeyPair unlisted = generate_keys();
   Host host(io_, one, keys_one_, {peer(two, keys_two_)});
   zmq::socket_t without_key = stranger(host, nullptr);
   zmq::socket_t wrong_key = stranger(host, &unlisted);
-  zmq::socket_t own_key =
-      stranger(host, &keys_one_);  // Whoever has our own secret is not let in by it, either.
+  zmq::socket_t own_key = stranger(host, &keys_one_);  // The host's own key is refused too.
   zmq::socket_t good = stranger(host, &keys_two_);
   for (zmq::socket_t* socket : {&without_key, &wrong_key, &own_key})
-    say(*socket, encode(result("evil")));
-  say(good, encode(result("good")));
+    send_raw(*socket, encode(result("evil")));
+  send_raw(good, encode(result("good")));
 
   ASSERT_TRUE(eventually(io_, [&] { return host.has("good"); }));
-  run_for(io_, 500ms);  // As long again as the good one took, and more.
+  run_for(io_, 500ms);  // Longer than the valid message took.
   EXPECT_FALSE(host.has("evil"));
-  EXPECT_TRUE(host.has_said("refused a connection from 127.0.0.1: unknown key " +
-                            unlisted.public_key.substr(0, 8)));
+  EXPECT_TRUE(host.has_logged("refused a connection from 127.0.0.1: unknown key " +
+                              unlisted.public_key.substr(0, 8)));
 }
 
 TEST_F(TransportTest, a_listed_key_cannot_speak_as_another_host) {
@@ -60,21 +58,21 @@ TEST_F(TransportTest, a_listed_key_cannot_speak_as_another_host) {
   Host host(io_, one, keys_one_, {peer(two, keys_two_), peer(HostId{3}, keys_three)});
   zmq::socket_t socket(context_, zmq::socket_type::push);
   socket.set(zmq::sockopt::linger, 0);
-  socket.set(zmq::sockopt::routing_id, keys_three.public_key);  // Claims are free; keys are not.
+  socket.set(zmq::sockopt::routing_id, keys_three.public_key);  // The routing ID proves nothing.
   socket.set(zmq::sockopt::curve_serverkey, keys_one_.public_key);
   socket.set(zmq::sockopt::curve_publickey, keys_two_.public_key);
   socket.set(zmq::sockopt::curve_secretkey, keys_two_.secret_key);
   socket.connect(host.transport->endpoint());
   Report report;
   report.host = HostId{3};
-  say(socket, encode(report));
+  send_raw(socket, encode(report));
 
   ASSERT_TRUE(eventually(io_, [&] { return !host.reports.empty(); }));
-  EXPECT_EQ(host.reports.front().first, two);  // What is said about three is the agent's to judge.
+  EXPECT_EQ(host.reports.front().first, two);  // The agent checks the content's claim.
 }
 
-// Heartbeats must not wait behind them: they have a queue and a connection of their own.
-TEST_F(TransportTest, parts_of_images_travel_beside_everything_else) {
+// Image chunks use their own queue and connection, so heartbeats do not wait behind them.
+TEST_F(TransportTest, image_chunks_use_a_separate_connection) {
   Host first(io_, one, keys_one_, {peer(two, keys_two_)});
   Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
   first.transport->set_peers({peer(two, keys_two_, second.transport->endpoint())});
@@ -84,7 +82,7 @@ TEST_F(TransportTest, parts_of_images_travel_beside_everything_else) {
   ImageBytes part{"web.qcow2", "digest", 0, std::string(image_bytes_max, 'x'), ""};
   for (; part.offset < 100; ++part.offset) {
     EXPECT_TRUE(first.transport->send(two, part)) << part.offset;
-    // The next is asked for when this one has come.
+    // Chunks are requested one at a time.
     ASSERT_TRUE(eventually(io_, [&] { return second.part_offsets.size() > part.offset; }));
   }
   EXPECT_EQ(second.part_offsets.back(), 99U);
@@ -93,9 +91,8 @@ TEST_F(TransportTest, parts_of_images_travel_beside_everything_else) {
   EXPECT_TRUE(eventually(io_, [&] { return second.has("beside"); }));
 }
 
-// More than is read of a peer at other times (RateLimit), each once and in order, or it would be
-// over.
-TEST_F(TransportTest, a_domain_that_moves_has_room_while_it_does) {
+// The tunnel carries more than the normal rate limit, and each part must arrive once and in order.
+TEST_F(TransportTest, an_open_tunnel_raises_the_rate_limit) {
   Host first(io_, one, keys_one_, {peer(two, keys_two_)});
   Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
   first.transport->set_peers({peer(two, keys_two_, second.transport->endpoint())});
@@ -103,7 +100,7 @@ TEST_F(TransportTest, a_domain_that_moves_has_room_while_it_does) {
       io_, [&] { return first.up() && second.up(); }, 15s));
   TunnelPart part;
   part.bytes = std::string(tunnel_bytes_max, 'x');
-  EXPECT_FALSE(first.transport->send(two, part)) << "nothing moves";
+  EXPECT_FALSE(first.transport->send(two, part)) << "the tunnel is closed";
   first.transport->set_tunnel_open(two, true);
   second.transport->set_tunnel_open(one, true);
   constexpr std::uint64_t parts = 3000;  // 188 MiB
@@ -123,22 +120,22 @@ TEST_F(TransportTest, a_domain_that_moves_has_room_while_it_does) {
   EXPECT_TRUE(eventually(io_, [&] { return !first.transport->send(two, part); }));
 }
 
-TEST_F(TransportTest, a_key_that_is_taken_off_the_list_is_dumb_at_once) {
+TEST_F(TransportTest, a_removed_key_is_refused_at_once) {
   Host host(io_, one, keys_one_, {peer(two, keys_two_)});
   zmq::socket_t socket = stranger(host, &keys_two_);
-  say(socket, encode(result("before")));
+  send_raw(socket, encode(result("before")));
   ASSERT_TRUE(eventually(io_, [&] { return host.has("before"); }));
 
   host.transport->set_peers({});
-  say(socket, encode(result("after")));
-  EXPECT_TRUE(eventually(io_, [&] { return host.has_said("no longer authorized"); }));
+  send_raw(socket, encode(result("after")));
+  EXPECT_TRUE(eventually(io_, [&] { return host.has_logged("no longer authorized"); }));
   EXPECT_FALSE(host.has("after"));
 }
 
 TEST_F(TransportTest, a_refused_peer_comes_back_by_itself_when_its_key_is_listed) {
   Host first(io_, one, keys_one_, {});
   Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
-  ASSERT_TRUE(eventually(io_, [&] { return second.has_said("rejected this host's key"); }));
+  ASSERT_TRUE(eventually(io_, [&] { return second.has_logged("rejected this host's key"); }));
   run_for(io_, 1500ms);
   EXPECT_FALSE(second.up());
 
@@ -160,8 +157,8 @@ TEST_F(TransportTest, a_peer_of_another_protocol_version_is_refused_with_a_reaso
   zmq::socket_t other = stranger(host, &keys_two_);
   const std::uint32_t newer = wire_version + 1;
   const auto send_until_dropped = [&] {
-    say(other, encode_as(newer, Hello{newer, "9.9.9", "process", true}));
-    say(other, encode_as(newer, result("newer")));
+    send_raw(other, encode_as(newer, Hello{newer, "9.9.9", "process", true}));
+    send_raw(other, encode_as(newer, result("newer")));
     return host.link().malformed >= 3 && !host.refusals.empty();
   };
   ASSERT_TRUE(eventually(io_, send_until_dropped));
@@ -173,62 +170,64 @@ TEST_F(TransportTest, a_peer_of_another_protocol_version_is_refused_with_a_reaso
   EXPECT_FALSE(host.up());
   EXPECT_TRUE(host.received.empty());
 
-  say(other, encode(Hello{wire_version, "test", "another process", false}));
-  say(other, encode(result("compatible")));
+  send_raw(other, encode(Hello{wire_version, "test", "another process", false}));
+  send_raw(other, encode(result("compatible")));
   ASSERT_TRUE(eventually(io_, [&] { return host.has("compatible") && host.refusals.size() == 2; }));
   EXPECT_EQ(host.refusals.back(), "");
 }
 
-TEST_F(TransportTest, rubbish_is_dropped_and_counted_and_harms_nobody) {
+TEST_F(TransportTest, malformed_messages_are_dropped_and_counted) {
   Host host(io_, one, keys_one_, {peer(two, keys_two_)});
   zmq::socket_t socket = stranger(host, &keys_two_);
-  say(socket, "not a message");
-  say(socket, std::string());
-  say(socket, std::string(1000, '\xff'));
+  send_raw(socket, "not a message");
+  send_raw(socket, std::string());
+  send_raw(socket, std::string(1000, '\xff'));
   const std::string part = encode(result("in parts"));
   (void)socket.send(zmq::const_buffer(part.data(), part.size()), zmq::send_flags::sndmore);
-  say(socket, part);
-  say(socket, encode(result("good")));
+  send_raw(socket, part);
+  send_raw(socket, encode(result("good")));
 
   ASSERT_TRUE(eventually(io_, [&] { return host.has("good"); }));
   EXPECT_EQ(host.link().malformed, 4U);
   EXPECT_FALSE(host.has("in parts"));
-  const auto lines = std::count_if(host.said.begin(), host.said.end(), [](const std::string& line) {
-    return line.find("dropped a malformed message from node2") != std::string::npos;
-  });
-  EXPECT_EQ(lines, 1);  // Whoever sends rubbish does not fill the disk with our log.
+  const auto lines =
+      std::count_if(host.logged.begin(), host.logged.end(), [](const std::string& line) {
+        return line.find("dropped a malformed message from node2") != std::string::npos;
+      });
+  EXPECT_EQ(lines, 1);  // Malformed messages must not flood the log.
 }
 
-TEST_F(TransportTest, a_message_beyond_the_limit_is_not_even_taken_in) {
+TEST_F(TransportTest, an_oversized_message_is_not_received) {
   Host host(io_, one, keys_one_, {peer(two, keys_two_)});
   zmq::socket_t huge = stranger(host, &keys_two_);
-  say(huge, std::string(message_bytes_max + 1, 'x'));
+  send_raw(huge, std::string(message_bytes_max + 1, 'x'));
   zmq::socket_t good = stranger(host, &keys_two_);
-  say(good, encode(result("good")));
+  send_raw(good, encode(result("good")));
 
   ASSERT_TRUE(eventually(io_, [&] { return host.has("good"); }));
   run_for(io_, 500ms);
-  EXPECT_EQ(host.link().malformed, 0U);  // It would have been counted had it come through.
+  EXPECT_EQ(host.link().malformed, 0U);  // It never reached the decoder.
 }
 
-TEST_F(TransportTest, an_oversized_message_is_not_sent_and_said_once) {
+TEST_F(TransportTest, an_oversized_message_is_not_sent_and_is_logged_once) {
   Host host(io_, one, keys_one_, {peer(two, keys_two_)});
-  const CommandResult oversized = result(std::string(message_bytes_max, 'x'));  // And a frame.
+  // The encoding adds some bytes.
+  const CommandResult oversized = result(std::string(message_bytes_max, 'x'));
   EXPECT_FALSE(host.transport->send(two, oversized));
   EXPECT_FALSE(host.transport->send(two, oversized));
   EXPECT_EQ(host.link().sent, 0U);
   EXPECT_EQ(host.link().unsent, 2U);
-  ASSERT_EQ(host.said.size(), 1U);
+  ASSERT_EQ(host.logged.size(), 1U);
   const std::string bytes = std::to_string(encode(oversized).size());
   EXPECT_EQ(
-      host.said[0],
+      host.logged[0],
       "a message of " + bytes +
           " bytes to node2 was not sent: the limit is 8388608 bytes; further cases are not logged");
 }
 
-// The sums hold for whatever a full catalog is made of.
+// The size limit holds for any mix of entries.
 TEST(CatalogLimit, a_full_catalog_fits_into_one_message) {
-  const std::size_t least = catalog_bytes_max / 149'000;  // Bytes of an entry, as many as promised.
+  const std::size_t least = catalog_bytes_max / 149'000;  // The entry size at the maximum count.
   for (const std::size_t size : {least, std::size_t{1000}, catalog_bytes_max}) {
     election::Catalog full;
     full.stamp = {{~0ULL, HostId{~0U}}, ~0ULL};
@@ -252,7 +251,7 @@ TEST(CatalogLimit, a_full_catalog_fits_into_one_message) {
   }
 }
 
-TEST_F(TransportTest, nothing_waits_for_a_peer_that_is_not_there) {
+TEST_F(TransportTest, nothing_is_queued_for_a_disconnected_peer) {
   Host first(io_, one, keys_one_, {peer(two, keys_two_)});
   const std::string endpoint = first.transport->endpoint();
   Host second(io_, two, keys_two_, {peer(one, keys_one_, endpoint)});
@@ -281,16 +280,16 @@ TEST_F(TransportTest, a_peer_that_restarts_is_reached_again_within_a_second) {
   first.reset();
   ASSERT_TRUE(eventually(
       io_, [&] { return !second.up(); }, 2s));
-  run_for(io_, 1500ms);  // Long enough for pauses between attempts to have grown.
+  run_for(io_, 1500ms);  // Let the reconnect backoff grow.
   first = std::make_unique<Host>(io_, one, keys_one_, peers, endpoint);
   EXPECT_TRUE(eventually(
       io_, [&] { return first->up() && second.up(); }, 2s));
   EXPECT_NE(second.link().process, process);
 }
 
-// Nobody sends on it, and nobody looks for seconds: libzmq says it. Five times, since whoever looks
-// now and then may be lucky once.
-TEST_F(TransportTest, a_connection_that_breaks_is_noticed_though_nobody_sends) {
+// libzmq's event must report the break long before the next idle tick. Repeat it five times,
+// because a tick could come early by chance.
+TEST_F(TransportTest, a_broken_idle_connection_is_detected) {
   auto first = std::make_unique<Host>(io_, one, keys_one_, std::vector<Peer>{});
   const std::string endpoint = first->transport->endpoint();
   Host second(io_, two, keys_two_, {peer(one, keys_one_, endpoint)});
@@ -299,18 +298,18 @@ TEST_F(TransportTest, a_connection_that_breaks_is_noticed_though_nobody_sends) {
   std::chrono::steady_clock::duration unnoticed{};
   for (int turn = 0; turn < 5; ++turn) {
     ASSERT_TRUE(eventually(io_, [&] { return first->up() && second.up(); }));
-    run_for(io_, 300ms);  // Until all is calm.
+    run_for(io_, 300ms);  // Until all links are idle.
     const auto broken = std::chrono::steady_clock::now();
     first.reset();
     ASSERT_TRUE(eventually(io_, [&] { return !second.up(); }));
     unnoticed += std::chrono::steady_clock::now() - broken;
     first = std::make_unique<Host>(io_, one, keys_one_, peers, endpoint);
   }
-  EXPECT_LT(unnoticed, 3s) << "0.2 s each when told, 1 s and more when looked for";
+  EXPECT_LT(unnoticed, 3s) << "0.2 s each with events, over 1 s by polling";
 }
 
-// Carries bytes to a port until it is cut: then old connections stay open and silent for ever, as
-// those of a host whose link went dark, and new ones get nowhere until it is mended.
+// A TCP proxy that can be cut. Old connections then stay open but silent forever, like those of a
+// host whose link is down, and new ones fail until it is restored.
 class Cable {
  public:
   using Tcp = asio::ip::tcp;
@@ -339,7 +338,7 @@ class Cable {
     acceptor_.async_accept([this](boost::system::error_code error, Tcp::socket near) {
       if (error) return;
       auto pair = std::make_shared<Pair>(Pair{std::move(near), Tcp::socket(io_), generation_});
-      pairs_.push_back(pair);  // Kept: what is cut is silent, not closed.
+      pairs_.push_back(pair);  // Keep it open, because a cut is silent.
       boost::system::error_code failed;
       if (intact_) pair->far.connect(target_, failed);
       if (intact_ && !failed) {
@@ -375,7 +374,7 @@ class Cable {
   int generation_ = 0;
 };
 
-TEST_F(TransportTest, a_link_that_was_dark_carries_messages_again_within_a_second) {
+TEST_F(TransportTest, a_restored_link_carries_messages_within_a_second) {
   Host first(io_, one, keys_one_, {});
   Cable cable(io_, first.transport->endpoint());
   Host second(io_, two, keys_two_, {peer(one, keys_one_, cable.endpoint())});
@@ -397,19 +396,18 @@ TEST_F(TransportTest, a_link_that_was_dark_carries_messages_again_within_a_secon
   EXPECT_LT(std::chrono::steady_clock::now() - healed, 1500ms);
 }
 
-// Takes connections and drops each after a moment, on a thread of its own: while a link is unmade,
-// too.
-class CircuitBreaker {
+// Accepts connections on its own thread and drops each one after a moment.
+class ConnectionDropper {
  public:
   using Tcp = asio::ip::tcp;
 
-  CircuitBreaker()
+  ConnectionDropper()
       : acceptor_(io_, Tcp::endpoint(asio::ip::address_v4::loopback(), 0)),
         endpoint_("127.0.0.1:" + std::to_string(acceptor_.local_endpoint().port())) {
     accept();
     thread_ = std::thread([this] { io_.run(); });
   }
-  ~CircuitBreaker() {
+  ~ConnectionDropper() {
     io_.stop();
     thread_.join();
   }
@@ -421,9 +419,9 @@ class CircuitBreaker {
   void accept() {
     acceptor_.async_accept([this](boost::system::error_code error, const Tcp::socket&) {
       if (error) return;
-      // Each moment of the handshake has its turn to be the last one.
+      // Vary the delay, to break the handshake at every stage.
       const std::chrono::microseconds moment(dropped_ * 37 % 300);
-      std::this_thread::sleep_for(moment);  // No wait for anything: when it breaks is what varies.
+      std::this_thread::sleep_for(moment);
       ++dropped_;
       accept();
     });
@@ -436,20 +434,20 @@ class CircuitBreaker {
   std::thread thread_;
 };
 
-// The context has one I/O thread, and every link hangs on it.
-TEST_F(TransportTest, links_that_break_while_they_are_unmade_harm_no_other) {
-  const CircuitBreaker breaker;
+// All links share the context's single I/O thread.
+TEST_F(TransportTest, links_that_break_during_destruction_do_not_affect_others) {
+  const ConnectionDropper dropper;
   Host first(io_, one, keys_one_, {});
   const Peer good = peer(one, keys_one_, first.transport->endpoint());
-  const Peer broken = peer(HostId{3}, generate_keys(), breaker.endpoint());
+  const Peer broken = peer(HostId{3}, generate_keys(), dropper.endpoint());
   Host second(io_, two, keys_two_, {good});
   first.transport->set_peers({peer(two, keys_two_, second.transport->endpoint())});
   ASSERT_TRUE(eventually(io_, [&] { return first.up() && second.up(); }));
 
-  // Each is unmade at about the time when its connection is dropped: now before, now after.
+  // Destroy each link at about the time when its connection is dropped.
   for (unsigned turn = 0; turn < 1000; ++turn) {
     second.transport->set_peers({good, broken});
-    // No wait for anything: the moment is what is varied.
+    // This sleep varies the timing.
     std::this_thread::sleep_for(std::chrono::microseconds(100 + turn * 131 % 900));
     second.transport->set_peers({good});
     io_.restart();
@@ -459,11 +457,11 @@ TEST_F(TransportTest, links_that_break_while_they_are_unmade_harm_no_other) {
     (void)second.transport->send(one, result("alive"));
     return first.has("alive");
   };
-  EXPECT_TRUE(eventually(io_, arrives)) << "after " << breaker.dropped() << " connections";
+  EXPECT_TRUE(eventually(io_, arrives)) << "after " << dropper.dropped() << " connections";
 }
 
-// The leader's heartbeats and the guard's beat are timers, and others decide how much is asked.
-TEST(EndpointTest, timers_have_their_turn_between_questions_that_take_long) {
+// Slow requests from peers must not starve the timers of the heartbeats and the guard's beat.
+TEST(EndpointTest, timers_run_between_slow_requests) {
   constexpr int questions = 32;
   asio::io_context io;
   zmq::context_t context;
@@ -473,7 +471,7 @@ TEST(EndpointTest, timers_have_their_turn_between_questions_that_take_long) {
   for (int i = 0; i < questions; ++i) out.send(zmq::str_buffer("?"), zmq::send_flags::none);
   int answered = 0, answered_before_timer = questions;
   const auto endpoint = std::make_shared<Endpoint>(io, std::move(in), [&](const Endpoint::Frames&) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));  // It takes that long.
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));  // A slow request.
     ++answered;
   });
   asio::steady_timer timer(io, std::chrono::milliseconds(1));
@@ -486,7 +484,7 @@ TEST(EndpointTest, timers_have_their_turn_between_questions_that_take_long) {
   endpoint->stop();
 }
 
-TEST_F(TransportTest, an_address_in_use_is_said_in_words) {
+TEST_F(TransportTest, an_address_in_use_is_reported) {
   Host host(io_, one, keys_one_, {});
   const std::string endpoint = host.transport->endpoint();
   try {

@@ -17,7 +17,7 @@
 namespace cierzo::simulation {
 namespace {
 
-// The built-in ones, and those of the system tests.
+// Returns the built-in types and those of the system tests.
 const std::map<std::string, Type>& known_types() {
   static const TypesRead read =
       load_types({CIERZO_SOURCE_DIR "/resources/types", CIERZO_SOURCE_DIR "/tests/system/types"});

@@ -1,4 +1,4 @@
-// A manifest as agentctl would send it: parsed, and with the built-in types in the request.
+// Builds the request that agentctl would send for a manifest.
 #pragma once
 #include <map>
 #include <set>
@@ -10,13 +10,13 @@
 namespace cierzo::simulation {
 
 struct Applied {
-  std::string body;                                        // Of the request.
+  std::string body;                                        // The request's body.
   std::map<std::string, std::set<InstanceName>> declared;  // By resource.
-  std::set<InstanceName> stateful;                         // Those with local disks.
+  std::set<InstanceName> stateful;                         // Stateful instances with local disks.
   std::vector<std::string> errors;
 };
 
-// Made once for each text: many clusters are told the same.
+// Caches the result, because many simulated clusters apply the same manifest.
 [[nodiscard]] const Applied& applied(const std::string& manifest);
 
 }  // namespace cierzo::simulation

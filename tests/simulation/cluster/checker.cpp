@@ -5,7 +5,7 @@
 namespace cierzo::simulation {
 namespace {
 
-constexpr std::size_t failures_kept_max = 10;  // The first ones say what was wrong.
+constexpr std::size_t failures_kept_max = 10;  // The first failures show the cause.
 
 }  // namespace
 
@@ -15,24 +15,25 @@ void ClusterChecker::fail(Time now, const std::string& what) {
   failures_.push_back(std::to_string(ms) + " ms: " + what);
 }
 
-void ClusterChecker::after(Time now, const Sight& sight) {
-  Host& host = hosts_[sight.host];
-  if (sight.hypervisor->changes() != host.changes) take_copies(now, sight);
-  if (std::exchange(host.leader_lease_until, sight.leader_lease_until) !=
-      sight.leader_lease_until) {
+void ClusterChecker::after(Time now, const HostSnapshot& snapshot) {
+  Host& host = hosts_[snapshot.host];
+  if (snapshot.hypervisor->changes() != host.changes) update_vms(now, snapshot);
+  if (std::exchange(host.leader_lease_until, snapshot.leader_lease_until) !=
+      snapshot.leader_lease_until) {
     if (host.leader_lease_until == Time{}) {
-      claims_.erase(sight.host);
+      claims_.erase(snapshot.host);
     } else {
-      claims_.insert(sight.host);
+      claims_.insert(snapshot.host);
     }
   }
-  if (host.leader_lease_until == Time{} || !has_leader_lease(sight.host)) return;
-  if (sight.cluster != nullptr && host.cluster != *sight.cluster) host.cluster = *sight.cluster;
+  if (host.leader_lease_until == Time{} || !has_leader_lease(snapshot.host)) return;
+  if (snapshot.cluster != nullptr && host.cluster != *snapshot.cluster)
+    host.cluster = *snapshot.cluster;
   for (const HostIndex other : claims_) {
-    if (other == sight.host || !has_leader_lease(other) || hosts_[other].cluster != host.cluster)
+    if (other == snapshot.host || !has_leader_lease(other) || hosts_[other].cluster != host.cluster)
       continue;
-    fail(now, "S1: hosts " + std::to_string(sight.host + 1) + " and " + std::to_string(other + 1) +
-                  " both have authority");
+    fail(now, "S1: hosts " + std::to_string(snapshot.host + 1) + " and " +
+                  std::to_string(other + 1) + " both hold the leader lease");
   }
 }
 
@@ -51,39 +52,39 @@ std::string ClusterChecker::started_too_often() const {
     const std::size_t most = 1 + (found == reasons_.end() ? 0 : found->second);
     if (incarnations.size() <= most) continue;
     text += name.value + " was started " + std::to_string(incarnations.size()) +
-            " times, with reason for " + std::to_string(most) + "; ";
+            " times, but the faults justify only " + std::to_string(most) + "; ";
   }
   return text;
 }
 
-void ClusterChecker::take_copies(Time now, const Sight& sight) {
-  Host& host = hosts_[sight.host];
-  host.changes = sight.hypervisor->changes();
+void ClusterChecker::update_vms(Time now, const HostSnapshot& snapshot) {
+  Host& host = hosts_[snapshot.host];
+  host.changes = snapshot.hypervisor->changes();
   std::map<InstanceName, Incarnation> running;
-  const auto domains = sight.hypervisor->vms();
-  for (const auto& [name, domain] : domains) {
-    if (!domain.runs) continue;
-    running[name] = domain.incarnation;
-    host.has_run[name] = domain.process;
+  const auto domains = snapshot.hypervisor->vms();
+  for (const auto& [name, vm] : domains) {
+    if (!vm.runs) continue;
+    running[name] = vm.incarnation;
+    host.has_run[name] = vm.process;
   }
   host.shares.clear();
-  for (const auto& [name, domain] : domains) {
+  for (const auto& [name, vm] : domains) {
     const auto ran = host.has_run.find(name);
-    const bool has_run = ran != host.has_run.end() && ran->second == domain.process;
-    if (domain.disk == 0 && domain.arrival == Arrival::no && has_run) host.shares.insert(name);
+    const bool has_run = ran != host.has_run.end() && ran->second == vm.process;
+    if (vm.disk == 0 && vm.arrival == Arrival::no && has_run) host.shares.insert(name);
   }
-  // It moves, and runs there under another incarnation.
+  // A migrated VM is resumed under a new incarnation, which counts as a start.
   std::map<InstanceName, Incarnation> arrived;
-  for (const auto& [name, domain] : domains) {
-    if (domain.arrival != Arrival::whole) continue;
-    arrived[name] = domain.incarnation;
+  for (const auto& [name, vm] : domains) {
+    if (vm.arrival != Arrival::whole) continue;
+    arrived[name] = vm.incarnation;
     if (!host.arrived.contains(name)) ++reasons_[name];
   }
   host.arrived = std::move(arrived);
   for (const auto& [name, incarnation] : host.running) {
     if (running.contains(name)) continue;
-    running_on_[name].erase(sight.host);
-    // It is there and was stopped: it will be resumed, or replaced.
+    running_on_[name].erase(snapshot.host);
+    // The VM is paused, so it will be resumed or replaced.
     if (domains.contains(name)) ++reasons_[name];
   }
   const auto before = std::exchange(host.running, std::move(running));
@@ -92,20 +93,20 @@ void ClusterChecker::take_copies(Time now, const Sight& sight) {
     if (same != before.end() && same->second == incarnation) continue;
     runs_[name].insert(incarnation);
     if (!host.counts) continue;
-    running_on_[name].insert(sight.host);
+    running_on_[name].insert(snapshot.host);
     count(now, name);
   }
-  if (host.counts && !host.shares.empty()) look_at_shared_disks(now, host);
+  if (host.counts && !host.shares.empty()) check_shared_disks(now, host);
 }
 
-// Of a host that stands still nobody can expect that it has let go.
-void ClusterChecker::look_at_shared_disks(Time now, const Host& host) {
+// A frozen host is exempt, because it cannot release its disks.
+void ClusterChecker::check_shared_disks(Time now, const Host& host) {
   for (const Host& other : hosts_) {
     if (&other == &host || !other.counts) continue;
     for (const InstanceName& name : host.shares) {
       const bool one_runs = host.running.contains(name) || other.running.contains(name);
       if (one_runs && other.shares.contains(name))
-        fail(now, "S2, shared disk: " + name.value + " runs, and another copy still has its disk");
+        fail(now, "S2, shared disk: " + name.value + " runs while another VM has its disk open");
     }
   }
 }

@@ -1,14 +1,10 @@
-// What must hold at every instant of a simulated cluster, judged from outside: by the hypervisors
-// themselves and by true time, never by what agents say of them.
-//
-// S1  At most one agent of a cluster has authority. One that was recovered is another cluster.
-// (rule 22) S2  No instance runs (unpaused) twice; and of those with a shared disk none runs while
-// a process
-//     elsewhere, paused or not, still has that disk open.
-//
-// And, over all of the time: nothing is started twice. A copy of an instance is let run once, and
-// once more for every copy that a fault ended (its domain crashed, its host lost power) or that its
-// host's guard stopped.
+// Checks a simulated cluster after every event, using the hypervisors and true time rather than the
+// agents' reports.
+// - S1: at most one agent per cluster ID holds the leader lease. (rule 22)
+// - S2: no instance runs unpaused on two hosts. A VM with a shared disk never runs while a process
+//   elsewhere, paused or not, has that disk open.
+// - No needless starts: an instance is started once, plus once for each of its VMs that a fault
+//   ended or a guard paused.
 #pragma once
 #include <functional>
 #include <map>
@@ -23,61 +19,60 @@ namespace cierzo::simulation {
 
 class ClusterChecker {
  public:
-  // `clock`: of a host, now.
+  // `clock` returns a host's current time.
   ClusterChecker(std::size_t hosts, std::function<Time(HostIndex)> clock)
       : clock_(std::move(clock)), hosts_(hosts) {}
 
-  // What it is told of a host after everything that happens there.
-  struct Sight {
+  // A host's state after an event.
+  struct HostSnapshot {
     HostIndex host = 0;
     const FakeProvider* hypervisor = nullptr;
-    Time leader_lease_until{};             // On the host's clock; zero: none.
-    const std::string* cluster = nullptr;  // In which; null: no agent.
+    Time leader_lease_until{};             // On the host's clock, or zero.
+    const std::string* cluster = nullptr;  // The cluster ID. Null without an agent.
   };
-  void after(Time now, const Sight& sight);
+  void after(Time now, const HostSnapshot& snapshot);
 
-  // The whole host stands still, its VMs too: they do not count until the guard has had its time
-  // after the thaw.
+  // A frozen host's VMs do not count for S2 until guard_delay after the thaw.
   void frozen(HostIndex host);
   void counts_again(Time now, HostIndex host);
 
-  // A fault is about to end this copy; all copies of the host.
+  // Record that a fault is about to end one VM, or all VMs of a host.
   void fault_ends(HostIndex host, const InstanceName& name);
   void fault_ends_all(HostIndex host);
-  // It is made ill so thoroughly that it has to be replaced once.
+  // Allows one more start of the instance.
   void may_be_replaced(const InstanceName& name) { ++reasons_[name]; }
-  // "shop-server-1 was started 3 times, with reason for 2", or empty.
+  // Returns a description of the needless starts, or an empty string.
   [[nodiscard]] std::string started_too_often() const;
   [[nodiscard]] const std::vector<std::string>& failures() const { return failures_; }
   void fail(Time now, const std::string& what);
 
  private:
   struct Host {
-    std::uint64_t changes = 0;  // Of its hypervisor, when it was looked at.
+    std::uint64_t changes = 0;  // The hypervisor's change counter at the last check.
     Time leader_lease_until{};
     std::string cluster;
-    bool counts = true;  // What runs on it does, for S2.
+    bool counts = true;  // Its running VMs count for S2.
     std::map<InstanceName, Incarnation> running;
-    // Domains whose disk is shared, paused or not; but for what has yet to arrive: until it is let
-    // run, a hypervisor only reads by it.
+    // The VMs with a shared disk, paused or not. An incoming VM is excluded, because it only reads
+    // the disk until it is resumed.
     std::set<InstanceName> shares;
-    // By its process: one that was made, and never let run, has nothing to write.
+    // The processes that have run. A VM that was only created has written nothing.
     std::map<InstanceName, HypervisorProcess> has_run;
-    std::map<InstanceName, Incarnation> arrived;  // And not let run yet.
+    std::map<InstanceName, Incarnation> arrived;  // Migrated here and not resumed yet.
   };
-  void take_copies(Time now, const Sight& sight);
+  void update_vms(Time now, const HostSnapshot& snapshot);
   [[nodiscard]] bool has_leader_lease(HostIndex host) const {
     return clock_(host) < hosts_[host].leader_lease_until;
   }
   void count(Time now, const InstanceName& name);
-  void look_at_shared_disks(Time now, const Host& host);
+  void check_shared_disks(Time now, const Host& host);
 
   const std::function<Time(HostIndex)> clock_;
   std::vector<Host> hosts_;
-  std::set<HostIndex> claims_;  // Those with an leader_lease_until; most hosts never have one.
+  std::set<HostIndex> claims_;  // The few hosts with a leader_lease_until.
   std::map<InstanceName, std::set<HostIndex>> running_on_;
   std::map<InstanceName, std::set<Incarnation>> runs_;
-  std::map<InstanceName, std::size_t> reasons_;  // For starts beside the first.
+  std::map<InstanceName, std::size_t> reasons_;  // The allowed starts beyond the first.
   std::vector<std::string> failures_;
 };
 

@@ -13,18 +13,18 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration store_limit = 120s;  // For one change; there may be no majority for a while.
-constexpr unsigned first_note = 100;    // Numbers of the resources that are written down only.
+constexpr Duration store_limit = 120s;  // Per change; there may be no quorum for a while.
+constexpr unsigned first_note = 100;    // The first number of resources that are only stored.
 
-class Day {
+class RandomRunner {
  public:
-  explicit Day(const RandomRun& random_run)
+  explicit RandomRunner(const RandomRun& random_run)
       : random_run_(random_run), cluster_(counting(random_run.cluster)), operator_(cluster_) {}
 
-  ClusterEnd live() {
+  ClusterEnd execute() {
     begin();
-    if (good()) worsen();
-    if (good()) heal_and_look();
+    if (good()) inject_faults();
+    if (good()) heal_and_check();
     const auto& failures = cluster_.checker().failures();
     end_.failures.insert(end_.failures.end(), failures.begin(), failures.end());
     end_.events = cluster_.events();
@@ -35,7 +35,7 @@ class Day {
   ClusterOptions counting(ClusterOptions options) {
     options.on_event = [this](Time, const Event& event) {
       if (event.kind == "mass-failure" && event.message.find("has ended") == std::string::npos)
-        ++end_.braked;
+        ++end_.mass_failures;
       if (event.kind == "members") ++end_.members_changed;
       if (event.message.ends_with("is drained")) ++end_.drained;
       if (event.message.find("confirmed as down") != std::string::npos) ++end_.confirmed;
@@ -52,7 +52,7 @@ class Day {
 
   void begin() {
     if (!cluster_.run_until([this] { return cluster_.leader().has_value(); }, lead_limit)) {
-      return fail("L1: nobody leads a cluster that starts");
+      return fail("L1: no leader after the start");
     }
     for (const Declared& resource : random_run_.resources) {
       want(resource, true);
@@ -61,7 +61,7 @@ class Day {
     if (!cluster_.run_until([this] { return as_declared(); }, converge_limit)) not_as_declared();
   }
 
-  void worsen() {
+  void inject_faults() {
     const Time began = cluster_.now();
     for (const PlannedFault& fault : random_run_.faults) cluster_.plan_fault(fault);
     for (const Change& change : random_run_.changes) {
@@ -70,14 +70,14 @@ class Day {
       if (!good()) return;
       if (nobody_stores_) break;
     }
-    cluster_.run_for(std::max(began + bad_day + 12s - cluster_.now(), Duration::zero()));
+    cluster_.run_for(std::max(began + fault_period + 12s - cluster_.now(), Duration::zero()));
   }
 
   void make(const Change& change) {
     const std::string path = "/v1/resources/" + name_of(change.resource);
     const auto known = wanted_.find(change.resource.number);
     switch (change.what) {
-      case Change::What::note:  // Never run: only its being stored is looked at.
+      case Change::What::note:  // The resource is only stored, never started.
         return apply({first_note + notes_++, 4}, false);
       case Change::What::resize:
         want(change.resource, true);
@@ -111,7 +111,7 @@ class Day {
         return operator_.scrap(change.host);
       case Change::What::drain:
       case Change::What::undrain:
-        // What moves is started anew, and has a reason to be.
+        // Evacuation may restart any VM.
         for (const auto& [number, want] : wanted_) this->want(want.first, want.second);
         return operator_.drain(change.host, change.what == Change::What::drain);
       case Change::What::witness:
@@ -121,7 +121,7 @@ class Day {
     }
   }
 
-  // What may be started anew because of that has a reason to be.
+  // Records the desired state, and allows one more start of each instance.
   void want(const Declared& resource, bool running) {
     for (const InstanceName& name : instances_of(resource))
       cluster_.checker().may_be_replaced(name);
@@ -139,25 +139,24 @@ class Day {
     });
   }
 
-  // Again and again until it is stored, at any host.
+  // Retries the request on random hosts until it is stored.
   void ask(const Promises::Write& write, const Operator::Ask& how) {
     const auto noted = [&](HostId at) {
       if (cluster_.agent(at) != nullptr) cluster_.promises().asked(write);
       return how(at);
     };
     const auto answer = operator_.ask(noted, store_limit);
-    // Without a majority for so long, when no fault is left that ends: what was asked is asked
-    // again when the cluster has healed.
+    // The quorum is gone until the cluster is healed. The request is repeated then.
     if (!answer) nobody_stores_ = true;
     if (!answer) return;
     const bool stored = answer->status == 200;
     cluster_.promises().answered(write, stored);
     if (stored) ++end_.acknowledged;
-    if (stored || answer->status == 404) return;  // Or removed, by a try before.
-    // What would begin on fresh disks is refused, and it is said what to do first.
-    constexpr std::string_view cure = "agentctl undrain node";
-    if (const std::size_t at = answer->body.find(cure); at != std::string::npos) {
-      const auto host = std::stoul(answer->body.substr(at + cure.size()));
+    if (stored || answer->status == 404) return;  // 404: an earlier attempt removed it.
+    // A start that would need new disks is refused. Follow the refusal's advice.
+    constexpr std::string_view hint = "agentctl undrain node";
+    if (const std::size_t at = answer->body.find(hint); at != std::string::npos) {
+      const auto host = std::stoul(answer->body.substr(at + hint.size()));
       operator_.drain(HostId{static_cast<std::uint32_t>(host)}, false);
       return ask(write, how);
     }
@@ -175,18 +174,18 @@ class Day {
     return cluster_.leader() && difference().empty() && cluster_.open_plan().empty();
   }
   void not_as_declared() {
-    fail("not as declared: " + difference() + "plan: " + cluster_.open_plan());
+    fail("not converged: " + difference() + "plan: " + cluster_.open_plan());
   }
 
-  void heal_and_look() {
+  void heal_and_check() {
     cluster_.heal();
     const Time healed = cluster_.now();
     if (!cluster_.run_until([this] { return cluster_.leader().has_value(); }, lead_limit)) {
-      return fail("L1: nobody leads after everything has healed");
+      return fail("L1: no leader after healing");
     }
     if (!operator_.finish())
-      return fail("a machine that is gone for good is not given up: " + operator_.refusal());
-    // Some of what was tried in vain may have arrived late: the last word counts.
+      return fail("a destroyed host cannot be replaced or removed: " + operator_.refusal());
+    // An unanswered request may have taken effect late, so repeat the final state.
     operator_.drain_again();
     for (const auto& [number, want] : wanted_) apply(want.first, want.second);
     for (const Declared& resource : random_run_.resources) {
@@ -199,7 +198,7 @@ class Day {
       operator_.abandon_destroyed_disks();
     }
     end_.healed_after = cluster_.now() - healed;
-    // And so it stays, but for what a guest that has just booted is told.
+    // The state must be stable, apart from configuring guests that have just booted.
     cluster_.run_for(3s);
     if (!cluster_.run_until([this] { return as_declared(); }, lead_limit)) return not_as_declared();
     const std::string left = operator_.could_leave();
@@ -212,13 +211,13 @@ class Day {
   ClusterEnd end_;
   Simulator cluster_;
   Operator operator_;
-  std::map<unsigned, std::pair<Declared, bool>> wanted_;  // By number; whether it is to run.
+  std::map<unsigned, std::pair<Declared, bool>> wanted_;  // By number; true if it should run.
   unsigned notes_ = 0;
   bool nobody_stores_ = false;
 };
 
-// By the seed's number, so that any 500 in a row hold a large one: most clusters are small, and
-// quickly simulated. Seed 12500 is the first of the largest.
+// The seed's value decides the size, so that any 500 consecutive seeds include a large cluster and
+// most clusters are small. Seed 12500 is the first with the largest size.
 enum class Size { small, medium, large, largest };
 Size size_of(std::uint64_t seed) {
   if (seed % 25'000 == 12'500) return Size::largest;
@@ -263,9 +262,9 @@ void draw_cluster(Random& random, RandomRun& random_run) {
   unsigned instances = 0;
   for (unsigned number = 1; number <= resources; ++number) {
     random_run.resources.push_back({number, pick(least, most)});
-    instances += most + 8;  // Grown, even.
+    instances += most + 8;  // Includes room for scaling out.
   }
-  // So that everything fits on half of the hosts.
+  // All instances must fit on half of the hosts.
   const unsigned each = 4 + 2 * instances / std::max(1U, cluster.hosts);
   cluster.hypervisor.memory_total_kib = each * 1024ULL * 1024;
   cluster.hypervisor.cpus_total = static_cast<int>(each);
@@ -299,8 +298,7 @@ void draw_changes(Random& random, RandomRun& random_run) {
   }
 }
 
-// Voters are made and unmade, or one machine is gone for good: both at once could be more than is
-// promised.
+// Either removes votes or destroys one machine. Both together could lose the quorum for good.
 void draw_members(Random& random, RandomRun& random_run) {
   using What = Change::What;
   const unsigned hosts = random_run.cluster.hosts;
@@ -324,7 +322,7 @@ void draw_members(Random& random, RandomRun& random_run) {
     const auto at = static_cast<std::ptrdiff_t>(random.below(changes.size() + 1));
     changes.insert(changes.begin() + at, Change{what, {}, any_host(), {}});
   }
-  // Among the others, in this order.
+  // Interleave them with the other changes, in order.
   auto at = random_run.changes.begin();
   for (Change& change : changes) {
     change.before = random.between(0ms, 3s);
@@ -334,7 +332,7 @@ void draw_members(Random& random, RandomRun& random_run) {
   }
 }
 
-// One host at a time, as an administrator would.
+// Drains one host at a time, as an administrator would.
 void draw_drains(Random& random, RandomRun& random_run) {
   using What = Change::What;
   std::vector<Change> changes;
@@ -349,8 +347,7 @@ void draw_drains(Random& random, RandomRun& random_run) {
   }
 }
 
-// Longer or shorter, while permits of the one before are out; and the word of somebody who does not
-// know that a host has VMs.
+// Adds timing changes, and attempts to make a host with VMs a witness.
 void draw_settings(Random& random, RandomRun& random_run) {
   using What = Change::What;
   static const std::vector<std::pair<std::string, std::string>> settings = {
@@ -376,7 +373,7 @@ void draw_settings(Random& random, RandomRun& random_run) {
   }
 }
 
-// Some resources have their disks where every host sees them, and keep them there.
+// Gives some resources shared disks for the whole run.
 void draw_disks(Random& random, RandomRun& random_run) {
   for (Declared& resource : random_run.resources) {
     resource.shared = random.chance(0.3);
@@ -386,7 +383,7 @@ void draw_disks(Random& random, RandomRun& random_run) {
   }
 }
 
-// VMs leave drained hosts while they run, or mean to.
+// Enables live migration, with drains and failing migrations.
 void draw_migrations(Random& random, RandomRun& random_run) {
   random_run.cluster.migrates = true;
   random_run.cluster.hypervisor.migration = random.between(200ms, 8s);
@@ -395,7 +392,7 @@ void draw_migrations(Random& random, RandomRun& random_run) {
     const HostId host{static_cast<std::uint32_t>(1 + random.below(random_run.cluster.hosts))};
     const fault::FailMigrations fault{host, static_cast<int>(1 + random.below(3)),
                                       random.chance(0.7)};
-    random_run.faults.push_back({random.between(0ms, bad_day), fault});
+    random_run.faults.push_back({random.between(0ms, fault_period), fault});
   }
 }
 
@@ -413,7 +410,7 @@ RandomRun cluster_of(std::uint64_t seed) {
   if (random_run.cluster.hosts > 2 && random.chance(0.4)) draw_drains(random, random_run);
   draw_disks(random, random_run);
   if (random_run.cluster.hosts > 2 && random.chance(0.6)) draw_migrations(random, random_run);
-  Random settings(seed * 2 + 0x7e57);  // Of its own: what else happens does not depend on it.
+  Random settings(seed * 2 + 0x7e57);  // Separate, so that it does not affect the other choices.
   draw_settings(settings, random_run);
   return random_run;
 }
@@ -430,21 +427,21 @@ std::string to_string(const RandomRun& random_run) {
     text += ", " + name_of(resource) + " of " + std::to_string(resource.instances);
     if (resource.shared) text += " on shared disks";
   }
-  if (random_run.cluster.migrates) text += ", VMs move while they run";
+  if (random_run.cluster.migrates) text += ", with live migration";
   std::vector<PlannedFault> faults = random_run.faults;
   std::stable_sort(faults.begin(), faults.end(),
                    [](const auto& a, const auto& b) { return a.after < b.after; });
   for (const PlannedFault& planned : faults) {
     text += "\n  " + ms(planned.after) + "  " + to_string(planned.fault);
   }
-  constexpr const char* verbs[] = {"note",    "resize",  "stop",    "start",   "remove",
-                                   "confirm", "vote of", "no vote", "add",     "replace",
+  constexpr const char* names[] = {"note",    "resize",  "stop",    "start",   "remove",
+                                   "confirm", "promote", "demote",  "add",     "replace",
                                    "scrap",   "drain",   "undrain", "witness", "timing"};
   for (const Change& change : random_run.changes) {
     text += "\n  then after " + ms(change.before) + ": " +
-            verbs[static_cast<std::size_t>(change.what)] + " ";
+            names[static_cast<std::size_t>(change.what)] + " ";
     if (change.what == Change::What::confirm) {
-      text += "what is down";
+      text += "the hosts that are down";
     } else if (change.what == Change::What::timing) {
       text += change.setting.first + "=" + change.setting.second;
     } else if (change.what > Change::What::confirm) {
@@ -456,6 +453,6 @@ std::string to_string(const RandomRun& random_run) {
   return text;
 }
 
-ClusterEnd run(const RandomRun& random_run) { return Day(random_run).live(); }
+ClusterEnd run(const RandomRun& random_run) { return RandomRunner(random_run).execute(); }
 
 }  // namespace cierzo::simulation

@@ -1,11 +1,10 @@
-// A whole cluster on a bad day, from a seed: 1 to 9 voters, up to 1,000 hosts, hundreds of
-// instances, every fault that fault.hpp knows, and somebody who changes meanwhile what is declared
-// and which hosts the cluster has, and says of hosts that are down that they are.
+// A random run of a whole cluster: 1 to 9 voters, up to 1,000 hosts, hundreds of instances, all
+// faults of fault.hpp, and an administrator who changes resources and members and confirms lost
+// hosts.
 //
-// Judged after every event: S1 and S2 (tests/simulation/cluster/checker.hpp), S3, S4 and the disks
-// (guarantees.hpp), the brake (mass_failure_checker.hpp). After the faults have healed: somebody
-// leads (L1, L2), everything is as declared, the plan is empty, and nothing was started without a
-// reason.
+// After every event it checks S1 and S2 (checker.hpp), S3, S4 and the disks (guarantees.hpp), and
+// mass-failure protection (mass_failure_checker.hpp). After the faults have healed, there must be a
+// leader (L1, L2), the cluster must converge, and no VM may have been started needlessly.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -16,11 +15,11 @@
 
 namespace cierzo::simulation {
 
-// What somebody asks for: one after another, each again until it is stored.
+// An administrator's request. Requests are made in order, and each is retried until it is stored.
 struct Change {
-  // Of a resource: note, resize, stop, start, remove. Of the hosts that are down: confirm. Of a
-  // host: vote, no_vote, drain, undrain, witness (where it has VMs: refused); add (a spare
-  // machine); replace, scrap (its machine is gone for good). Of the cluster: timing.
+  // note, resize, stop, start and remove apply to `resource`. confirm applies to all hosts that are
+  // down, and timing to the cluster. The others apply to `host`; replace and scrap destroy its
+  // machine.
   enum class What {
     note,
     resize,
@@ -39,21 +38,21 @@ struct Change {
     timing
   };
   What what = What::note;
-  Declared resource;  // As it is to be from then on.
+  Declared resource;  // The new declaration.
   HostId host;
-  Duration before{};                              // The pause before it is asked.
-  std::pair<std::string, std::string> setting{};  // Of timing.
+  Duration before{};                              // The delay before the request.
+  std::pair<std::string, std::string> setting{};  // For `timing`.
 };
 
 struct RandomRun {
   std::uint64_t seed = 1;
   ClusterOptions cluster;
-  std::vector<Declared> resources;   // From the beginning.
-  std::vector<PlannedFault> faults;  // From when all of them run.
-  std::vector<Change> changes;       // Likewise.
+  std::vector<Declared> resources;   // The initial resources.
+  std::vector<PlannedFault> faults;  // Timed from when all resources run.
+  std::vector<Change> changes;
 };
 
-// Everything in it follows from the seed.
+// Derives the whole run from the seed.
 [[nodiscard]] RandomRun cluster_of(std::uint64_t seed);
 [[nodiscard]] std::string to_string(const RandomRun& random_run);
 
@@ -61,9 +60,9 @@ struct ClusterEnd {
   std::vector<std::string> failures;
   std::uint64_t events = 0;
   std::uint64_t acknowledged = 0;  // Writes.
-  // What came about, so that it is seen that the days are bad enough.
-  std::uint64_t braked = 0, confirmed = 0, members_changed = 0, drained = 0;
-  Duration healed_after{};  // From the healing to everything as declared and the plan empty.
+  // Statistics that show whether the faults are severe enough.
+  std::uint64_t mass_failures = 0, confirmed = 0, members_changed = 0, drained = 0;
+  Duration healed_after{};  // The time from healing to convergence.
 };
 [[nodiscard]] ClusterEnd run(const RandomRun& random_run);
 

@@ -19,7 +19,7 @@ class Draw {
   std::vector<PlannedFault> all() {
     const std::uint64_t count = 3 + random_.below(9 + random_run_.cluster.hosts / 5);
     for (std::uint64_t i = 0; i < count; ++i) {
-      at_ = random_.between(0ms, bad_day);
+      at_ = random_.between(0ms, fault_period);
       // Long enough for a host to be lost, or too short for that.
       until_ = at_ + (random_.chance(0.5) ? random_.between(5ms, 1500ms) : random_.between(1s, 9s));
       one();
@@ -106,7 +106,7 @@ class Draw {
     }
   }
 
-  // So many that the brake must hold, unless somebody knows better. Some stay away.
+  // Cuts enough hosts to trigger mass-failure protection. Some of them stay off.
   void hit_many() {
     const std::uint64_t many = random_run_.cluster.hosts / 2 + 1;
     std::set<HostId> hosts;
@@ -141,7 +141,7 @@ class Draw {
     then(fault::Heal{});
   }
 
-  // Into two halves, as where a cable between two rooms breaks.
+  // Partitions the voters into two groups.
   void part_voters() {
     std::vector<HostId> here, there;
     for (std::uint32_t id = 1; id <= random_run_.cluster.voters; ++id) {
@@ -174,7 +174,7 @@ class Draw {
   void hit_guest() {
     const InstanceName name = any_instance();
     switch (random_.below(4)) {
-      case 0:  // Again and again.
+      case 0:  // A crash loop.
         for (const std::uint64_t times = 2 + random_.below(4); at_ < until_ + times * 1s;) {
           now(fault::CrashGuest{name});
           at_ += random_.between(300ms, 3s);
@@ -195,8 +195,7 @@ class Draw {
   std::set<InstanceName> names_;
   std::vector<PlannedFault> faults_;
   unsigned disks_to_lose_ = 0;
-  bool keeps_disks_ =
-      false;  // Voters change, or a machine is gone: no more of them are to be lost.
+  bool keeps_disks_ = false;  // The membership changes, so no further disks may be lost.
   std::set<HostId> lost_;
   Duration at_{}, until_{};
 };

@@ -1,4 +1,4 @@
-// The faults of a bad day, drawn from a seed. For cluster.cpp only.
+// Generates the faults of a random run. For cluster.cpp only.
 #pragma once
 #include <vector>
 
@@ -6,10 +6,10 @@
 
 namespace cierzo::simulation {
 
-inline constexpr Duration bad_day = std::chrono::seconds(30);
+inline constexpr Duration fault_period = std::chrono::seconds(30);
 
-// Each with what ends it, but for those that only the healing ends. Of the voters fewer than half
-// lose their disks: more is beyond what is promised.
+// Most faults come with their repair; the rest last until the final healing. Fewer than half of the
+// voters lose their disks, as S3 assumes.
 [[nodiscard]] std::vector<PlannedFault> draw_faults(Random& random, const RandomRun& cluster);
 
 }  // namespace cierzo::simulation

@@ -28,8 +28,8 @@ class CrowdRun {
  public:
   explicit CrowdRun(const Crowd& crowd) : crowd_(crowd), cluster_(crowd_options(crowd)) {}
 
-  CrowdEnd live() {
-    chapter("the cluster starts, somebody leads", [] {});
+  CrowdEnd execute() {
+    chapter("the cluster elects a leader", [] {});
     chapter("apply, until all instances serve", [this] { apply(); });
     chapter("a tenth of the hosts lose power", [this] { lose_hosts(crowd_.hosts / 10); });
     chapter("the leader's host loses power",
@@ -50,13 +50,13 @@ class CrowdRun {
     const auto wall = std::chrono::steady_clock::now();
     const Time began = cluster_.now();
     happens();
-    cluster_.run_for(100ms);  // Nothing is known of it yet: the plan is empty for that reason.
-    const auto well = [this] {
+    cluster_.run_for(100ms);  // Until the leader notices the fault, its plan is still empty.
+    const auto converged = [this] {
       return cluster_.leader() && cluster_.difference(names_, {}).empty() &&
              cluster_.open_plan().empty();
     };
-    if (!cluster_.run_until(well, crowd_converge_limit)) {
-      end_.failures.push_back(what + ": not as declared: " + cluster_.difference(names_, {}) +
+    if (!cluster_.run_until(converged, crowd_converge_limit)) {
+      end_.failures.push_back(what + ": not converged: " + cluster_.difference(names_, {}) +
                               "plan: " + cluster_.open_plan());
     }
     const std::chrono::duration<double> took = std::chrono::steady_clock::now() - wall;
@@ -86,7 +86,7 @@ class CrowdRun {
     unsigned number = 0;
     for (std::uint32_t id = 1; id <= crowd_.hosts; ++id) {
       if (!cluster_.is_up(HostId{id})) continue;
-      for (const auto& [name, domain] : cluster_.hypervisor(HostId{id}).vms()) {
+      for (const auto& [name, vm] : cluster_.hypervisor(HostId{id}).vms()) {
         if (number++ % 10 == 0) cluster_.befall(fault::CrashGuest{name});
       }
     }
@@ -100,7 +100,7 @@ class CrowdRun {
 
 }  // namespace
 
-CrowdEnd run(const Crowd& crowd) { return CrowdRun(crowd).live(); }
+CrowdEnd run(const Crowd& crowd) { return CrowdRun(crowd).execute(); }
 
 std::string to_string(const CrowdEnd& end) {
   std::string text;

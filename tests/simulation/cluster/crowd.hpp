@@ -1,6 +1,4 @@
-// A large cluster: many instances on many hosts, declared, converged, and healed after the faults
-// of a bad day. Shows that the product does at that size what it does at three hosts, and how long
-// it takes.
+// A scale test: a large cluster converges, suffers faults and heals, and each phase is timed.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -13,13 +11,13 @@ namespace cierzo::simulation {
 struct Crowd {
   std::uint64_t seed = 1;
   unsigned hosts = 100, voters = 5;
-  unsigned resources = 20, each = 50;  // Instances.
+  unsigned resources = 20, each = 50;  // Instances per resource.
   bool trace = false;
 };
 
 struct Chapter {
   std::string what;
-  Duration virtual_time{};  // Until everything is as declared and the plan is empty.
+  Duration virtual_time{};  // Until convergence.
   double wall_seconds = 0;
 };
 

@@ -20,7 +20,7 @@ void DataChecker::scale_in(const InstanceName& name) {
   if (found != applications_.end()) found->second.scaled_in = true;
 }
 
-void DataChecker::look(HostIndex host, FakeProvider& hypervisor) {
+void DataChecker::check(HostIndex host, FakeProvider& hypervisor) {
   if (applications_.empty()) return;
   for (const auto& [name, vm] : hypervisor.vms()) {
     const auto found = applications_.find(name);

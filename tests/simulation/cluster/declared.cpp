@@ -6,10 +6,10 @@
 namespace cierzo::simulation {
 namespace {
 
-// Roles with one instance, then the one with all the others.
+// A type's single-instance roles, and the role that gets all other instances.
 struct Shape {
   const char* type;
-  std::array<const char*, 2> singles;  // Null: there are fewer.
+  std::array<const char*, 2> singles;  // Null if unused.
   const char* many;
 };
 constexpr std::array<Shape, 3> shapes = {{{"torque", {"head", nullptr}, "compute"},

@@ -1,4 +1,4 @@
-// What a simulated cluster is told to have: resources of the built-in types by turns, of any size.
+// Generates resources of any size for simulated clusters, cycling through the built-in types.
 #pragma once
 #include <set>
 #include <string>
@@ -8,14 +8,14 @@
 namespace cierzo::simulation {
 
 struct Declared {
-  unsigned number = 1;     // Of the resource: its name, its type and its addresses follow from it.
+  unsigned number = 1;     // Determines the name, type and addresses.
   unsigned instances = 4;  // 4 to 200.
-  bool shared = false;     // Their disks are where every host sees them.
+  bool shared = false;     // Uses shared disks.
   bool stateless = false;  // Every role is declared stateless, so that all VMs fail over.
 };
 
 [[nodiscard]] std::string name_of(const Declared& declared);  // "r3"
-// ensure: running, or else stopped.
+// `running` selects `ensure: running` or `ensure: stopped`.
 [[nodiscard]] std::string manifest(const Declared& declared, bool running = true);
 [[nodiscard]] std::set<InstanceName> instances_of(const Declared& declared);
 

@@ -1,5 +1,5 @@
-// Schedules of whole clusters made by hand: each breaks an invariant when its rule is switched off,
-// and none when it is on. (The same for the election alone: directed.hpp)
+// Hand-written schedules for whole clusters. Each violates a guarantee if its rule is disabled, and
+// none otherwise. See ../election/directed.hpp for those of the election alone.
 #pragma once
 #include <functional>
 #include <string>
@@ -10,29 +10,28 @@
 
 namespace cierzo::simulation {
 
-// Rules that are switched off: one of the guard, one that agents keep, the brake, or that what
-// arrives waits.
+// The disabled rules: of the guard, of the agent, mass-failure protection, or rule 24.
 struct RulesOff {
   guard::Mutations guard{};
   election::Mutations agent{};
   double mass_failure_share = 0.5;
   bool arrivals_wait = true;
 };
-// "13-thaw", "17", "19": the brake, "24". Only for rules that there are.
+// Takes the name of an existing mutation, such as "13-thaw", "17", "19" or "24".
 [[nodiscard]] RulesOff without_rule(const std::string& rule);
 
 struct DirectedCluster {
-  std::string rule;    // "13-thaw"
-  std::string story;   // What happens, in a sentence.
-  std::string breaks;  // What is said first when the rule is off begins with this: "S2".
-  // The broken invariants; empty: all held.
+  std::string rule;  // "13-thaw"
+  std::string description;
+  std::string breaks;  // Text that the first violation must contain, such as "S2".
+  // Returns the violations.
   std::function<std::vector<std::string>(const RulesOff&)> run;
 };
 
 [[nodiscard]] const std::vector<DirectedCluster>& directed_clusters();
 
-// Prints a table: rule, schedule, what breaks without the rule. False: something broke with a rule
-// on, or nothing noticed that it was off.
+// Prints each mutation with its schedule and the violated guarantee. Returns false if a schedule
+// fails without its mutation or passes with it.
 [[nodiscard]] bool show_cluster_mutations();
 
 }  // namespace cierzo::simulation

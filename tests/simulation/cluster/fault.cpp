@@ -4,7 +4,7 @@ namespace cierzo::simulation {
 namespace {
 
 std::string who(HostId host) {
-  return host == whoever_leads ? "whoever leads" : "host " + std::to_string(host.value);
+  return host == whoever_leads ? "the leader" : "host " + std::to_string(host.value);
 }
 
 std::string ms(Duration length) {
@@ -12,7 +12,7 @@ std::string ms(Duration length) {
          " ms";
 }
 
-struct Sentence {
+struct Describe {
   std::string operator()(const fault::KillAgent& it) const {
     return "agent killed on " + who(it.host);
   }
@@ -31,7 +31,7 @@ struct Sentence {
     return "power cut of " + who(it.host) + ", which loses its disks";
   }
   std::string operator()(const fault::NewMachine& it) const {
-    return who(it.host) + " is gone for good, and another machine takes its place";
+    return who(it.host) + " is destroyed and replaced by a new machine";
   }
   std::string operator()(const fault::Freeze& it) const {
     return "agent frozen on " + who(it.host);
@@ -47,8 +47,8 @@ struct Sentence {
   std::string operator()(const fault::Cut& it) const {
     return "cut from " + who(it.from) + " to " + who(it.to);
   }
-  std::string operator()(const fault::Switch&) const { return "no host hears another"; }
-  std::string operator()(const fault::Heal&) const { return "every cut mended"; }
+  std::string operator()(const fault::Switch&) const { return "all hosts isolated"; }
+  std::string operator()(const fault::Heal&) const { return "network restored"; }
   std::string operator()(const fault::Lose& it) const {
     return std::to_string(static_cast<int>(it.share * 100)) + " % of messages lost";
   }
@@ -72,13 +72,13 @@ struct Sentence {
   }
   std::string operator()(const fault::FailMigrations& it) const {
     return "the next " + std::to_string(it.times) + " migrations from " + who(it.host) +
-           (it.unheard ? " end unheard" : " fail");
+           (it.unacknowledged ? " end unacknowledged" : " fail");
   }
   std::string operator()(const fault::FillDisk& it) const {
     return "the disk of " + who(it.host) + " is full";
   }
   std::string operator()(const fault::FreeDisk& it) const {
-    return "the disk of " + who(it.host) + " has room again";
+    return "the disk of " + who(it.host) + " has free space again";
   }
   std::string operator()(const fault::SlowDisk& it) const {
     return "every write on " + who(it.host) + " takes " + ms(it.takes);
@@ -96,6 +96,6 @@ struct Sentence {
 
 }  // namespace
 
-std::string to_string(const Fault& fault) { return std::visit(Sentence{}, fault); }
+std::string to_string(const Fault& fault) { return std::visit(Describe{}, fault); }
 
 }  // namespace cierzo::simulation

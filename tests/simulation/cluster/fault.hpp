@@ -1,5 +1,5 @@
-// What can befall a simulated cluster, as values: a schedule is a list of them with their times, so
-// that it can be made from a seed, printed, shortened and replayed.
+// The faults of a simulated cluster, as values. A schedule is a timed list of them, so it can be
+// generated from a seed, printed, shortened and replayed.
 #pragma once
 #include <string>
 #include <variant>
@@ -13,33 +13,32 @@ inline constexpr HostId whoever_leads{0};
 
 namespace fault {
 
-struct KillAgent {  // SIGKILL; nobody starts it again but StartAgent.
+struct KillAgent {  // SIGKILL. Only StartAgent restarts it.
   HostId host;
 };
 struct StartAgent {
   HostId host;
 };
-struct RestartAgent {  // Killed, and started again `after` that.
+struct RestartAgent {  // Killed, and restarted after the delay.
   HostId host;
   Duration after{};
 };
-struct StopAgent {  // Cleanly: its host is held from then on. (rule 14)
+struct StopAgent {  // A clean stop, which records the host as stopped. (rule 14)
   HostId host;
 };
-struct PowerCut {  // Agent, domains and what was not synced are gone.
+struct PowerCut {  // The agent, the VMs and unsynced writes are lost.
   HostId host;
 };
 struct Boot {
   HostId host;
 };
-struct LoseDisks {  // With a power cut: what the agent knew and the VMs' disks.
+struct LoseDisks {  // A power cut that also destroys the agent's state and the VMs' disks.
   HostId host;
 };
-struct NewMachine {  // It is gone for good; another, with a key of its own, waits to be switched
-                     // on.
+struct NewMachine {  // Replaces the machine by a powered-off one with a new key.
   HostId host;
 };
-struct Freeze {  // SIGSTOP of the agent alone: its VMs run on.
+struct Freeze {  // SIGSTOP of the agent alone. Its VMs keep running.
   HostId host;
 };
 struct Thaw {
@@ -57,54 +56,54 @@ struct Isolate {  // Cut off from every other host, in both directions.
 struct Cut {  // In this direction only.
   HostId from, to;
 };
-struct Switch {  // Reboots: no host hears another.
+struct Switch {  // A switch failure: all hosts are isolated.
 };
-struct Heal {};  // Every cut.
-struct Lose {    // This share of all messages from now on.
+struct Heal {};  // Removes all cuts.
+struct Lose {    // Drops this share of all messages from now on.
   double share = 0;
 };
-struct KillGuard {  // SIGKILL of the guard; nobody starts it again but StartGuard.
+struct KillGuard {  // SIGKILL. Only StartGuard restarts it.
   HostId host;
 };
 struct StartGuard {
   HostId host;
 };
-struct HangHypervisor {  // No call begins for so long.
+struct HangHypervisor {  // No call to the hypervisor begins during `length`.
   HostId host;
   Duration length{};
 };
-struct StopHypervisor {  // libvirtd is not there: every call fails at once. VMs run on.
+struct StopHypervisor {  // libvirtd is down, so every call fails at once. VMs keep running.
   HostId host;
 };
 struct StartHypervisor {
   HostId host;
 };
-struct FailStarts {  // So many of the next domains cannot be made on that host.
+struct FailStarts {  // The next `times` VMs cannot be created on the host.
   HostId host;
   int times = 0;
 };
-struct FailMigrations {  // So many of the next VMs that leave that host do not get away; or
-  HostId host;           // they arrive, which it does not hear, so that they run on here.
+struct FailMigrations {  // The next `times` migrations from the host fail.
+  HostId host;           // With `unacknowledged`, the VM arrives but also keeps running here.
   int times = 0;
-  bool unheard = false;
+  bool unacknowledged = false;
 };
-struct FillDisk {  // Nothing can be written: neither the agent's state nor a new disk for a VM.
+struct FillDisk {  // Neither the agent's state nor a new VM disk can be written.
   HostId host;
 };
 struct FreeDisk {
   HostId host;
 };
-struct SlowDisk {  // Every write takes so long; 0: as long as before.
+struct SlowDisk {  // Every write takes this long. Zero restores the normal latency.
   HostId host;
   Duration takes{};
 };
-struct CrashGuest {  // The process of its domain dies, wherever it runs.
+struct CrashGuest {  // The VM's process dies, on whichever host it runs.
   InstanceName instance;
 };
-struct RebootGuest {  // From inside.
+struct RebootGuest {  // The guest reboots itself.
   InstanceName instance;
 };
-struct SilenceGuest {  // Its guest agent hangs, until it is told to speak again.
+struct SilenceGuest {  // The guest agent hangs, or recovers if `silent` is false.
   InstanceName instance;
   bool silent = true;
 };
@@ -121,7 +120,7 @@ using Fault =
                  fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest>;
 
 struct PlannedFault {
-  Duration after{};  // From when it is planned.
+  Duration after{};  // Relative to the call of plan_fault().
   Fault fault;
 };
 

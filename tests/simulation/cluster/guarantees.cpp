@@ -47,11 +47,11 @@ void Promises::compare(HostIndex host, const election::Catalog& committed,
       *found.instances += static_cast<unsigned>(slots.size());
   }
   const auto must_be_written = [&](auto Write::*part, const char* what) {
-    const auto says_so = [&](const Write& write) { return write.*part == found.*part; };
-    if (says_so(writes.stored) ||
-        std::any_of(writes.unanswered.begin(), writes.unanswered.end(), says_so))
+    const auto matches = [&](const Write& write) { return write.*part == found.*part; };
+    if (matches(writes.stored) ||
+        std::any_of(writes.unanswered.begin(), writes.unanswered.end(), matches))
       return;
-    fail_("S3: " + name_of(host) + " acts with another " + what + " of " + key +
+    fail_("S3: " + name_of(host) + " leads with a different " + what + " of " + key +
           " than was acknowledged");
   };
   must_be_written(&Write::ensure, "ensure");
@@ -64,20 +64,20 @@ void Promises::acts(HostIndex host, const election::Catalog& committed) {
   for (const auto& [name, writes] : writes_) compare(host, committed, writes);
   for (const std::string& key : acknowledged_) {
     if (!committed.entries.contains(key)) {
-      fail_("S3: " + name_of(host) + " acts without " + key + ", which was acknowledged");
+      fail_("S3: " + name_of(host) + " leads without " + key + ", which was acknowledged");
     }
   }
 }
 
-void Promises::heard(HostIndex host, const Term& leads) {
-  heard_[host] = std::max(heard_[host], leads);
+void Promises::saw_heartbeat(HostIndex host, const Term& leads) {
+  seen_terms_[host] = std::max(seen_terms_[host], leads);
 }
 
 void Promises::takes(HostIndex host, const Stamp& command) {
-  if (command.term < heard_[host]) {
-    fail_("S4: " + name_of(host) + " takes a command of term " +
-          std::to_string(command.term.counter) + " after it heard the leader of term " +
-          std::to_string(heard_[host].counter));
+  if (command.term < seen_terms_[host]) {
+    fail_("S4: " + name_of(host) + " accepts a command of term " +
+          std::to_string(command.term.counter) + " after a heartbeat of term " +
+          std::to_string(seen_terms_[host].counter));
   }
 }
 
@@ -87,17 +87,17 @@ void Promises::host_lease(Time now, HostIndex host, Time until) {
   at.host_lease_until = until;
 }
 
-void Promises::look(Time now, HostIndex host, const FakeProvider& hypervisor) {
+void Promises::check(Time now, HostIndex host, const FakeProvider& hypervisor) {
   hosts_[host].coming.clear();
   for (const auto& [name, copy] : hypervisor.vms()) {
     if (copy.arrival != Arrival::no && copy.disk != 0) hosts_[host].coming[name] = copy.disk;
-    // What came with a VM that moved is the disk that it had, unless that was written to since.
+    // A migrated disk counts as the instance's own, unless the source has written to it since.
     const bool moved = copy.arrival == Arrival::whole && !copy.source_kept_running;
-    if (copy.new_disk || moved) fresh_[name].emplace(host, copy.disk);
+    if (copy.new_disk || moved) new_disks_[name].emplace(host, copy.disk);
     if (copy.disk != 0) has(now, name, copy, host);
     if (copy.disk == 0 && copy.runs && copy.source_kept_running) {
-      fail_("disks: " + name.value + " goes on, on " + name_of(host) +
-            ", from before its shared disk was last written to");
+      fail_("disks: " + name.value + " resumes on " + name_of(host) +
+            " from a state older than its shared disk");
     }
   }
   std::map<InstanceName, std::uint64_t> left = hypervisor.overlays();
@@ -106,9 +106,9 @@ void Promises::look(Time now, HostIndex host, const FakeProvider& hypervisor) {
     const auto last = last_.find(name);
     if (last == last_.end() || !(last->second == Disk{host, number, {}, 0})) continue;
     if (last->second.epoch != hosts_[host].epoch) continue;  // It was replaced meanwhile.
-    if (left.contains(name)) continue;  // Or another in its place: has() judges that.
+    if (left.contains(name)) continue;                       // has() checks a replacement.
     fail_("disks: the disk of " + name.value + " was removed from " + name_of(host) +
-          ", and it is the one that it had last");
+          ", although it is its latest disk");
     last_.erase(last);
   }
   hosts_[host].disks = std::move(left);
@@ -118,7 +118,7 @@ void Promises::ordered(const Command& command) {
   const auto* start = std::get_if<StartVm>(&command.action.work);
   if (start == nullptr) return;
   ordered_ = std::max(ordered_, start->incarnation);
-  // (resources/reconciler/steps/start.cpp)
+  // This text comes from resources/reconciler/steps/start.cpp.
   if (command.action.reason.find("falling back to an older disk") != std::string::npos)
     on_older_.insert(start->incarnation);
 }
@@ -132,7 +132,7 @@ void Promises::has(Time now, const InstanceName& name, const FakeProvider::VmSna
   if (condemned_[name].contains({host, copy.disk})) return;
   const Disk disk{host, copy.disk, copy.incarnation, hosts_[host].epoch};
   const auto known = last_.find(name);
-  // What was made and is destroyed before its CPUs ran has written nothing.
+  // A VM that is destroyed before its CPUs run has written nothing.
   if (!copy.runs && (known == last_.end() || !(known->second == disk))) return;
   const auto [last, first] = last_.emplace(name, disk);
   if (first || undeclared_.contains(name)) return;
@@ -140,18 +140,18 @@ void Promises::has(Time now, const InstanceName& name, const FakeProvider::VmSna
   const Host& had_it = hosts_[last->second.host];
   const bool interrupted = last->second.number == no_disk || had_it.epoch != last->second.epoch ||
                            had_it.host_lease_until < now;
-  const bool told =
-      fresh_[name].contains({host, copy.disk}) || on_older_.contains(copy.incarnation);
-  if (!(last->second == disk) && !interrupted && !told) {
-    fail_("disks: " + name.value + " got another disk than its own, on " + name_of(host) +
-          ", and its start did not say so");
+  const bool announced =
+      new_disks_[name].contains({host, copy.disk}) || on_older_.contains(copy.incarnation);
+  if (!(last->second == disk) && !interrupted && !announced) {
+    fail_("disks: " + name.value + " got a different disk on " + name_of(host) +
+          ", which its start command did not announce");
   }
-  // A copy that is found paused did not run in this stretch.
+  // A paused VM has not run in this lease epoch.
   if (!(last->second == disk) || copy.runs) last->second = disk;
 }
 
 void Promises::disks_lost(HostIndex host) {
-  // Which incarnation had it stays known: an older copy that was replaced by it is still stale.
+  // Keep the incarnation, so that an older VM of the instance still counts as stale.
   for (auto& [name, disk] : last_) {
     if (disk.host == host) disk.number = no_disk;
   }

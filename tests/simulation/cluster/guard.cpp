@@ -16,13 +16,13 @@ void SimulatedGuard::boot() {
 
 void SimulatedGuard::kill() {
   running_ = false;
-  ++looks_;
+  ++passes_;
   pending_ = Time::max();
 }
 
 void SimulatedGuard::start() {
   running_ = true;
-  look();
+  enforce();
 }
 
 void SimulatedGuard::beat(Time now) {
@@ -36,7 +36,7 @@ void SimulatedGuard::beat(Time now) {
     }
     hypervisor_.set_stopped(slots_[i].name, slots_[i].process, true);
     if (processes_[i].stopped_under != 0) continue;
-    processes_[i].stopped_under = ++memory_.generation;  // As the next guard would find it.
+    processes_[i].stopped_under = ++memory_.generation;  // The next guard would record this.
     ++changes_;
   }
 }
@@ -50,7 +50,7 @@ Time SimulatedGuard::deadline() const {
 void SimulatedGuard::set_deadline(Time deadline, Time now) {
   if (lease_state_.deadline <= now) ++lease_state_.late;
   lease_state_.deadline = deadline;
-  look_at(now);
+  schedule_pass(now);
 }
 
 void SimulatedGuard::set_durations(Duration host_lease, Duration destroy_after) {
@@ -60,7 +60,7 @@ void SimulatedGuard::set_durations(Duration host_lease, Duration destroy_after) 
 
 void SimulatedGuard::disarm() {
   lease_state_.deadline = guard::disarmed;
-  look_at(Time{});
+  schedule_pass(Time{});
 }
 
 std::size_t SimulatedGuard::find(const InstanceName& name) const {
@@ -73,34 +73,34 @@ guard::Generation SimulatedGuard::stopped_under(const InstanceName& name) const 
   const std::size_t which = find(name);
   if (which == slots_.size()) return 0;
   const auto domains = hypervisor_.vms();
-  const auto domain = domains.find(name);
-  const bool lives = domain != domains.end() && domain->second.process == slots_[which].process;
+  const auto vm = domains.find(name);
+  const bool lives = vm != domains.end() && vm->second.process == slots_[which].process;
   return lives ? processes_[which].stopped_under : 0;
 }
 
 void SimulatedGuard::forget_ended() {
   const auto domains = hypervisor_.vms();
   for (std::size_t i = slots_.size(); i-- > 0;) {
-    const auto domain = domains.find(slots_[i].name);
-    if (domain != domains.end() && domain->second.process == slots_[i].process) continue;
+    const auto vm = domains.find(slots_[i].name);
+    if (vm != domains.end() && vm->second.process == slots_[i].process) continue;
     slots_.erase(slots_.begin() + static_cast<std::ptrdiff_t>(i));
     processes_.erase(processes_.begin() + static_cast<std::ptrdiff_t>(i));
   }
 }
 
-Outcome SimulatedGuard::manage(const ManagedVm& domain) {
+Outcome SimulatedGuard::manage(const ManagedVm& vm) {
   if (!running_) return {FailureKind::unreachable, "the guard does not respond"};
   forget_ended();
-  if (find(domain.name) == slots_.size()) {
-    // A permit that came too late says nothing of what is offered now: as the real one, it looks
-    // before it takes that.
-    if (lease_state_.late != memory_.late_seen) look();
-    slots_.push_back({domain.name, domain.process});
+  if (find(vm.name) == slots_.size()) {
+    // Like the real guard, handle a late extension first, so that it does not pause the new
+    // process.
+    if (lease_state_.late != memory_.late_seen) enforce();
+    slots_.push_back({vm.name, vm.process});
     guard::Process process;
-    process.ignore = domain.ignore;
-    process.shared = domain.shared;
+    process.ignore = vm.ignore;
+    process.shared = vm.shared;
     processes_.push_back(process);
-    look();
+    enforce();
   }
   return {};
 }
@@ -113,29 +113,29 @@ Outcome SimulatedGuard::resume(const InstanceName& name, guard::Generation gener
     return {FailureKind::not_found, "the guard does not manage its process"};
   if (processes_[which].stopped_under == 0) return {};
   processes_[which].continue_under = generation;
-  look();
+  enforce();
   if (processes_[which].stopped_under == 0) return {};
   return {FailureKind::other, "the guard refused to resume it: the host lease has expired"};
 }
 
-// At `clock`, as this host reads it, and a little later: it is a process like others.
-void SimulatedGuard::look_at(Time clock) {
+// Schedules a pass at `clock` on this host's clock, plus a random scheduling delay.
+void SimulatedGuard::schedule_pass(Time clock) {
   if (!running_ || clock == Time::max()) return;
   const Duration until = std::max(clock - machine_.clock.read(timeline_.now()), Duration::zero());
   const Time at =
       timeline_.now() + machine_.clock.true_length(until) + random_.between(delay_.min, delay_.max);
   if (pending_ <= at) return;
   pending_ = at;
-  timeline_.at(at, host_, [this, number = ++looks_] {
-    if (number != looks_) return;
+  timeline_.at(at, host_, [this, number = ++passes_] {
+    if (number != passes_) return;
     pending_ = Time::max();
-    if (!machine_.frozen) return look();
-    // It thaws with the others, and they may be faster.
-    machine_.waiting.push_back([this] { look_at(Time{}); });
+    if (!machine_.frozen) return enforce();
+    // On a thaw, other processes may run before the guard.
+    machine_.waiting.push_back([this] { schedule_pass(Time{}); });
   });
 }
 
-void SimulatedGuard::look() {
+void SimulatedGuard::enforce() {
   if (!running_) return;
   guard::Evaluation seen;
   do {
@@ -151,9 +151,9 @@ void SimulatedGuard::look() {
       if (order == Order::resume) hypervisor_.set_stopped(name, process, false);
     }
   } while (seen.again);
-  ++looks_;
+  ++passes_;
   pending_ = Time::max();
-  look_at(seen.next);
+  schedule_pass(seen.next);
 }
 
 }  // namespace cierzo::simulation

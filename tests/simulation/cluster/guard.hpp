@@ -1,6 +1,5 @@
-// The guard of a simulated host: the rules of the real one (agent/guard/policy.hpp) in virtual
-// time, over the simulated hypervisor's processes. It outlives the agent, as the process does; what
-// it must remember outlives it, as the page does.
+// The guard of a simulated host: the real policy (agent/guard/policy.hpp) in virtual time, over a
+// fake hypervisor. Like the real guard, it outlives the agent, and its state outlives its process.
 #pragma once
 #include <map>
 #include <vector>
@@ -15,7 +14,7 @@ namespace cierzo::simulation {
 
 class SimulatedGuard : public Guard {
  public:
-  // `delay`: how late it looks. All outlive this object.
+  // `delay` is the guard's scheduling latency. All references must outlive this object.
   SimulatedGuard(Timeline& timeline, HostIndex host, Machine& machine, FakeProvider& hypervisor,
                  Latency delay, Random& random, guard::Mutations mutations)
       : timeline_(timeline),
@@ -26,17 +25,15 @@ class SimulatedGuard : public Guard {
         random_(random),
         mutations_(mutations) {}
 
-  // ---- What befalls it.
-  void boot();   // Of the host: an empty page, and a guard.
-  void kill();   // The process; the page stays.
-  void start();  // Again.
+  // ---- Faults
+  void boot();  // The host boots with empty shared memory.
+  void kill();  // The shared memory remains.
+  void start();
 
-  [[nodiscard]] const guard::LeaseState& lease_state() const {
-    return lease_state_;
-  }  // What it was told last.
+  [[nodiscard]] const guard::LeaseState& lease_state() const { return lease_state_; }
 
-  // ---- The seam
-  void beat(Time now) override;  // Of the agent: without a guard it pauses what has no permit.
+  // ---- Guard
+  void beat(Time now) override;  // Pauses the VMs if the guard is dead and the lease has expired.
   [[nodiscard]] bool alive(Time) const override { return running_; }
   [[nodiscard]] std::string error(Time) const override;
   [[nodiscard]] Time deadline() const override;
@@ -50,7 +47,7 @@ class SimulatedGuard : public Guard {
   [[nodiscard]] std::uint64_t mapping_id() const override { return mapping_id_; }
   [[nodiscard]] std::uint64_t changes() const override { return changes_; }
   [[nodiscard]] guard::Generation stopped_under(const InstanceName& name) const override;
-  [[nodiscard]] Outcome manage(const ManagedVm& domain) override;
+  [[nodiscard]] Outcome manage(const ManagedVm& vm) override;
   [[nodiscard]] Outcome resume(const InstanceName& name, guard::Generation generation) override;
 
  private:
@@ -58,8 +55,8 @@ class SimulatedGuard : public Guard {
     InstanceName name;
     HypervisorProcess process;
   };
-  void look();
-  void look_at(Time clock);
+  void enforce();
+  void schedule_pass(Time clock);
   void forget_ended();
   [[nodiscard]] std::size_t find(const InstanceName& name) const;
 
@@ -72,13 +69,13 @@ class SimulatedGuard : public Guard {
   const guard::Mutations mutations_;
 
   bool running_ = false;
-  std::uint64_t looks_ = 0;     // Ordered so far: only the last one counts.
-  Time pending_ = Time::max();  // True time: when that one is. None puts it off.
-  // The page:
+  std::uint64_t passes_ = 0;    // Numbers the scheduled passes. Only the last one runs.
+  Time pending_ = Time::max();  // The true time of that pass, which is never postponed.
+  // The shared memory.
   guard::LeaseState lease_state_;
   guard::PauseState memory_;
   std::vector<Slot> slots_;
-  std::vector<guard::Process> processes_;  // Beside them.
+  std::vector<guard::Process> processes_;  // One per slot.
   bool complete_ = false;
   std::uint64_t mapping_id_ = 0;
   std::uint64_t changes_ = 0;

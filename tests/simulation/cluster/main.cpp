@@ -1,4 +1,4 @@
-// cluster_simulation: whole clusters of production agents in virtual time; a failing seed replays
+// cluster_simulation: runs whole clusters of production agents in virtual time. Seeds replay
 // exactly.
 #include <algorithm>
 #include <chrono>
@@ -18,18 +18,17 @@ using namespace cierzo;
 using namespace cierzo::simulation;
 
 constexpr const char* usage =
-    "cluster_simulation [--seed N | --first N --seeds COUNT] [--jobs N] [--mutate RULE]...\n"
-    "  --seed N           one whole cluster on a bad day, with a trace\n"
-    "  --first N          the first of many seeds (default 1)\n"
-    "  --seeds COUNT      how many (default 500)\n"
-    "  --jobs N           processes (default: one per processor)\n"
-    "  --mutate RULE      switch a rule of the election, the guard, the brake (19) or\n"
-    "                     migration (24) off: some must fail\n"
-    "  --hit-leaders 1    instead: small clusters whose leader is hit in the middle of something\n"
-    "  --recoveries 1     instead: small clusters that lose most voters and are recovered\n"
-    "  --mutations 1      instead: rules switched off, one at a time, and the schedule that "
-    "notices\n"
-    "  --crowd INSTANCES  instead: so many instances, ten to a host, on a bad day\n";
+    "Usage: cluster_simulation [--seed N | --first N --seeds COUNT] [OPTION]...\n"
+    "  --seed N           Run one cluster with random faults and print its trace\n"
+    "  --first N          First seed (default: 1)\n"
+    "  --seeds COUNT      Number of seeds (default: 500)\n"
+    "  --jobs N           Number of processes (default: one per CPU)\n"
+    "  --mutate RULE      Disable a rule of the election, the guard, mass-failure\n"
+    "                     protection (19) or live migration (24) (repeatable)\n"
+    "  --hit-leaders 1    Run small clusters whose leader fails during an operation\n"
+    "  --recoveries 1     Run small clusters that lose quorum and are recovered\n"
+    "  --mutations 1      Run the directed schedule of each mutation\n"
+    "  --crowd INSTANCES  Run a scale test with this many instances, ten per host\n";
 
 constexpr const char* mass_failure_rule = "19";
 constexpr const char* arrival_rule = "24";
@@ -48,7 +47,7 @@ void configure(ClusterOptions& cluster, const Arguments& arguments) {
   cluster.trace = arguments.single;
 }
 
-// Says what failed, and how to see it again.
+// Prints the schedule and its failures if it failed or is the only one.
 template <class Schedule, class End>
 Tally judge(const Schedule& schedule, const End& end, bool single) {
   Tally tally;
@@ -69,19 +68,15 @@ Tally live(std::uint64_t seed, const Arguments& arguments) {
   configure(random_run.cluster, arguments);
   const ClusterEnd end = run(random_run);
   Tally tally = judge(random_run, end, arguments.single);
-  tally.counts = {random_run.cluster.hosts,
-                  end.acknowledged,
-                  random_run.faults.size(),
-                  end.braked,
-                  end.confirmed,
-                  end.members_changed};
+  tally.counts = {random_run.cluster.hosts, end.acknowledged, random_run.faults.size(),
+                  end.mass_failures,        end.confirmed,    end.members_changed};
   return tally;
 }
 
 Tally hit_leader(std::uint64_t seed, const Arguments& arguments) {
-  Story story = story_of(seed);
-  configure(story.cluster, arguments);
-  return judge(story, run(story), arguments.single);
+  LeaderFailure schedule = leader_failure_of(seed);
+  configure(schedule.cluster, arguments);
+  return judge(schedule, run(schedule), arguments.single);
 }
 
 Tally recover(std::uint64_t seed, const Arguments& arguments) {
@@ -90,7 +85,7 @@ Tally recover(std::uint64_t seed, const Arguments& arguments) {
   return judge(recovery, run(recovery), arguments.single);
 }
 
-int live_a_day(const Arguments& arguments) {
+int run_scale_test(const Arguments& arguments) {
   const std::uint64_t instances = arguments.numbers.at("--crowd");
   Crowd crowd;
   crowd.seed = arguments.first;
@@ -112,8 +107,8 @@ int main(int argc, char** argv) {
         return rule == mass_failure_rule || rule == arrival_rule ||
                guard::mutation_named(rule).has_value();
       });
-  log::start(log::Level::error);  // What agents tell is in the trace, with the time of the cluster.
-  if (arguments.numbers.contains("--crowd")) return live_a_day(arguments);
+  log::start(log::Level::error);  // The trace has the agents' events, with virtual times.
+  if (arguments.numbers.contains("--crowd")) return run_scale_test(arguments);
   if (arguments.numbers.contains("--mutations")) return show_cluster_mutations() ? 0 : 2;
   const bool leaders = arguments.numbers.contains("--hit-leaders");
   const bool recoveries = arguments.numbers.contains("--recoveries");
@@ -129,7 +124,7 @@ int main(int argc, char** argv) {
       static_cast<double>(totals.slowest_ms) / 1000, number(totals.slowest_seed));
   if (!leaders && !recoveries) {
     std::printf(
-        "; %llu hosts, %llu faults, %llu writes acknowledged, brake pulled %llu times, %llu hosts "
+        "; %llu hosts, %llu faults, %llu writes acknowledged, %llu mass failures, %llu hosts "
         "confirmed lost, members changed %llu times",
         number(totals.counts[0]), number(totals.counts[2]), number(totals.counts[1]),
         number(totals.counts[3]), number(totals.counts[4]), number(totals.counts[5]));

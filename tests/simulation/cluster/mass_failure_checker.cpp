@@ -6,7 +6,7 @@ namespace cierzo::simulation {
 
 void MassFailureWatch::loses_power(Time now, HostIndex host, const FakeProvider& hypervisor) {
   if (!hosts_[host].away_since) hosts_[host].away_since = now;
-  // What ended with an earlier boot may be known to be gone. (seed 24817)
+  // VMs of an earlier boot may already be known to be gone.
   std::erase_if(ran_on_, [&](const auto& ran) { return ran.second == host; });
   for (const auto& [name, copy] : hypervisor.vms()) {
     if (copy.runs) ran_on_[name] = host;
@@ -19,7 +19,7 @@ void MassFailureWatch::undeclared(const std::set<InstanceName>& names) {
 
 void MassFailureWatch::ordered(Time now, const Command& command) {
   if (!std::holds_alternative<StartVm>(command.action.work)) return;
-  // What is sent again was decided when it was sent first.
+  // Check a repeated command only when it is first sent.
   if (!judged_.insert(command.id).second) return;
   const auto ran = ran_on_.find(command.action.instance);
   if (ran == ran_on_.end() || !counts(now, hosts_[ran->second])) return;

@@ -1,6 +1,6 @@
-// The brake (rule 19), judged from outside: while more than half of the hosts have been without
-// power for so long that every leader must know it, nobody orders a start of what ran on one of
-// them, unless somebody has said of that host that it is down.
+// Checks mass-failure protection (rule 19). While every leader must know that more than half of the
+// hosts are without power, no VM of those hosts may be restarted, unless its host is confirmed
+// lost.
 #pragma once
 #include <functional>
 #include <map>
@@ -18,17 +18,17 @@ namespace cierzo::simulation {
 class MassFailureWatch {
  public:
   using Fail = std::function<void(const std::string&)>;
-  // `known_after`: so long after its power went every leader counts a host as away.
+  // `known_after` is the time after a power cut by which every leader counts the host as failed.
   MassFailureWatch(std::size_t hosts, Duration known_after, Fail fail)
       : known_after_(known_after), fail_(std::move(fail)), hosts_(hosts) {}
 
   void loses_power(Time now, HostIndex host, const FakeProvider& hypervisor);
   void boots(HostIndex host) { hosts_[host] = {}; }
-  // It may be held: then it counts neither way.
+  // The host may be recorded as stopped, and then does not count.
   void is_stopped(HostIndex host) { hosts_[host].excused = true; }
   void confirmed(HostIndex host) { hosts_[host].excused = true; }
   void undeclared(const std::set<InstanceName>& names);
-  // A command is sent, perhaps not for the first time.
+  // Checks a command that a leader sends or resends.
   void ordered(Time now, const Command& command);
 
  private:
@@ -43,7 +43,7 @@ class MassFailureWatch {
   const Duration known_after_;
   const Fail fail_;
   std::vector<Host> hosts_;
-  std::map<InstanceName, HostIndex> ran_on_;  // When that host lost power.
+  std::map<InstanceName, HostIndex> ran_on_;  // At the time of that host's power cut.
   std::set<Stamp> judged_;
 };
 

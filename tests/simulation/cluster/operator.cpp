@@ -10,9 +10,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration answer_limit = 3s;  // Of one try.
-constexpr Duration pause = 200ms;      // Between two.
-constexpr Duration change_limit = 8s;  // Of the members, while faults go on.
+constexpr Duration answer_limit = 3s;  // Per attempt.
+constexpr Duration pause = 200ms;      // Between attempts.
+constexpr Duration change_limit = 8s;  // Per change, while faults are active.
 constexpr Duration finish_limit = 60s;
 
 }  // namespace
@@ -59,7 +59,7 @@ bool Operator::is_so(const api::HostChange& change) const {
 bool Operator::change(const api::HostChange& change, Duration limit) {
   const Time give_up = cluster_.now() + limit;
   while (cluster_.now() < give_up) {
-    if (is_so(change)) return true;  // By a try before, whose answer did not come.
+    if (is_so(change)) return true;  // An unanswered earlier attempt succeeded.
     const auto answer = ask(
         [&](HostId at) {
           return cluster_.request(at, "POST", "/v1/hosts/change", api::to_json(change));
@@ -67,8 +67,7 @@ bool Operator::change(const api::HostChange& change, Duration limit) {
         limit);
     if (answer && (answer->status == 200 || answer->status == 404)) return true;
     refusal_ = answer ? answer->body : "no answer";
-    cluster_.run_for(
-        1s);  // "another change is not finished yet", "does not answer, and may still run"
+    cluster_.run_for(1s);  // Refusals may be temporary.
   }
   return false;
 }
@@ -81,7 +80,7 @@ void Operator::set_vote(HostId host, bool votes) {
   (void)change(wanted, change_limit);
 }
 
-// Asked once: a refusal is an answer, and it may never become one without VMs.
+// Does not retry a refusal, because the host may always have VMs.
 void Operator::make_witness(HostId host) {
   api::HostChange wanted;
   wanted.set_action("set");
@@ -144,7 +143,7 @@ void Operator::drain_again() {
 std::string Operator::could_leave() const {
   const auto leads = cluster_.leader();
   const Leader* leader = leads ? cluster_.agent(*leads)->leader() : nullptr;
-  if (leader == nullptr) return "nobody leads";
+  if (leader == nullptr) return "no leader";
   std::string names;
   for (const Leaving& one : plan(leader->cluster()).leaving) {
     if (one.state != Leaving::State::blocked)
@@ -189,7 +188,7 @@ bool Operator::finish() {
                      [this](const Gone& gone) { return give_up(gone, finish_limit); });
 }
 
-// Once the cluster knows that nothing of it runs any more.
+// Confirms the host as lost, and then replaces or removes it.
 bool Operator::give_up(const Gone& gone, Duration limit) {
   api::HostChange wanted;
   wanted.set_action(gone.replaced ? "replace" : "remove");

@@ -1,7 +1,6 @@
-// Who operates a simulated cluster: asks its agents for something, as agentctl does, until it is
-// so. Changes which hosts the cluster has, and says of hosts that are down that they are. Never
-// lies: a host is said to be down only while it has no power, and only a machine that is gone for
-// good is given up.
+// The administrator of a simulated cluster, who sends requests as agentctl does. The administrator
+// is always right: only a host without power is confirmed lost, and only a destroyed one is
+// removed.
 #pragma once
 #include <functional>
 #include <map>
@@ -17,35 +16,34 @@ class Operator {
  public:
   explicit Operator(Simulator& cluster) : cluster_(cluster) {}
 
-  // Asks any host, again and again for so long. The first answer that is no "try again": 200, 404
-  // (removed by a try before), or a refusal. None: nobody would.
+  // Retries on random hosts until the status is below 500, and returns that reply. Returns nothing
+  // after `limit`.
   using Ask = std::function<Simulator::Reply(HostId)>;
   std::optional<api::ApiResponse> ask(const Ask& how, Duration limit);
 
-  // Of every host that is down. A refusal is an answer: one may not be known to be away yet.
+  // Confirms all hosts that are down. A refusal is not retried; the leader may not have noticed
+  // yet.
   void confirm_lost();
 
   void set_vote(HostId host, bool votes);
-  void add(HostId spare);          // Switches it on first: it must not matter.
-  void make_witness(HostId host);  // Refused where it may have VMs.
+  void add(HostId spare);          // Boots the host first, which must be harmless.
+  void make_witness(HostId host);  // Refused if the host may have VMs.
   void set_timing(const std::pair<std::string, std::string>& setting);
   void drain(HostId host, bool drained);
-  // What was said of each host last, where nobody may have stored it. But half of the hosts stay in
-  // use: that is what everything fits on (cluster.cpp), and an administrator would see it in the
-  // plan.
+  // Repeats each host's last drain request, which may not have been stored. Keeps half of the hosts
+  // in use, because the instances need that capacity (cluster.cpp).
   void drain_again();
-  // After the healing: what is on drained hosts and could leave; empty: nothing.
+  // After healing: returns the instances that could leave a drained host but have not.
   [[nodiscard]] std::string could_leave() const;
-  // The machine is gone for good. Until the cluster knows, finish() asks again.
+  // Destroy the machine, and replace or remove the host. finish() retries if that fails.
   void replace(HostId host);
   void scrap(HostId host);
-  // After the healing. Gives up the disks that instances wait for in vain: destroyed ones, and
-  // those on hosts that are gone for good. Any other instance that waits for a disk is left
-  // waiting.
+  // After healing: abandons the disks that instances wait for in vain, because they are destroyed
+  // or on removed hosts. Other waiting instances are left alone.
   void abandon_destroyed_disks();
-  // After the healing. False: the cluster still has not what was asked.
+  // After healing: completes the pending replacements and removals. Returns false on timeout.
   bool finish();
-  [[nodiscard]] const std::string& refusal() const { return refusal_; }  // The last one.
+  [[nodiscard]] const std::string& refusal() const { return refusal_; }  // The last refusal.
 
  private:
   struct Gone {
@@ -59,7 +57,7 @@ class Operator {
   Simulator& cluster_;
   std::string refusal_;
   std::map<HostId, bool> drained_;
-  std::vector<Gone> open_;  // That the cluster does not know yet.
+  std::vector<Gone> open_;  // The pending replacements and removals.
 };
 
 }  // namespace cierzo::simulation

@@ -54,7 +54,7 @@ SimulatedStore::SimulatedStore(Disk& disk, const std::string& boot, HostExecutor
 }
 
 void SimulatedStore::commit(Batch batch, std::function<void()> done) {
-  hooks_.look(batch);
+  hooks_.on_write(batch);
   const Latency& sync = machine_.sync;
   synced_until_ = std::max(synced_until_, timeline_.now() + random_.between(sync.min, sync.max));
   if (machine_.disk_full) return executor_.at(synced_until_, hooks_.failed);

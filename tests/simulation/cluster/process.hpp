@@ -1,5 +1,5 @@
-// What a simulated agent stands on beside the network: an executor in virtual time, and a disk that
-// loses what was not synced. Both end with the process; the host's machine and disk do not.
+// The environment of a simulated agent: an executor in virtual time, and a store that loses
+// unsynced writes. Both end with the process, while the machine and its disk remain.
 #pragma once
 #include <deque>
 #include <functional>
@@ -15,13 +15,13 @@
 
 namespace cierzo::simulation {
 
-// Starts at each boot, and runs at its own rate.
+// A host's clock, which starts at each boot and runs at its own rate.
 struct HostClock {
   Time booted{};
   std::int64_t ppm = 0;
 
   [[nodiscard]] Time read(Time now) const { return uptime_at_start + scaled(now - booted, ppm); }
-  // The true length of what this clock measures as `length`, or a little more.
+  // Converts a length on this clock to true time, rounding up.
   [[nodiscard]] Duration true_length(Duration length) const {
     const double rate = 1.0 + static_cast<double>(ppm) / 1e6;
     return Duration{static_cast<std::int64_t>(static_cast<double>(length.count()) / rate) + 2};
@@ -38,26 +38,26 @@ struct Latency {
   Duration min, max;
 };
 
-// The host itself, from power cut to power cut and beyond.
+// The state of a physical host, which persists across power cuts.
 struct Machine {
   HostClock clock;
-  Time hangs_until{};      // True time: no call to the hypervisor begins before.
-  Latency sync{};          // Of its disk.
+  Time hangs_until{};      // In true time. No hypervisor call begins before it.
+  Latency sync{};          // The latency of a disk sync.
   bool disk_full = false;  // Nothing can be written.
-  // As a whole: agent, guard, hypervisor and VMs (SIGSTOP of everything, or suspended). Calls to
-  // the hypervisor that are under way wait until it thaws; its clock runs on.
+  // The whole host is frozen (SIGSTOP or suspend): agent, guard, hypervisor and VMs. Hypervisor
+  // calls in flight wait for the thaw. The clock keeps running.
   bool frozen = false;
   std::vector<std::function<void()>> waiting;
   Time frozen_since{};
   Duration frozen_in_all{};
 
-  // What its VMs have had of `now`.
+  // Returns the time as the VMs see it, without the freezes.
   [[nodiscard]] Time vm_time(Time now) const {
     return (frozen ? frozen_since : now) - frozen_in_all;
   }
 };
 
-// One run of an agent. `frozen`: what would happen to it waits (SIGSTOP).
+// One run of an agent. While it is `frozen` (SIGSTOP), its events are queued.
 struct Process {
   bool alive = true, frozen = false;
   Time ended{};
@@ -66,9 +66,8 @@ struct Process {
 
 class HostExecutor : public Executor {
  public:
-  // All of these outlive this object, and nothing that was given to it is done once the process is
-  // not alive, but for calls that had begun: a hypervisor finishes what it was asked, as long as
-  // its host has power.
+  // All references must outlive this object. No task runs after the process has died, except
+  // hypervisor calls that had begun: they finish as long as the host has power.
   HostExecutor(Timeline& timeline, HostIndex host, Machine& machine, Latency call, Random& random,
                std::shared_ptr<Process> process)
       : timeline_(timeline),
@@ -85,7 +84,7 @@ class HostExecutor : public Executor {
   void offload(const std::string& strand, Duration deadline, std::function<void()> call,
                std::function<void(bool in_time)> done) override;
 
-  // `then` in this process, at a true time.
+  // Runs `then` in this process at a true time.
   void at(Time when, std::function<void()> then);
 
  private:
@@ -96,10 +95,10 @@ class HostExecutor : public Executor {
   Random& random_;
   const std::shared_ptr<Process> process_;
   const Time boot_;
-  std::map<std::string, Time> free_from_;  // Of each strand that has a call under way.
+  std::map<std::string, Time> free_from_;  // When each strand's current call ends.
 };
 
-// What is durable on a host.
+// A host's durable state.
 struct Disk {
   bool used = false;
   StoredState state;
@@ -107,9 +106,9 @@ struct Disk {
 
 class SimulatedStore : public Store {
  public:
-  // Told of what is about to be written, and that nothing can be written any more: the agent ends.
+  // `on_write` sees each batch before it is written. `failed` ends the agent when the disk is full.
   struct Hooks {
-    std::function<void(const Batch&)> look;
+    std::function<void(const Batch&)> on_write;
     std::function<void()> failed;
   };
   SimulatedStore(Disk& disk, const std::string& boot, HostExecutor& executor, Timeline& timeline,
@@ -118,7 +117,7 @@ class SimulatedStore : public Store {
   [[nodiscard]] const StoredState& loaded() const override { return loaded_; }
   void commit(Batch batch, std::function<void()> done) override;
 
-  // The process is killed: of what is not synced yet, the first few may have reached the disk.
+  // Simulates a killed process: a random prefix of the unsynced batches reaches the disk.
   void cut_short();
 
  private:

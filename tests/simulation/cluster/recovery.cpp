@@ -12,22 +12,22 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration trouble = 12s;  // How long the faults go on.
+constexpr Duration recovery_fault_period = 12s;  // How long the faults last.
 constexpr Duration recover_limit = 60s;
 constexpr Duration recovery_store_limit = 60s;
-constexpr Duration join_time = 10s;  // Of a host that is switched on: a permit, and calls.
+constexpr Duration join_time = 10s;  // A booted host needs a host lease and a call to join.
 
 class RecoveryRun {
  public:
   explicit RecoveryRun(const Recovery& recovery)
       : recovery_(recovery), cluster_(recovery.cluster), operator_(cluster_) {}
 
-  RecoveryEnd tell() {
+  RecoveryEnd execute() {
     begin();
     if (good()) lose_voters();
     if (good()) recover();
     if (good()) come_back();
-    if (good()) look();
+    if (good()) check();
     const auto& failures = cluster_.checker().failures();
     end_.failures.insert(end_.failures.end(), failures.begin(), failures.end());
     end_.events = cluster_.events();
@@ -44,12 +44,12 @@ class RecoveryRun {
   }
   void must_lead(const std::string& when) {
     const auto leads = [this] { return cluster_.leader().has_value(); };
-    if (!cluster_.run_until(leads, lead_limit)) fail("L1: nobody leads " + when);
+    if (!cluster_.run_until(leads, lead_limit)) fail("L1: no leader in " + when);
   }
   void apply(const Declared& resource) {
     const auto answer = operator_.ask(
         [&](HostId at) { return cluster_.apply(at, manifest(resource)); }, recovery_store_limit);
-    if (!answer) return fail("nobody stores " + cierzo::simulation::name_of(resource));
+    if (!answer) return fail("cannot store " + cierzo::simulation::name_of(resource));
     if (answer->status != 200) fail("refused: " + answer->body);
   }
   void must_be_as_declared(const std::set<InstanceName>& running) {
@@ -61,17 +61,17 @@ class RecoveryRun {
       if (cluster_.run_until(is_so, 10s)) return;
       operator_.abandon_destroyed_disks();
     }
-    fail("not as declared: " + cluster_.difference(running, {}) + "plan: " + cluster_.open_plan());
+    fail("not converged: " + cluster_.difference(running, {}) + "plan: " + cluster_.open_plan());
   }
 
   void begin() {
-    must_lead("a cluster that starts");
+    must_lead("the new cluster");
     if (good()) apply(recovery_.old);
     if (good()) must_be_as_declared(instances_of(recovery_.old));
   }
 
   void lose_voters() {
-    (void)cluster_.apply(cluster_.leader().value_or(recovery_.keeper), manifest(recovery_.late));
+    (void)cluster_.apply(cluster_.leader().value_or(recovery_.survivor), manifest(recovery_.late));
     cluster_.run_for(recovery_.late_by);
     for (const LostVoter& lost : recovery_.lost) {
       if (lost.back == LostVoter::Back::without_state) {
@@ -84,22 +84,22 @@ class RecoveryRun {
     for (const PlannedFault& fault : recovery_.faults) cluster_.plan_fault(fault);
   }
 
-  // On that one only, until it says that it is done, or has another cluster.
+  // Retries the recovery on the surviving voter until that has a new cluster ID.
   void recover() {
     api::RecoverRequest request;
     for (const LostVoter& lost : recovery_.lost) request.add_lost(node_name(lost.host));
-    const std::string former = cluster_of(recovery_.keeper);
+    const std::string former = cluster_of(recovery_.survivor);
     const Time give_up = cluster_.now() + recover_limit;
     std::string said = "no answer";
     while (cluster_.now() < give_up) {
-      cluster_.befall(
-          fault::StartAgent{recovery_.keeper});  // As its unit does, where it was killed.
-      const auto reply =
-          cluster_.request(recovery_.keeper, "POST", "/v1/cluster/recover", api::to_json(request));
+      // systemd would restart a killed agent.
+      cluster_.befall(fault::StartAgent{recovery_.survivor});
+      const auto reply = cluster_.request(recovery_.survivor, "POST", "/v1/cluster/recover",
+                                          api::to_json(request));
       (void)cluster_.run_until([&] { return reply->has_value(); }, 3s);
-      const std::string cluster = cluster_of(recovery_.keeper);
+      const std::string cluster = cluster_of(recovery_.survivor);
       if (!cluster.empty() && !former.empty() && cluster != former) {
-        cluster_.run_for(trouble);
+        cluster_.run_for(recovery_fault_period);
         return;
       }
       if (reply->has_value()) said = (**reply).body;
@@ -113,7 +113,7 @@ class RecoveryRun {
   }
 
   void come_back() {
-    cluster_.heal();  // But those that are lost.
+    cluster_.heal();  // The lost voters stay off.
     healed_ = cluster_.now();
     must_lead("the recovered cluster");
     for (const LostVoter& lost : recovery_.lost) {
@@ -124,16 +124,16 @@ class RecoveryRun {
     }
   }
 
-  void look() {
+  void check() {
     for (const Declared& resource : {recovery_.old, recovery_.late}) apply(resource);
     std::set<InstanceName> running = instances_of(recovery_.old);
     running.merge(instances_of(recovery_.late));
     if (good()) must_be_as_declared(running);
     end_.healed_after = cluster_.now() - healed_;
-    const std::string cluster = cluster_of(recovery_.keeper);
+    const std::string cluster = cluster_of(recovery_.survivor);
     for (std::uint32_t id = 1; id <= cluster_.hosts(); ++id) {
       if (cluster_.is_up(HostId{id}) && cluster_of(HostId{id}) != cluster)
-        fail(node_name(HostId{id}) + " is not of the recovered cluster");
+        fail(node_name(HostId{id}) + " has not joined the recovered cluster");
     }
   }
 
@@ -144,10 +144,11 @@ class RecoveryRun {
   Time healed_{};
 };
 
-// One fault of one host that is left, and its end. Guards live: without one a late heartbeat of a
-// dead leader may keep a host outside until somebody empties its state. (docs/safety.md)
+// Adds a fault and its repair for a surviving host. Guards are never killed, because a dead
+// leader's late heartbeat could then keep the host from joining. See "Cluster recovery" in
+// LEADERSHIP.md.
 void add_fault(Random& random, HostId host, std::vector<PlannedFault>& faults) {
-  const Duration at = random.between(0ms, trouble);
+  const Duration at = random.between(0ms, recovery_fault_period);
   const Duration until = at + random.between(5ms, 4s);
   const auto add = [&](Fault begins, Fault ends) {
     faults.push_back({at, std::move(begins)});
@@ -206,7 +207,7 @@ Recovery recovery_of(std::uint64_t seed) {
     recovery.lost.push_back({voters.back(), static_cast<LostVoter::Back>(random.below(3))});
     voters.pop_back();
   }
-  recovery.keeper = voters.front();
+  recovery.survivor = voters.front();
   std::vector<HostId> others = voters;
   for (std::uint32_t id = cluster.voters + 1; id <= cluster.hosts; ++id)
     others.push_back(HostId{id});
@@ -222,7 +223,7 @@ std::string to_string(const Recovery& recovery) {
   std::string text = "seed " + std::to_string(recovery.seed) + ": " +
                      std::to_string(recovery.cluster.hosts) + " hosts, " +
                      std::to_string(recovery.cluster.voters) + " voters, recovered on " +
-                     node_name(recovery.keeper);
+                     node_name(recovery.survivor);
   for (const LostVoter& lost : recovery.lost) {
     text += "\n  lost: " + node_name(lost.host) + ", " + backs[static_cast<std::size_t>(lost.back)];
   }
@@ -233,6 +234,6 @@ std::string to_string(const Recovery& recovery) {
   return text;
 }
 
-RecoveryEnd run(const Recovery& recovery) { return RecoveryRun(recovery).tell(); }
+RecoveryEnd run(const Recovery& recovery) { return RecoveryRun(recovery).execute(); }
 
 }  // namespace cierzo::simulation

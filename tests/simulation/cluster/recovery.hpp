@@ -1,10 +1,9 @@
-// One seed, one cluster that loses most of its voters and is recovered from one that is left (rule
-// 22), under faults of the others before, during and after that.
+// A random run in which a cluster loses most of its voters and is recovered from a survivor
+// (rule 22), while faults hit the other hosts.
 //
-// Whoever recovers it tells the truth and does as docs/safety.md says: he names the hosts that have
-// no power, recovers on one voter only, and switches those that come back with their state on one
-// at a time, while somebody leads. Judged like every cluster (simulator.hpp); in the end all hosts
-// are one cluster, and everything is as declared.
+// The administrator follows the manual: names the hosts without power, recovers on one voter only,
+// and boots returning hosts one at a time while there is a leader. The usual checkers apply. In the
+// end, all hosts must be in one converged cluster.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -25,21 +24,21 @@ struct Recovery {
   std::uint64_t seed = 1;
   ClusterOptions cluster;
   Declared old;   // Runs from the beginning.
-  Declared late;  // Declared `late_by` before the loss: the voter that is left may not know it.
+  Declared late;  // Declared `late_by` before the loss, so the survivor may not know it.
   Duration late_by{};
-  std::vector<LostVoter> lost;       // All at once: with the others alone nobody can lead.
-  HostId keeper;                     // The voter that is left on which it is recovered.
-  std::vector<PlannedFault> faults;  // Of the others, from the loss on.
+  std::vector<LostVoter> lost;       // Lost at once, which loses the quorum.
+  HostId survivor;                   // The voter on which the recovery runs.
+  std::vector<PlannedFault> faults;  // Faults of the other hosts, timed from the loss.
 };
 
-// Everything in it follows from the seed.
+// Derives the whole run from the seed.
 [[nodiscard]] Recovery recovery_of(std::uint64_t seed);
 [[nodiscard]] std::string to_string(const Recovery& recovery);
 
 struct RecoveryEnd {
   std::vector<std::string> failures;
   std::uint64_t events = 0;
-  Duration healed_after{};  // From when the others are well to everything as declared.
+  Duration healed_after{};  // The time from healing to convergence.
 };
 [[nodiscard]] RecoveryEnd run(const Recovery& recovery);
 

@@ -9,8 +9,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration scenario_converge_limit = 90s;  // Back-off after failed starts included.
-constexpr Duration window = 12s;  // In which the leader is hit: what it does takes about that.
+constexpr Duration scenario_converge_limit = 90s;  // Includes the backoff after failed starts.
+constexpr Duration window = 12s;  // The leader fails within this time, which covers the operation.
 
 constexpr const char* before_growing = R"(
 web:
@@ -47,12 +47,13 @@ std::set<InstanceName> batch() {
 
 class ScenarioRun {
  public:
-  explicit ScenarioRun(const Story& story) : story_(story), cluster_(story.cluster) {}
+  explicit ScenarioRun(const LeaderFailure& schedule)
+      : schedule_(schedule), cluster_(schedule.cluster) {}
 
-  StoryEnd tell() {
+  LeaderFailureEnd execute() {
     begin();
-    if (good()) do_it();
-    if (good()) heal_and_look();
+    if (good()) run_operation();
+    if (good()) heal_and_check();
     end_.failures.insert(end_.failures.end(), cluster_.checker().failures().begin(),
                          cluster_.checker().failures().end());
     end_.events = cluster_.events();
@@ -66,8 +67,7 @@ class ScenarioRun {
     end_.failures.push_back(std::to_string(ms) + " ms: " + what);
   }
 
-  // Asks until it is said to be stored: whoever asks a cluster whose leader was just hit asks
-  // again.
+  // Retries the request until it is stored, since the leader may have just failed.
   void ask(const std::string& method, const std::string& target, const std::string& manifest) {
     const Time give_up = cluster_.now() + scenario_converge_limit;
     while (cluster_.now() < give_up) {
@@ -80,7 +80,7 @@ class ScenarioRun {
       if (answered && (**reply).status < 500) return fail("refused: " + (**reply).body);
       cluster_.run_for(200ms);
     }
-    fail("nobody accepts " + method + " " + target);
+    fail("no host accepts " + method + " " + target);
   }
   void apply(const char* manifest) { ask("POST", "/v1/apply", manifest); }
 
@@ -94,9 +94,9 @@ class ScenarioRun {
 
   void begin() {
     if (!cluster_.run_until([&] { return cluster_.leader().has_value(); }, lead_limit)) {
-      return fail("nobody leads");
+      return fail("no leader");
     }
-    if (story_.doing == Doing::starting) return;
+    if (schedule_.operation == Operation::starting) return;
     apply(before_growing);
     running_ = shop_instances(2);
     running_.merge(batch());
@@ -104,59 +104,59 @@ class ScenarioRun {
       not_as_declared();
   }
 
-  void do_it() {
-    for (const PlannedFault& fault : story_.faults) cluster_.plan_fault(fault);
-    switch (story_.doing) {
-      case Doing::starting:
+  void run_operation() {
+    for (const PlannedFault& fault : schedule_.faults) cluster_.plan_fault(fault);
+    switch (schedule_.operation) {
+      case Operation::starting:
         apply(before_growing);
         running_ = shop_instances(2);
         running_.merge(batch());
         break;
-      case Doing::stopping:
+      case Operation::stopping:
         ask("POST", "/v1/resources/shop/stop", "");
         running_ = batch();
         stopped_ = shop_instances(2);
         break;
-      case Doing::removing:
+      case Operation::removing:
         ask("DELETE", "/v1/resources/shop", "");
         running_ = batch();
         break;
-      case Doing::growing:
+      case Operation::growing:
         apply(after_growing);
         running_.merge(shop_instances(4));
         break;
-      case Doing::replacing:  // A fault of the story cuts the power of a host.
-      case Doing::healing:    // A fault of the story crashes a guest.
-      case Doing::count:
+      case Operation::replacing:  // A planned fault cuts the power of a host.
+      case Operation::healing:    // A planned fault crashes a guest.
+      case Operation::count:
         break;
     }
     cluster_.run_for(window + 8s);
   }
 
-  void heal_and_look() {
+  void heal_and_check() {
     cluster_.heal();
     const Time healed = cluster_.now();
     if (!cluster_.run_until([&] { return as_declared(); }, scenario_converge_limit))
       return not_as_declared();
     end_.healed_after = cluster_.now() - healed;
-    cluster_.run_for(3s);  // And so it stays.
+    cluster_.run_for(3s);  // The state must be stable.
     if (!as_declared()) return not_as_declared();
     const std::string repeated = cluster_.checker().started_too_often();
     if (!repeated.empty()) fail(repeated);
   }
 
   void not_as_declared() {
-    fail("not as declared: " + cluster_.difference(running_, stopped_) +
+    fail("not converged: " + cluster_.difference(running_, stopped_) +
          "plan: " + cluster_.open_plan());
   }
 
-  const Story& story_;
+  const LeaderFailure& schedule_;
   Simulator cluster_;
   std::set<InstanceName> running_, stopped_;
-  StoryEnd end_;
+  LeaderFailureEnd end_;
 };
 
-// What hits the leader, and what lets it come back.
+// Adds a random fault for `victim`.
 void add_hit(Random& random, Duration at, std::vector<PlannedFault>& faults, HostId victim) {
   const Duration later = at + random.between(50ms, 4s);
   switch (random.below(5)) {
@@ -179,74 +179,77 @@ void add_hit(Random& random, Duration at, std::vector<PlannedFault>& faults, Hos
 
 }  // namespace
 
-std::string to_string(Doing doing) {
-  switch (doing) {
-    case Doing::starting:
+std::string to_string(Operation operation) {
+  switch (operation) {
+    case Operation::starting:
       return "starting";
-    case Doing::stopping:
+    case Operation::stopping:
       return "stopping";
-    case Doing::removing:
+    case Operation::removing:
       return "removing";
-    case Doing::growing:
+    case Operation::growing:
       return "growing";
-    case Doing::replacing:
+    case Operation::replacing:
       return "replacing";
-    case Doing::healing:
-      return "mending";
-    case Doing::count:
+    case Operation::healing:
+      return "repairing";
+    case Operation::count:
       break;
   }
   return "?";
 }
 
-Story story_of(std::uint64_t seed) {
+LeaderFailure leader_failure_of(std::uint64_t seed) {
   Random random(seed * 2 + 1);
-  Story story;
-  story.seed = seed;
-  story.cluster.seed = seed;
-  story.cluster.hosts = static_cast<unsigned>(3 + random.below(3));
-  story.cluster.voters = 3;
-  if (random.chance(0.3)) story.cluster.timing = election::fast_timing();
-  story.cluster.hypervisor.boot = random.between(500ms, 4s);
-  story.cluster.hypervisor_call.max = random.between(2ms, 300ms);
-  story.cluster.sync.max = random.between(1ms, 40ms);
-  if (random.chance(0.3)) story.cluster.loss = 0.02;
-  if (random.chance(0.3)) story.cluster.duplication = 0.05;
-  if (random.chance(0.3)) story.cluster.straggling = 0.02;
-  story.doing = static_cast<Doing>(random.below(static_cast<std::uint64_t>(Doing::count)));
+  LeaderFailure schedule;
+  schedule.seed = seed;
+  schedule.cluster.seed = seed;
+  schedule.cluster.hosts = static_cast<unsigned>(3 + random.below(3));
+  schedule.cluster.voters = 3;
+  if (random.chance(0.3)) schedule.cluster.timing = election::fast_timing();
+  schedule.cluster.hypervisor.boot = random.between(500ms, 4s);
+  schedule.cluster.hypervisor_call.max = random.between(2ms, 300ms);
+  schedule.cluster.sync.max = random.between(1ms, 40ms);
+  if (random.chance(0.3)) schedule.cluster.loss = 0.02;
+  if (random.chance(0.3)) schedule.cluster.duplication = 0.05;
+  if (random.chance(0.3)) schedule.cluster.straggling = 0.02;
+  schedule.operation =
+      static_cast<Operation>(random.below(static_cast<std::uint64_t>(Operation::count)));
   const auto any_host = [&] {
-    return HostId{static_cast<std::uint32_t>(1 + random.below(story.cluster.hosts))};
+    return HostId{static_cast<std::uint32_t>(1 + random.below(schedule.cluster.hosts))};
   };
-  if (story.doing == Doing::replacing) story.faults.push_back({0ms, fault::PowerCut{any_host()}});
-  if (story.doing == Doing::healing) {
-    story.faults.push_back({0ms, fault::CrashGuest{{"shop-database-1"}}});
+  if (schedule.operation == Operation::replacing)
+    schedule.faults.push_back({0ms, fault::PowerCut{any_host()}});
+  if (schedule.operation == Operation::healing) {
+    schedule.faults.push_back({0ms, fault::CrashGuest{{"shop-database-1"}}});
   }
   const std::uint64_t hits = 1 + random.below(2);
   for (std::uint64_t i = 0; i < hits; ++i) {
-    add_hit(random, random.between(0ms, window), story.faults, whoever_leads);
+    add_hit(random, random.between(0ms, window), schedule.faults, whoever_leads);
   }
   if (random.chance(0.5)) {
-    add_hit(random, random.between(0ms, window), story.faults, any_host());
+    add_hit(random, random.between(0ms, window), schedule.faults, any_host());
   }
   for (Duration at = 1s; at < window; at += random.between(500ms, 5s)) {
     const HostId host = any_host();
-    story.faults.push_back({at, fault::StartAgent{host}});
-    story.faults.push_back({at, fault::Thaw{host}});
-    if (random.chance(0.3)) story.faults.push_back({at, fault::Boot{host}});
+    schedule.faults.push_back({at, fault::StartAgent{host}});
+    schedule.faults.push_back({at, fault::Thaw{host}});
+    if (random.chance(0.3)) schedule.faults.push_back({at, fault::Boot{host}});
   }
-  return story;
+  return schedule;
 }
 
-std::string to_string(const Story& story) {
-  std::string text = "seed " + std::to_string(story.seed) + ": " +
-                     std::to_string(story.cluster.hosts) + " hosts, " + to_string(story.doing);
-  for (const PlannedFault& planned : story.faults) {
+std::string to_string(const LeaderFailure& schedule) {
+  std::string text = "seed " + std::to_string(schedule.seed) + ": " +
+                     std::to_string(schedule.cluster.hosts) + " hosts, " +
+                     to_string(schedule.operation);
+  for (const PlannedFault& planned : schedule.faults) {
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(planned.after).count();
     text += "\n  " + std::to_string(ms) + " ms  " + to_string(planned.fault);
   }
   return text;
 }
 
-StoryEnd run(const Story& story) { return ScenarioRun(story).tell(); }
+LeaderFailureEnd run(const LeaderFailure& schedule) { return ScenarioRun(schedule).execute(); }
 
 }  // namespace cierzo::simulation

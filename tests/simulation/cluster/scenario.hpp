@@ -1,5 +1,5 @@
-// One seed, one story: a small cluster is in the middle of something when its leader is hit at a
-// random moment; in the end everything is as declared, and nothing was done twice on the way.
+// A random run in which a small cluster's leader fails in the middle of an operation. The cluster
+// must converge without doing anything twice.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -9,26 +9,26 @@
 
 namespace cierzo::simulation {
 
-// What the cluster is in the middle of.
-enum class Doing { starting, stopping, removing, growing, replacing, healing, count };
-[[nodiscard]] std::string to_string(Doing doing);
+// The operation in progress.
+enum class Operation { starting, stopping, removing, growing, replacing, healing, count };
+[[nodiscard]] std::string to_string(Operation operation);
 
-struct Story {
+struct LeaderFailure {
   std::uint64_t seed = 1;
   ClusterOptions cluster;
-  Doing doing = Doing::starting;
-  std::vector<PlannedFault> faults;  // From the moment at which it begins to do that.
+  Operation operation = Operation::starting;
+  std::vector<PlannedFault> faults;  // Timed from the start of the operation.
 };
 
-// Everything in it follows from the seed.
-[[nodiscard]] Story story_of(std::uint64_t seed);
-[[nodiscard]] std::string to_string(const Story& story);
+// Derives the whole run from the seed.
+[[nodiscard]] LeaderFailure leader_failure_of(std::uint64_t seed);
+[[nodiscard]] std::string to_string(const LeaderFailure& schedule);
 
-struct StoryEnd {
+struct LeaderFailureEnd {
   std::vector<std::string> failures;
   std::uint64_t events = 0;
-  Duration healed_after{};  // From the healing to everything as declared and the plan empty.
+  Duration healed_after{};  // The time from healing to convergence.
 };
-[[nodiscard]] StoryEnd run(const Story& story);
+[[nodiscard]] LeaderFailureEnd run(const LeaderFailure& schedule);
 
 }  // namespace cierzo::simulation

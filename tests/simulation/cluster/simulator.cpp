@@ -16,21 +16,21 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration look_every = 100ms;
+constexpr Duration poll_interval = 100ms;
 constexpr Duration resync_interval = 30s;
 constexpr Duration write_every = 500ms;
 constexpr Duration check_reasons_every = 10s;
-// Before one of the hosts that lost power at once is lost, every leader knows that the others are
-// suspect: unless what they said is late.
+// Of hosts that lose power together, all are unreachable before the first is lost, unless their
+// last messages were delayed.
 Duration surely_away_after(const ClusterOptions& options) {
   const bool late = options.straggling > 0 || options.duplication > 0;
   return options.timing.host_lease / 2 + (late ? options.straggle_max : Duration::zero());
 }
 
-// Commands are few: so many times more of them arrive again than of other messages.
+// Commands are rare, so they are duplicated this many times more often than other messages.
 constexpr double commands_again = 10;
 
-// Rule 16 switched off: a permit lets run on what the end of the last one stopped.
+// The mutation of rule 16: a new host lease resumes the paused VMs.
 void let_run_on(SimulatedGuard& guard, const FakeProvider& hypervisor) {
   for (const auto& [name, copy] : hypervisor.vms()) {
     const guard::Generation stopped = guard.stopped_under(name);
@@ -38,7 +38,7 @@ void let_run_on(SimulatedGuard& guard, const FakeProvider& hypervisor) {
   }
 }
 
-// Rule 24 switched off: what has arrived is let run by itself, as other managers have it.
+// The mutation of rule 24: a migrated VM resumes as soon as it has arrived.
 void let_arrivals_run(FakeProvider& hypervisor) {
   for (const auto& [name, copy] : hypervisor.vms()) {
     if (copy.arrival == Arrival::whole && !copy.runs) (void)hypervisor.run(name, copy.incarnation);
@@ -84,7 +84,7 @@ Simulator::Simulator(ClusterOptions options)
     host->hypervisor = std::make_unique<FakeProvider>(
         options_.hypervisor,
         [this, &machine = host->machine] { return machine.vm_time(timeline_.now()); });
-    // Bounded on the host's own clock. (rule 14)
+    // The guard's delay is bounded on the host's own clock. (rule 14)
     const Duration latest = options_.guard.max > Duration::zero()
                                 ? options_.guard.max
                                 : options_.timing.at_least(options_.timing.guard_delay);
@@ -98,7 +98,7 @@ Simulator::Simulator(ClusterOptions options)
   }
 }
 
-// Agents go first: they stand on everything else.
+// Destroy the agents first, because they refer to everything else.
 Simulator::~Simulator() {
   for (const auto& host : hosts_) kill_agent(*host);
 }
@@ -107,14 +107,14 @@ Config Simulator::config(const Host& host) const {
   Config made;
   made.self = host.id;
   made.name = host.name;
-  // Files are not changed with the cluster: they name the first machines. Each names its own.
+  // Configuration files are never updated. Each lists the initial machines and its own.
   for (const auto& other : hosts_) {
     if (other->id.value > options_.hosts && other->id != host.id) continue;
     made.hosts.push_back({other->id, other->name, other->name,
                           key(other->id, other->id == host.id ? host.machines : 1),
                           other->id.value <= options_.voters});
     if (options_.fences.contains(other->id)) {
-      made.hosts.back().fence = FenceDevice{"fence_toy", {{"plug", other->name}}};
+      made.hosts.back().fence = FenceDevice{"fence_fake", {{"plug", other->name}}};
     }
   }
   made.networks = {{"lan", "10.0.0.0/8", "br0", "", {}}};
@@ -124,14 +124,14 @@ Config Simulator::config(const Host& host) const {
   return made;
 }
 
-// Forty characters, as keys have.
+// Returns a fake key with the real length of 40 characters.
 std::string Simulator::key(HostId host, unsigned machine) {
   std::string text = "host-" + std::to_string(host.value) + "-machine-" + std::to_string(machine);
   text.resize(40, 'x');
   return text;
 }
 
-std::vector<unsigned> Simulator::vms_of(const election::Members& members) const {
+std::vector<unsigned> Simulator::machines_of(const election::Members& members) const {
   std::vector<unsigned> known;
   for (const auto& host : hosts_) {
     unsigned machine = members.is_member(host->id) ? host->machines : 0;
@@ -148,33 +148,33 @@ void Simulator::step() {
   const Duration began = options_.measure_cpu ? cpu_now() : Duration{};
   timeline_.step();
   if (options_.measure_cpu) hosts_[host]->traffic.cpu += cpu_now() - began;
-  look(*hosts_[host]);
+  check(*hosts_[host]);
 }
 
-void Simulator::look(Host& host) {
-  tell(host);
+void Simulator::check(Host& host) {
+  forward_events(host);
   if (has(options_.mutations, election::Mutation::rule_16))
     let_run_on(*host.guard, *host.hypervisor);
   if (!options_.arrivals_wait) let_arrivals_run(*host.hypervisor);
-  ClusterChecker::Sight sight;
-  sight.host = host.index;
-  sight.hypervisor = host.hypervisor.get();
+  ClusterChecker::HostSnapshot snapshot;
+  snapshot.host = host.index;
+  snapshot.hypervisor = host.hypervisor.get();
   if (host.agent) {
     const election::Node& node = host.agent->node();
-    sight.leader_lease_until = node.leader_lease_until();
-    sight.cluster = &node.record().cluster;
+    snapshot.leader_lease_until = node.leader_lease_until();
+    snapshot.cluster = &node.record().cluster;
     const Time clock = host.machine.clock.read(now());
     promises_.host_lease(now(), host.index, now() + (node.deadline() - clock));
     if (node.ready(clock)) promises_.acts(host.index, node.committed());
     if (node.ready(clock) && host.agent->leader() != nullptr) check_reasons(*host.agent->leader());
   }
-  checker_.after(now(), sight);
+  checker_.after(now(), snapshot);
   const bool changed =
       std::exchange(host.changes, host.hypervisor->changes()) != host.hypervisor->changes();
-  if (changed) promises_.look(now(), host.index, *host.hypervisor);
+  if (changed) promises_.check(now(), host.index, *host.hypervisor);
   if (!host.machine.frozen && (changed || now() - host.written >= write_every)) {
     host.written = now();
-    data_.look(host.index, *host.hypervisor);
+    data_.check(host.index, *host.hypervisor);
   }
 }
 
@@ -201,14 +201,14 @@ bool Simulator::is_recorded(const InstanceName& name, HostId host) const {
   return record != records.end() && record->second.host == host && !record->second.abandoned;
 }
 
-void Simulator::tell(Host& host) {
-  const bool heard = options_.on_event || options_.trace;
-  if (!heard || !host.agent || host.agent->events().last() == host.told) return;
-  for (const Event& event : host.agent->events().own(host.told)) {
+void Simulator::forward_events(Host& host) {
+  const bool has_listener = options_.on_event || options_.trace;
+  if (!has_listener || !host.agent || host.agent->events().last() == host.forwarded) return;
+  for (const Event& event : host.agent->events().own(host.forwarded)) {
     trace(host.name + ": " + event.message);
     if (options_.on_event) options_.on_event(now(), event);
   }
-  host.told = host.agent->events().last();
+  host.forwarded = host.agent->events().last();
 }
 
 void Simulator::run_for(Duration length) {
@@ -221,7 +221,7 @@ bool Simulator::run_until(const std::function<bool()>& condition, Duration limit
   const Time end = now() + limit;
   while (!condition()) {
     if (now() >= end) return false;
-    run_for(std::min(look_every, end - now()));
+    run_for(std::min(poll_interval, end - now()));
   }
   return true;
 }
@@ -232,7 +232,8 @@ bool Simulator::send(Host& from, HostId to, const PeerMessage& message) {
   if (to.value == 0 || to.value > hosts_.size()) return false;
   ++from.traffic.sent;
   if (options_.on_message) options_.on_message(from.id, to, message);
-  // History is for people: no luck is spent on it, or every story would change with a word in it.
+  // Event replication uses no random numbers, so that a change of events does not change the
+  // schedule.
   if (std::holds_alternative<ReplicatedEvents>(message)) {
     if (!cut_.contains({from.id, to})) deliver(from.id, to, message, options_.network.max);
     return true;
@@ -265,17 +266,19 @@ void Simulator::deliver(HostId from, HostId to, const PeerMessage& message, Dura
                [this, &receiver, from, machine = host_of(from).machines,
                 message = std::make_shared<PeerMessage>(message)] {
                  if (!receiver.agent) return;
-                 // Who sends is who has the key.
-                 if (from != receiver.id && receiver.let_in[from.value - 1] != machine) return;
+                 // The receiver accepts only the machine whose key it lists.
+                 if (from != receiver.id && receiver.accepted_machines[from.value - 1] != machine)
+                   return;
                  const auto process = receiver.process;
                  const auto receive = [this, &receiver, from, message] {
                    ++receiver.traffic.received;
-                   const auto* said = std::get_if<election::Message>(message.get());
-                   // What another cluster's leader says is nothing to it. (rule 22)
-                   if (said != nullptr && std::holds_alternative<election::Heartbeat>(said->body) &&
-                       said->cluster == receiver.agent->node().record().cluster) {
-                     promises_.heard(receiver.index,
-                                     std::get<election::Heartbeat>(said->body).term);
+                   const auto* parsed = std::get_if<election::Message>(message.get());
+                   // Heartbeats of another cluster do not count. (rule 22)
+                   if (parsed != nullptr &&
+                       std::holds_alternative<election::Heartbeat>(parsed->body) &&
+                       parsed->cluster == receiver.agent->node().record().cluster) {
+                     promises_.saw_heartbeat(receiver.index,
+                                             std::get<election::Heartbeat>(parsed->body).term);
                    }
                    receiver.agent->received(from, std::move(*message));
                  };
@@ -306,17 +309,17 @@ Simulator::Reply Simulator::request(HostId at, const std::string& method, const 
         std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(body)).instance()};
     data_.excuse(name);
     checker_.may_be_replaced(name);
-    promises_.undeclared({name});  // Its last disk is not the one that it goes on with.
+    promises_.undeclared({name});  // The instance will continue on another disk.
     promises_.declared({name});
   }
   if (target == "/v1/confirm-lost") {
-    if (const auto said = api::from_json<api::ConfirmRequest>(body);
-        const auto* request = std::get_if<api::ConfirmRequest>(&said))
+    if (const auto parsed = api::from_json<api::ConfirmRequest>(body);
+        const auto* request = std::get_if<api::ConfirmRequest>(&parsed))
       note_confirmed(test::texts(request->hosts()));
   }
   if (target == "/v1/cluster/recover") {
-    if (const auto said = api::from_json<api::RecoverRequest>(body);
-        const auto* request = std::get_if<api::RecoverRequest>(&said))
+    if (const auto parsed = api::from_json<api::RecoverRequest>(body);
+        const auto* request = std::get_if<api::RecoverRequest>(&parsed))
       note_confirmed(test::texts(request->lost()));
   }
   timeline_.at(now(), host.index, [&host, reply, request = api::ApiRequest{method, target, body}] {
@@ -328,7 +331,7 @@ Simulator::Reply Simulator::request(HostId at, const std::string& method, const 
   return reply;
 }
 
-// Whether it is stored or not: it may be.
+// Counts the hosts as confirmed even without a reply, because the request may have been stored.
 void Simulator::note_confirmed(const std::vector<std::string>& names) {
   for (const std::string& name : names) {
     for (const auto& host : hosts_) {
@@ -337,7 +340,8 @@ void Simulator::note_confirmed(const std::vector<std::string>& names) {
   }
 }
 
-// Disks of what is not declared any more may go; what is declared again starts anew.
+// Updates the checkers: disks of undeclared instances may be removed, and redeclared ones start
+// empty.
 void Simulator::declare(const std::string& resource, const std::set<InstanceName>& instances) {
   std::set<InstanceName> gone = std::exchange(declared_[resource], instances);
   for (const InstanceName& name : instances) gone.erase(name);
@@ -356,7 +360,7 @@ Simulator::Reply Simulator::scale(HostId at, const std::string& resource,
     std::erase_if(names, [&](const InstanceName& name) { return name.value.starts_with(prefix); });
     for (int i = 1; i <= number; ++i) names.insert({prefix + std::to_string(i)});
   }
-  for (const InstanceName& name : names) {  // What went before starts once more.
+  for (const InstanceName& name : names) {  // A returning instance starts once more.
     if (!declared_[resource].contains(name)) checker_.may_be_replaced(name);
   }
   declare(resource, names);
@@ -385,7 +389,7 @@ std::optional<HostId> Simulator::leader() const {
 std::string Simulator::open_plan() const {
   const auto leads = leader();
   const Leader* leader = leads ? agent(*leads)->leader() : nullptr;
-  if (leader == nullptr) return "nobody leads";
+  if (leader == nullptr) return "no leader";
   const Plan open = plan(leader->cluster());
   std::string text;
   for (const Action& action : open.actions) {
@@ -400,21 +404,21 @@ std::string Simulator::open_plan() const {
 std::string Simulator::difference(const std::set<InstanceName>& running,
                                   const std::set<InstanceName>& stopped) const {
   std::map<InstanceName, std::vector<HostIndex>> copies, disks;
-  std::set<InstanceName> shared;  // Those that have no disk on a host.
+  std::set<InstanceName> shared;  // The instances with shared disks.
   std::string text;
   for (const auto& host : hosts_) {
     if (!host->up) continue;
-    for (const auto& [name, domain] : host->hypervisor->vms()) {
+    for (const auto& [name, vm] : host->hypervisor->vms()) {
       copies[name].push_back(host->index);
-      if (domain.disk == 0) shared.insert(name);
-      if (!domain.runs) text += name.value + " is paused on " + host->name + "; ";
+      if (vm.disk == 0) shared.insert(name);
+      if (!vm.runs) text += name.value + " is paused on " + host->name + "; ";
     }
     for (const auto& [name, number] : host->hypervisor->overlays()) {
       disks[name].push_back(host->index);
     }
   }
   const auto differs = [&](const InstanceName& name, const char* what) {
-    text += name.value + ": " + std::to_string(copies[name].size()) + " domains, " +
+    text += name.value + ": " + std::to_string(copies[name].size()) + " VMs, " +
             std::to_string(disks[name].size()) + " disks, " + what + "; ";
   };
   for (const InstanceName& name : running) {

@@ -1,8 +1,6 @@
-// A whole simulated cluster: on every host the agent that agentd runs (leader, worker, monitor,
-// plan, election and their wiring), in virtual time, on one thread. Simulated are only what the
-// agent stands on: network, clocks, disks, and resources/providers/fake as hypervisor and guests.
-//
-// Everything follows from the options and the calls made; nothing reads a clock or a random device.
+// A whole simulated cluster. Every host runs the production Agent, in virtual time and on one
+// thread. Only the network, clocks, disks, hypervisors and guests are fakes. A run is
+// deterministic.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -38,10 +36,10 @@ inline std::string node_name(HostId host) { return "node" + std::to_string(host.
 struct ClusterOptions {
   std::uint64_t seed = 1;
   unsigned hosts = 3;
-  unsigned voters = 3;  // The first ones.
-  unsigned spare = 0;   // Further machines, switched off, that the cluster does not know.
-  // Of guard and agent one is always there: where the other one is killed, hangs or ends by itself,
-  // it is started again first. Nothing is promised where both are gone. (docs/safety.md)
+  unsigned voters = 3;  // The first hosts are the voters.
+  unsigned spare = 0;   // Extra machines that are powered off and not members.
+  // Keeps either the guard or the agent alive on every host, by restarting one before the other
+  // fails. S2 is not guaranteed if both are gone.
   bool guard_or_agent = false;
   election::Timing timing = election::default_timing();
   Latency network{std::chrono::microseconds(100), std::chrono::microseconds(500)};
@@ -49,26 +47,27 @@ struct ClusterOptions {
   Latency hypervisor_call{std::chrono::microseconds(500), std::chrono::milliseconds(5)};
   double loss = 0;
   double duplication = 0;  // Share of messages that arrive again, up to straggle_max later.
-  double straggling = 0;   // Share that takes up to straggle_max.
+  double straggling = 0;   // Share of messages that take up to straggle_max.
   Duration straggle_max = std::chrono::seconds(3);
-  bool skewed_clocks = true;  // Rates at both ends of what `drift` allows.
+  bool skewed_clocks = true;  // Clock rates are at the extremes of the allowed drift.
   FakeConfig hypervisor{};
-  // Hosts whose power can be cut by a fence program, and of those the ones where it fails.
+  // The hosts with a fence device, and those whose device fails.
   std::set<HostId> fences{}, fences_failing{};
-  Latency guard{std::chrono::microseconds(10), {}};  // How late it looks; max 0: guard_delay.
+  // The guard's latency. A max of 0 means guard_delay.
+  Latency guard{std::chrono::microseconds(10), {}};
   election::Mutations mutations{};
   guard::Mutations guard_mutations{};
-  bool trace = false;  // Faults and events of the cluster, to stderr.
-  // What the agents tell, as it is told.
+  bool trace = false;  // Print faults and events to stderr.
+  // Called for every event that an agent emits.
   std::function<void(Time now, const Event& event)> on_event{};
-  // Every message when it is sent.
+  // Called for every message when it is sent.
   std::function<void(HostId from, HostId to, const PeerMessage& message)> on_message{};
-  // How much longer than others such a message takes to another host.
+  // Returns an extra delay for a message between two hosts.
   std::function<Duration(const PeerMessage& message)> takes_longer{};
-  bool measure_cpu = false;  // Of every agent.
+  bool measure_cpu = false;  // Measure each agent's CPU time.
   double mass_failure_share = 0.5;
-  bool migrates = false;      // VMs can move between its hosts while they run.
-  bool arrivals_wait = true;  // No: rule 24 is switched off, and what arrives runs at once.
+  bool migrates = false;      // Enables live migration.
+  bool arrivals_wait = true;  // False disables rule 24, so migrated VMs resume at once.
 };
 
 class Simulator {
@@ -82,37 +81,37 @@ class Simulator {
   [[nodiscard]] Time now() const { return timeline_.now(); }
   [[nodiscard]] std::uint64_t events() const { return timeline_.events(); }
   void run_for(Duration length);
-  // Looked at every 100 ms. False: it did not become true in time.
+  // Checks the condition every 100 ms. Returns false on timeout.
   bool run_until(const std::function<bool()>& condition, Duration limit);
-  // Orders a fault for later.
+  // Schedules a fault.
   void plan_fault(const PlannedFault& fault);
 
-  // ---- What befalls it. Host 0 is whoever leads then; nothing happens where nobody does.
+  // ---- Faults. Host 0 means the current leader; without a leader the fault does nothing.
   void befall(const Fault& fault);
-  void scrap(HostId host, bool is = true) { host_of(host).scrapped = is; }  // Nobody boots it.
-  void heal();  // Everything that was cut, stopped, frozen or switched off; loss ends.
+  void scrap(HostId host, bool is = true) { host_of(host).scrapped = is; }  // Prevents boots.
+  void heal();  // Repairs all faults, boots all hosts and ends message loss.
 
-  // ---- Requests, as agentctl makes them. The answer is there when its time has come.
+  // ---- Requests, as agentctl makes them. The Reply is filled in as virtual time advances.
   using Reply = std::shared_ptr<std::optional<api::ApiResponse>>;
   Reply request(HostId at, const std::string& method, const std::string& target,
                 const std::string& body = {});
-  // Of a manifest's text, with the built-in types. None: it has mistakes, which are kept.
+  // Applies a manifest with the built-in types. Errors in it become failures of the checker.
   Reply apply(HostId at, const std::string& manifest, const std::string& to = "/v1/apply");
-  // As agentctl scale: what is beyond the numbers may lose its disk.
+  // Like agentctl scale. Surplus instances may lose their disks.
   Reply scale(HostId at, const std::string& resource, const api::ScaleRequest& wanted);
 
-  // ---- Looking, from outside
-  [[nodiscard]] std::optional<HostId> leader() const;                // Who may act.
-  [[nodiscard]] std::size_t hosts() const { return hosts_.size(); }  // The spare ones, too.
-  // What an administrator reads at the machine that has this id now.
+  // ---- Inspection
+  [[nodiscard]] std::optional<HostId> leader() const;                // The ready leader.
+  [[nodiscard]] std::size_t hosts() const { return hosts_.size(); }  // Includes the spares.
+  // Returns the public key of the machine that currently has this ID.
   [[nodiscard]] std::string key(HostId host) const { return key(host, host_of(host).machines); }
   [[nodiscard]] bool is_up(HostId host) const { return host_of(host).up; }
   [[nodiscard]] const FakeProvider& hypervisor(HostId host) const {
     return *host_of(host).hypervisor;
   }
-  // For what befalls its guests.
+  // For injecting faults into guests.
   [[nodiscard]] FakeProvider& provider(HostId host) { return *host_of(host).hypervisor; }
-  // For what an agent that has gone wrong tells it.
+  // For simulating a faulty agent's calls.
   [[nodiscard]] SimulatedGuard& guard(HostId host) { return *host_of(host).guard; }
   [[nodiscard]] const Agent* agent(HostId host) const { return host_of(host).agent.get(); }
   [[nodiscard]] Agent* agent(HostId host) { return host_of(host).agent.get(); }
@@ -120,16 +119,16 @@ class Simulator {
   [[nodiscard]] Promises& promises() { return promises_; }
   [[nodiscard]] DataChecker& data() { return data_; }
   struct Traffic {
-    std::uint64_t sent = 0, received = 0;  // Messages of its agent, those to itself too.
-    Duration cpu{};                        // Really used, where it is measured.
+    std::uint64_t sent = 0, received = 0;  // Includes messages to itself.
+    Duration cpu{};                        // Real CPU time, with measure_cpu.
   };
   [[nodiscard]] Traffic traffic(HostId host) const { return host_of(host).traffic; }
-  // What differs between what is wanted and what hypervisors really have; empty: nothing.
-  // `running`: each exactly once and on one disk; `stopped`: no domain (an older disk may be left
-  // on a host that came back, until the instance serves again); nothing else at all.
+  // Describes how the hypervisors differ from the desired state, or returns an empty string. Each
+  // of `running` must have exactly one VM and one disk. Each of `stopped` must have no VM, but may
+  // have old disks. Nothing else may exist.
   [[nodiscard]] std::string difference(const std::set<InstanceName>& running,
                                        const std::set<InstanceName>& stopped) const;
-  // What the leader still wants to do or waits for; empty: its plan is.
+  // Describes the leader's pending actions and blocked instances, or returns an empty string.
   [[nodiscard]] std::string open_plan() const;
 
   Random random;
@@ -161,19 +160,19 @@ class Simulator {
     std::string name;
     bool up = false, scrapped = false;
     unsigned boots = 0, thaws = 0;
-    unsigned machines = 1;         // That this id has had.
-    std::vector<unsigned> let_in;  // Which machine of every host its agent listens to; 0: none.
+    unsigned machines = 1;                    // How many machines have had this ID.
+    std::vector<unsigned> accepted_machines;  // By host: the machine that this agent accepts, or 0.
     std::string boot;
     Machine machine;
     Disk disk;
-    std::vector<Event> history;  // Of its events, as its agents gave them to the disk.
+    std::vector<Event> history;  // The events stored on its disk.
     Traffic traffic{};
-    std::uint64_t told = 0;     // Of its agent's events.
-    std::uint64_t changes = 0;  // Of its hypervisor, when it was looked at.
-    Time written{};             // When its applications last wrote.
+    std::uint64_t forwarded = 0;  // The last event that was forwarded.
+    std::uint64_t changes = 0;    // The hypervisor's change counter at the last check.
+    Time written{};               // When its applications last wrote.
     std::unique_ptr<FakeProvider> hypervisor;
     std::unique_ptr<SimulatedGuard> guard;
-    // One run of its agent:
+    // The current run of the agent.
     std::shared_ptr<Process> process;
     std::unique_ptr<HostExecutor> executor;
     std::unique_ptr<SimulatedStore> store;
@@ -185,7 +184,7 @@ class Simulator {
   Host& host_of(HostId id) { return *hosts_[id.value - 1]; }
   [[nodiscard]] const Host& host_of(HostId id) const { return *hosts_[id.value - 1]; }
   void step();
-  void look(Host& host);
+  void check(Host& host);
   void check_reasons(const Leader& leader);
   [[nodiscard]] bool is_recorded(const InstanceName& name, HostId host) const;
   bool send(Host& from, HostId to, const PeerMessage& message);
@@ -207,8 +206,8 @@ class Simulator {
   void end_agent_soon(Host& host);
   void keep_one(Host& host);
   static std::string key(HostId host, unsigned machine);
-  [[nodiscard]] std::vector<unsigned> vms_of(const election::Members& members) const;
-  void tell(Host& host);
+  [[nodiscard]] std::vector<unsigned> machines_of(const election::Members& members) const;
+  void forward_events(Host& host);
 
   ClusterOptions options_;
   Timeline timeline_;
@@ -220,11 +219,11 @@ class Simulator {
   MassFailureWatch mass_failure_watch_;
   DataChecker data_;
   Time reasons_checked_{};
-  std::map<ResourceName, int> without_reason_;  // In so many checks in a row.
+  std::map<ResourceName, int> without_reason_;  // Consecutive checks without a reason.
   void note_confirmed(const std::vector<std::string>& names);
   void declare(const std::string& resource, const std::set<InstanceName>& instances);
 
-  std::map<std::string, std::set<InstanceName>> declared_;  // By resource, as clients asked last.
+  std::map<std::string, std::set<InstanceName>> declared_;  // By resource, as last requested.
   std::map<std::string, std::set<InstanceName>> ever_declared_;
   std::set<InstanceName> silenced_;
   std::uint64_t ids_ = 0;

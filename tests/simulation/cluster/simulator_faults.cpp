@@ -1,4 +1,4 @@
-// What befalls the hosts of a simulated cluster.
+// Fault injection for the simulated cluster.
 #include <cstdio>
 #include <utility>
 
@@ -28,13 +28,13 @@ void Simulator::power_cut(Host& host) {
   kill_agent(host);
   if (!std::exchange(host.up, false)) return;
   thaw_host(host);
-  host.machine.clock.booted = Time{-1};  // What this boot had under way does not end any more.
+  host.machine.clock.booted = Time{-1};  // Cancels this boot's pending calls.
   host.guard->kill();
   host.hypervisor->lose_power();
-  look(host);
+  check(host);
 }
 
-// As a management controller does it: whatever state the host is in.
+// Cuts the power like a management controller, whatever state the host is in.
 FenceResult Simulator::fence(const FenceDevice& device) {
   for (const auto& host : hosts_) {
     if (host->name != device.options.at("plug")) continue;
@@ -59,7 +59,7 @@ void Simulator::lose_disks(Host& host) {
 }
 
 void Simulator::AgentEnvironment::set_members(const election::Members& members) {
-  host_.let_in = simulator_.vms_of(members);
+  host_.accepted_machines = simulator_.machines_of(members);
 }
 
 void Simulator::AgentEnvironment::keep(std::vector<Event> events) {
@@ -78,12 +78,12 @@ void Simulator::end_agent_soon(Host& host) {
 
 void Simulator::start_agent(Host& host) {
   if (host.agent || !host.up || host.machine.frozen || host.machine.disk_full) return;
-  host.told = 0;
+  host.forwarded = 0;
   host.process = std::make_shared<Process>();
   host.executor = std::make_unique<HostExecutor>(timeline_, host.index, host.machine,
                                                  options_.hypervisor_call, random, host.process);
   SimulatedStore::Hooks hooks;
-  hooks.look = [this, &host](const Batch& batch) {
+  hooks.on_write = [this, &host](const Batch& batch) {
     for (const Command& command : batch.received) promises_.takes(host.index, command.id);
   };
   hooks.failed = [this, &host] { end_agent_soon(host); };
@@ -99,10 +99,10 @@ void Simulator::start_agent(Host& host) {
   host.agent =
       std::make_unique<Agent>(config(host), host.boot, std::move(dependencies), options_.mutations);
   host.agent->start();
-  look(host);
+  check(host);
 }
 
-// Before the host's agent is gone. (ClusterOptions::guard_or_agent)
+// Restarts a dead guard before the agent fails. See ClusterOptions::guard_or_agent.
 void Simulator::keep_one(Host& host) {
   const bool may = options_.guard_or_agent && host.up && !host.machine.frozen;
   if (may && !host.guard->alive(Time{})) host.guard->start();
@@ -119,10 +119,10 @@ void Simulator::kill_agent(Host& host) {
   host.store->cut_short();
   host.store.reset();
   host.executor.reset();
-  look(host);
+  check(host);
 }
 
-// A killed process' connections are closed by its host; of a host without power nothing comes.
+// The kernel closes a killed process's connections, so its peers notice. A power cut is silent.
 void Simulator::break_connections(HostId with) {
   for (const auto& host : hosts_) {
     if (host->id == with || !host->agent || cut_.contains({with, host->id})) continue;
@@ -143,7 +143,7 @@ void Simulator::thaw(Host& host) {
 
 void Simulator::freeze_host(Host& host) {
   if (!host.up || std::exchange(host.machine.frozen, true)) return;
-  checker_.fault_ends_all(host.index);  // Others may replace what stands still.
+  checker_.fault_ends_all(host.index);  // The frozen VMs may be replaced.
   host.machine.frozen_since = now();
   checker_.frozen(host.index);
   freeze(host);
@@ -169,7 +169,7 @@ void Simulator::plan_fault(const PlannedFault& fault) {
 
 namespace {
 
-// The host that a fault names, to be replaced where it is whoever leads.
+// Returns the fault's host field, or null if it has none.
 HostId* host_in(Fault& fault) {
   return std::visit(
       [](auto& it) -> HostId* {
@@ -278,8 +278,9 @@ void Simulator::befall(const Fault& ordered) {
     }
     void operator()(const fault::FailMigrations& it) const {
       cluster.host_of(it.host).hypervisor->fail_next(
-          it.unheard ? "hand_over" : "migrate",
-          {FailureKind::other, it.unheard ? "the connection was lost" : "unsupported device"},
+          it.unacknowledged ? "hand_over" : "migrate",
+          {FailureKind::other,
+           it.unacknowledged ? "the connection was lost" : "unsupported device"},
           it.times);
     }
     void operator()(const fault::FillDisk& it) const { fill(it.host, true); }
@@ -299,7 +300,7 @@ void Simulator::befall(const Fault& ordered) {
         if (!host->hypervisor->vms().contains(it.instance)) continue;
         cluster.checker_.fault_ends(host->index, it.instance);
         host->hypervisor->crash(it.instance);
-        cluster.look(*host);
+        cluster.check(*host);
       }
     }
     void operator()(const fault::RebootGuest& it) const {
@@ -312,7 +313,7 @@ void Simulator::befall(const Fault& ordered) {
     }
   };
   std::visit(Happen{*this}, fault);
-  if (const HostId* const named = host_in(fault)) look(host_of(*named));
+  if (const HostId* const named = host_in(fault)) check(host_of(*named));
 }
 
 void Simulator::heal() {

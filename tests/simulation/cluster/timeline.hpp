@@ -1,5 +1,5 @@
-// True time of a simulated cluster: what happens next, and to which host. Nothing waits; of two
-// things at the same instant the one that was ordered first comes first.
+// The event queue of a simulated cluster, in true time. Simultaneous events run in scheduling
+// order.
 #pragma once
 #include <algorithm>
 #include <cstdint>
@@ -32,13 +32,13 @@ class Timeline {
     std::push_heap(heap_.begin(), heap_.end(), later);
   }
 
-  // Whom the next event is about; none: nothing happens until `until`.
+  // Returns the host of the next event, or nothing if there is no event by `until`.
   [[nodiscard]] std::optional<HostIndex> next(Time until) const {
     if (heap_.empty() || heap_.front().at > until) return std::nullopt;
     return heap_.front().host;
   }
 
-  // Lets it happen. Only where next() has named somebody.
+  // Runs the next event, which must exist.
   void step() {
     std::pop_heap(heap_.begin(), heap_.end(), later);
     const Event event = heap_.back();
@@ -65,9 +65,9 @@ class Timeline {
 
   Time now_{};
   std::uint64_t order_ = 0, events_ = 0;
-  std::vector<Event> heap_;                     // Small: they are moved about a lot.
-  std::vector<std::function<void()>> planned_;  // What happens, by slot.
-  std::vector<std::size_t> free_;               // Slots.
+  std::vector<Event> heap_;                     // Entries are small, because the heap moves them.
+  std::vector<std::function<void()>> planned_;  // The callbacks, by slot.
+  std::vector<std::size_t> free_;               // The free slots.
 };
 
 }  // namespace cierzo::simulation

@@ -12,7 +12,7 @@ class Ways::End : public MigrationTunnel {
   void open(HostId to, const InstanceName& who,
             std::function<void(Outcome, MigrationSockets)> opened) override {
     if (!ways_.connected_(host_, to) || !ways_.admitted_.contains({to, host_, who})) {
-      return opened({FailureKind::unreachable, "the other host lets nothing in"}, {});
+      return opened({FailureKind::unreachable, "the target host refuses the tunnel"}, {});
     }
     const std::string name = "way " + std::to_string(++ways_.made_);
     ways_.open_[name] = {host_, to, who};

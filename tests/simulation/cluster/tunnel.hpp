@@ -1,6 +1,5 @@
-// The ways between the hypervisors of simulated hosts, for VMs that move while they run: the other
-// implementation of agent/worker/migration_tunnel.hpp. No bytes are carried; a way is there or
-// broken.
+// Fake migration tunnels (agent/worker/migration_tunnel.hpp) between simulated hosts. They carry no
+// data, and are either open or broken.
 #pragma once
 #include <functional>
 #include <map>
@@ -15,17 +14,17 @@
 
 namespace cierzo::simulation {
 
-// All ways of a cluster.
+// All tunnels of a cluster.
 class Ways {
  public:
-  // Do two hosts hear one another, and do the agents of both live?
+  // `connected` returns true if both agents run and can reach each other.
   explicit Ways(std::function<bool(HostId, HostId)> connected) : connected_(std::move(connected)) {}
 
-  // Where it leads; none: it is broken, for good.
+  // Returns the tunnel's target, or nothing if the tunnel is broken, which is final.
   [[nodiscard]] std::optional<HostId> reach(const std::string& way);
-  // The agent of that host has ended: what went by it is broken.
+  // Breaks the tunnels of a host whose agent has exited.
   void lose(HostId host);
-  // Of one run of an agent.
+  // Returns the endpoint for one run of an agent.
   [[nodiscard]] std::unique_ptr<MigrationTunnel> tunnel(HostId of);
 
  private:
@@ -36,7 +35,7 @@ class Ways {
   };
   const std::function<bool(HostId, HostId)> connected_;
   std::map<std::string, Way> open_;
-  std::set<std::tuple<HostId, HostId, InstanceName>> admitted_;  // To, from, who.
+  std::set<std::tuple<HostId, HostId, InstanceName>> admitted_;  // Target, source, instance.
   unsigned made_ = 0;
 };
 

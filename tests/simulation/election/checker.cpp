@@ -34,22 +34,23 @@ void Checker::reads(Time at, HostId leader, const election::Catalog& committed) 
 
 void Checker::changed_members(Stamp version) { members_ = std::max(members_, version); }
 
-void Checker::goes_by(Time at, HostId leader, Stamp version) {
+void Checker::uses_members(Time at, HostId leader, Stamp version) {
   if (version < members_)
     fail(at, "S3: host " + std::to_string(leader.value) +
-                 " leads by members that an acknowledged change has replaced");
+                 " leads with a membership that an acknowledged change has replaced");
 }
 
-void Checker::heard(HostId host, Term term) {
-  Term& newest = heard_[host];
+void Checker::seen_term(HostId host, Term term) {
+  Term& newest = seen_terms_[host];
   newest = std::max(newest, term);
 }
 
 void Checker::obeyed(Time at, HostId host, const election::CommandHeader& header,
                      const Target& truth) {
-  const std::string who = "S4: host " + std::to_string(host.value) + " obeyed " +
+  const std::string who = "S4: host " + std::to_string(host.value) + " executed command " +
                           text(header.term) + " number " + std::to_string(header.number);
-  if (header.term < heard_[host]) fail(at, who + " after hearing " + text(heard_[host]));
+  if (header.term < seen_terms_[host])
+    fail(at, who + " after a heartbeat of " + text(seen_terms_[host]));
   if (!obeyed_[host].insert(header.stamp()).second) fail(at, who + " twice");
   if (header.boot != truth.boot) fail(at, who + ", meant for boot " + header.boot);
   if (header.state_id != truth.state_id) fail(at, who + ", meant for state " + header.state_id);

@@ -1,6 +1,5 @@
-// What must hold in the simulated world, seen from outside the code under test and in true time.
-//
-// The names are LEADERSHIP.md's: S1 authority, S2 instances, S3 acknowledged writes, S4 commands.
+// Checks the guarantees of LEADERSHIP.md from outside the code under test, in true time: S1 (one
+// leader), S2 (one VM per instance), S3 (acknowledged writes) and S4 (commands).
 #pragma once
 #include <map>
 #include <set>
@@ -17,17 +16,17 @@ class Checker {
   void fail(Time at, const std::string& what);
   const std::vector<std::string>& failures() const { return failures_; }
 
-  // S3. Values are numbers that rise in the order of proposal, so a value below one that was
-  // acknowledged for the same key shows that the acknowledged write is lost.
+  // S3. Values rise in the order of proposal, so reading a value below an acknowledged one shows a
+  // lost write.
   void acknowledged(const std::string& key, std::uint64_t value);
   void reads(Time at, HostId leader, const election::Catalog& committed);
 
-  // S3 of the members: a leader goes by none older than those of an acknowledged change.
+  // S3 for the membership: a leader never uses one that an acknowledged change has replaced.
   void changed_members(Stamp version);
-  void goes_by(Time at, HostId leader, Stamp version);
+  void uses_members(Time at, HostId leader, Stamp version);
 
-  // S4. What each host has seen, whatever happened to its processes since.
-  void heard(HostId host, Term term);
+  // S4. Tracks the highest term that each host has seen, across restarts.
+  void seen_term(HostId host, Term term);
   struct Target {
     std::string boot;
     std::string state_id;
@@ -38,7 +37,7 @@ class Checker {
   std::vector<std::string> failures_;
   std::map<std::string, std::uint64_t> acknowledged_;
   Stamp members_;
-  std::map<HostId, Term> heard_;
+  std::map<HostId, Term> seen_terms_;
   std::map<HostId, std::set<Stamp>> obeyed_;
 };
 

@@ -48,7 +48,7 @@ struct DescribeMessage {
            (m.admits.empty() ? "" : " admits " + m.admits);
   }
   std::string operator()(const Stored& m) const {
-    return "Stored " + text(m.catalog) + (m.whole_wanted ? " wants the whole" : "");
+    return "Stored " + text(m.catalog) + (m.whole_wanted ? " needs the whole catalog" : "");
   }
   std::string operator()(const Release& m) const { return "Release " + text(m.term); }
   std::string operator()(const Fetch& m) const { return "Fetch " + text(m.term); }
@@ -70,11 +70,11 @@ struct DescribeFact {
 
   std::string name(HostId id) const { return members.name(id); }
   std::string operator()(const LeaderChanged& f) const {
-    if (!f.leader) return "knows no leader";
+    if (!f.leader) return "has no leader";
     return "follows " + name(f.leader->owner) + " in " + text(*f.leader);
   }
   std::string operator()(const LeaderLeaseBegan& f) const {
-    return "has authority in " + text(f.term);
+    return "holds the leader lease in " + text(f.term);
   }
   std::string operator()(const LeadershipReady& f) const { return "leads in " + text(f.term); }
   std::string operator()(const LeaderLeaseEnded& f) const {
@@ -88,36 +88,38 @@ struct DescribeFact {
     return "write " + std::to_string(f.write.value) + " has an unknown outcome";
   }
   std::string operator()(const WriteRefused& f) const {
-    const std::string why = f.reason == RefusalReason::not_leader   ? "not the leader: "
-                            : f.reason == RefusalReason::recovering ? "recovering: "
-                            : f.reason == RefusalReason::changing ? "another change is under way: "
-                            : f.reason == RefusalReason::invalid  ? "not allowed: "
-                            : f.reason == RefusalReason::voter_unreachable
-                                ? "the new voter is silent: "
-                            : f.reason == RefusalReason::no_quorum ? "no majority would be left: "
-                                                                   : "too many writes: ";
+    const std::string why =
+        f.reason == RefusalReason::not_leader          ? "not the leader: "
+        : f.reason == RefusalReason::recovering        ? "recovering: "
+        : f.reason == RefusalReason::changing          ? "another change is in progress: "
+        : f.reason == RefusalReason::invalid           ? "not allowed: "
+        : f.reason == RefusalReason::voter_unreachable ? "the new voter is unreachable: "
+        : f.reason == RefusalReason::no_quorum         ? "no quorum would be left: "
+                                                       : "too many writes: ";
     return "write " + std::to_string(f.write.value) + " refused: " + why +
            to_string(f.quorum_status, members);
   }
-  std::string operator()(const HostOnline& f) const { return "hears " + name(f.host); }
-  std::string operator()(const HostUnreachable& f) const { return "suspects " + name(f.host); }
-  std::string operator()(const HostStopped& f) const { return "sees " + name(f.host) + " held"; }
-  std::string operator()(const HostLost& f) const { return "regards " + name(f.host) + " as lost"; }
+  std::string operator()(const HostOnline& f) const { return "sees " + name(f.host) + " online"; }
+  std::string operator()(const HostUnreachable& f) const {
+    return "sees " + name(f.host) + " unreachable";
+  }
+  std::string operator()(const HostStopped& f) const { return "sees " + name(f.host) + " stopped"; }
+  std::string operator()(const HostLost& f) const { return "declares " + name(f.host) + " lost"; }
   std::string operator()(const InventoryDigest&) const { return ""; }
   std::string operator()(const MembersChanged& f) const {
-    std::string line = "goes by the voters";
+    std::string line = "has voters";
     for (const HostId id : f.members.present()) line += " " + std::to_string(id.value);
-    if (f.members.changing()) line += ", before";
+    if (f.members.changing()) line += ", formerly";
     for (const HostId id : f.members.before()) line += " " + std::to_string(id.value);
     return line;
   }
-  std::string operator()(const ClusterFounded&) const { return "starts the cluster"; }
-  std::string operator()(const StateJoined&) const { return "got its state"; }
+  std::string operator()(const ClusterFounded&) const { return "founds the cluster"; }
+  std::string operator()(const StateJoined&) const { return "is admitted"; }
   std::string operator()(const ClusterRecovered& f) const {
     return f.here ? "recovers the cluster" : "joins the recovered cluster";
   }
   std::string operator()(const RivalCluster& f) const {
-    return "hears that " + name(f.by) + " has made another cluster";
+    return "learns that " + name(f.by) + " leads a rival cluster";
   }
 };
 

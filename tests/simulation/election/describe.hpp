@@ -1,4 +1,4 @@
-// One short line about a message or a fact, for traces and stories.
+// One-line descriptions of messages and facts, for traces and scenarios.
 #pragma once
 #include <string>
 
@@ -7,7 +7,7 @@
 namespace cierzo::simulation {
 
 std::string describe(const election::Message& message);  // "Coordinator (3,1)"
-// Empty for facts of no interest to a reader of a story.
+// Returns an empty string for facts that scenarios do not show.
 std::string describe(const election::Fact& fact, const election::Members& members);
 
 }  // namespace cierzo::simulation

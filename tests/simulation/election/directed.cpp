@@ -1,4 +1,4 @@
-// Directed schedules about electing and the catalog (rules 4-9, 20, 22), and the list of all.
+// Directed schedules for elections and the catalog (rules 4-9, 20, 22), and the list of all.
 #include "tests/simulation/election/directed.hpp"
 
 #include "tests/simulation/election/directed_cluster.hpp"
@@ -6,7 +6,7 @@
 namespace cierzo::simulation {
 namespace {
 
-// After a restart of all, host 1 is accepted by host 3; then host 2's Coordinator reaches host 3.
+// After all agents restart, host 3 accepts host 1, and then receives host 2's Coordinator.
 Failures two_candidates(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
   for (const HostId id : {n1, n2, n3}) cluster.world.kill_agent(id);
@@ -17,7 +17,7 @@ Failures two_candidates(const Mutations& mutations) {
   return cluster.done();
 }
 
-// A heartbeat of the leader lands at host 2 after it has begun to ask, before it has its majority.
+// Host 2 receives the leader's heartbeat after it has started a round, before it has a quorum.
 Failures heartbeat_lands_in_the_round(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 5);
   cluster.heartbeat_time(n1);
@@ -26,7 +26,7 @@ Failures heartbeat_lands_in_the_round(const Mutations& mutations) {
   cluster.world.run_for(350ms);
   cluster.world.cut(n1, n4);
   cluster.await([&] { return cluster.world.node(n2).role() == Role::candidate; }, 1s,
-                "host 2 asks");
+                "host 2 starts a round");
   cluster.world.heal(n1, n2);
   cluster.world.run_for(1s);
   return cluster.done();
@@ -44,7 +44,8 @@ Failures next_leader_missed_a_write(const Mutations& mutations) {
   return cluster.done();
 }
 
-// Host 2, on whose grant host 1's authority rests, restarts within 5 ms and is asked by host 3.
+// Host 1's lease depends on host 2's grant. Host 2 restarts within 5 ms, and host 3 asks for its
+// vote.
 Failures voter_restarts_within_a_lease(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
   cluster.world.cut_both(n1, n3);
@@ -69,7 +70,7 @@ Failures old_release_arrives(const Mutations& mutations) {
   cluster.await([&] { return cluster.leads(n1); }, 2s, "host 1 leads again");
   cluster.world.start_agent(n2);
   cluster.world.run_for(1s);
-  cluster.world.kill_agent(n2);  // So that it knows of no dead term.
+  cluster.world.kill_agent(n2);  // It forgets the released terms.
   cluster.world.start_agent(n2);
   cluster.world.run_for(1s);
   cluster.world.cut_both(n1, n3);
@@ -79,8 +80,8 @@ Failures old_release_arrives(const Mutations& mutations) {
   return cluster.done();
 }
 
-// The leader's agent restarts and releases; its host falls silent with its VM's deadline in the
-// guard's page.
+// The leader's agent restarts and releases its term. Then its host becomes unreachable while the
+// guard still has the old deadline.
 Failures released_and_silent(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
   cluster.heartbeat_time(n1);
@@ -88,14 +89,14 @@ Failures released_and_silent(const Mutations& mutations) {
   cluster.world.kill_agent(n1);
   cluster.world.run_for(5ms);
   cluster.world.start_agent(n1);
-  cluster.world.isolate(n1);  // The Release is on its way.
+  cluster.world.isolate(n1);  // The Release is already in flight.
   cluster.world.kill_agent(n1);
   cluster.world.run_for(3s);
   return cluster.done();
 }
 
-// Host 1 leads, meets a higher promise and stands again; that fails, and host 2, which had
-// accepted, is let go by its Release while host 1's older authority rests on host 2's grant.
+// Host 1 leads, meets a higher promise, stands again and fails. Its Release frees host 2, although
+// host 1's older lease still depends on host 2's grant.
 Failures candidacy_of_a_leader_fails(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 5);
   const std::string name = cluster.world.node(n1).record().cluster;
@@ -105,7 +106,7 @@ Failures candidacy_of_a_leader_fails(const Mutations& mutations) {
   cluster.world.run_for(1s);
   cluster.heartbeat_time(n1);
   cluster.world.run_for(5ms);
-  cluster.world.meddle = [](HostId from, HostId to, const Message& message) {
+  cluster.world.intercept = [](HostId from, HostId to, const Message& message) {
     const bool lost =
         (from == n1 && to == n3 && is<Coordinator>(message)) || (to == n1 && is<Accept>(message));
     return Fate{lost, {}};
@@ -120,15 +121,15 @@ Failures candidacy_of_a_leader_fails(const Mutations& mutations) {
   return cluster.done();
 }
 
-// Host 2 hears host 1's heartbeats but never its Coordinator: it acknowledges as a host, grants
-// nothing, and stands itself when host 3's grant has ended.
+// Host 2 receives host 1's heartbeats but not its Coordinator, so it acknowledges without granting.
+// It stands when host 3's grant has expired.
 Failures acknowledged_but_not_granted(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
   cluster.world.kill_agent(n1);
   cluster.await([&] { return cluster.leads(n2); }, 2s, "host 2 leads");
   cluster.world.start_agent(n1);
   cluster.world.run_for(1s);
-  cluster.world.meddle = [](HostId from, HostId to, const Message& message) {
+  cluster.world.intercept = [](HostId from, HostId to, const Message& message) {
     return Fate{from == n1 && to == n2 && (is<Coordinator>(message) || is<Store>(message)), {}};
   };
   cluster.world.kill_agent(n2);
@@ -140,12 +141,11 @@ Failures acknowledged_but_not_granted(const Mutations& mutations) {
   return cluster.done();
 }
 
-// Host 3 accepts host 2's Coordinator with what it has, then a Store of the older leader arrives,
-// which still has authority, and counts host 3; host 2 is elected without that write. Times are
-// from a heartbeat of host 1: host 2's grant ends at 450 ms and it asks again at 550, host 4's ends
-// at 500 and is renewed at 590 by a late heartbeat, host 3's ends at 600 and host 2's question
-// reaches it at 605; host 2's Coordinator reaches host 4 only after that grant too has ended, at
-// 1090.
+// Host 3 accepts host 2's Coordinator. Then it receives a Store from the old leader, whose lease is
+// still valid, and host 2 is elected without that write. Times are from a heartbeat of host 1. Host
+// 2's grant expires at 450 ms, and it asks again at 550. Host 4's expires at 500, and a late
+// heartbeat renews it at 590. Host 3's expires at 600, and host 2's Election reaches it at 605.
+// Host 2's Coordinator reaches host 4 after that renewed grant has expired, at 1090.
 Failures store_below_the_promise(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 5);
   SimulatedNetwork& world = cluster.world;
@@ -159,7 +159,7 @@ Failures store_below_the_promise(const Mutations& mutations) {
     }
     return Fate{};
   };
-  world.meddle = [&](HostId from, HostId to, const Message& message) -> Fate {
+  world.intercept = [&](HostId from, HostId to, const Message& message) -> Fate {
     const Duration at = world.now() - zero;
     if (from == n1 && is<Heartbeat>(message)) return heartbeat_fate(to, at);
     if (to == n2 && is<election::Election>(message)) return Fate{true, {}};
@@ -214,22 +214,22 @@ const std::vector<Directed>& directed_schedules() {
   using M = Mutation;
   static const std::vector<Directed> all = {
       {M::rule_4, "two candidates after a restart of all", two_candidates},
-      {M::rule_4_own, "a heartbeat lands while its receiver asks", heartbeat_lands_in_the_round},
+      {M::rule_4_own, "a heartbeat arrives during a round", heartbeat_lands_in_the_round},
       {M::rule_5, "the next leader missed a write", next_leader_missed_a_write},
       {M::rule_7, "a voter restarts within a lease", voter_restarts_within_a_lease},
       {M::rule_8, "an old Release arrives", old_release_arrives},
-      {M::rule_8_deadline, "released, then silent", released_and_silent},
+      {M::rule_8_deadline, "a leader releases its term and is cut off", released_and_silent},
       {M::rule_8_every_term, "a leader's candidacy fails", candidacy_of_a_leader_fails},
       {M::rule_9_granted, "acknowledged but not granted", acknowledged_but_not_granted},
       {M::rule_12, "a heartbeat is late", heartbeat_is_late},
       {M::rule_12_boot, "an echo of another boot", echo_of_another_boot},
-      {M::rule_14, "a host falls silent", host_falls_silent},
-      {M::rule_14_stopped, "a host is held", host_is_held},
-      {M::rule_14_seen_since, "heard after it was confirmed lost",
-       heard_after_it_was_confirmed_lost},
-      {M::rule_15, "a permit of the former leader", host_lease_of_the_former_leader},
-      {M::rule_15_last_led, "promised but never heard", promised_but_not_heard},
-      {M::rule_16, "two copies", two_copies},
+      {M::rule_14, "a host is cut off", host_falls_silent},
+      {M::rule_14_stopped, "a host is stopped cleanly", host_is_stopped},
+      {M::rule_14_seen_since, "a host answers after it was confirmed lost",
+       answers_after_confirmed_lost},
+      {M::rule_15, "a host lease from the former leader", host_lease_of_the_former_leader},
+      {M::rule_15_last_led, "a promised candidate never led", promised_but_never_led},
+      {M::rule_16, "two VMs of one instance", two_copies},
       {M::rule_17, "everything arrives twice", everything_twice},
       {M::rule_17_boot, "a command for another state", command_for_another_state},
       {M::rule_17_epoch, "a command from before the loss", command_from_before_the_loss},

@@ -1,7 +1,5 @@
-// Schedules made by hand: each breaks an invariant when its rule is switched off, and none when it
-// is on.
-//
-// Random schedules miss many of these. LEADERSHIP.md, "How it is shown to hold".
+// Hand-written schedules. Each violates a guarantee if its rule is disabled, and none otherwise.
+// Random schedules rarely hit these cases. See "Verification" in LEADERSHIP.md.
 #pragma once
 #include <functional>
 #include <string>
@@ -12,9 +10,9 @@
 namespace cierzo::simulation {
 
 struct Directed {
-  election::Mutation mutation;  // The rule it is about.
-  std::string story;            // What happens, in a sentence.
-  // The broken invariants; empty: all held.
+  election::Mutation mutation;  // Disables the rule under test.
+  std::string description;
+  // Returns the violations.
   std::function<std::vector<std::string>(const election::Mutations&)> run;
 };
 

@@ -1,4 +1,4 @@
-// A calm cluster to begin a directed schedule with. For the directed_*.cpp files only.
+// A healthy cluster from which directed schedules start. For the directed*.cpp files only.
 #pragma once
 #include "tests/simulation/election/network.hpp"
 
@@ -10,7 +10,8 @@ using Failures = std::vector<std::string>;
 
 inline constexpr HostId n1{1}, n2{2}, n3{3}, n4{4}, n5{5};
 
-inline Options calm(const Mutations& mutations, std::uint32_t voters, std::uint32_t others) {
+inline Options healthy_options(const Mutations& mutations, std::uint32_t voters,
+                               std::uint32_t others) {
   Options options;
   options.mutations = mutations;
   options.timing = default_timing();
@@ -19,12 +20,12 @@ inline Options calm(const Mutations& mutations, std::uint32_t voters, std::uint3
   return options;
 }
 
-// Voters 1.. and then other hosts on a network that takes 0.2 ms; after 3 s host 1 leads.
+// Voters and then non-voters, on a network with 0.2 ms delay. Host 1 leads after 3 s.
 struct DirectedCluster {
   explicit DirectedCluster(const Mutations& mutations, std::uint32_t voters,
                            std::uint32_t others = 0, double duplication = 0)
       : world([&] {
-          Options options = calm(mutations, voters, others);
+          Options options = healthy_options(mutations, voters, others);
           options.duplication = duplication;
           return options;
         }()) {
@@ -35,19 +36,20 @@ struct DirectedCluster {
 
   Failures done() { return world.checker.failures(); }
   void await(const std::function<bool()>& condition, Duration limit, const std::string& what) {
-    if (!world.run_until(condition, limit)) world.checker.fail(world.now(), "setup: not " + what);
+    if (!world.run_until(condition, limit))
+      world.checker.fail(world.now(), "setup: timed out waiting for: " + what);
   }
   bool leads(HostId host) { return world.ready(host); }
-  // Right after the leader has sent its heartbeats: when they were.
+  // Runs until the leader has just sent its heartbeats, and returns that time.
   Time heartbeat_time(HostId leader) {
     bool sent = false;
-    const auto before = world.meddle;
-    world.meddle = [&, leader](HostId from, HostId, const Message& message) {
+    const auto before = world.intercept;
+    world.intercept = [&, leader](HostId from, HostId, const Message& message) {
       if (from == leader && std::holds_alternative<Heartbeat>(message.body)) sent = true;
       return Fate{};
     };
     await([&] { return sent; }, 1s, "a heartbeat");
-    world.meddle = before;
+    world.intercept = before;
     return world.now();
   }
 
@@ -63,11 +65,11 @@ bool is(const Message& message) {
 Failures heartbeat_is_late(const Mutations& mutations);
 Failures echo_of_another_boot(const Mutations& mutations);
 Failures host_falls_silent(const Mutations& mutations);
-Failures host_is_held(const Mutations& mutations);
+Failures host_is_stopped(const Mutations& mutations);
 Failures host_lease_of_the_former_leader(const Mutations& mutations);
-Failures promised_but_not_heard(const Mutations& mutations);
+Failures promised_but_never_led(const Mutations& mutations);
 Failures two_copies(const Mutations& mutations);
-Failures heard_after_it_was_confirmed_lost(const Mutations& mutations);
+Failures answers_after_confirmed_lost(const Mutations& mutations);
 Failures everything_twice(const Mutations& mutations);
 Failures command_for_another_state(const Mutations& mutations);
 Failures command_from_before_the_loss(const Mutations& mutations);

@@ -1,16 +1,16 @@
-// Directed schedules about permits, lost hosts and commands. (rules 12-17)
+// Directed schedules for host leases, lost hosts and commands. (rules 12-17)
 #include <utility>
 
 #include "tests/simulation/election/directed_cluster.hpp"
 
 namespace cierzo::simulation {
 
-// A heartbeat with an old stamp is under way for 1.5 s, then host 4 hears nothing more.
+// A heartbeat with an old stamp is delayed by 1.5 s, and then host 4 receives nothing more.
 Failures heartbeat_is_late(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   cluster.heartbeat_time(n1);
   const Time first = cluster.world.now();
-  cluster.world.meddle = [&cluster, first](HostId, HostId to, const Message& message) {
+  cluster.world.intercept = [&cluster, first](HostId, HostId to, const Message& message) {
     if (to != n4 || !is<Heartbeat>(message)) return Fate{};
     if (cluster.world.now() < first + 150ms) return Fate{false, Duration{1500ms}};
     return Fate{true, {}};
@@ -27,12 +27,12 @@ Failures echo_of_another_boot(const Mutations& mutations) {
   cluster.world.power_off(n4);
   cluster.world.boot(n4);
   cluster.world.run_for(2100ms);
-  cluster.world.meddle = [](HostId, HostId to, const Message& message) {
+  cluster.world.intercept = [](HostId, HostId to, const Message& message) {
     if (to != n4 || !is<Heartbeat>(message)) return Fate{};
     return Fate{false, Duration{2600ms}};
   };
   cluster.world.run_for(120ms);
-  cluster.world.meddle = nullptr;
+  cluster.world.intercept = nullptr;
   cluster.world.power_off(n4);
   cluster.world.boot(n4);
   cluster.world.run_for(900ms);
@@ -41,7 +41,7 @@ Failures echo_of_another_boot(const Mutations& mutations) {
   return cluster.done();
 }
 
-// Host 4 is cut off: silent, with a valid permit.
+// Host 4 is cut off while its lease is valid.
 Failures host_falls_silent(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   cluster.world.isolate(n4);
@@ -49,18 +49,18 @@ Failures host_falls_silent(const Mutations& mutations) {
   return cluster.done();
 }
 
-// Host 4 is stopped cleanly: its VM runs on without a guard.
-Failures host_is_held(const Mutations& mutations) {
+// Host 4 is stopped cleanly, so its VM keeps running with a disarmed guard.
+Failures host_is_stopped(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   cluster.world.stop_cleanly(n4);
   cluster.await([&] { return !cluster.world.running(n4); }, 1s, "host 4 stopped");
   cluster.world.run_for(10s);
-  cluster.world.kill_agent(n1);  // Nor by the next leader.
+  cluster.world.kill_agent(n1);  // The next leader must not declare it lost either.
   cluster.world.run_for(10s);
   return cluster.done();
 }
 
-// The leader dies and host 4 falls silent at the same time, with a permit of the old leader.
+// The leader dies and host 4 is cut off at the same time, with a lease from that leader.
 Failures host_lease_of_the_former_leader(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   cluster.heartbeat_time(n1);
@@ -71,9 +71,9 @@ Failures host_lease_of_the_former_leader(const Mutations& mutations) {
   return cluster.done();
 }
 
-// Host 3 once promised to host 2, which was never heard to lead; host 1 leads on, gives host 2 a
-// full permit and releases; host 2 falls silent.
-Failures promised_but_not_heard(const Mutations& mutations) {
+// Host 3 has promised a term to host 2, which never led. Host 1 keeps leading, gives host 2 a full
+// host lease and releases its term. Then host 2 is cut off.
+Failures promised_but_never_led(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 5);
   const std::string name = cluster.world.node(n1).record().cluster;
   const Term first = cluster.world.node(n1).term();
@@ -87,12 +87,12 @@ Failures promised_but_not_heard(const Mutations& mutations) {
   cluster.world.run_for(1ms);
   cluster.world.isolate(n2);
   cluster.world.release(n1);
-  cluster.world.isolate(n1);  // The Release is on its way.
+  cluster.world.isolate(n1);  // The Release is already in flight.
   cluster.world.run_for(3s);
   return cluster.done();
 }
 
-// A host comes back with a copy that was replaced meanwhile, under a newer leader.
+// A host returns with a VM that a newer leader has replaced.
 Failures two_copies(const Mutations& mutations) {
   struct Copy {
     Incarnation incarnation;
@@ -103,25 +103,25 @@ Failures two_copies(const Mutations& mutations) {
   const Copy& kept = compare_incarnations(old_one.incarnation, new_one.incarnation, mutations) > 0
                          ? old_one
                          : new_one;
-  if (kept.replaced) return {"S2: the copy that was replaced is kept"};
+  if (kept.replaced) return {"S2: the replaced VM is kept"};
   return {};
 }
 
-// An administrator confirms that host 4 is off; it acknowledges a heartbeat all the same, and falls
-// silent again before its mark is removed.
-Failures heard_after_it_was_confirmed_lost(const Mutations& mutations) {
+// An administrator confirms that host 4 is off. It acknowledges another heartbeat, and is
+// unreachable again before its fencing record is removed.
+Failures answers_after_confirmed_lost(const Mutations& mutations) {
   const Timing timing = default_timing();
   const Term term{1, n1};
   HostLeaseLedger ledger;
   ledger.begin(n4, 1s);
   HostStatus status;
   status.id = n4;
-  if (!ledger.record_ack(1s, 10, status)) return {"setup: not heard"};
+  if (!ledger.record_ack(1s, 10, status)) return {"setup: the acknowledgment was ignored"};
   const FencingRecord fencing_record{false, term, 10, "boot", "state"};
-  if (!ledger.record_ack(2s, 11, status)) return {"setup: not heard again"};
+  if (!ledger.record_ack(2s, 11, status)) return {"setup: the second acknowledgment was ignored"};
   const HostRecords host_records{term, false, encode(fencing_record)};
   if (ledger.status(n4, 60s, timing, host_records, mutations).fencing_record)
-    return {"S2: a host that lived on after it was confirmed lost counts as proven off"};
+    return {"S2: a host that answered after it was confirmed lost still counts as fenced"};
   return {};
 }
 
@@ -134,12 +134,12 @@ Failures everything_twice(const Mutations& mutations) {
   return cluster.done();
 }
 
-// Host 4 loses its disk while a command for it is under way.
+// Host 4 loses its disk while a command for it is in flight.
 Failures command_for_another_state(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   cluster.world.power_off(n4);
   bool first = true;
-  cluster.world.meddle_command = [&first](HostId to, const VmCommand&) {
+  cluster.world.intercept_command = [&first](HostId to, const VmCommand&) {
     if (to != n4) return Fate{};
     const bool late = std::exchange(first, false);
     return Fate{!late, Duration{1s}};
@@ -154,13 +154,12 @@ Failures command_for_another_state(const Mutations& mutations) {
   return cluster.done();
 }
 
-// Host 4 comes back in the same term after it was regarded as lost; a command from before arrives
-// then.
+// Host 4 is lost and returns in the same term. Then a command from before the loss arrives.
 Failures command_from_before_the_loss(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   cluster.world.power_off(n4);
   bool first = true;
-  cluster.world.meddle_command = [&first](HostId to, const VmCommand&) {
+  cluster.world.intercept_command = [&first](HostId to, const VmCommand&) {
     if (to != n4) return Fate{};
     const bool late = std::exchange(first, false);
     return Fate{!late, Duration{6s}};

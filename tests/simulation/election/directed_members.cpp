@@ -1,13 +1,11 @@
-// Directed schedules about changing the members. (rule 23)
-//
-// Hosts 1 to 3 vote at first, host 1 leads. In each of them two halves of the cluster end up with a
-// majority of their own when the rule is off: two leaders at once.
+// Directed schedules for membership changes (rule 23). Hosts 1 to 3 are the initial voters, and
+// host 1 leads. With the rule disabled, each schedule ends in a split brain.
 #include "tests/simulation/election/directed_cluster.hpp"
 
 namespace cierzo::simulation {
 namespace {
 
-// Everybody whom host 1 knows, with these as voters.
+// Returns host 1's members with these as the voters.
 std::vector<Member> voting(DirectedCluster& cluster, const std::set<HostId>& voters) {
   std::vector<Member> members = cluster.world.node(n1).members().all();
   for (Member& member : members) member.voter = voters.count(member.id) > 0;
@@ -19,8 +17,8 @@ void change(DirectedCluster& cluster, const std::set<HostId>& voters) {
   cluster.await([&] { return cluster.world.is_acknowledged(write); }, 2s, "the members changed");
 }
 
-// They vote no more afterwards, but have the catalog and grant heartbeats.
-void let_in(DirectedCluster& cluster, const std::set<HostId>& hosts) {
+// Admits the hosts, so that they have the catalog and grant leases, but leaves them non-voters.
+void admit(DirectedCluster& cluster, const std::set<HostId>& hosts) {
   for (const HostId host : hosts) {
     change(cluster, {n1, n2, n3, host});
     change(cluster, {n1, n2, n3});
@@ -36,10 +34,10 @@ void cut_between(DirectedCluster& cluster, const std::set<HostId>& these,
 
 }  // namespace
 
-// Host 1 is cut off with host 4, which it makes a voter in the place of host 3.
+// Hosts 1 and 4 are cut off, and host 1 makes host 4 a voter in place of host 3.
 Failures new_voter_on_the_leaders_side(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
-  let_in(cluster, {n4});
+  admit(cluster, {n4});
   cluster.heartbeat_time(n1);
   cut_between(cluster, {n1, n4}, {n2, n3});
   cluster.world.run_for(5ms);
@@ -48,11 +46,10 @@ Failures new_voter_on_the_leaders_side(const Mutations& mutations) {
   return cluster.done();
 }
 
-// The same with two such changes, one right after the other: the second no longer asks the voters
-// that the first has replaced.
+// Two such changes in a row. The second does not ask the voters that the first has replaced.
 Failures next_change_before_the_first_is_committed(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 2);
-  let_in(cluster, {n4, n5});
+  admit(cluster, {n4, n5});
   cluster.heartbeat_time(n1);
   cut_between(cluster, {n1, n4, n5}, {n2, n3});
   cluster.world.run_for(5ms);
@@ -63,18 +60,19 @@ Failures next_change_before_the_first_is_committed(const Mutations& mutations) {
   return cluster.done();
 }
 
-// A change reached hosts 1 and 4 only, when host 1 lost its authority. It is elected again, with
-// host 2, which never gets what it stores; then host 2 is with host 3.
+// A change has reached only hosts 1 and 4 when host 1 loses its lease. It is reelected by host 2,
+// which never receives its Stores. Then hosts 2 and 3 form a partition.
 Failures change_finished_by_a_new_leader(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
-  let_in(cluster, {n4});
+  admit(cluster, {n4});
   cluster.world.power_off(n3);
   cluster.heartbeat_time(n1);
   cut_between(cluster, {n1, n4}, {n2});
   cluster.world.run_for(5ms);
   cluster.world.change_members(n1, voting(cluster, {n1, n2, n4}));
-  cluster.await([&] { return cluster.world.leader() != n1; }, 1s, "host 1 has lost its authority");
-  cluster.world.meddle = [](HostId from, HostId to, const Message& message) {
+  cluster.await([&] { return cluster.world.leader() != n1; }, 1s,
+                "host 1 has lost the leader lease");
+  cluster.world.intercept = [](HostId from, HostId to, const Message& message) {
     return Fate{from == n1 && to == n2 && is<Store>(message), {}};
   };
   cluster.world.heal_all();
@@ -86,13 +84,13 @@ Failures change_finished_by_a_new_leader(const Mutations& mutations) {
   return cluster.done();
 }
 
-// Host 2 missed the change by which host 4 votes in the place of host 3, and meets host 3, which
-// knows of it, away from the others.
+// Host 2 missed the change that replaced voter 3 by voter 4. It is then partitioned with host 3,
+// which knows of the change.
 Failures candidate_missed_a_change(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
-  let_in(cluster, {n4});
+  admit(cluster, {n4});
   cluster.world.isolate(n2);
-  cluster.world.meddle = [](HostId, HostId to, const Message& message) {
+  cluster.world.intercept = [](HostId, HostId to, const Message& message) {
     const bool news =
         (to == n3 && is<MembersNews>(message)) || (to == n2 && is<StateAnswer>(message));
     return Fate{news, {}};

@@ -1,5 +1,4 @@
-// A simulated host: power, clock, disk, agent, guard's page and VM. For
-// tests/simulation/election/network.cpp and shell.cpp only.
+// A simulated host: power, clock, disk, agent, guard and VM. For network.cpp and shell.cpp only.
 #pragma once
 #include "tests/simulation/election/network.hpp"
 
@@ -14,30 +13,29 @@ struct SimulatedNetwork::Host {
   std::int64_t ppm = 0;
   std::string boot;
   Durable disk;
-  std::string key;   // Proves who its machine is. Nobody has it twice.
-  Stamp high_water;  // Durable: of the commands received. (rule 17)
+  std::string key;   // The machine's unique key.
+  Stamp high_water;  // The durable high-water mark of received commands. (rule 17)
 
   std::unique_ptr<Node> node;
   std::string run;
-  Term heard;  // By this process: one that dies before its disk knows has not heard.
-  std::map<HostId, std::uint64_t> released;  // By owner, likewise.
+  Term seen_term;  // The highest heartbeat term that this process has received.
+  std::map<HostId, std::uint64_t> released;  // The released terms that it knows, by owner.
   bool paused = false;
-  std::vector<Parcel> waiting;  // While paused.
+  std::vector<Parcel> waiting;  // Messages queued while the agent is paused.
   struct Unflushed {
     Output output;
     Time synced;  // True time.
   };
   std::deque<Unflushed> unflushed;
-  std::unique_ptr<CommandLedger> commands;  // While it leads.
+  std::unique_ptr<CommandLedger> commands;  // Set while the host leads.
 
-  // The guard outlives the agent: its page, and what it did to the VM. (rule 13, as far as
-  // modelled)
+  // The guard's state, which outlives the agent. (rule 13)
   Time guard_deadline{};
   bool disarmed = false;
-  bool vm = false;  // There is one.
+  bool vm = false;  // The VM exists.
   bool vm_paused = false;
-  Time lost_at{-1};        // When a leader last regarded this host as lost.
-  bool releasing = false;  // Stops when its queue is flushed.
+  Time lost_at{-1};        // When a leader last declared this host lost.
+  bool releasing = false;  // The agent exits when its queue is flushed.
 
   Time clock(Time now) const {
     const std::int64_t length = (now - booted).count();

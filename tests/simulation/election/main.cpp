@@ -1,4 +1,4 @@
-// simulation: random schedules of the election, many at a time; a failing seed replays exactly.
+// election_simulation: runs random schedules of the election in parallel. Seeds replay exactly.
 #include <chrono>
 #include <cstdio>
 
@@ -13,15 +13,15 @@ using namespace cierzo;
 using namespace cierzo::simulation;
 
 constexpr const char* usage =
-    "simulation [--seed N | --first N --seeds COUNT] [--jobs N] [--mutate RULE]...\n"
-    "  --seed N         one schedule of 30 virtual seconds, with a trace\n"
-    "  --first N        the first of many seeds (default 1)\n"
-    "  --seeds COUNT    how many (default 500)\n"
-    "  --jobs N         processes (default: one per processor)\n"
-    "  --mutate RULE    switch a rule off: some seeds must fail\n"
-    "  --list-mutations the rules that can be switched off\n"
-    "  --mutations 1    instead: each rule switched off in turn, and the schedule that notices\n"
-    "  --measure COUNT  instead: leaderless time after power cuts of the leader\n";
+    "Usage: election_simulation [--seed N | --first N --seeds COUNT] [OPTION]...\n"
+    "  --seed N          Run one schedule of 30 virtual seconds and print its trace\n"
+    "  --first N         First seed (default: 1)\n"
+    "  --seeds COUNT     Number of seeds (default: 500)\n"
+    "  --jobs N          Number of processes (default: one per CPU)\n"
+    "  --mutate RULE     Disable a rule; some seeds should then fail (repeatable)\n"
+    "  --list-mutations  List the rules that can be disabled\n"
+    "  --mutations 1     Run the directed schedule of each mutation\n"
+    "  --measure COUNT   Measure the failover times over COUNT power cuts\n";
 
 Tally run_one(std::uint64_t seed, const Arguments& arguments) {
   const Outcome outcome = run_schedule(seed, arguments.mutations, arguments.single);
@@ -51,7 +51,7 @@ int main(int argc, char** argv) {
   const auto number = [](std::uint64_t value) { return static_cast<unsigned long long>(value); };
   std::printf(
       "%llu of %llu schedules failed; %.1f s, %.0f schedules/s; %llu events, %llu leaders, "
-      "%llu hosts lost, %llu writes acknowledged, %llu changes of members heard\n",
+      "%llu hosts lost, %llu writes acknowledged, %llu membership changes\n",
       number(totals.failed), number(arguments.seeds), seconds,
       static_cast<double>(arguments.seeds) / seconds, number(totals.events),
       number(totals.counts[0]), number(totals.counts[1]), number(totals.counts[2]),

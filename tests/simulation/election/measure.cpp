@@ -75,10 +75,10 @@ void measure_timing(const std::string& name, const Timing& timing, std::uint64_t
     world.run_until(ready, 10s);
     restart.push_back(world.now() - killed);
   }
-  print(name + ": start to a leader that acts", start);
-  print(name + ": leader's power cut to the next that acts", leaderless);
-  print(name + ": leader's power cut to its host lost", lost_after);
-  print(name + ": leader's agent restarted to one that acts", restart);
+  print(name + ": start to ready leader", start);
+  print(name + ": leader's power cut to new leader", leaderless);
+  print(name + ": leader's power cut to host lost", lost_after);
+  print(name + ": leader's restart to new leader", restart);
 }
 
 }  // namespace

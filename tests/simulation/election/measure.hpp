@@ -1,4 +1,4 @@
-// How long nobody leads after the power cut of a leader, and how fast a cluster starts. Printed.
+// Measures and prints the simulated startup and failover times.
 #pragma once
 #include <cstdint>
 

@@ -1,10 +1,10 @@
-// Each rule switched off in turn, and the schedule made by hand that notices. (directed.hpp)
+// Runs each directed schedule with and without its mutation. See directed.hpp.
 #pragma once
 
 namespace cierzo::simulation {
 
-// Prints a table: rule, schedule, the invariant that breaks without the rule. False: with a rule
-// on something broke, or nothing noticed that it was off.
+// Prints each mutation with its schedule and the violated guarantee. Returns false if a schedule
+// fails without its mutation or passes with it.
 [[nodiscard]] bool show_mutations();
 
 }  // namespace cierzo::simulation

@@ -49,7 +49,7 @@ bool SimulatedNetwork::run_until(const std::function<bool()>& condition, Duratio
   return true;
 }
 
-// The next thing that happens: a message, a timer of a Node, or the end of a disk's write.
+// Runs the next event: a message, a Node's timer, or the end of a disk write.
 bool SimulatedNetwork::step_once(Time until) {
   Time at = events_.empty() ? Time::max() : events_.top().at;
   Host* due = nullptr;
@@ -92,12 +92,12 @@ void SimulatedNetwork::deliver(Parcel parcel) {
     to.waiting.push_back(std::move(parcel));
     return;
   }
-  if (!believes(to, parcel)) return;
+  if (!is_authenticated(to, parcel)) return;
   if (const auto* command = std::get_if<VmCommand>(&parcel.payload)) return obey(to, *command);
   const Message& message = std::get<Message>(parcel.payload);
   if (const auto* heartbeat = std::get_if<Heartbeat>(&message.body))
-    if (heartbeat->term.counter > to.released[parcel.from])  // Dead terms are not heard. (rule 8)
-      to.heard = std::max(to.heard, heartbeat->term);
+    if (heartbeat->term.counter > to.released[parcel.from])  // (rule 8)
+      to.seen_term = std::max(to.seen_term, heartbeat->term);
   if (const auto* release = std::get_if<Release>(&message.body))
     to.released[parcel.from] = std::max(to.released[parcel.from], release->term.counter);
   if (options_.trace)
@@ -105,9 +105,9 @@ void SimulatedNetwork::deliver(Parcel parcel) {
   handle(to, to.node->step(to.clock(now_), parcel.from, message));
 }
 
-// What the transport does: under another key than that of the list nobody speaks for a host. Of
-// hosts that are on no list the simulation lets everything through.
-bool SimulatedNetwork::believes(const Host& to, const Parcel& parcel) const {
+// Models the transport: a member must use its listed key. Messages of non-members are all
+// delivered.
+bool SimulatedNetwork::is_authenticated(const Host& to, const Parcel& parcel) const {
   return !to.node->members().is_member(parcel.from) ||
          to.node->members().key(parcel.from) == parcel.key;
 }
@@ -131,9 +131,9 @@ void SimulatedNetwork::inject(HostId from, HostId to, Message message, Duration 
 void SimulatedNetwork::transmit(HostId from, HostId to, const Payload& payload) {
   Fate fate;
   if (const auto* message = std::get_if<Message>(&payload)) {
-    if (meddle) fate = meddle(from, to, *message);
-  } else if (meddle_command) {
-    fate = meddle_command(to, std::get<VmCommand>(payload));
+    if (intercept) fate = intercept(from, to, *message);
+  } else if (intercept_command) {
+    fate = intercept_command(to, std::get<VmCommand>(payload));
   }
   if (fate.dropped || (!cut_.empty() && cut_.count({from, to}) > 0)) return;
   const int copies = options_.duplication > 0 && random.chance(options_.duplication) ? 2 : 1;
@@ -169,8 +169,8 @@ void SimulatedNetwork::start_agent(HostId id) {
   handle(h, h.node->tick(h.clock(now_)));
 }
 
-// As its administrator has just written it: with the keys of today, and once there is a cluster
-// with all its machines as voters, so that none starts a cluster of its own.
+// Returns a freshly written configuration with the current keys. Once a cluster exists, an empty
+// host lists all hosts as voters, so that it does not found a cluster of its own.
 std::vector<Member> SimulatedNetwork::members_of_file(HostId id) const {
   const bool cluster_exists =
       std::any_of(hosts_.begin(), hosts_.end(), [](const auto& h) { return h->disk.record.votes; });
@@ -188,9 +188,9 @@ std::vector<Member> SimulatedNetwork::members_of_file(HostId id) const {
 void SimulatedNetwork::kill_agent(HostId id) {
   Host& h = host(id);
   if (options_.trace && h.node) trace(h, "agent is killed");
-  checker.heard(h.id, h.disk.record.last_led);
+  checker.seen_term(h.id, h.disk.record.last_led);
   h.node.reset();
-  h.heard = Term{};
+  h.seen_term = Term{};
   h.released.clear();
   h.unflushed.clear();
   h.waiting.clear();
@@ -265,7 +265,7 @@ void SimulatedNetwork::stop_cleanly(HostId id) {
   Host& h = host(id);
   if (!h.node || h.paused || !asked || host(*asked).paused) return;
   Host& asking = host(*asked);
-  holding_[++writes_] = id;
+  stopping_[++writes_] = id;
   handle(asking, asking.node->propose(asking.clock(now_), WriteId{writes_},
                                       {{stopped_key(id), h.run}, {lost_key(id), {}}}));
 }
@@ -337,7 +337,7 @@ std::optional<HostId> SimulatedNetwork::leader() const {
   return std::nullopt;
 }
 
-// Unpaused: the guard pauses within guard_delay of the deadline.
+// True if the VM is unpaused. The guard pauses it within guard_delay of the deadline.
 bool SimulatedNetwork::vm_runs(HostId id) const {
   const Host& h = host(id);
   if (!h.up || !h.vm || h.vm_paused) return false;

@@ -1,9 +1,7 @@
 // A simulated cluster: real election Nodes on simulated hosts, disks, clocks and network.
 //
-// Everything follows from the options and the calls made; nothing reads a clock or a random device.
-// True time is nanoseconds since the world began; each host's clock starts at its boot and runs at
-// its own rate. Each host runs one VM, so that permits and commands have something to be right or
-// wrong about.
+// A run is deterministic. True time is nanoseconds since its start. Each host's clock starts at its
+// boot and runs at its own rate. Each host runs one VM, to check host leases and commands.
 #pragma once
 #include <deque>
 #include <functional>
@@ -25,8 +23,8 @@ namespace cierzo::simulation {
 struct Options {
   std::uint64_t seed = 1;
   std::vector<election::Member> members;
-  // Of these, machines that the cluster's file does not name: each has a file of its own, with
-  // itself as one more voter. (rule 23)
+  // The members that the cluster's configuration omits. Each lists itself as an extra voter.
+  // (rule 23)
   std::set<HostId> spares{};
   election::Timing timing;
   election::Mutations mutations;
@@ -41,7 +39,7 @@ struct Options {
   bool trace = false;  // Print every step to stderr.
 };
 
-// A host command under way: what the leader's shell sends to start the host's VM.
+// The leader's command to start a host's VM.
 struct VmCommand {
   election::CommandHeader header;
   Time issued{};
@@ -49,7 +47,7 @@ struct VmCommand {
 
 using Payload = std::variant<election::Message, VmCommand>;
 
-// What a test may do to one message: none for the network's own choice.
+// A test's override for one message. The defaults leave the choice to the network.
 struct Fate {
   bool dropped = false;
   std::optional<Duration> delay;
@@ -62,25 +60,25 @@ class SimulatedNetwork {
 
   Time now() const { return now_; }
   void run_for(Duration length);
-  // False: it did not become true in time.
+  // Returns false on timeout.
   bool run_until(const std::function<bool()>& condition, Duration limit);
 
-  // Hosts and agents. A host is up from the first start_agent or boot.
+  // ---- Hosts and agents. A host is up from its first start_agent() or boot().
   void start_agent(HostId host);
   void kill_agent(HostId host);   // Unsynced writes are lost.
-  void pause_agent(HostId host);  // Its messages wait.
+  void pause_agent(HostId host);  // Its messages are queued.
   void resume_agent(HostId host);
-  void power_off(HostId host);        // The VM goes too, and the clock.
-  void boot(HostId host);             // And starts the agent.
-  void lose_disk(HostId host);        // Only while the agent is not running.
-  void replace_machine(HostId host);  // By another: empty, under another key, switched off.
-  void release(HostId host);          // A clean hand-over of leading.
-  void hand_over(HostId host, HostId successor);  // As a leader; nothing where it does not lead.
-  void stop_cleanly(HostId host);            // Asks to be held; stands down when that is committed.
-  void cancel_stops() { holding_.clear(); }  // Those not committed yet.
-  void set_rate(HostId host, std::int64_t ppm);  // Before the first start.
+  void power_off(HostId host);                    // Also ends the VM and resets the clock.
+  void boot(HostId host);                         // Also starts the agent.
+  void lose_disk(HostId host);                    // Only while the agent is not running.
+  void replace_machine(HostId host);              // The new one is empty, off, and has a new key.
+  void release(HostId host);                      // Calls Node::release().
+  void hand_over(HostId host, HostId successor);  // Does nothing unless `host` leads.
+  void stop_cleanly(HostId host);                 // Disarms once the stopped record is committed.
+  void cancel_stops() { stopping_.clear(); }      // Cancels the uncommitted ones.
+  void set_rate(HostId host, std::int64_t ppm);   // Before the first start.
 
-  // Network
+  // ---- Network
   void cut(HostId from, HostId to) { cut_[{from, to}] = true; }
   void heal(HostId from, HostId to) { cut_.erase({from, to}); }
   void cut_both(HostId a, HostId b) {
@@ -91,39 +89,40 @@ class SimulatedNetwork {
   void heal_all() { cut_.clear(); }
   void set_loss(double loss) { options_.loss = loss; }
   void set_straggling(double share) { options_.straggling = share; }
-  // Looks at every message when it is sent.
-  std::function<Fate(HostId from, HostId to, const election::Message& message)> meddle;
+  // Called for every message when it is sent.
+  std::function<Fate(HostId from, HostId to, const election::Message& message)> intercept;
   // Puts a message into the network, as if `from` had sent it.
   void inject(HostId from, HostId to, election::Message message, Duration delay);
-  std::function<Fate(HostId to, const VmCommand& command)> meddle_command;
+  std::function<Fate(HostId to, const VmCommand& command)> intercept_command;
 
-  // Writes: value is the number of the write. False: nobody to ask, or the agent is not there.
+  // Proposes a write and returns its number, which is also its value. Returns 0 if the agent is not
+  // running.
   std::uint64_t write(HostId at, const std::string& key);
   bool is_acknowledged(std::uint64_t value) const { return acknowledged_writes_.count(value) > 0; }
-  // Asks that host to make this the cluster's timing.
+  // Proposes a new timing on that host.
   void change_timing(HostId at, const election::Timing& timing);
-  // Asks that host to make these the members; as write. (rule 23)
+  // Proposes a membership on that host, like write(). (rule 23)
   std::uint64_t change_members(HostId at, std::vector<election::Member> members);
 
-  // Looking
-  bool running(HostId host) const;  // The agent.
+  // ---- Inspection
+  bool running(HostId host) const;  // True if the agent is running.
   bool is_up(HostId host) const;
   bool is_paused(HostId host) const;
-  bool has_disk(HostId host) const;  // State on its disk.
+  bool has_disk(HostId host) const;  // True if its disk has election state.
   const election::Node& node(HostId host) const;
   Time clock(HostId host) const;
   bool has_leader_lease(HostId host) const;
   bool ready(HostId host) const;
-  std::optional<HostId> leader() const;  // Who has authority now.
+  std::optional<HostId> leader() const;  // The holder of the leader lease.
   bool vm_runs(HostId host) const;
-  Time leaderless() const { return leaderless_; }  // Since the first leader, in all.
+  Time leaderless() const { return leaderless_; }  // Total since the first leader.
   const std::vector<election::Member>& members() const { return options_.members; }
-  std::string key(HostId host) const;  // Of its machine.
-  // The members by any host's disk, each kind once: those that may still be in force somewhere.
+  std::string key(HostId host) const;
+  // Returns every distinct membership on any host's disk, since each may still be in use.
   std::vector<election::Members> known_members() const;
 
   Checker checker;
-  // Called for every fact when the host's shell handles it.
+  // Called for every fact when its host handles it.
   std::function<void(HostId host, const election::Fact& fact)> on_fact;
   Random random;
   std::uint64_t events = 0;
@@ -142,7 +141,7 @@ class SimulatedNetwork {
     HostId from;
     HostId to;
     Payload payload;
-    std::string key;  // Of the machine that sent it.
+    std::string key;  // The sending machine's key.
   };
 
   Host& host(HostId id) { return *hosts_[index_.at(id)]; }
@@ -160,7 +159,7 @@ class SimulatedNetwork {
   void check_leader_lease(Host& host);
   void obey(Host& host, const VmCommand& command);
   void command_vm(Host& leader, HostId to);
-  bool believes(const Host& to, const Parcel& parcel) const;
+  bool is_authenticated(const Host& to, const Parcel& parcel) const;
   std::vector<election::Member> members_of_file(HostId host) const;
   void trace(const Host& host, const std::string& what) const;
 
@@ -176,7 +175,7 @@ class SimulatedNetwork {
   std::uint64_t writes_ = 0;
   std::map<std::uint64_t, std::string> keys_;
   std::set<std::uint64_t> member_writes_;
-  std::map<std::uint64_t, HostId> holding_;  // Writes of held marks, and for whom.
+  std::map<std::uint64_t, HostId> stopping_;  // Pending writes of stopped records.
   std::set<std::uint64_t> acknowledged_writes_;
   std::uint64_t ids_ = 0;
   Time leaderless_{};

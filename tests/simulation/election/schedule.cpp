@@ -13,8 +13,8 @@ using namespace std::chrono_literals;
 
 constexpr Duration faults_end = 25s;
 constexpr Duration schedule_length = 30s;
-constexpr Duration heal_limit =
-    3s;  // L1: a lease, rule 7's wait, a few round trips, and rule 15's wait.
+// L1: a lease, rule 7's wait, a few round trips, and rule 15's wait.
+constexpr Duration heal_limit = 3s;
 
 Options random_options(std::uint64_t seed, const Mutations& mutations) {
   Random random(seed ^ 0x5eed);
@@ -28,14 +28,14 @@ Options random_options(std::uint64_t seed, const Mutations& mutations) {
     const auto id = static_cast<std::uint32_t>(i);
     options.members.push_back({HostId{id}, "node" + std::to_string(id), true});
   }
-  for (std::uint64_t i = 0; i < others; ++i)  // Anywhere in the order of ids.
+  for (std::uint64_t i = 0; i < others; ++i)  // Non-voters can have any ID.
     for (;;) {
       Member& member = options.members[random.below(options.members.size())];
       if (!member.voter) continue;
       member.voter = false;
       break;
     }
-  // Half of the clusters change their members, and have machines that are none at first.
+  // Half of the clusters have spare machines and change their membership.
   const std::uint64_t spares = random.chance(0.5) ? 1 + random.below(3) : 0;
   for (std::uint64_t i = 0; i < spares; ++i) {
     HostId id{static_cast<std::uint32_t>(options.members.size() + 1)};
@@ -68,7 +68,7 @@ class Schedule {
       write();
       if (timings_.chance(0.1)) change_timing();
       if (!options_.spares.empty() && random_.chance(0.4)) change_members();
-      if (!options_.spares.empty() && random_.chance(0.2)) part_and_exchange();
+      if (!options_.spares.empty() && random_.chance(0.2)) partition_and_exchange();
       restart_some();
     }
     if (world_.checker.failures().empty()) heal_and_check();
@@ -94,10 +94,10 @@ class Schedule {
   }
 
   void start() {
-    // Two clocks' rates are at most drift apart: both ends of it are the interesting ones.
+    // Use the two extremes of the allowed clock drift.
     for (const Member& member : world_.members())
       world_.set_rate(member.id, random_.chance(0.5) ? 4950 : -4950);
-    if (random_.chance(0.3)) world_.set_loss(0.3);  // Until a fault says otherwise.
+    if (random_.chance(0.3)) world_.set_loss(0.3);  // Until a fault changes it.
     for (const Member& member : world_.members()) {
       world_.run_for(random_.between(0ms, 300ms));
       world_.start_agent(member.id);
@@ -106,7 +106,7 @@ class Schedule {
 
   HostId anyone() { return world_.members()[random_.below(world_.members().size())].id; }
 
-  // Half of the faults hit whoever leads.
+  // Half of the faults hit the leader.
   HostId victim() {
     const auto leader = world_.leader();
     return leader && random_.chance(0.5) ? *leader : anyone();
@@ -158,7 +158,7 @@ class Schedule {
     world_.start_agent(host);
   }
 
-  // How many more of these voters keep their disks than a majority needs; negative: too few do.
+  // Returns how many voters with disks exceed the quorum. Negative if there are too few.
   int spare_disks(const Members& members) const {
     int spare = 100;
     for (const auto* voters : {&members.present(), &members.before()}) {
@@ -172,8 +172,7 @@ class Schedule {
     return spare;
   }
 
-  // Never so many that no majority with state is left, of any members that may be in force: then
-  // nothing is promised.
+  // Disk loss must leave a quorum with state in every known membership, as S3 assumes.
   bool may_lose_disk(HostId host) const {
     const auto known = world_.known_members();
     return world_.has_disk(host) &&
@@ -190,8 +189,7 @@ class Schedule {
 
   // ---- Membership (rule 23)
 
-  // What an administrator would ask for next: one machine more or less, one vote more or less, one
-  // voter for another.
+  // Makes a change as an administrator would: adds, removes or replaces a host or a vote.
   void change_members() {
     const auto leader = world_.leader();
     if (!leader) return;
@@ -202,7 +200,7 @@ class Schedule {
     const auto at =
         std::find_if(to.begin(), to.end(), [&](const Member& m) { return m.id == host; });
     if (at == to.end()) {
-      const bool votes = random_.chance(0.3);  // At once: let in and added in one change.
+      const bool votes = random_.chance(0.3);  // Add and admit it in one change.
       to.push_back({host, "node" + std::to_string(host.value), votes, false, "", world_.key(host)});
     } else if (at->voter) {
       if (random_.chance(0.3) && may_lose_disk(host)) {
@@ -227,34 +225,33 @@ class Schedule {
     other.voter = false;
   }
 
-  // The cluster falls into halves, again and again, while whoever leads exchanges voters for hosts
-  // of its own half: what rule 23 is there for.
-  void part_and_exchange() {
+  // Repeatedly partitions the cluster while the leader replaces voters by hosts on its side.
+  // (rule 23)
+  void partition_and_exchange() {
     world_.heal_all();
-    world_.run_for(random_.between(100ms, 600ms));  // Until the others have the state.
+    world_.run_for(random_.between(100ms, 600ms));  // Let the others catch up.
     std::set<HostId> here;
     for (std::uint64_t times = 1 + random_.below(4); times > 0; --times) {
       if (!world_.run_until([this] { return world_.leader().has_value(); }, 1s)) break;
       const HostId leader = *world_.leader();
-      // What broke once often breaks in the same place again.
+      // Partitions often recur in the same place.
       if (here.count(leader) == 0 || random_.chance(0.5)) here = half_with(leader);
-      part(here);
+      partition(here);
       for (std::uint64_t changes = random_.below(3); changes > 0; --changes) {
         world_.run_for(random_.between(1ms, 8ms));
         exchange_voter(leader, here);
       }
-      // Between the two writes of a change, or until the other half has its own leader.
+      // Heal between the two writes of a change, or after the other side has elected a leader.
       world_.run_for(random_.chance(0.5) ? random_.between(1ms, 30ms) : random_.between(600ms, 2s));
       world_.heal_all();
       if (random_.chance(0.5)) lose_stores_beyond(here);
     }
-    world_.meddle = {};
+    world_.intercept = {};
   }
 
-  // Small messages pass where large ones are lost, as on a way with a wrong MTU: the other half
-  // votes again, and misses what is stored.
+  // Drops only Stores, like a path with a wrong MTU. The other side votes again but misses writes.
   void lose_stores_beyond(const std::set<HostId>& here) {
-    world_.meddle = [here](HostId, HostId to, const Message& message) {
+    world_.intercept = [here](HostId, HostId to, const Message& message) {
       return Fate{here.count(to) == 0 && std::holds_alternative<Store>(message.body), {}};
     };
   }
@@ -266,8 +263,8 @@ class Schedule {
     return half;
   }
 
-  // The others are together, or each is alone and none of them can lead.
-  void part(const std::set<HostId>& here) {
+  // The other hosts stay connected, or are all isolated so that none can lead.
+  void partition(const std::set<HostId>& here) {
     const bool scattered = random_.chance(0.5);
     for (const Member& one : world_.members())
       for (const Member& other : world_.members())
@@ -282,7 +279,7 @@ class Schedule {
     for (const Member& member : world_.node(leader).members().all())
       if (!member.leaving) to.push_back(member);
     std::vector<Member*> out, in;
-    const bool anybody = random_.chance(0.3);  // Or those that do not hear of it.
+    const bool anybody = random_.chance(0.3);  // Otherwise only unreachable voters.
     for (Member& member : to) {
       const bool hears = here.count(member.id) > 0;
       if (member.voter && member.id != leader && (anybody || !hears)) out.push_back(&member);
@@ -294,7 +291,7 @@ class Schedule {
     world_.change_members(leader, std::move(to));
   }
 
-  // Machines that were replaced under faults, and whose key nobody has taken yet.
+  // Registers the keys of replaced machines. Returns true when none is left.
   bool all_keys_known() {
     const auto leader = world_.leader();
     if (!leader || !world_.ready(*leader)) return false;
@@ -323,19 +320,20 @@ class Schedule {
     world_.write(leader && random_.chance(0.9) ? *leader : anyone(), key);
   }
 
-  // Longer or shorter, while grants and permits of the one before are out.
+  // Changes the timing while leases of the previous timing are still valid.
   void change_timing() {
     const auto leader = world_.leader();
     if (!leader) return;
     Timing timing = timings_.chance(0.5) ? fast_timing() : default_timing();
     timing.leader_lease = timings_.between(timing.leader_lease, 3 * timing.leader_lease / 2);
     timing.host_lease = timings_.between(3 * timing.leader_lease, 5 * timing.leader_lease);
-    if (timings_.chance(0.3)) timing.host_lease = default_timing().host_lease;  // As long as ever.
+    // The longest so far.
+    if (timings_.chance(0.3)) timing.host_lease = default_timing().host_lease;
     world_.change_timing(*leader, timing);
   }
 
-  // It was away while the machines of all voters that it knows were replaced: it believes nobody
-  // any more, and only its administrator can help.
+  // True if all voters that the host knows were replaced while it was away. It then trusts no host,
+  // and needs an administrator.
   bool stranded(HostId host, const Members& members) const {
     const auto& voters = members.present();
     return std::none_of(voters.begin(), voters.end(), [&](HostId voter) {
@@ -343,7 +341,7 @@ class Schedule {
     });
   }
 
-  bool all_well(HostId leader) {
+  bool all_healthy(HostId leader) {
     const Members& members = world_.node(leader).members();
     for (const HostStatus& status : world_.node(leader).hosts(world_.clock(leader))) {
       const bool fine =
@@ -353,16 +351,16 @@ class Schedule {
     return !members.changing();
   }
 
-  std::string who_is_not_well() {
+  std::string describe_unhealthy_hosts() {
     const auto leader = world_.leader();
-    if (!leader) return "; nobody leads";
+    if (!leader) return "; no leader";
     const Node& node = world_.node(*leader);
     std::string text = node.members().changing() ? "; the members are changing" : "";
     for (const HostStatus& status : node.hosts(world_.clock(*leader)))
       if (status.liveness != Liveness::online || !status.has_state)
         text +=
             "; " + node.members().name(status.id) +
-            (status.liveness == Liveness::online ? " is alive without a vote" : " is not alive");
+            (status.liveness == Liveness::online ? " is online without state" : " is not online");
     return text;
   }
 
@@ -372,7 +370,7 @@ class Schedule {
     world_.set_loss(0);
     world_.set_straggling(0);
     for (const Member& member : world_.members()) {
-      // One that still goes by its file may name nobody there who is left.
+      // A host that still uses its configuration file may list only removed hosts.
       if (world_.running(member.id) && world_.node(member.id).members().version() == Stamp{})
         world_.kill_agent(member.id);
       world_.start_agent(member.id);
@@ -382,45 +380,44 @@ class Schedule {
       const auto leader = world_.leader();
       return leader && world_.ready(*leader);
     };
-    // Voters that lost their disks while a change made them indispensable: a majority has no state
-    // any more. (rule 22)
+    // A change may have made voters without disks indispensable, so no quorum has state. (rule 22)
     const auto hopeless = [this] { return spare_disks(world_.known_members().back()) < 0; };
     if (!world_.run_until(led, heal_limit)) {
       if (hopeless()) return;
       return world_.checker.fail(world_.now(),
-                                 "L1: nobody leads " + text(heal_limit) + " after healing");
+                                 "L1: no leader " + text(heal_limit) + " after healing");
     }
     for (int i = 0; i < 60 && !all_keys_known(); ++i) world_.run_for(200ms);
-    const auto well = [&] { return led() && all_well(*world_.leader()); };
-    if (!world_.run_until(well, heal_limit)) {
+    const auto healthy = [&] { return led() && all_healthy(*world_.leader()); };
+    if (!world_.run_until(healthy, heal_limit)) {
       if (!led() && hopeless()) return;
       return world_.checker.fail(
-          world_.now(), "L1: not every host is alive and has its state" + who_is_not_well());
+          world_.now(), "L1: not every host is online with its state" + describe_unhealthy_hosts());
     }
-    // An authority that began before the healing may end while it writes, as when its voter was
-    // restarted just before (rule 7); then its successor acknowledges.
+    // A leader lease from before the healing may end during the write, for example after a voter's
+    // restart (rule 7). Then the next leader must acknowledge a write.
     const auto acknowledged_next = [&] {
       return world_.run_until(led, heal_limit) && write_is_acknowledged();
     };
     if (!write_is_acknowledged() && !acknowledged_next())
       return world_.checker.fail(world_.now(), "L1: a write is not acknowledged");
-    world_.run_for(500ms);  // An authority that began before the healing may just have ended.
+    world_.run_for(500ms);  // A lease from before the healing may still end.
     if (!world_.run_until(led, heal_limit))
-      return world_.checker.fail(world_.now(), "L1: nobody leads any more");
+      return world_.checker.fail(world_.now(), "L1: the leader was lost after healing");
     const HostId leader = *world_.leader();
     world_.checker.reads(world_.now(), leader, world_.node(leader).committed());
     const std::vector<HostId> voters = world_.node(leader).members().voters();
     if (world_.now() < schedule_length) world_.run_for(schedule_length - world_.now());
     if (!world_.run_until(led, heal_limit))
-      return world_.checker.fail(world_.now(), "L1: nobody leads in the end");
-    // A change of voters that was asked for before the healing waits for those it needs, and may
-    // remove the leader, which hands over. (rule 23)
+      return world_.checker.fail(world_.now(), "L1: no leader at the end");
+    // A change of voters from before the healing may still complete and remove the leader.
+    // (rule 23)
     const bool same_voters = world_.node(*world_.leader()).members().voters() == voters;
     if (same_voters && world_.leader() != leader)
       world_.checker.fail(world_.now(), "L1: the leader changed without a fault");
   }
 
-  // False: the leader may just have met a higher promise, and the outcome is unknown.
+  // May fail if the leader has just met a higher promise, which makes the outcome unknown.
   bool write_is_acknowledged() {
     const auto leader = world_.leader();
     const std::uint64_t value = leader ? world_.write(*leader, "k0") : 0;
@@ -430,7 +427,7 @@ class Schedule {
   Options options_;
   SimulatedNetwork world_;
   Random random_;
-  Random timings_;  // Of its own: what else happens does not depend on it.
+  Random timings_;  // Separate, so that timing changes do not affect the other choices.
   Outcome outcome_;
 };
 

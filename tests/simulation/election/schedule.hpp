@@ -10,12 +10,12 @@
 namespace cierzo::simulation {
 
 struct Outcome {
-  std::vector<std::string> failures;  // Of S1-S4, L1 and L2; empty: all held.
+  std::vector<std::string> failures;  // Violations of S1-S4, L1 and L2.
   std::uint64_t events = 0;
   std::uint64_t acknowledged = 0;     // Writes.
-  std::uint64_t lost_hosts = 0;       // How often a leader regarded a host as lost.
-  std::uint64_t terms = 0;            // Leaders that got authority.
-  std::uint64_t members_changed = 0;  // How often a host went by others.
+  std::uint64_t lost_hosts = 0;       // How often a leader declared a host lost.
+  std::uint64_t terms = 0;            // Elected leaders.
+  std::uint64_t members_changed = 0;  // How often a host's membership changed.
   Duration leaderless{};              // After the first leader.
 };
 

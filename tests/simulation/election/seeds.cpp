@@ -16,14 +16,14 @@
 namespace cierzo::simulation {
 namespace {
 
-[[noreturn]] void refuse(const std::string& sentence, const std::string& usage) {
-  std::fprintf(stderr, "%s\n%s", sentence.c_str(), usage.c_str());
+[[noreturn]] void refuse(const std::string& message, const std::string& usage) {
+  std::fprintf(stderr, "%s\n%s", message.c_str(), usage.c_str());
   std::exit(1);
 }
 
-// Said when a broken invariant aborts.
+// Printed when a violated invariant aborts the process.
 std::uint64_t current_seed = 0;
-void say_seed(int) {
+void print_seed(int) {
   char line[64];
   const int length = std::snprintf(line, sizeof line, "seed %llu: aborted\n",
                                    static_cast<unsigned long long>(current_seed));
@@ -31,16 +31,15 @@ void say_seed(int) {
   _exit(2);
 }
 
-constexpr std::uint64_t progress_every = 1000;  // Schedules: a long run says how far it is.
+constexpr std::uint64_t progress_every = 1000;  // Schedules between progress lines.
 
-// What all jobs share: the next seed that nobody has begun, and what each has found so far, which
-// so outlives an abort.
+// Memory shared by all jobs: the next seed, and each job's tally, which so survives an abort.
 class Board {
  public:
   explicit Board(std::uint64_t jobs) : size_(sizeof(SharedMemory) + jobs * sizeof(Tally)) {
     void* const memory =
         mmap(nullptr, size_, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (memory == MAP_FAILED) refuse("no memory that jobs could share", "");
+    if (memory == MAP_FAILED) refuse("cannot allocate shared memory", "");
     shared_ = new (memory) SharedMemory;
     tallies_ = reinterpret_cast<Tally*>(shared_ + 1);
     for (std::uint64_t job = 0; job < jobs; ++job) new (tallies_ + job) Tally;
@@ -60,11 +59,11 @@ class Board {
   Tally* tallies_ = nullptr;
 };
 
-// A process that runs seeds as long as there are some.
+// Forks a process that runs seeds until none is left.
 pid_t start_job(const Arguments& arguments, Board& board, Tally& tally,
                 const std::function<Tally(std::uint64_t seed)>& run_one) {
   const pid_t child = fork();
-  if (child < 0) refuse("no process", "");
+  if (child < 0) refuse("cannot fork", "");
   if (child != 0) return child;
   for (std::uint64_t i = board.next(); i < arguments.seeds; i = board.next()) {
     current_seed = arguments.first + i;
@@ -96,7 +95,7 @@ Arguments parse_arguments(int argc, char** argv, const std::string& usage,
         std::printf("%s\n", election::to_string(mutation).c_str());
       std::exit(0);
     }
-    if (i + 1 == argc) refuse(name + ": unknown, or its value is missing", usage);
+    if (i + 1 == argc) refuse(name + ": unknown option or missing value", usage);
     const std::string value = argv[++i];
     if (name == "--mutate") {
       if (const auto mutation = election::mutation_named(value)) {
@@ -124,7 +123,7 @@ Arguments parse_arguments(int argc, char** argv, const std::string& usage,
     } else if (std::find(own.begin(), own.end(), name) != own.end()) {
       arguments.numbers[name] = number;
     } else {
-      refuse(name + ": unknown", usage);
+      refuse(name + ": unknown option", usage);
     }
   }
   return arguments;
@@ -141,7 +140,7 @@ void Tally::add(const Tally& other) {
 
 Tally run_seeds(const Arguments& arguments,
                 const std::function<Tally(std::uint64_t seed)>& run_one) {
-  std::signal(SIGABRT, say_seed);
+  std::signal(SIGABRT, print_seed);
   if (arguments.single) {
     current_seed = arguments.first;
     return run_one(arguments.first);
@@ -156,7 +155,7 @@ Tally run_seeds(const Arguments& arguments,
     int status = 0;
     const auto ended = jobs.extract(waitpid(-1, &status, 0));
     if (ended.empty() || status == 0) continue;
-    ++board.tally(ended.mapped()).failed;  // It has named its seed; another goes on with the next.
+    ++board.tally(ended.mapped()).failed;  // It has printed its seed. Start a new job.
     jobs[start_job(arguments, board, board.tally(ended.mapped()), run_one)] = ended.mapped();
   }
   Tally whole;

@@ -1,6 +1,5 @@
-// What the two simulators' programs share: the command line, and many seeds on all processors. Each
-// job is a process of its own: an abort of one is seen, names its seed, and spoils no other; the
-// seeds after it are run by a new one.
+// The command line and the parallel seed runner of both simulators. Each job is a process, so an
+// abort affects only one seed, which is printed.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -15,29 +14,28 @@ namespace cierzo::simulation {
 
 struct Arguments {
   std::uint64_t first = 1, seeds = 0, jobs = 1;
-  bool single = false;  // --seed: one, with a trace.
+  bool single = false;  // --seed: run one seed with a trace.
   election::Mutations mutations;
-  std::vector<std::string> other_rules;  // To be switched off too, that are not the election's.
-  std::map<std::string, std::uint64_t> numbers;  // The program's own options that were given.
+  std::vector<std::string> other_rules;          // Mutations outside the election.
+  std::map<std::string, std::uint64_t> numbers;  // The values of the program's own options.
 };
 
-// Of --first N, --seeds COUNT, --seed N, --jobs N, --mutate RULE, --list-mutations, --help and the
-// program's `own` options, each with a number. `is_rule`: can that one be switched off as well?
-// What is wrong is said with the usage; exits then.
+// Parses the common options and the program's `own` numeric options. `is_rule` recognizes further
+// mutations. Prints the usage and exits on an error.
 [[nodiscard]] Arguments parse_arguments(
     int argc, char** argv, const std::string& usage, std::uint64_t seeds_by_default,
     const std::vector<std::string>& own,
     const std::function<bool(const std::string&)>& is_rule = {});
 
-// Of one seed, or of many.
+// The results of one or more seeds.
 struct Tally {
   std::uint64_t failed = 0, events = 0;
-  std::array<std::uint64_t, 6> counts{};  // What the program likes to count.
+  std::array<std::uint64_t, 6> counts{};  // Program-specific counters.
   std::uint64_t slowest_ms = 0, slowest_seed = 0;
   void add(const Tally& other);
 };
 
-// Says itself what failed. A single seed is run in this process.
+// Runs the seeds; `run_one` prints its own failures. A single seed runs in this process.
 [[nodiscard]] Tally run_seeds(const Arguments& arguments,
                               const std::function<Tally(std::uint64_t seed)>& run_one);
 

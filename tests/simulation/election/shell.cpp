@@ -1,23 +1,22 @@
-// What an agent's shell does around a Node, in the simulated world: the contract of node.hpp, the
-// guard's page, and the commands for the one VM of each host.
+// The simulated agent around a Node: it follows the contract in node.hpp, writes the guard's
+// deadline, and sends the commands for each host's VM.
 #include "tests/simulation/election/describe.hpp"
 #include "tests/simulation/election/host.hpp"
 
 namespace cierzo::simulation {
 
-// The shell's contract, as node.hpp states it: the page falls, then the disk, the page rises,
-// messages leave, facts are acted upon; one queue.
+// Handles an Output in the order that node.hpp prescribes.
 void SimulatedNetwork::handle(Host& h, Output output) {
   write_guard_deadline(h, true);
   Time synced = now_;
   if (!output.persist.empty()) synced += random.between(options_.sync_min, options_.sync_max);
   if (!h.unflushed.empty()) synced = std::max(synced, h.unflushed.back().synced);
-  for (const Fact& fact : output.facts) {  // S2: the instant at which it regards a host as lost.
+  for (const Fact& fact : output.facts) {  // Check S2 when a host is declared lost.
     const auto* lost = std::get_if<HostLost>(&fact);
     if (lost != nullptr) host(lost->host).lost_at = now_;
     if (lost != nullptr && vm_runs(lost->host))
-      checker.fail(now_, "S2: host " + std::to_string(h.id.value) + " regards host " +
-                             std::to_string(lost->host.value) + " as lost, whose VM runs");
+      checker.fail(now_, "S2: host " + std::to_string(h.id.value) + " declares host " +
+                             std::to_string(lost->host.value) + " lost while its VM runs");
   }
   check_leader_lease(h);
   const bool empty = output.persist.empty() && output.messages.empty() && output.facts.empty();
@@ -49,18 +48,19 @@ void SimulatedNetwork::write_guard_deadline(Host& h, bool lowering_only) {
   const Time deadline = h.node->deadline();
   if (lowering_only && deadline >= h.guard_deadline) return;
   const Time clock = h.clock(now_);
-  if (h.disarmed) {  // Arming after standing down is not a passed deadline. (rule 14)
+  if (h.disarmed) {  // Arming a disarmed guard is not a late extension. (rule 14)
     if (deadline <= clock) return;
     h.disarmed = false;
   } else if (clock >= h.guard_deadline) {
-    h.vm_paused = true;  // An extension written after the deadline forces a pause first. (rule 13)
+    h.vm_paused = true;  // A late extension forces a pause first. (rule 13)
   }
   h.guard_deadline = deadline;
 }
 
 void SimulatedNetwork::after_step(Host& h) {
   const bool fine = h.vm && !h.vm_paused && h.clock(now_) < h.guard_deadline;
-  // With the spell, so that the leader looks again when commands can be obeyed again.
+  // The digest includes the lease epoch, so that the leader retries when commands can succeed
+  // again.
   const std::string epoch = std::to_string(h.node->lease_epoch(h.clock(now_)));
   if (!fine && h.node->ready(h.clock(now_)) && h.node->host_lease_valid(h.clock(now_)))
     return command_vm(h, h.id);
@@ -72,7 +72,7 @@ void SimulatedNetwork::check_leader_lease(Host& h) {
   for (const auto& other : hosts_)
     if (other->id != h.id && has_leader_lease(other->id))
       checker.fail(now_, "S1: hosts " + std::to_string(h.id.value) + " and " +
-                             std::to_string(other->id.value) + " both have authority");
+                             std::to_string(other->id.value) + " both hold the leader lease");
   if (ever_led_ && last_leader_lease_ < now_) leaderless_ += now_ - last_leader_lease_;
   ever_led_ = true;
   const Time until = true_time(h, h.node->leader_lease_until());
@@ -90,7 +90,7 @@ void SimulatedNetwork::perform(Host& h, const Fact& fact) {
   } else if (std::holds_alternative<LeadershipReady>(fact)) {
     if (h.node->ready(clock)) {
       checker.reads(now_, h.id, h.node->committed());
-      checker.goes_by(now_, h.id, h.node->members().version());
+      checker.uses_members(now_, h.id, h.node->members().version());
     }
     for (const HostStatus& status : h.node->hosts(clock))
       if (status.seen) command_vm(h, status.id);
@@ -101,9 +101,9 @@ void SimulatedNetwork::perform(Host& h, const Fact& fact) {
     if (!h.node->has_leader_lease(clock)) return;  // (rule 10)
     acknowledged_writes_.insert(value);
     if (member_writes_.count(value) > 0) checker.changed_members(committed->stamp);
-    if (const auto held = holding_.find(value); held != holding_.end()) {
+    if (const auto held = stopping_.find(value); held != stopping_.end()) {
       Host& stopping = host(held->second);
-      holding_.erase(held);
+      stopping_.erase(held);
       if (!stopping.node || stopping.paused) return;
       stopping.disarmed = stopping.up;
       stopping.releasing = true;
@@ -115,7 +115,7 @@ void SimulatedNetwork::perform(Host& h, const Fact& fact) {
   }
 }
 
-// What a leader's shell does with a host whose VM does not run, or that was held.
+// Starts a host's VM if it is not running, or removes the host's stopped record.
 void SimulatedNetwork::command_vm(Host& leader, HostId to) {
   const Time clock = leader.clock(now_);
   if (!leader.node->ready(clock) || !leader.commands) return;
@@ -151,15 +151,14 @@ void SimulatedNetwork::obey(Host& h, const VmCommand& command) {
   if (check_at_receipt(command.header, context, options_.mutations) != CommandVerdict::accepted)
     return;
   h.high_water = std::max(h.high_water, command.header.stamp());
-  checker.heard(h.id, h.heard);
-  checker.heard(h.id, h.disk.record.last_led);
+  checker.seen_term(h.id, h.seen_term);
+  checker.seen_term(h.id, h.disk.record.last_led);
   checker.obeyed(now_, h.id, command.header, {h.boot, h.disk.record.state_id});
-  if (command.issued < h.lost_at)  // Its VM was started elsewhere since. (rule 14)
+  if (command.issued < h.lost_at)  // Its VM has been replaced since. (rule 14)
     checker.fail(now_, "S2: host " + std::to_string(h.id.value) +
-                           " starts what was moved away from it meanwhile");
-  // The guard continues it only within the deadline. (rule 13)
+                           " starts a VM that was replaced meanwhile");
+  // The guard resumes the VM only before the deadline. (rule 13)
   if (h.disarmed || clock >= h.guard_deadline) return;
-  // An unfinished pause is finished first; now it runs. (rule 13)
   h.vm = true;
   h.vm_paused = false;
   after_step(h);

@@ -1,5 +1,4 @@
-// Whole simulated clusters: a leader that is hit in the middle of something, and a large cluster on
-// a bad day.
+// Tests whole simulated clusters: random runs, directed schedules and self-fencing.
 #include <gtest/gtest.h>
 
 #include "agent/runtime/log.hpp"
@@ -25,15 +24,16 @@ class Clusters : public testing::Test {
   }
 };
 
-TEST_F(Clusters, a_leader_hit_in_the_middle_of_something_costs_nothing_but_time) {
+TEST_F(Clusters, operations_survive_a_leader_failure) {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
-    const Story story = story_of(seed);
-    EXPECT_EQ(joined(run(story).failures), "")
-        << to_string(story) << "\nreplay: bin/cluster_simulation --hit-leaders 1 --seed " << seed;
+    const LeaderFailure schedule = leader_failure_of(seed);
+    EXPECT_EQ(joined(run(schedule).failures), "")
+        << to_string(schedule) << "\nreplay: bin/cluster_simulation --hit-leaders 1 --seed "
+        << seed;
   }
 }
 
-// The judge of S3 can fail: it is told of writes that no agent has seen.
+// Shows that the S3 checker can fail, by reporting writes that no agent has seen.
 TEST_F(Clusters, an_acknowledged_change_that_is_lost_is_noticed) {
   const Declared shop{1, 4};
   const auto judged = [&](const Promises::Write& lost, bool answered) {
@@ -57,8 +57,8 @@ TEST_F(Clusters, an_acknowledged_change_that_is_lost_is_noticed) {
   }
 }
 
-// A switch reboots: nobody hears anybody for longer than a permit is long. Every guard pauses what
-// its host runs, nobody replaces anything, and when the switch is back everything is resumed.
+// A switch outage isolates all hosts for longer than a host lease. Every guard pauses its VMs,
+// nothing is replaced, and all VMs are resumed afterward.
 TEST_F(Clusters, a_false_alarm_costs_a_pause_and_not_a_vm) {
   Simulator cluster({});
   ASSERT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, 20s));
@@ -93,7 +93,7 @@ web:
   cluster.run_for(10s);
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
     for (const auto& [name, copy] : cluster.hypervisor(HostId{host}).vms()) {
-      EXPECT_FALSE(copy.runs) << name.value << " runs without a permit";
+      EXPECT_FALSE(copy.runs) << name.value << " runs without a host lease";
     }
   }
   cluster.befall(fault::Heal{});
@@ -104,7 +104,7 @@ web:
   EXPECT_EQ(joined(cluster.checker().failures()), "");
 }
 
-// A host without a live guard sends no stamps: its permit ends, and nothing more is started there.
+// A host without a guard sends no stamps, so it gets no lease and starts no VMs.
 TEST_F(Clusters, a_host_without_a_guard_runs_nothing) {
   Simulator cluster({});
   cluster.run_for(1s);
@@ -134,8 +134,8 @@ TEST_F(Clusters, a_host_without_a_guard_runs_nothing) {
       60s));
 }
 
-// The guard of a host dies at the very moment at which the host is cut off: the leader cannot know,
-// and replaces what ran there. The agent pauses it in the guard's place.
+// A guard dies just as its host is cut off, so the leader does not know and replaces the VMs. The
+// agent must pause them instead.
 TEST_F(Clusters, an_agent_pauses_where_its_guard_died_unnoticed) {
   Simulator cluster({});
   const Declared shop{1, 6};
@@ -152,7 +152,7 @@ TEST_F(Clusters, an_agent_pauses_where_its_guard_died_unnoticed) {
   std::size_t elsewhere = 0;
   for (std::uint32_t id = 1; id <= cluster.hosts(); ++id) {
     for (const auto& [name, copy] : cluster.hypervisor(HostId{id}).vms()) {
-      EXPECT_TRUE(HostId{id} != away || !copy.runs) << name.value << " runs without a permit";
+      EXPECT_TRUE(HostId{id} != away || !copy.runs) << name.value << " runs without a host lease";
       elsewhere += HostId{id} != away ? 1U : 0U;
     }
   }
@@ -160,13 +160,13 @@ TEST_F(Clusters, an_agent_pauses_where_its_guard_died_unnoticed) {
   EXPECT_EQ(joined(cluster.checker().failures()), "");
 }
 
-// Without its pauses the guard's cluster breaks what the checkers look at.
+// Shows that the S2 checker can fail, with a guard that never pauses.
 TEST_F(Clusters, a_guard_that_does_not_pause_is_noticed) {
   std::string failures;
   for (std::uint64_t seed = 1; seed <= 60 && failures.empty(); ++seed) {
-    Story story = story_of(seed);
-    story.cluster.guard_mutations.set(static_cast<std::size_t>(guard::Mutation::pause));
-    failures = joined(run(story).failures);
+    LeaderFailure schedule = leader_failure_of(seed);
+    schedule.cluster.guard_mutations.set(static_cast<std::size_t>(guard::Mutation::pause));
+    failures = joined(run(schedule).failures);
   }
   EXPECT_NE(failures.find("S2"), std::string::npos) << failures;
 }
@@ -182,16 +182,16 @@ TEST_F(Clusters, every_rule_of_a_recovery_has_a_schedule) {
   }
 }
 
-TEST_F(Clusters, every_rule_with_a_schedule_is_missed_by_it) {
+TEST_F(Clusters, every_directed_schedule_detects_its_mutation) {
   for (const DirectedCluster& directed : directed_clusters()) {
-    EXPECT_EQ(joined(directed.run({})), "") << directed.story;
+    EXPECT_EQ(joined(directed.run({})), "") << directed.description;
     const std::string failures = joined(directed.run(without_rule(directed.rule)));
     EXPECT_NE(failures.find(directed.breaks), std::string::npos)
         << directed.rule << ": " << failures;
   }
 }
 
-TEST_F(Clusters, a_bad_day_of_a_whole_cluster_ends_well) {
+TEST_F(Clusters, a_cluster_converges_after_random_faults) {
   for (std::uint64_t seed = 1; seed <= 25; ++seed) {
     const RandomRun random_run = cluster_of(seed);
     EXPECT_EQ(joined(run(random_run).failures), "")
@@ -208,7 +208,7 @@ TEST_F(Clusters, a_cluster_that_has_lost_most_voters_is_recovered_and_whole_agai
 }
 
 TEST_F(Clusters, a_seed_replays_exactly) {
-  EXPECT_EQ(run(story_of(7)).events, run(story_of(7)).events);
+  EXPECT_EQ(run(leader_failure_of(7)).events, run(leader_failure_of(7)).events);
   EXPECT_EQ(run(cluster_of(7)).events, run(cluster_of(7)).events);
 }
 

@@ -1,4 +1,4 @@
-// The checkers of application data and of stated reasons: they hold, and they can fail.
+// Tests that application data survives faults, and that its checker can fail.
 #include <gtest/gtest.h>
 
 #include "tests/simulation/cluster/simulator.hpp"

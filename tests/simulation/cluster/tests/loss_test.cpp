@@ -1,5 +1,5 @@
-// Lost hosts on whole simulated clusters: the brake, an administrator's word, and what becomes of
-// both when leaders change and hosts return. (rules 14, 15, 19)
+// Tests lost hosts in simulated clusters: mass-failure protection and confirm-lost, across leader
+// changes and returning hosts. (rules 14, 15, 19)
 #include <gtest/gtest.h>
 
 #include "agent/cluster/catalog_view.hpp"
@@ -50,7 +50,7 @@ std::set<InstanceName> names() {
   return all;
 }
 
-// Five hosts, three voters: node3, node4 and node5 can be lost and somebody still leads.
+// Five hosts with three voters, so the quorum survives the loss of node3, node4 and node5.
 class Loss : public testing::Test {
  protected:
   static void SetUpTestSuite() { log::start(log::Level::error); }
@@ -85,7 +85,7 @@ class Loss : public testing::Test {
   api::ApiResponse confirm(const std::vector<std::string>& hosts) {
     return ask("POST", "/v1/confirm-lost", test::json<api::ConfirmRequest>(hosts, false));
   }
-  std::string brake() {
+  std::string mass_failure() {
     const auto view = api::from_json<api::StatusView>(ask("GET", "/v1/hosts").body);
     const auto* status = std::get_if<api::StatusView>(&view);
     return status != nullptr ? status->mass_failure() : "no answer";
@@ -95,12 +95,12 @@ class Loss : public testing::Test {
     const auto* status = std::get_if<api::StatusView>(&view);
     return status != nullptr ? status->hosts(static_cast<int>(host.value) - 1) : api::HostRow{};
   }
-  bool marked(HostId host) {
+  bool has_fencing_record(HostId host) {
     const auto leader = cluster.leader();
     return leader &&
            cluster.agent(*leader)->node().committed().entries.contains(election::lost_key(host));
   }
-  bool held(HostId host) {
+  bool is_stopped(HostId host) {
     const auto leader = cluster.leader();
     return leader &&
            cluster.agent(*leader)->node().committed().entries.contains(election::stopped_key(host));
@@ -120,8 +120,8 @@ class Loss : public testing::Test {
   int set_timing(const std::string& key, const std::string& value) {
     return ask("POST", "/v1/cluster/timing", test::timing_json(key, value)).status;
   }
-  // How many machines run there.
-  std::size_t domains(HostId host) {
+  // Returns the number of VMs on the host.
+  std::size_t vm_count(HostId host) {
     return cluster.is_up(host) ? cluster.hypervisor(host).vms().size() : 0;
   }
   void lose(std::initializer_list<HostId> hosts) {
@@ -138,47 +138,48 @@ class Loss : public testing::Test {
 
 TEST_F(Loss, more_than_half_are_replaced_only_when_confirmed) {
   begin(shop);
-  const std::size_t before = domains(n1) + domains(n2);
-  ASSERT_LT(before, names().size()) << "the three run most of it";
+  const std::size_t before = vm_count(n1) + vm_count(n2);
+  ASSERT_LT(before, names().size()) << "the three hosts run most VMs";
   lose({n3, n4, n5});
   cluster.run_for(60s);
-  EXPECT_EQ(domains(n1) + domains(n2), before);
-  EXPECT_NE(brake().find("3 of 5 hosts are lost or unreachable"), std::string::npos) << brake();
-  // The next leader comes to the same answer.
+  EXPECT_EQ(vm_count(n1) + vm_count(n2), before);
+  EXPECT_NE(mass_failure().find("3 of 5 hosts are lost or unreachable"), std::string::npos)
+      << mass_failure();
+  // The next leader must reach the same decision.
   const HostId first = cluster.leader().value_or(n1);
   cluster.befall(fault::KillAgent{first});
   cluster.befall(fault::StartAgent{first});
   cluster.run_for(60s);
-  EXPECT_EQ(domains(n1) + domains(n2), before);
-  EXPECT_NE(brake().find("3 of 5 hosts are lost or unreachable"), std::string::npos) << brake();
-  EXPECT_EQ(confirm({"node3", "node1"}).status, 409) << "node1 is alive";
+  EXPECT_EQ(vm_count(n1) + vm_count(n2), before);
+  EXPECT_NE(mass_failure().find("3 of 5 hosts are lost or unreachable"), std::string::npos)
+      << mass_failure();
+  EXPECT_EQ(confirm({"node3", "node1"}).status, 409) << "node1 is online";
   const auto done = confirm({"node3", "node4", "node5"});
   EXPECT_EQ(done.status, 200) << done.body;
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
-  EXPECT_EQ(brake(), "");
+  EXPECT_EQ(mass_failure(), "");
 }
 
-// Saying that one of three is down says nothing about the other two, which may be behind a switch.
-TEST_F(Loss, a_word_about_one_host_does_not_release_the_others) {
+// Confirming one of three hosts says nothing about the other two, which may only be cut off.
+TEST_F(Loss, confirming_one_host_does_not_fail_over_the_others) {
   begin(shop);
   lose({n3, n4, n5});
   cluster.run_for(20s);
-  const std::size_t before = domains(n1) + domains(n2);
+  const std::size_t before = vm_count(n1) + vm_count(n2);
   ASSERT_EQ(confirm({"node3"}).status, 200);
   cluster.run_for(60s);
-  EXPECT_NE(brake().find("3 of 5 hosts are lost or unreachable. If they are powered off, run: "
-                         "agentctl confirm-lost node4 node5"),
+  EXPECT_NE(mass_failure().find("3 of 5 hosts are lost or unreachable. If they are powered off, run: agentctl confirm-lost node4 node5"),
             std::string::npos)
-      << brake();
+      << mass_failure();
   // Only what ran on node3 has moved.
-  EXPECT_LT(domains(n1) + domains(n2), names().size());
-  EXPECT_GE(domains(n1) + domains(n2), before);
+  EXPECT_LT(vm_count(n1) + vm_count(n2), names().size());
+  EXPECT_GE(vm_count(n1) + vm_count(n2), before);
   for (const HostId host : {n4, n5}) cluster.befall(fault::Boot{host});
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
-  // Now it is one that has been dead for long, and counts no more: of the others one may be lost.
+  // node3 no longer counts now, so the loss of one more host is handled normally.
   lose({n5});
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
-  EXPECT_EQ(brake(), "");
+  EXPECT_EQ(mass_failure(), "");
 }
 
 class NewHost : public testing::Test {
@@ -186,14 +187,14 @@ class NewHost : public testing::Test {
   static void SetUpTestSuite() { log::start(log::Level::error); }
 };
 
-// With a new host it is stored that nothing is there. It answers as soon as it is let in, and may
-// get nothing to do before that is stored: another leader would start it a second time. (rule 14)
-TEST_F(NewHost, gets_no_command_before_it_is_stored_that_nothing_is_there) {
+// A new host answers as soon as it is admitted. It must get no command until its record as an empty
+// host is stored, or another leader could start the same VM again. (rule 14)
+TEST_F(NewHost, gets_no_command_before_its_record_is_stored) {
   bool stored = false;
   std::size_t sent = 0, early = 0;
   ClusterOptions options;
   options.spare = 1;
-  options.hypervisor.memory_total_kib = 1536 * 1024;  // Each has room for one VM.
+  options.hypervisor.memory_total_kib = 1536 * 1024;  // Each host has capacity for one VM.
   options.on_message = [&](HostId, HostId to, const PeerMessage& message) {
     if (to != n4 || !std::holds_alternative<Command>(message)) return;
     ++sent;
@@ -204,7 +205,7 @@ TEST_F(NewHost, gets_no_command_before_it_is_stored_that_nothing_is_there) {
   (void)cluster.apply(*cluster.leader(), shop);
   cluster.befall(fault::Boot{n4});
   cluster.run_for(20s);
-  ASSERT_NE(cluster.open_plan(), "") << "the shop has room without it";
+  ASSERT_NE(cluster.open_plan(), "") << "the shop must need the new host";
   for (const HostId host : {n2, n3}) cluster.befall(fault::SlowDisk{host, 200ms});
   api::HostChange add;
   add.set_action("add");
@@ -218,55 +219,56 @@ TEST_F(NewHost, gets_no_command_before_it_is_stored_that_nothing_is_there) {
   ASSERT_TRUE(reply->has_value());
   ASSERT_EQ((*reply)->status, 200) << (*reply)->body;
   stored = true;
-  EXPECT_TRUE(cluster.run_until([&] { return sent > 0; }, 30s)) << "it is not used at all";
+  EXPECT_TRUE(cluster.run_until([&] { return sent > 0; }, 30s)) << "the new host is never used";
   EXPECT_EQ(early, 0U);
 }
 
-TEST_F(Loss, hosts_that_come_back_release_the_brake) {
+TEST_F(Loss, returning_hosts_end_mass_failure_protection) {
   begin(shop);
   lose({n3, n4, n5});
   cluster.run_for(20s);
-  EXPECT_NE(brake(), "");
+  EXPECT_NE(mass_failure(), "");
   for (const HostId host : {n3, n4, n5}) cluster.befall(fault::Boot{host});
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
-  EXPECT_EQ(brake(), "");
+  EXPECT_EQ(mass_failure(), "");
 }
 
-TEST_F(Loss, what_runs_on_when_isolated_waits_for_a_word_that_the_next_leader_knows) {
+TEST_F(Loss, on_isolation_ignore_needs_a_stored_confirmation) {
   begin(stubborn);
-  const std::size_t before = domains(n1);
-  ASSERT_GT(domains(n5), 0U);
+  const std::size_t before = vm_count(n1);
+  ASSERT_GT(vm_count(n5), 0U);
   lose({n5});
   cluster.run_for(60s);
-  EXPECT_EQ(domains(n1), before);
+  EXPECT_EQ(vm_count(n1), before);
   EXPECT_EQ(row(n5).fencing_status(), api::Fencing::disks_released);
   EXPECT_EQ(confirm({"node5"}).status, 200);
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
-  EXPECT_GT(domains(n1), before);
+  EXPECT_GT(vm_count(n1), before);
   const HostId first = cluster.leader().value_or(n1);
   cluster.befall(fault::KillAgent{first});
   cluster.run_for(10s);
   EXPECT_EQ(row(n5).fencing_status(), api::Fencing::confirmed);
   cluster.befall(fault::StartAgent{first});
-  // Back, it is taken back; and lost again it is as unproved as any other.
+  // When the host returns, its record is removed, so a second loss needs a new confirmation.
   cluster.befall(fault::Boot{n5});
-  EXPECT_TRUE(cluster.run_until([this] { return cluster.leader() && !marked(n5); }, 20s));
+  EXPECT_TRUE(
+      cluster.run_until([this] { return cluster.leader() && !has_fencing_record(n5); }, 20s));
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   lose({n5});
   cluster.run_for(20s);
   EXPECT_EQ(row(n5).fencing_status(), api::Fencing::disks_released);
 }
 
-// Its stale disks wait to be removed; but what the mark proves must stay all that can be there
-// until its removal is stored.
-TEST_F(Loss, a_confirmed_host_gets_no_command_before_its_mark_is_gone) {
+// The host has stale disks to remove, but must get no command until the removal of its fencing
+// record is stored.
+TEST_F(Loss, a_confirmed_host_gets_no_command_before_its_record_is_removed) {
   begin(stubborn);
   lose({n5});
   cluster.run_for(10s);
   ASSERT_EQ(confirm({"node5"}).status, 200);
   ASSERT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
-  ASSERT_TRUE(marked(n5));
-  // Its first report comes long before a majority has stored that the mark is gone.
+  ASSERT_TRUE(has_fencing_record(n5));
+  // Its first report arrives long before a quorum has stored the removal.
   for (const HostId voter : {n2, n3}) cluster.befall(fault::SlowDisk{voter, 300ms});
   cluster.befall(fault::Boot{n5});
   bool commanded = false;
@@ -278,7 +280,7 @@ TEST_F(Loss, a_confirmed_host_gets_no_command_before_its_mark_is_gone) {
     for (const InFlight& command : duties->cluster().in_flight) {
       if (command.action.on != n5) continue;
       commanded = true;
-      EXPECT_FALSE(marked(n5)) << to_string(command.action, "node5");
+      EXPECT_FALSE(has_fencing_record(n5)) << to_string(command.action, "node5");
     }
   }
   EXPECT_TRUE(commanded) << "its stale disks are removed";
@@ -287,7 +289,7 @@ TEST_F(Loss, a_confirmed_host_gets_no_command_before_its_mark_is_gone) {
 // The transport delivers nothing between agents of different protocol versions, as in a partition.
 TEST_F(Loss, a_host_that_is_refused_for_its_version_is_lost_and_the_reason_is_shown) {
   begin(shop);
-  ASSERT_GT(domains(n4), 0U);
+  ASSERT_GT(vm_count(n4), 0U);
   const std::string reason = "the agent on node4 is refused";
   cluster.befall(fault::Isolate{n4});
   cluster.agent(*cluster.leader())->peer_refused(n4, reason);
@@ -301,10 +303,10 @@ TEST_F(Loss, a_host_that_is_refused_for_its_version_is_lost_and_the_reason_is_sh
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
 }
 
-// An upgrade after which its guard does not start: nothing would pause its VMs.
-TEST_F(Loss, a_held_host_without_a_guard_stays_held_when_it_leads) {
+// The guard fails to start after an upgrade, so nothing would pause the host's VMs.
+TEST_F(Loss, a_stopped_host_without_a_guard_stays_stopped_when_it_leads) {
   begin(shop);
-  ASSERT_GT(domains(n3), 0U);
+  ASSERT_GT(vm_count(n3), 0U);
   cluster.befall(fault::StopAgent{n3});
   cluster.run_for(5s);
   cluster.befall(fault::KillGuard{n3});
@@ -312,25 +314,25 @@ TEST_F(Loss, a_held_host_without_a_guard_stays_held_when_it_leads) {
   cluster.run_for(5s);
   hand_over(n3);
   cluster.run_for(5s);
-  EXPECT_TRUE(held(n3));
+  EXPECT_TRUE(is_stopped(n3));
   cluster.befall(fault::Isolate{n3});
   cluster.run_for(20s);
   cluster.heal();
-  EXPECT_TRUE(cluster.run_until([this] { return cluster.leader() && !held(n3); }, 20s));
+  EXPECT_TRUE(cluster.run_until([this] { return cluster.leader() && !is_stopped(n3); }, 20s));
 }
 
-// The next leader takes the list that came with the mark for all that runs there.
-TEST_F(Loss, nothing_is_started_on_a_host_that_is_back_before_it_is_held_no_more) {
+// The next leader would assume that the stopped record lists all VMs of the host.
+TEST_F(Loss, nothing_starts_on_a_host_before_its_stopped_record_is_removed) {
   begin(shop);
   cluster.befall(fault::StopAgent{n5});
   cluster.run_for(5s);
   lose({n5});
-  ASSERT_TRUE(held(n5));
+  ASSERT_TRUE(is_stopped(n5));
   for (const HostId voter : {n2, n3}) cluster.befall(fault::SlowDisk{voter, 300ms});
   cluster.befall(fault::Boot{n5});
-  for (int ms = 0; ms < 20'000 && domains(n5) == 0; ++ms) cluster.run_for(1ms);
-  EXPECT_GT(domains(n5), 0U);
-  EXPECT_FALSE(held(n5));
+  for (int ms = 0; ms < 20'000 && vm_count(n5) == 0; ++ms) cluster.run_for(1ms);
+  EXPECT_GT(vm_count(n5), 0U);
+  EXPECT_FALSE(is_stopped(n5));
 }
 
 TEST_F(Loss, removing_a_host_does_not_give_up_the_disk_that_a_vm_waits_for) {
@@ -338,33 +340,34 @@ TEST_F(Loss, removing_a_host_does_not_give_up_the_disk_that_a_vm_waits_for) {
   cluster.run_for(2s);
   cluster.apply(n1, archive);
   cluster.run_for(10s);
-  ASSERT_EQ(domains(n5), 1U);
+  ASSERT_EQ(vm_count(n5), 1U);
   lose({n5});
   cluster.run_for(10s);
   const std::string refusal = " may have the only disks of stateful VMs: archive-store-1";
   EXPECT_NE(remove("node5", false).body.find(refusal), std::string::npos);
   hand_over(n2);
   cluster.run_for(10s);
-  EXPECT_NE(remove("node5", false).body.find(refusal), std::string::npos) << "it never heard it";
-  EXPECT_EQ(domains(n4), 0U);
+  EXPECT_NE(remove("node5", false).body.find(refusal), std::string::npos)
+      << "this leader never saw the host";
+  EXPECT_EQ(vm_count(n4), 0U);
   const std::string command = "agentctl disk abandon archive-store-1";
   EXPECT_NE(remove("node5", true).body.find(command), std::string::npos);
   cluster.run_for(20s);
-  EXPECT_EQ(domains(n4), 0U);
+  EXPECT_EQ(vm_count(n4), 0U);
   EXPECT_NE(cluster.open_plan().find(command), std::string::npos) << cluster.open_plan();
   const auto abandon = test::make<api::DiskRequest>("archive-store-1");
   EXPECT_EQ(ask("POST", "/v1/disks/abandon", api::to_json(abandon)).status, 200);
-  EXPECT_TRUE(cluster.run_until([this] { return domains(n4) == 1; }, 20s));
+  EXPECT_TRUE(cluster.run_until([this] { return vm_count(n4) == 1; }, 20s));
 }
 
-// The start arrives, and the report of it never does.
+// The start command arrives, but the host's report never does.
 TEST_F(Loss, a_host_is_not_removed_while_a_start_that_it_was_sent_may_run_on) {
   ASSERT_TRUE(cluster.run_until([this] { return cluster.leader() == n1; }, 20s));
   cluster.run_for(2s);
   cluster.befall(fault::Cut{n5, n1});
   cluster.apply(n1, stubborn);
   cluster.run_for(10s);
-  ASSERT_GT(domains(n5), 0U);
+  ASSERT_GT(vm_count(n5), 0U);
   const api::ApiResponse answer = remove("node5", false);
   EXPECT_NE(answer.status, 200);
   EXPECT_NE(answer.body.find(cluster.hypervisor(n5).vms().begin()->first.value), std::string::npos)
@@ -388,8 +391,8 @@ TEST_F(Loss, a_deletion_waits_for_no_command_to_a_host_that_was_removed) {
   EXPECT_TRUE(cluster.run_until(forgotten, 60s));
 }
 
-// By it a guard measures how long its agent may hang: by the longer one its host would be lost.
-TEST_F(Loss, guards_go_by_a_shorter_permit_once_the_longer_ones_have_ended) {
+// A guard derives its timeout for a hung agent from the host lease, so it must use the current one.
+TEST_F(Loss, guards_use_a_shorter_lease_once_the_longer_ones_have_expired) {
   begin(shop);
   ASSERT_EQ(set_timing("host_lease", "10s"), 200);
   cluster.run_for(2s);

@@ -1,4 +1,4 @@
-// Every rule has a schedule that notices when it is switched off; and random ones hold.
+// Tests that a directed schedule detects every mutation, and that random schedules pass.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -26,14 +26,14 @@ std::string test_name(const testing::TestParamInfo<Directed>& info) {
 class DirectedSchedule : public testing::TestWithParam<Directed> {};
 
 TEST_P(DirectedSchedule, HoldsWithTheRule) {
-  EXPECT_EQ(joined(GetParam().run({})), "") << GetParam().story;
+  EXPECT_EQ(joined(GetParam().run({})), "") << GetParam().description;
 }
 
 TEST_P(DirectedSchedule, BreaksWithoutTheRule) {
   election::Mutations mutations;
   mutations.set(static_cast<std::size_t>(GetParam().mutation));
   const std::string failures = joined(GetParam().run(mutations));
-  EXPECT_NE(failures, "") << GetParam().story << ": nothing noticed that rule "
+  EXPECT_NE(failures, "") << GetParam().description << ": no checker detected that rule "
                           << election::to_string(GetParam().mutation) << " is off";
   EXPECT_EQ(failures.find("setup"), std::string::npos) << failures;
 }
@@ -41,7 +41,7 @@ TEST_P(DirectedSchedule, BreaksWithoutTheRule) {
 INSTANTIATE_TEST_SUITE_P(Every, DirectedSchedule, testing::ValuesIn(directed_schedules()),
                          test_name);
 
-// Those of the cluster's recovery have theirs on whole clusters. (cluster/directed.hpp)
+// The recovery and forwarding mutations are tested on whole clusters. See cluster/directed.hpp.
 TEST(DirectedSchedules, CoverEveryMutation) {
   const auto all = election::all_mutations();
   const auto on_clusters = std::count_if(all.begin(), all.end(), [](election::Mutation mutation) {
