@@ -163,7 +163,7 @@ const Registration catalog_export_subcommand(
      .position = 50,
      .summary = "Export resources, types and the host list",
      .description = R"(
-The file contains all secrets in clear text. It does not contain VM disks. Needs
+The file contains all secrets in plain text. It does not contain VM disks. Needs
 root.
 )",
      .examples = {"agentctl catalog export /root/catalog.json"}},

@@ -40,7 +40,7 @@ int run_convert(Context& context, const ConvertOptions& options) {
       if (!manifests::is_secret_name(entry.key)) continue;
       context.err << to_string(manifests::warning(
                          entry.at, declaration.type + "." + declaration.title + "." + entry.key,
-                         "is a secret in clear text; keep the output private"))
+                         "is a secret in plain text; keep the output private"))
                   << "\n";
     }
   }

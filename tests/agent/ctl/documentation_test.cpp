@@ -69,17 +69,19 @@ struct Markdown {
 
 Markdown split_markdown(const std::string& text) {
   Markdown page{{""}, {}};
-  std::optional<std::size_t> fence;  // The indentation of the open fence.
+  bool fenced = false;
+  std::size_t fence_indent = 0;
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) {
     const std::size_t indent = std::min(line.find_first_not_of(' '), line.size());
     if (line.substr(indent).starts_with("```")) {
-      fence = fence ? std::nullopt : std::optional(indent);
+      fenced = !fenced;
+      fence_indent = indent;
       page.blocks.emplace_back();
       continue;
     }
-    if (fence) {
-      page.blocks.back() += line.substr(std::min(indent, *fence)) + "\n";
+    if (fenced) {
+      page.blocks.back() += line.substr(std::min(indent, fence_indent)) + "\n";
       continue;
     }
     page.prose += line + "\n";
