@@ -188,8 +188,7 @@ void Desired::update_resource(const CatalogEntry& entry) {
   }
   const auto type = types_.find(resource->type_digest);
   if (type == types_.end()) {
-    return skip("its type " + resource->type +
-                " is missing from the catalog or unusable, so apply the manifest again");
+    return skip("its type " + resource->type + " is missing from the catalog or unusable");
   }
   seen_[entry.key] = {entry.value, name, outputs_[name]};
   resources_.insert_or_assign(

@@ -252,7 +252,14 @@ Declared declared(const Declarations& request, const Desired& desired,
     const DesiredResource* const was = stored ? &before->second : nullptr;
     made.changes.push_back(change_of(was, made.resources.back()));
     check_planned(request, made.changes.back(), made.errors);
-    if (!request.new_disks) check_disks(was, made.resources.back(), cluster, made.errors);
+    if (request.new_disks) continue;
+    check_disks(was, made.resources.back(), cluster, made.errors);
+    if (desired.unreadable().contains(resource.name)) {
+      made.errors.push_back(resource.name.value +
+                            ": its stored declaration cannot be read, so VMs could restart on "
+                            "empty disks, and generated secrets and scaled sizes would be reset. "
+                            "Install the version that stored it, or add --new-disks");
+    }
   }
   static const Places no_locations;
   const auto places_of = [&](const ResourceName& name) {

@@ -88,6 +88,20 @@ TEST_F(ChangeTest, PlanAndApplyReportTheSameChanges) {
             test::texts(row.details()));
 }
 
+// Without the stored resource, apply cannot tell whether a stateful VM would lose its disk.
+TEST_F(ChangeTest, ReplacesAnUnreadableResourceOnlyWithNewDisks) {
+  Declarations request = plain("shop", "10.0.0.11");
+  apply(request);
+  catalog_.entries["resource/shop"] = "of another version";
+  leader_->catalog_changed(catalog_);
+  const auto refused = apply(request);
+  EXPECT_EQ(refused.status, 409);
+  EXPECT_NE(refused.body.find("shop: its stored declaration cannot be read"), std::string::npos);
+  EXPECT_EQ(catalog_.entries["resource/shop"], "of another version");
+  request.new_disks = true;
+  EXPECT_EQ(apply(request).status, 200);
+}
+
 // If another client has changed the resource, apply would not do what the plan showed.
 TEST_F(ChangeTest, RefusesAnOutdatedPlan) {
   apply(plain("shop", "10.0.0.11"));

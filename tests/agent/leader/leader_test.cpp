@@ -303,9 +303,10 @@ TEST_F(LeaderTest, ReportsMassFailureProtectionOnce) {
       return text.starts_with("mass-failure protection") && text.find(what) != std::string::npos;
     });
   };
-  EXPECT_EQ(event_count("2 of 3 hosts are lost or unreachable. If they are powered off, run: agentctl "
-                 "confirm-lost node2 node3"),
-            1);
+  EXPECT_EQ(
+      event_count("2 of 3 hosts are lost or unreachable. If they are powered off, run: agentctl "
+                  "confirm-lost node2 node3"),
+      1);
   EXPECT_FALSE(leader_->mass_failure().reason.empty());
   EXPECT_EQ(event_count("protection has ended"), 0);
   hosts_[1].state = HostState::online;
@@ -450,7 +451,7 @@ TEST_F(LeaderTest, IgnoresLateAndDuplicateResults) {
 
 class DesiredTest : public LeaderTest {
  protected:
-  const std::set<ResourceName> cluster_ = {ResourceName{"shop"}};
+  const std::set<ResourceName> shop_ = {ResourceName{"shop"}};
   Desired desired_;
 };
 
@@ -462,7 +463,7 @@ TEST_F(DesiredTest, NamesAResourceThatCannotBeDecoded) {
   catalog_.entries["resource/shop"] = "of another version";
   for (int again = 0; again < 2; ++again) {
     desired_.update(catalog_);
-    EXPECT_EQ(desired_.unreadable(), cluster_);
+    EXPECT_EQ(desired_.unreadable(), shop_);
     EXPECT_EQ(desired_.errors().size(), 1U);
     EXPECT_TRUE(desired_.resources().empty());
   }
@@ -480,13 +481,13 @@ TEST_F(DesiredTest, NamesAResourceWhoseTypeIsMissingOrRefused) {
   std::erase_if(missing.entries,
                 [](const auto& entry) { return entry.first.starts_with("type/"); });
   desired_.update(missing);
-  EXPECT_EQ(desired_.unreadable(), cluster_);
+  EXPECT_EQ(desired_.unreadable(), shop_);
   election::Catalog refused = catalog_;
   for (auto& [key, bytes] : refused.entries) {
     if (key.starts_with("type/")) bytes = encode_type_files({{"type.yaml", "type: [\n"}});
   }
   desired_.update(refused);
-  EXPECT_EQ(desired_.unreadable(), cluster_);
+  EXPECT_EQ(desired_.unreadable(), shop_);
 }
 
 // The instances would otherwise be named after a different resource than the entry's key.
