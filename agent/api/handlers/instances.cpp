@@ -46,8 +46,9 @@ std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool 
   using State = cierzo::InstanceState;
   const State state = found->state;
   const auto where = host_of(*found, leader.cluster());
-  if (!where ||
-      (must_run && (state == State::absent || state == State::paused || state == State::unknown))) {
+  const bool down = state == State::absent || state == State::stopped || state == State::paused ||
+                    state == State::unknown;
+  if (!where || (must_run && down)) {
     const std::string& reason = found->reason.text;
     return refuse(refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason),
                           {}, "see: agentctl describe " + name));

@@ -74,6 +74,24 @@ TEST_F(InspectTest, AHostTimeoutHasAnUnknownOutcome) {
             std::string::npos);
 }
 
+TEST_F(InspectTest, RefusesAnExecInAStoppedVm) {
+  Declarations stopped = plain("shop", "10.0.0.11");
+  stopped.resources[0].ensure = Ensure::stopped;
+  store(stopped);
+  Report disk_only = report(2);
+  Observed& seen = disk_only.instances.emplace_back();
+  seen.name = InstanceName{"shop-app-1"};
+  seen.host = HostId{2};
+  seen.resource = ResourceName{"shop"};
+  seen.presence = Presence::absent;
+  seen.overlay = true;
+  leader_->report(disk_only);
+  executor_.run_for(1s);
+  const auto got = ask("POST", "/v1/instances/shop-app-1/exec");
+  EXPECT_NE(error(got).find("shop-app-1 is stopped"), std::string::npos) << error(got);
+  EXPECT_TRUE(forwards().empty());
+}
+
 TEST_F(InspectTest, SuggestsANameForAnUnknownInstance) {
   const auto got = ask("POST", "/v1/instances/shop-ap-1/exec");
   EXPECT_TRUE(error(got).starts_with("404")) << error(got);
