@@ -119,11 +119,11 @@ class HostLeaseLedgerTest : public testing::Test {
   HostStatus status(Time now, const HostRecords& host_records) {
     return ledger.status(n4, now, timing, host_records, {});
   }
-  Liveness at(Time now, bool held = false) {
-    return status(now, {term, held, std::nullopt}).liveness;
+  Liveness at(Time now, bool stopped = false) {
+    return status(now, {term, stopped, std::nullopt}).liveness;
   }
-  HostRecords confirmed(std::uint64_t seq, bool held = false) {
-    return {term, held, encode(FencingRecord{false, term, seq, "b", "s"})};
+  HostRecords confirmed(std::uint64_t seq, bool stopped = false) {
+    return {term, stopped, encode(FencingRecord{false, term, seq, "b", "s"})};
   }
   HostRecords fenced(std::uint64_t seq) {
     return {term, false, encode(FencingRecord{true, term, seq, "b", "s"})};

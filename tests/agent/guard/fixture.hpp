@@ -96,7 +96,7 @@ class GuardProcess : public ::testing::Test {
   GuardProcess() {
     char made[] = "/tmp/cierzo-guard-XXXXXX";
     directory_ = mkdtemp(made);
-    shm_ = directory_ + "/page";
+    shm_ = directory_ + "/guard.shm";
   }
   ~GuardProcess() override { std::filesystem::remove_all(directory_); }
 

@@ -23,9 +23,9 @@ constexpr HostId three{3};
 
 std::size_t descriptors() {
   std::size_t count = 0;
-  DIR* folder = ::opendir("/proc/self/fd");
-  while (::readdir(folder) != nullptr) ++count;
-  ::closedir(folder);
+  DIR* directory = ::opendir("/proc/self/fd");
+  while (::readdir(directory) != nullptr) ++count;
+  ::closedir(directory);
   return count;
 }
 
@@ -62,7 +62,7 @@ class Hostile : public TransportTest {
 
   // Expects that host 3 can connect and deliver a message promptly, despite the attack.
   template <class Meanwhile>
-  void expect_others_are_heard(Meanwhile meanwhile, const std::string& text) {
+  void expect_others_get_through(Meanwhile meanwhile, const std::string& text) {
     zmq::socket_t good = stranger(host_, &keys_three_);
     const auto arrived = [&] {
       meanwhile();
@@ -94,7 +94,7 @@ TEST_F(Hostile, unauthenticated_connections_are_dropped) {
   EXPECT_TRUE(eventually(
       io_, [&] { return descriptors() - before - all.size() < 50; }, 4s))
       << descriptors() - before - all.size() << " of libzmq's";
-  expect_others_are_heard([] {}, "beside four hundred");
+  expect_others_get_through([] {}, "beside four hundred");
   EXPECT_TRUE(host_.has_logged("too many unauthenticated connections"));
   const auto lines = std::count_if(host_.logged.begin(), host_.logged.end(), [](const auto& line) {
     return line.find("too many unauthenticated") != std::string::npos;
@@ -186,7 +186,7 @@ TEST_F(Hostile, garbage_before_and_in_the_handshake_is_harmless) {
     }
     run_for(io_, 5ms);
   }
-  expect_others_are_heard([] {}, "after garbage");
+  expect_others_get_through([] {}, "after garbage");
   for (const auto& [from, text] : host_.received) EXPECT_EQ(text, "after garbage");
 }
 
@@ -210,7 +210,7 @@ TEST_F(Hostile, oversized_frames_are_not_allocated) {
   zmq::socket_t huge = stranger(host_, &keys_two_);
   ASSERT_TRUE(eventually(io_, [&] { return (huge.get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0; }));
   (void)huge.send(zmq::message_t(std::size_t{64} << 20), zmq::send_flags::dontwait);
-  expect_others_are_heard([] {}, "beside a gigabyte");
+  expect_others_get_through([] {}, "beside a gigabyte");
   EXPECT_LT(resident_mib(), before + 300);
   EXPECT_EQ(link_of_two().malformed, 0U);
 }
@@ -278,15 +278,15 @@ TEST_F(Hostile, replayed_traffic_is_rejected) {
     run_for(io_, 300ms);
   }
   EXPECT_EQ(host_.received.size(), 1U);
-  expect_others_are_heard([] {}, "after the replay");
+  expect_others_get_through([] {}, "after the replay");
 }
 
 TEST_F(Hostile, a_host_that_sends_only_malformed_messages_is_dropped) {
   zmq::socket_t bad = stranger(host_, &keys_two_);
   const auto malformed = [&] {
-    for (int i = 0; i < 50; ++i) send_raw(bad, "rubbish");
+    for (int i = 0; i < 50; ++i) send_raw(bad, "garbage");
   };
-  expect_others_are_heard(malformed, "beside rubbish");
+  expect_others_get_through(malformed, "during garbage");
   // Reconnect each time, which resets the connection's counters.
   EXPECT_TRUE(eventually(io_, [&] {
     malformed();
@@ -325,7 +325,7 @@ TEST_F(Hostile, a_flooding_host_is_rate_limited) {
   std::thread first(flood), second(flood), third(flood);
   EXPECT_TRUE(eventually(
       io_, [&] { return link_of_two().unread > 1000; }, 30s));
-  expect_others_are_heard([] {}, "beside a flood");
+  expect_others_get_through([] {}, "beside a flood");
   for (int i = 0; i < 50; ++i) {
     const std::string text = "own " + std::to_string(i);
     send_raw(own, encode(result(text)));

@@ -61,21 +61,21 @@ void ClusterChecker::update_vms(Time now, const HostSnapshot& snapshot) {
   Host& host = hosts_[snapshot.host];
   host.changes = snapshot.hypervisor->changes();
   std::map<InstanceName, Incarnation> running;
-  const auto domains = snapshot.hypervisor->vms();
-  for (const auto& [name, vm] : domains) {
+  const auto vms = snapshot.hypervisor->vms();
+  for (const auto& [name, vm] : vms) {
     if (!vm.runs) continue;
     running[name] = vm.incarnation;
     host.has_run[name] = vm.process;
   }
   host.shares.clear();
-  for (const auto& [name, vm] : domains) {
+  for (const auto& [name, vm] : vms) {
     const auto ran = host.has_run.find(name);
     const bool has_run = ran != host.has_run.end() && ran->second == vm.process;
     if (vm.disk == 0 && vm.arrival == Arrival::no && has_run) host.shares.insert(name);
   }
   // A migrated VM is resumed under a new incarnation, which counts as a start.
   std::map<InstanceName, Incarnation> arrived;
-  for (const auto& [name, vm] : domains) {
+  for (const auto& [name, vm] : vms) {
     if (vm.arrival != Arrival::whole) continue;
     arrived[name] = vm.incarnation;
     if (!host.arrived.contains(name)) ++reasons_[name];
@@ -85,7 +85,7 @@ void ClusterChecker::update_vms(Time now, const HostSnapshot& snapshot) {
     if (running.contains(name)) continue;
     running_on_[name].erase(snapshot.host);
     // The VM is paused, so it will be resumed or replaced.
-    if (domains.contains(name)) ++reasons_[name];
+    if (vms.contains(name)) ++reasons_[name];
   }
   const auto before = std::exchange(host.running, std::move(running));
   for (const auto& [name, incarnation] : host.running) {

@@ -72,17 +72,17 @@ std::size_t SimulatedGuard::find(const InstanceName& name) const {
 guard::Generation SimulatedGuard::stopped_under(const InstanceName& name) const {
   const std::size_t which = find(name);
   if (which == slots_.size()) return 0;
-  const auto domains = hypervisor_.vms();
-  const auto vm = domains.find(name);
-  const bool lives = vm != domains.end() && vm->second.process == slots_[which].process;
+  const auto vms = hypervisor_.vms();
+  const auto vm = vms.find(name);
+  const bool lives = vm != vms.end() && vm->second.process == slots_[which].process;
   return lives ? processes_[which].stopped_under : 0;
 }
 
 void SimulatedGuard::forget_ended() {
-  const auto domains = hypervisor_.vms();
+  const auto vms = hypervisor_.vms();
   for (std::size_t i = slots_.size(); i-- > 0;) {
-    const auto vm = domains.find(slots_[i].name);
-    if (vm != domains.end() && vm->second.process == slots_[i].process) continue;
+    const auto vm = vms.find(slots_[i].name);
+    if (vm != vms.end() && vm->second.process == slots_[i].process) continue;
     slots_.erase(slots_.begin() + static_cast<std::ptrdiff_t>(i));
     processes_.erase(processes_.begin() + static_cast<std::ptrdiff_t>(i));
   }

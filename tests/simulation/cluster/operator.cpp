@@ -128,8 +128,8 @@ void Operator::drain_again() {
   std::size_t in_use = 0;
   for (std::uint32_t id = 1; leads && id <= cluster_.hosts(); ++id) {
     const HostId host{id};
-    const auto said = drained_.find(host);
-    const bool drained = said != drained_.end() && said->second;
+    const auto requested = drained_.find(host);
+    const bool drained = requested != drained_.end() && requested->second;
     if (!drained && cluster_.agent(*leads)->node().members().is_member(host)) ++in_use;
   }
   const auto wanted = drained_;
@@ -171,12 +171,12 @@ void Operator::abandon_destroyed_disks() {
   const Leader* leader = leads ? cluster_.agent(*leads)->leader() : nullptr;
   if (leader == nullptr) return;
   for (const Blocked& blocked : plan(leader->cluster()).blocked) {
-    const auto says = [&](const char* text) {
+    const auto mentions = [&](const char* text) {
       return blocked.reason.text.find(text) != std::string::npos;
     };
-    const bool in_vain = cluster_.data().is_destroyed(blocked.instance) || says("was removed") ||
-                         says("which is lost");
-    if (!says("agentctl disk abandon") || !in_vain) continue;
+    const bool in_vain = cluster_.data().is_destroyed(blocked.instance) ||
+                         mentions("was removed") || mentions("which is lost");
+    if (!mentions("agentctl disk abandon") || !in_vain) continue;
     const std::string body = test::json<api::DiskRequest>(blocked.instance.value);
     (void)ask([&](HostId at) { return cluster_.request(at, "POST", "/v1/disks/abandon", body); },
               change_limit);
