@@ -191,7 +191,7 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   set_attribute(node, "on_isolation",
                 metadata.on_isolation == OnIsolation::pause ? "pause" : "ignore");
   set_attribute(node, "disk", std::string(storage_traits(metadata.disk).name));
-  set_attribute(node, "fresh_disk", metadata.new_disk ? "yes" : "no");
+  set_attribute(node, "new_disk", metadata.new_disk ? "yes" : "no");
   if (metadata.external_disks) set_attribute(node, "external_disks", "yes");
   for (const RoleName& role : metadata.roles) {
     node.append_child((prefix + "role").c_str()).text().set(role.value.c_str());
@@ -275,7 +275,7 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
   for (const Disk kind : disk_kinds) {
     if (is("disk", storage_traits(kind).name)) metadata.disk = kind;
   }
-  metadata.new_disk = is("fresh_disk", "yes");
+  metadata.new_disk = is("new_disk", "yes");
   metadata.external_disks = is("external_disks", "yes");
   for (const xml_node& role : node.children()) {
     if (local_name(role) == "role") metadata.roles.push_back(RoleName{role.child_value()});

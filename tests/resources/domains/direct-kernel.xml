@@ -44,7 +44,7 @@
   <vcpu>2</vcpu>
   <cpu mode="host-passthrough" />
   <metadata>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" fresh_disk="no">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>

@@ -41,7 +41,7 @@
   </devices>
   <cpu mode="maximum" />
   <metadata>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1&lt;&amp;&quot;'>]]>" resource="myweb&lt;&amp;&quot;'>]]>" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2&lt;&amp;&quot;'>]]>" on_isolation="pause" disk="local" fresh_disk="no">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1&lt;&amp;&quot;'>]]>" resource="myweb&lt;&amp;&quot;'>]]>" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2&lt;&amp;&quot;'>]]>" on_isolation="pause" disk="local" new_disk="no">
       <cierzo:role>server&lt;&amp;"'&gt;]]&gt;</cierzo:role>
     </cierzo:instance>
   </metadata>
