@@ -76,7 +76,7 @@ void Router::forward_to(HostId leader, const Call& call, Time give_up) {
   const auto done = [this, call, give_up](LeaderForwarder::Result result) {
     const Time now = deps_.executor.now();
     if (auto* response = std::get_if<ApiResponse>(&result)) {
-      // With this status nothing was begun: that host no longer leads, or does not lead yet.
+      // Status 503 means that the host is not the leader and changed nothing, so a retry is safe.
       if (response->status == status_unavailable && now < give_up) return retry(call, give_up);
       return call.answer(std::move(*response));
     }

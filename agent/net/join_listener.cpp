@@ -29,8 +29,8 @@ bool JoinListener::on_request(const std::string& key, const Endpoint::Frames& fr
   if (request == nullptr) return false;
   const auto endpoint = endpoint_of(request->address());
   if (!endpoint || host_of(*endpoint) == "*" || key_error(request->key())) return false;
-  // The client repeats its request until it gets a reply. If several machines use one token, the
-  // first one is served first.
+  // The client repeats its request until it gets a reply. If several hosts use one token, the
+  // first host is served first.
   if (joiners_.contains(key) || joiners_.size() >= joiners_max) return true;
   request->set_invitation(key);  // Use the authenticated key, not the request's claim.
   try {

@@ -185,7 +185,7 @@ void carry_over_leaving_slots(const Resource& before, Resource& declared, const 
 
 bool prune_leaving_slots(Resource& resource, const std::map<InstanceName, Instance>& idle,
                          const std::set<InstanceName>& left) {
-  std::set<std::string> addresses;  // Those with a remaining instance.
+  std::set<std::string> addresses;  // The addresses that still have an instance.
   for (const auto& [name, instance] : idle) {
     if (left.contains(name)) addresses.insert(instance.address);
   }

@@ -44,7 +44,7 @@ std::set<std::string> without(std::set<std::string> all, const std::set<std::str
   return all;
 }
 
-// Collects lines "what: before -> after" of what differs.
+// Collects one line "setting: before -> after" for each changed setting.
 class Details {
  public:
   void compare(const std::string& what, const std::string& before, const std::string& after) {

@@ -128,7 +128,7 @@ class OutageController final : public Controller {
   const ControllerContext& context_;
   const Leader& leader_;
   const Time full_grace_end_;  // The end of a grace period that begins with this term.
-  Time grace_end_;  // The end of the current one, which an earlier leader may have begun.
+  Time grace_end_;             // The end of the current grace period, which may predate this term.
 };
 
 }  // namespace

@@ -72,7 +72,7 @@ std::string await_health(Context& ctx, const Subject& s) {
   }
   const Observed& vm = *s.vm;
   if (vm.run != RunState::running) return "not running";
-  // The host may not have reported yet what a command has begun, such as an evacuation.
+  // A command may already be stopping the VM, as in an evacuation, before its host reports that.
   if (command && ends_service(command->action.work)) return "stopping";
   if (needs_guest(s.desired, s.instance)) {
     if (!vm.guest_answers) return "its guest is not responding";

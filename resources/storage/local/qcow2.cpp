@@ -404,7 +404,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
     write();
   }
   drop_snapshots(path);
-  (void)std::remove(nvram_path(name).c_str());  // It refers to what was on the old disk.
+  (void)std::remove(nvram_path(name).c_str());  // Its UEFI variables refer to the old disk.
   rename_file(made, path);
   sync_directory(disks_directory_);
   return true;
