@@ -32,19 +32,19 @@ using namespace std::chrono_literals;
 class Scenario {
  public:
   std::string operator()(const test::Command& command) {
-    if (command.verb == "cluster") return cluster(command);
+    if (command.keyword == "cluster") return cluster(command);
     if (!world_) throw std::runtime_error("the first command must be cluster");
-    if (command.verb == "run") return run(length(command.words.at(0)));
-    if (command.verb == "status") return status();
-    if (command.verb == "heal") return world_->heal_all(), taken();
-    if (command.verb == "cut") return world_->cut(node(command, 0), node(command, 1)), taken();
-    if (command.verb == "write") return write(command);
-    if (command.verb == "restart") return restart(command);
-    if (command.verb == "members") return members(command);
-    if (command.verb == "hand-over") {  // hand-over LEADER SUCCESSOR
+    if (command.keyword == "run") return run(length(command.words.at(0)));
+    if (command.keyword == "status") return status();
+    if (command.keyword == "heal") return world_->heal_all(), taken();
+    if (command.keyword == "cut") return world_->cut(node(command, 0), node(command, 1)), taken();
+    if (command.keyword == "write") return write(command);
+    if (command.keyword == "restart") return restart(command);
+    if (command.keyword == "members") return members(command);
+    if (command.keyword == "hand-over") {  // hand-over LEADER SUCCESSOR
       return world_->hand_over(node(command, 0), node(command, 1)), taken();
     }
-    act(command.verb, node(command, 0));
+    act(command.keyword, node(command, 0));
     return taken();
   }
 
@@ -137,26 +137,26 @@ class Scenario {
     return taken();
   }
 
-  void act(const std::string& verb, HostId host) {
-    if (verb == "kill") return world_->kill_agent(host);
-    if (verb == "start") return world_->start_agent(host);
-    if (verb == "power-off") return world_->power_off(host);
-    if (verb == "boot") return world_->boot(host);
-    if (verb == "pause") return world_->pause_agent(host);
-    if (verb == "resume") return world_->resume_agent(host);
-    if (verb == "release") return world_->release(host);
-    if (verb == "lose-disk") return world_->lose_disk(host);
-    if (verb == "replace") return world_->replace_machine(host);
-    if (verb == "stop") return world_->stop_cleanly(host);
-    if (verb == "isolate") return world_->isolate(host);
+  void act(const std::string& keyword, HostId host) {
+    if (keyword == "kill") return world_->kill_agent(host);
+    if (keyword == "start") return world_->start_agent(host);
+    if (keyword == "power-off") return world_->power_off(host);
+    if (keyword == "boot") return world_->boot(host);
+    if (keyword == "pause") return world_->pause_agent(host);
+    if (keyword == "resume") return world_->resume_agent(host);
+    if (keyword == "release") return world_->release(host);
+    if (keyword == "lose-disk") return world_->lose_disk(host);
+    if (keyword == "replace") return world_->replace_host(host);
+    if (keyword == "stop") return world_->stop_cleanly(host);
+    if (keyword == "isolate") return world_->isolate(host);
     for (const Member& other : world_->members()) {
       if (other.id == host) continue;
-      if (verb == "drop-incoming")
+      if (keyword == "drop-incoming")
         world_->cut(other.id, host);
-      else if (verb == "drop-outgoing")
+      else if (keyword == "drop-outgoing")
         world_->cut(host, other.id);
       else
-        throw std::runtime_error("unknown command: " + verb);
+        throw std::runtime_error("unknown command: " + keyword);
     }
   }
 

@@ -96,7 +96,7 @@ ClusterOptions options_of(const test::Command& command) {
 }  // namespace
 
 std::string Scenario::operator()(const test::Command& command) {
-  if (command.verb == "cluster") return begin(command);
+  if (command.keyword == "cluster") return begin(command);
   if (!cluster_) throw std::runtime_error("the first command must be `cluster`");
   std::string printed = do_command(command);
   all_output_ += printed;
@@ -104,22 +104,23 @@ std::string Scenario::operator()(const test::Command& command) {
 }
 
 std::string Scenario::do_command(const test::Command& command) {
-  if (command.verb == "run") {
+  if (command.keyword == "run") {
     cluster_->run_for(parse_duration(command.words.at(0)));
     return take_log();
   }
-  if (command.verb == "settle") {
+  if (command.keyword == "settle") {
     return settle(command.words.empty() ? settle_limit : parse_duration(command.words.at(0)));
   }
-  if (command.verb == "agentctl") return agentctl(command);
-  if (command.verb == "show-vms") return take_log() + show_vms();
-  if (command.verb == "script") return script(command);
-  if (command.verb == "take-name" || command.verb == "free-name") {
+  if (command.keyword == "agentctl") return agentctl(command);
+  if (command.keyword == "show-vms") return take_log() + show_vms();
+  if (command.keyword == "script") return script(command);
+  if (command.keyword == "take-name" || command.keyword == "free-name") {
     const InstanceName name{command.words.at(1)};
-    cluster_->provider(host(command.words.at(0))).set_name_taken(name, command.verb == "take-name");
+    cluster_->provider(host(command.words.at(0)))
+        .set_name_taken(name, command.keyword == "take-name");
     return take_log();
   }
-  if (command.verb == "images") {
+  if (command.keyword == "images") {
     std::map<std::string, std::string> images;
     std::istringstream names(command.words.at(1));
     for (std::string name; std::getline(names, name, ',');) {
@@ -128,41 +129,41 @@ std::string Scenario::do_command(const test::Command& command) {
     cluster_->provider(host(command.words.at(0))).image_store().set(images);
     return take_log();
   }
-  if (command.verb == "corrupt-images" || command.verb == "repair-images") {
-    const bool corrupt = command.verb == "corrupt-images";
+  if (command.keyword == "corrupt-images" || command.keyword == "repair-images") {
+    const bool corrupt = command.keyword == "corrupt-images";
     cluster_->provider(host(command.words.at(0))).image_store().set_corrupt(corrupt);
     return take_log();
   }
-  if (command.verb == "ignore-power-button") {
+  if (command.keyword == "ignore-power-button") {
     for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
       cluster_->provider(HostId{id}).set_ignores_shutdown({command.words.at(0)}, true);
     }
     return take_log();
   }
-  if (command.verb == "fail-disk" || command.verb == "repair-disk") {
+  if (command.keyword == "fail-disk" || command.keyword == "repair-disk") {
     for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
       cluster_->provider(HostId{id})
-          .set_disk_fails({command.words.at(0)}, command.verb == "fail-disk");
+          .set_disk_fails({command.words.at(0)}, command.keyword == "fail-disk");
     }
     return take_log();
   }
-  if (command.verb == "storage") {
+  if (command.keyword == "storage") {
     cluster_->provider(host(command.words.at(0)))
         .set_storage(command.words.at(1), command.option("is"));
     return take_log();
   }
-  if (command.verb == "free-space") {
+  if (command.keyword == "free-space") {
     cluster_->provider(host(command.words.at(0)))
         .set_free_space(std::stoull(command.words.at(1)) << 30);
     return take_log();
   }
-  if (command.verb == "fail-calls") {
+  if (command.keyword == "fail-calls") {
     cluster_->provider(host(command.words.at(0)))
         .fail_next(command.words.at(1), {FailureKind::not_found, "injected failure"},
                    static_cast<int>(number(command, "times", "1")));
     return take_log();
   }
-  if (command.verb == "never-prints") return never_prints(command.words.at(0));
+  if (command.keyword == "never-prints") return never_prints(command.words.at(0));
   return inject_fault(command);
 }
 
@@ -231,7 +232,7 @@ std::string Scenario::take_log() { return std::exchange(log_, ""); }
 // ---- Faults
 
 HostId Scenario::host(const std::string& name) const {
-  if (name == "leader") return whoever_leads;
+  if (name == "leader") return current_leader;
   if (name.rfind("node", 0) != 0) throw std::runtime_error("not a host: " + name);
   return HostId{static_cast<std::uint32_t>(std::stoul(name.substr(4)))};
 }
@@ -298,9 +299,9 @@ std::string Scenario::inject_fault(const test::Command& command) {
          return fault::SilenceGuest{instance(), false};
        }},
   };
-  const auto found = faults.find(command.verb);
+  const auto found = faults.find(command.keyword);
   if (found == faults.end()) throw std::runtime_error("unknown command: " + command.text);
-  cluster_->befall(found->second());
+  cluster_->inject(found->second());
   return take_log();
 }
 

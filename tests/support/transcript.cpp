@@ -15,7 +15,7 @@ struct Block {
   std::vector<std::string> head;  // The comment and command lines, verbatim.
   std::vector<std::string> commands;
   std::string expected;
-  bool compares = false;  // It has a "----".
+  bool compares = false;  // The block has expected output, after a "----" line.
   std::size_t line = 0;   // The number of its first line, from 1.
 };
 
@@ -69,7 +69,7 @@ std::string Command::option(const std::string& name, const std::string& otherwis
 Command parse_command(const std::string& line) {
   Command command{line, "", {}, {}};
   std::istringstream words(line);
-  words >> command.verb;
+  words >> command.keyword;
   for (std::string word; words >> word;) {
     const std::size_t equals = word.find('=');
     if (equals == std::string::npos)

@@ -19,7 +19,7 @@ namespace cierzo::test {
 
 struct Command {
   std::string text;                // The whole line.
-  std::string verb;                // The first word.
+  std::string keyword;             // The first word.
   std::vector<std::string> words;  // The other words, except options.
 
   // Returns the value of the option "name=value", or `otherwise` if it is absent.

@@ -15,15 +15,15 @@
 
 namespace cierzo::test {
 
-struct ScratchFolder {
-  ScratchFolder() {
+struct ScratchDirectory {
+  ScratchDirectory() {
     const auto directory = std::filesystem::temp_directory_path();
     std::string pattern = (directory / "cierzo-XXXXXX").string();
     path = ::mkdtemp(pattern.data());
   }
-  ~ScratchFolder() { std::filesystem::remove_all(path); }
-  ScratchFolder(const ScratchFolder&) = delete;
-  ScratchFolder& operator=(const ScratchFolder&) = delete;
+  ~ScratchDirectory() { std::filesystem::remove_all(path); }
+  ScratchDirectory(const ScratchDirectory&) = delete;
+  ScratchDirectory& operator=(const ScratchDirectory&) = delete;
   std::string path;
 };
 
@@ -60,7 +60,7 @@ class ApiServer {
   }
 
  private:
-  ScratchFolder directory_;
+  ScratchDirectory directory_;
   asio::io_context io_{1};
   asio::executor_work_guard<asio::io_context::executor_type> work_ = asio::make_work_guard(io_);
   std::unique_ptr<api::Server> server_;

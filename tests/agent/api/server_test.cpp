@@ -196,7 +196,7 @@ TEST(Api, DoesNotTakeTheSocketOfARunningAgent) {
 }
 
 TEST(Api, ReplacesAStaleSocket) {
-  const test::ScratchFolder directory;
+  const test::ScratchDirectory directory;
   const std::string path = directory.path + "/agent.sock";
   const int dead = ::socket(AF_UNIX, SOCK_STREAM, 0);
   sockaddr_un address{};
@@ -211,7 +211,7 @@ TEST(Api, ReplacesAStaleSocket) {
 }
 
 TEST(Api, ExplainsWhyItCannotListen) {
-  const test::ScratchFolder directory;
+  const test::ScratchDirectory directory;
   EXPECT_NE(start_error(directory.path + "/none/agent.sock").find("mkdir"), std::string::npos);
   std::ofstream(directory.path + "/file") << "precious";
   EXPECT_NE(start_error(directory.path + "/file").find("is not a socket"), std::string::npos);
@@ -221,7 +221,7 @@ TEST(Api, ExplainsWhyItCannotListen) {
 }
 
 TEST(Api, TheClientExplainsAMissingResponse) {
-  const test::ScratchFolder directory;
+  const test::ScratchDirectory directory;
   const Unreachable none = failure_of(ask(directory.path + "/none", "GET", "/", "", timeout));
   EXPECT_EQ(none.error, "no agent: " + directory.path + "/none does not exist");
   EXPECT_FALSE(none.sent);

@@ -169,7 +169,7 @@ TEST(RateLimiter, AllowsATenthOfTheTime) {
 }
 
 TEST(TcpListener, UsesTlsWithACertificate) {
-  const test::ScratchFolder directory;
+  const test::ScratchDirectory directory;
   const std::string key = directory.path + "/key.pem",
                     certificate = directory.path + "/certificate.pem";
   const ProgramResult made = run_program(

@@ -83,7 +83,7 @@ TEST(WebAccess, GivesEachTokenItsRole) {
 }
 
 TEST(WebAccess, ReadsOnlyValidPrivateTokenFiles) {
-  const test::ScratchFolder directory;
+  const test::ScratchDirectory directory;
   const std::string path = directory.path + "/tokens";
   const auto load_result = [&](const std::string& text, mode_t mode) -> std::string {
     std::ofstream(path) << text;

@@ -265,7 +265,7 @@ TEST(Documents, EveryCommonAttributeIsDocumented) {
 }
 
 TEST(Documents, ManifestsAreValid) {
-  test::ScratchFolder directory;
+  test::ScratchDirectory directory;
   const std::string key = directory.path + "/id.pub";
   std::ofstream(key)
       << "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2 a\n";

@@ -94,7 +94,7 @@ class Ctl : public testing::Test {
 
   std::string out_, err_;
   bool color_ = false;
-  test::ScratchFolder directory_;
+  test::ScratchDirectory directory_;
 
  private:
   ApiResponse next(const api::ApiRequest& request) {

@@ -147,7 +147,7 @@ class RunFenceTest : public testing::Test {
     text << std::ifstream(directory_.path + "/" + name).rdbuf();
     return text.str();
   }
-  test::ScratchFolder directory_;
+  test::ScratchDirectory directory_;
 };
 
 TEST_F(RunFenceTest, SucceedsOnlyIfTheDeviceReportsOff) {

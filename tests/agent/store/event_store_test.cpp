@@ -30,7 +30,7 @@ class EventFileTest : public testing::Test {
             "message " + std::to_string(number)};
   }
 
-  test::ScratchFolder directory_;
+  test::ScratchDirectory directory_;
   std::vector<std::string> warnings_;
 };
 

@@ -69,7 +69,7 @@ TEST_F(HooksTest, AHangingHookBlocksNoOtherAndTheQueueIsBounded) {
 
 // ---- With real programs
 
-struct HookDirectoryFixture : test::ScratchFolder {
+struct HookDirectoryFixture : test::ScratchDirectory {
   std::string put(const std::string& name, const std::string& script, mode_t mode = 0755) const {
     std::ofstream(path + "/" + name) << "#!/bin/sh\n" << script << "\n";
     ::chmod((path + "/" + name).c_str(), mode);

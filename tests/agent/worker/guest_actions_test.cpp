@@ -81,7 +81,7 @@ TEST_F(WorkerTest, ReportsLoads) {
 TEST_F(WorkerTest, ClearsFailuresOnCommand) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
-  provider_.set_script(app1, ScriptPurpose::Kind::start, RoleName{"app"}, {1, "no licence", 10ms});
+  provider_.set_script(app1, ScriptPurpose::Kind::start, RoleName{"app"}, {1, "no license", 10ms});
   RunScript run;
   run.incarnation = {term, 1};
   run.role = RoleName{"app"};

@@ -35,70 +35,70 @@ std::vector<std::string> split(const std::string& text) {
 class Scenario {
  public:
   std::string run(const Command& command) {
-    const std::string& verb = command.verb;
-    if (verb == "host") return add_host(command);
-    if (verb == "resource") return declare(command);
-    if (verb == "delete")
+    const std::string& keyword = command.keyword;
+    if (keyword == "host") return add_host(command);
+    if (keyword == "resource") return declare(command);
+    if (keyword == "delete")
       cluster_.forget(command.words.at(0));
-    else if (verb == "corrupt")
+    else if (keyword == "corrupt")
       corrupt(command.words.at(0));
-    else if (verb == "recover")
+    else if (keyword == "recover")
       recover();
-    else if (verb == "settle")
+    else if (keyword == "settle")
       cluster_.recovered.value().settled.insert(ResourceName{command.words.at(0)});
-    else if (verb == "plan")
+    else if (keyword == "plan")
       return print(plan(cluster_.cluster()), true);
-    else if (verb == "apply")
+    else if (keyword == "apply")
       return apply();
-    else if (verb == "converge")
+    else if (keyword == "converge")
       return converge();
-    else if (verb == "send")
+    else if (keyword == "send")
       return send();
-    else if (verb == "arrive")
+    else if (keyword == "arrive")
       arrive();
-    else if (verb == "status")
+    else if (keyword == "status")
       return print_status();
-    else if (verb == "failover-capacity")
+    else if (keyword == "failover-capacity")
       return reserve();
-    else if (verb == "rebalance")
+    else if (keyword == "rebalance")
       return rebalance();
-    else if (verb == "move")
+    else if (keyword == "move")
       return move();
-    else if (verb == "set")
+    else if (keyword == "set")
       set_host(command);
-    else if (verb == "outage")
+    else if (keyword == "outage")
       begin_outage(command);
-    else if (verb == "limit")
+    else if (keyword == "limit")
       set_limits(command);
-    else if (verb == "vm")
+    else if (keyword == "vm")
       set_copy(command);
-    else if (verb == "reboot")
+    else if (keyword == "reboot")
       reboot(command);
-    else if (verb == "erase")
+    else if (keyword == "erase")
       cluster_.erase(command.words.at(0), command.option("on"));
-    else if (verb == "break")
+    else if (keyword == "break")
       set_broken(command, true);
-    else if (verb == "fix")
+    else if (keyword == "fix")
       set_broken(command, false);
-    else if (verb == "retry")
+    else if (keyword == "retry")
       return reset(command);
-    else if (verb == "abandon")
+    else if (keyword == "abandon")
       return abandon({command.words.at(0)});
-    else if (verb == "scale")
+    else if (keyword == "scale")
       return cluster_.scale(command.words.at(0), {command.options.begin(), command.options.end()});
-    else if (verb == "retype")
+    else if (keyword == "retype")
       cluster_.retype(command.words.at(0), {command.options.begin(), command.options.end()});
-    else if (verb == "restart-agent")
+    else if (keyword == "restart-agent")
       cluster_.forget_counts(command.words.at(0), command.option("on"));
-    else if (verb == "outputs") {
+    else if (keyword == "outputs") {
       cluster_.published[{{command.words.at(0)}, {command.words.at(1)}}] = {command.options.begin(),
                                                                             command.options.end()};
-    } else if (verb == "await")
+    } else if (keyword == "await")
       cluster_.images_awaited[command.words.at(0)] =
           cluster_.now + std::chrono::seconds(std::stoi(command.words.at(1)));
-    else if (verb == "maintenance")
+    else if (keyword == "maintenance")
       cluster_.maintenance = command.words.at(0) == "on";
-    else if (verb == "pass")
+    else if (keyword == "pass")
       cluster_.now += std::chrono::seconds(std::stoi(command.words.at(0)));
     else
       ADD_FAILURE() << "unknown command: " << command.text;

@@ -68,7 +68,7 @@ class RandomRunner {
       cluster_.run_for(change.before);
       make(change);
       if (!good()) return;
-      if (nobody_stores_) break;
+      if (catalog_unwritable_) break;
     }
     cluster_.run_for(std::max(began + fault_period + 12s - cluster_.now(), Duration::zero()));
   }
@@ -147,7 +147,7 @@ class RandomRunner {
     };
     const auto answer = operator_.ask(noted, store_limit);
     // The quorum is gone until the cluster is healed. The request is repeated then.
-    if (!answer) nobody_stores_ = true;
+    if (!answer) catalog_unwritable_ = true;
     if (!answer) return;
     const bool stored = answer->status == 200;
     cluster_.promises().answered(write, stored);
@@ -213,7 +213,7 @@ class RandomRunner {
   Operator operator_;
   std::map<unsigned, std::pair<Declared, bool>> wanted_;  // By number; true if it should run.
   unsigned notes_ = 0;
-  bool nobody_stores_ = false;
+  bool catalog_unwritable_ = false;
 };
 
 // The seed's value decides the size, so that any 500 consecutive seeds include a large cluster and

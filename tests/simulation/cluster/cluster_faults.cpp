@@ -29,7 +29,7 @@ class Draw {
 
  private:
   HostId any_host() {
-    if (random_.chance(0.3)) return whoever_leads;
+    if (random_.chance(0.3)) return current_leader;
     return named_host();
   }
   HostId named_host() {

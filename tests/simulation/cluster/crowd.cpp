@@ -33,7 +33,7 @@ class CrowdRun {
     chapter("apply, until all instances serve", [this] { apply(); });
     chapter("a tenth of the hosts lose power", [this] { lose_hosts(crowd_.hosts / 10); });
     chapter("the leader's host loses power",
-            [this] { cluster_.befall(fault::PowerCut{whoever_leads}); });
+            [this] { cluster_.inject(fault::PowerCut{current_leader}); });
     chapter("every tenth guest crashes", [this] { crash_guests(); });
     chapter("all hosts are back", [this] { cluster_.heal(); });
     end_.failures.insert(end_.failures.end(), cluster_.checker().failures().begin(),
@@ -78,7 +78,7 @@ class CrowdRun {
   void lose_hosts(unsigned count) {
     for (unsigned i = 0; i < count; ++i) {
       const unsigned spread = (crowd_.hosts - crowd_.voters) / count;
-      cluster_.befall(fault::PowerCut{HostId{crowd_.voters + 1 + i * spread}});
+      cluster_.inject(fault::PowerCut{HostId{crowd_.voters + 1 + i * spread}});
     }
   }
 
@@ -87,7 +87,7 @@ class CrowdRun {
     for (std::uint32_t id = 1; id <= crowd_.hosts; ++id) {
       if (!cluster_.is_up(HostId{id})) continue;
       for (const auto& [name, vm] : cluster_.hypervisor(HostId{id}).vms()) {
-        if (number++ % 10 == 0) cluster_.befall(fault::CrashGuest{name});
+        if (number++ % 10 == 0) cluster_.inject(fault::CrashGuest{name});
       }
     }
   }

@@ -60,14 +60,14 @@ struct HealthyCluster {
 };
 
 void part(Simulator& cluster, HostId one, HostId other) {
-  cluster.befall(fault::Cut{one, other});
-  cluster.befall(fault::Cut{other, one});
+  cluster.inject(fault::Cut{one, other});
+  cluster.inject(fault::Cut{other, one});
 }
 
 // Node 3 is cut off but keeps running.
 Failures host_is_cut_off(const RulesOff& off) {
   HealthyCluster healthy(off);
-  healthy.cluster.befall(fault::Isolate{node3});
+  healthy.cluster.inject(fault::Isolate{node3});
   healthy.cluster.run_for(10s);
   return healthy.cluster.checker().failures();
 }
@@ -78,11 +78,11 @@ Failures host_is_cut_off(const RulesOff& off) {
 Failures host_thaws(const RulesOff& off) {
   for (Duration after = 8s; after < 8s + election::default_timing().heartbeat; after += 10ms) {
     HealthyCluster healthy(off);
-    healthy.cluster.befall(fault::FreezeHost{node3});
+    healthy.cluster.inject(fault::FreezeHost{node3});
     healthy.cluster.run_for(after);
     // A hung libvirtd keeps the leader from destroying the old VMs.
-    healthy.cluster.befall(fault::HangHypervisor{node3, 5s});
-    healthy.cluster.befall(fault::ThawHost{node3});
+    healthy.cluster.inject(fault::HangHypervisor{node3, 5s});
+    healthy.cluster.inject(fault::ThawHost{node3});
     healthy.cluster.run_for(10s);
     if (!healthy.cluster.checker().failures().empty()) return healthy.cluster.checker().failures();
   }
@@ -94,10 +94,10 @@ Failures host_thaws(const RulesOff& off) {
 // guard get the resume request, which belongs to the earlier pause.
 Failures late_request_to_continue(const RulesOff& off) {
   HealthyCluster healthy(off);
-  healthy.cluster.befall(fault::Switch{});
+  healthy.cluster.inject(fault::Switch{});
   healthy.cluster.run_for(4s);
   const auto paused = healthy.copies();
-  healthy.cluster.befall(fault::Heal{});
+  healthy.cluster.inject(fault::Heal{});
   const auto renewed = [&] {
     for (const auto& [name, copy] : healthy.copies()) {
       if (copy.incarnation != paused.at(name).incarnation) return true;
@@ -106,10 +106,10 @@ Failures late_request_to_continue(const RulesOff& off) {
   };
   for (int ms = 0; ms < 5000 && !renewed(); ++ms) healthy.cluster.run_for(1ms);
   if (!renewed()) healthy.cluster.checker().fail(healthy.cluster.now(), "setup: not resumed");
-  healthy.cluster.befall(fault::HangHypervisor{node3, 15s});
-  healthy.cluster.befall(fault::Isolate{node3});
+  healthy.cluster.inject(fault::HangHypervisor{node3, 15s});
+  healthy.cluster.inject(fault::Isolate{node3});
   healthy.cluster.run_for(8s);
-  healthy.cluster.befall(fault::Heal{});
+  healthy.cluster.inject(fault::Heal{});
   healthy.cluster.run_for(15s);
   return healthy.cluster.checker().failures();
 }
@@ -117,7 +117,7 @@ Failures late_request_to_continue(const RulesOff& off) {
 // Node 3's agent writes a deadline far in the future, and then hangs.
 Failures deadline_far_ahead(const RulesOff& off) {
   HealthyCluster healthy(off);
-  healthy.cluster.befall(fault::Freeze{node3});
+  healthy.cluster.inject(fault::Freeze{node3});
   SimulatedGuard& guard = healthy.cluster.guard(node3);
   guard.set_deadline(guard.deadline() + 1min, Time{});
   healthy.cluster.run_for(15s);
@@ -141,7 +141,7 @@ Failures started_under_a_deadline_far_ahead(const RulesOff& off) {
   SimulatedGuard& guard = healthy.cluster.guard(node3);
   guard.set_deadline(guard.deadline() + 1min, Time{});
   healthy.cluster.run_for(70ms);
-  healthy.cluster.befall(fault::Freeze{node3});
+  healthy.cluster.inject(fault::Freeze{node3});
   healthy.cluster.run_for(15s);
   return healthy.cluster.checker().failures();
 }
@@ -150,10 +150,10 @@ Failures started_under_a_deadline_far_ahead(const RulesOff& off) {
 // keeps the leader from destroying the old VMs at once.
 Failures replaced_host_comes_back(const RulesOff& off) {
   HealthyCluster healthy(off);
-  healthy.cluster.befall(fault::Isolate{node3});
+  healthy.cluster.inject(fault::Isolate{node3});
   healthy.cluster.run_for(8s);
-  healthy.cluster.befall(fault::HangHypervisor{node3, 5s});
-  healthy.cluster.befall(fault::Heal{});
+  healthy.cluster.inject(fault::HangHypervisor{node3, 5s});
+  healthy.cluster.inject(fault::Heal{});
   healthy.cluster.run_for(10s);
   return healthy.cluster.checker().failures();
 }
@@ -161,7 +161,7 @@ Failures replaced_host_comes_back(const RulesOff& off) {
 // Node 3 is cut off, and its VMs have shared disks.
 Failures shared_disks_are_cut_off(const RulesOff& off) {
   HealthyCluster healthy(HealthyCluster::options(off), manifest(shared_shop));
-  healthy.cluster.befall(fault::Isolate{node3});
+  healthy.cluster.inject(fault::Isolate{node3});
   healthy.cluster.run_for(25s);
   return healthy.cluster.checker().failures();
 }
@@ -173,10 +173,10 @@ Failures host_with_shared_disks_thaws(const RulesOff& off) {
   options.timing = election::fast_timing();
   options.guard = {45ms, 49ms};
   HealthyCluster healthy(options, manifest(shared_shop));
-  healthy.cluster.befall(fault::FreezeHost{node3});
+  healthy.cluster.inject(fault::FreezeHost{node3});
   healthy.cluster.run_for(20s);
-  healthy.cluster.befall(fault::HangHypervisor{node3, 5s});
-  healthy.cluster.befall(fault::ThawHost{node3});
+  healthy.cluster.inject(fault::HangHypervisor{node3, 5s});
+  healthy.cluster.inject(fault::ThawHost{node3});
   healthy.cluster.run_for(10s);
   return healthy.cluster.checker().failures();
 }
@@ -188,7 +188,7 @@ Failures commands_arrive_twice(const RulesOff& off) {
   options.duplication = 1;
   Simulator cluster(options);
   (void)cluster.run_until([&] { return cluster.leader().has_value(); }, 60s);
-  cluster.befall(fault::FailStarts{node3, 2});
+  cluster.inject(fault::FailStarts{node3, 2});
   if (cluster.leader()) (void)cluster.apply(*cluster.leader(), manifest(shop));
   cluster.run_for(20s);
   return cluster.checker().failures();
@@ -199,7 +199,7 @@ Failures most_hosts_lose_power(const RulesOff& off) {
   ClusterOptions options = HealthyCluster::options(off);
   options.hosts = 5;
   HealthyCluster healthy(options, manifest(shop));
-  for (const std::uint32_t id : {3U, 4U, 5U}) healthy.cluster.befall(fault::PowerCut{HostId{id}});
+  for (const std::uint32_t id : {3U, 4U, 5U}) healthy.cluster.inject(fault::PowerCut{HostId{id}});
   healthy.cluster.run_for(10s);
   return healthy.cluster.checker().failures();
 }
@@ -210,7 +210,7 @@ Failures arrival_is_unacknowledged(const RulesOff& off, const Declared& declared
   ClusterOptions options = HealthyCluster::options(off);
   options.migrates = true;
   HealthyCluster healthy(options, manifest(declared));
-  healthy.cluster.befall(fault::FailMigrations{node3, 1, true});
+  healthy.cluster.inject(fault::FailMigrations{node3, 1, true});
   api::DrainRequest drain;
   drain.set_host("node3");
   const auto reply = healthy.cluster.request(node1, "POST", "/v1/hosts/drain", api::to_json(drain));
@@ -284,7 +284,7 @@ Failures called_while_it_is_led(const RulesOff& off) {
   must_recover(healthy, {"node2"});
   part(healthy.cluster, node2, node5);
   healthy.cluster.run_for(800ms);
-  healthy.cluster.befall(fault::Heal{});
+  healthy.cluster.inject(fault::Heal{});
   for (const HostId host : {node2, node3, node4}) part(healthy.cluster, node1, host);
   part(healthy.cluster, node2, node5);
   healthy.cluster.run_for(20s);
@@ -297,12 +297,12 @@ Failures leader_restarts_while_called(const RulesOff& off) {
   HealthyCluster healthy(HealthyCluster::options(off), manifest(shop), node2);
   part_from_node1(healthy);
   must_recover(healthy, {"node2"});
-  healthy.cluster.befall(fault::Heal{});
+  healthy.cluster.inject(fault::Heal{});
   healthy.cluster.run_for(5s);
   const Declared more{2, 4};
   const auto reply = healthy.cluster.apply(node2, manifest(more));
   healthy.await([&] { return reply->has_value() && (*reply)->status == 200; }, "stored");
-  healthy.cluster.befall(fault::RestartAgent{node2, 5ms});
+  healthy.cluster.inject(fault::RestartAgent{node2, 5ms});
   healthy.cluster.run_for(20s);
   const auto status = healthy.cluster.request(node3, "GET", "/v1/status", "");
   healthy.await([&] { return status->has_value(); }, "answered");
@@ -333,11 +333,11 @@ Failures recovered_without_need(const RulesOff& off) {
 // Nodes 2 and 3 lose power, are confirmed lost, and boot together with their state.
 Failures lost_hosts_come_back_together(const RulesOff& off) {
   HealthyCluster healthy(off);
-  for (const HostId host : {node2, node3}) healthy.cluster.befall(fault::PowerCut{host});
+  for (const HostId host : {node2, node3}) healthy.cluster.inject(fault::PowerCut{host});
   healthy.cluster.run_for(10s);
   must_recover(healthy, {"node2", "node3"});
   healthy.cluster.run_for(20s);
-  for (const HostId host : {node2, node3}) healthy.cluster.befall(fault::Boot{host});
+  for (const HostId host : {node2, node3}) healthy.cluster.inject(fault::Boot{host});
   healthy.cluster.run_for(20s);
   return healthy.cluster.checker().failures();
 }

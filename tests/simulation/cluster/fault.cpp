@@ -4,7 +4,7 @@ namespace cierzo::simulation {
 namespace {
 
 std::string who(HostId host) {
-  return host == whoever_leads ? "the leader" : "host " + std::to_string(host.value);
+  return host == current_leader ? "the leader" : "host " + std::to_string(host.value);
 }
 
 std::string ms(Duration length) {

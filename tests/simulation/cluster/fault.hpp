@@ -9,7 +9,7 @@
 
 namespace cierzo::simulation {
 
-inline constexpr HostId whoever_leads{0};
+inline constexpr HostId current_leader{0};
 
 namespace fault {
 

@@ -103,7 +103,7 @@ void Operator::set_timing(const std::pair<std::string, std::string>& setting) {
 }
 
 void Operator::add(HostId spare) {
-  cluster_.befall(fault::Boot{spare});
+  cluster_.inject(fault::Boot{spare});
   api::HostChange wanted;
   wanted.set_action("add");
   wanted.set_name(node_name(spare));
@@ -153,14 +153,14 @@ std::string Operator::could_leave() const {
 }
 
 void Operator::replace(HostId host) {
-  cluster_.befall(fault::NewMachine{host});
+  cluster_.inject(fault::NewMachine{host});
   const Gone gone{host, true};
   if (!give_up(gone, change_limit)) open_.push_back(gone);
-  cluster_.befall(fault::Boot{host});
+  cluster_.inject(fault::Boot{host});
 }
 
 void Operator::scrap(HostId host) {
-  cluster_.befall(fault::NewMachine{host});
+  cluster_.inject(fault::NewMachine{host});
   cluster_.scrap(host);
   const Gone gone{host, false};
   if (!give_up(gone, change_limit)) open_.push_back(gone);

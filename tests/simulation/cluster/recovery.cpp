@@ -75,9 +75,9 @@ class RecoveryRun {
     cluster_.run_for(recovery_.late_by);
     for (const LostVoter& lost : recovery_.lost) {
       if (lost.back == LostVoter::Back::without_state) {
-        cluster_.befall(fault::LoseDisks{lost.host});
+        cluster_.inject(fault::LoseDisks{lost.host});
       } else {
-        cluster_.befall(fault::PowerCut{lost.host});
+        cluster_.inject(fault::PowerCut{lost.host});
       }
       cluster_.scrap(lost.host);
     }
@@ -93,7 +93,7 @@ class RecoveryRun {
     std::string said = "no answer";
     while (cluster_.now() < give_up) {
       // systemd would restart a killed agent.
-      cluster_.befall(fault::StartAgent{recovery_.survivor});
+      cluster_.inject(fault::StartAgent{recovery_.survivor});
       const auto reply = cluster_.request(recovery_.survivor, "POST", "/v1/cluster/recover",
                                           api::to_json(request));
       (void)cluster_.run_until([&] { return reply->has_value(); }, 3s);
@@ -119,7 +119,7 @@ class RecoveryRun {
     for (const LostVoter& lost : recovery_.lost) {
       if (lost.back == LostVoter::Back::never || !good()) continue;
       cluster_.scrap(lost.host, false);
-      cluster_.befall(fault::Boot{lost.host});
+      cluster_.inject(fault::Boot{lost.host});
       cluster_.run_for(join_time);
     }
   }

@@ -225,7 +225,7 @@ LeaderFailure leader_failure_of(std::uint64_t seed) {
   }
   const std::uint64_t hits = 1 + random.below(2);
   for (std::uint64_t i = 0; i < hits; ++i) {
-    add_hit(random, random.between(0ms, window), schedule.faults, whoever_leads);
+    add_hit(random, random.between(0ms, window), schedule.faults, current_leader);
   }
   if (random.chance(0.5)) {
     add_hit(random, random.between(0ms, window), schedule.faults, any_host());

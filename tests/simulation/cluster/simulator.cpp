@@ -20,8 +20,8 @@ constexpr Duration poll_interval = 100ms;
 constexpr Duration resync_interval = 30s;
 constexpr Duration write_every = 500ms;
 constexpr Duration check_reasons_every = 10s;
-// Of hosts that lose power together, all are unreachable before the first is lost, unless their
-// last messages were delayed.
+// Hosts that lose power together all become unreachable before the first is lost, unless their last
+// messages were delayed.
 Duration surely_away_after(const ClusterOptions& options) {
   const bool late = options.straggling > 0 || options.duplication > 0;
   return options.timing.host_lease / 2 + (late ? options.straggle_max : Duration::zero());

@@ -87,7 +87,7 @@ class Simulator {
   void plan_fault(const PlannedFault& fault);
 
   // ---- Faults. Host 0 means the current leader; without a leader the fault does nothing.
-  void befall(const Fault& fault);
+  void inject(const Fault& fault);
   void scrap(HostId host, bool is = true) { host_of(host).scrapped = is; }  // Prevents boots.
   void heal();  // Repairs all faults, boots all hosts and ends message loss.
 

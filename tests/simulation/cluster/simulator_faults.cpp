@@ -164,7 +164,7 @@ void Simulator::thaw_host(Host& host) {
 }
 
 void Simulator::plan_fault(const PlannedFault& fault) {
-  timeline_.at(now() + fault.after, 0, [this, it = fault.fault] { befall(it); });
+  timeline_.at(now() + fault.after, 0, [this, it = fault.fault] { inject(it); });
 }
 
 namespace {
@@ -184,9 +184,9 @@ HostId* host_in(Fault& fault) {
 
 }  // namespace
 
-void Simulator::befall(const Fault& ordered) {
+void Simulator::inject(const Fault& ordered) {
   Fault fault = ordered;
-  if (HostId* const named = host_in(fault); named != nullptr && *named == whoever_leads) {
+  if (HostId* const named = host_in(fault); named != nullptr && *named == current_leader) {
     const auto leads = leader();
     if (!leads) return;
     *named = *leads;
@@ -321,13 +321,13 @@ void Simulator::heal() {
   cut_.clear();
   options_.loss = options_.duplication = options_.straggling = 0;
   for (const InstanceName& name : std::exchange(silenced_, {})) {
-    befall(fault::SilenceGuest{name, false});
+    inject(fault::SilenceGuest{name, false});
   }
   for (const auto& host : hosts_) {
     for (const Fault& healed : std::vector<Fault>{
              fault::ThawHost{host->id}, fault::FreeDisk{host->id}, fault::SlowDisk{host->id, {}},
              fault::StartHypervisor{host->id}, fault::HangHypervisor{host->id, {}}}) {
-      befall(healed);
+      inject(healed);
     }
     host->hypervisor->forget_failures();
     boot(*host);

@@ -244,7 +244,7 @@ void SimulatedNetwork::lose_disk(HostId id) {
   if (options_.trace) trace(h, "loses its disk");
 }
 
-void SimulatedNetwork::replace_machine(HostId id) {
+void SimulatedNetwork::replace_host(HostId id) {
   power_off(id);
   lose_disk(id);
   host(id).key = "key" + std::to_string(++ids_);

@@ -71,7 +71,7 @@ class SimulatedNetwork {
   void power_off(HostId host);                    // Also ends the VM and resets the clock.
   void boot(HostId host);                         // Also starts the agent.
   void lose_disk(HostId host);                    // Only while the agent is not running.
-  void replace_machine(HostId host);              // The new one is empty, off, and has a new key.
+  void replace_host(HostId host);                 // The new one is empty, off, and has a new key.
   void release(HostId host);                      // Calls Node::release().
   void hand_over(HostId host, HostId successor);  // Does nothing unless `host` leads.
   void stop_cleanly(HostId host);                 // Disarms once the stopped record is committed.

@@ -204,7 +204,7 @@ class Schedule {
       to.push_back({host, "node" + std::to_string(host.value), votes, false, "", world_.key(host)});
     } else if (at->voter) {
       if (random_.chance(0.3) && may_lose_disk(host)) {
-        world_.replace_machine(host);
+        world_.replace_host(host);
         at->key = world_.key(host);
         if (random_.chance(0.7)) world_.start_agent(host);
       } else if (random_.chance(0.3)) {

@@ -73,7 +73,7 @@ class Leaders(threading.Thread):
 class RoundResult:
     """The result of one round of faults."""
 
-    faults: list  # Descriptions.
+    faults: list  # A description of each injected fault.
     converged: float  # Seconds after the last fault was healed.
     leaderless: float = None  # Seconds from a fault on the leader to the next leader.
 

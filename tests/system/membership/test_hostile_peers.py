@@ -20,7 +20,7 @@ from harness.samples import ManagedVm, apply, manifest, wait_for_state
 HOSTS = 3
 SECRET = "Zaragoza-nobody-must-read-this-1502"
 DESCRIPTORS_MAX = 200  # About 40 of its own, 35 for unauthenticated peers, and 2 per host.
-IDLE = 10_000          # Connections, opened as fast as possible.
+IDLE = 10_000          # The number of idle connections that the attacker opens.
 # libzmq accepts every connection before the agent's loop can close it, so the peak is higher: up to
 # about 250 on a busy test machine, and over 3,000 without the connection limiter.
 DESCRIPTORS_PASSING_MAX = IDLE / 20

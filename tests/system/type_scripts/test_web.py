@@ -215,8 +215,8 @@ exec busybox httpd -f -p "$CIERZO_ATTRIBUTE_APPLICATION_PORT" -h /srv/shop""",
         "a second start must not restart the application"
     assert front.script("server-stop", **own) == (0, "")
     assert front.script("server-check", **own)[0] == 1
-    broken = {**own, "application": "echo 'no licence' >&2; exit 3"}
-    assert front.script("server-start", **broken) == (1, "the application has failed: no licence\n")
+    broken = {**own, "application": "echo 'no license' >&2; exit 3"}
+    assert front.script("server-start", **broken) == (1, "the application has failed: no license\n")
 
 
 @pytest.mark.parametrize("shell", ["dash", "bash", "busybox sh"])

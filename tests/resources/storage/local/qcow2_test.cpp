@@ -171,7 +171,7 @@ TEST_F(DisksTest, an_unreadable_directory_is_an_error) {
   EXPECT_THROW((void)disks_->overlays(), Refused);
 }
 
-// Of an instance's disks on two hosts, the newer is the one that a later incarnation wrote to.
+// If an instance has disks on two hosts, the disk that a later incarnation wrote to is newer.
 TEST_F(DisksTest, a_disk_records_its_last_incarnation) {
   const auto a = disks_->find("a.qcow2"), b = disks_->find("b.qcow2");
   const Incarnation second{{3, {1}}, 8}, third{{4, {2}}, 1}, fourth{{4, {2}}, 2};

@@ -88,7 +88,7 @@ web:
   const std::size_t running_copies = all.size(), created = count("create");
 
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
-    cluster.befall(fault::Isolate{HostId{host}});
+    cluster.inject(fault::Isolate{HostId{host}});
   }
   cluster.run_for(10s);
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
@@ -96,7 +96,7 @@ web:
       EXPECT_FALSE(copy.runs) << name.value << " runs without a host lease";
     }
   }
-  cluster.befall(fault::Heal{});
+  cluster.inject(fault::Heal{});
   EXPECT_TRUE(cluster.run_until(runs, 30s)) << cluster.difference(all, {}) << cluster.open_plan();
   EXPECT_EQ(count("create"), created);
   EXPECT_EQ(count("renew"), running_copies) << "each is resumed once, under a new incarnation";
@@ -109,7 +109,7 @@ TEST_F(Clusters, a_host_without_a_guard_runs_nothing) {
   Simulator cluster({});
   cluster.run_for(1s);
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
-    cluster.befall(fault::KillGuard{HostId{host}});
+    cluster.inject(fault::KillGuard{HostId{host}});
   }
   ASSERT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, 20s))
       << "an election needs no guard";
@@ -124,7 +124,7 @@ TEST_F(Clusters, a_host_without_a_guard_runs_nothing) {
   EXPECT_NE(cluster.open_plan().find("cannot self-fence"), std::string::npos)
       << cluster.open_plan();
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
-    cluster.befall(fault::StartGuard{HostId{host}});
+    cluster.inject(fault::StartGuard{HostId{host}});
   }
   EXPECT_TRUE(cluster.run_until(
       [&] {
@@ -146,8 +146,8 @@ TEST_F(Clusters, an_agent_pauses_where_its_guard_died_unnoticed) {
   };
   ASSERT_TRUE(cluster.run_until(runs, 60s)) << cluster.difference(instances_of(shop), {});
   const HostId away{cluster.leader() == HostId{3} ? 2U : 3U};
-  cluster.befall(fault::Isolate{away});
-  cluster.befall(fault::KillGuard{away});
+  cluster.inject(fault::Isolate{away});
+  cluster.inject(fault::KillGuard{away});
   cluster.run_for(15s);
   std::size_t elsewhere = 0;
   for (std::uint32_t id = 1; id <= cluster.hosts(); ++id) {

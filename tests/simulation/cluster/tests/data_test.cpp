@@ -35,9 +35,9 @@ class ApplicationData : public ::testing::Test {
   }
 
   void cut_off(HostId host, Duration length) {
-    cluster_.befall(fault::Isolate{host});
+    cluster_.inject(fault::Isolate{host});
     cluster_.run_for(length);
-    cluster_.befall(fault::Heal{});
+    cluster_.inject(fault::Heal{});
     cluster_.run_for(30s);
   }
 
@@ -53,9 +53,9 @@ class ApplicationData : public ::testing::Test {
 TEST_F(ApplicationData, survives_network_cuts_and_a_reboot_of_its_host) {
   const HostId host = deploy(shop(""));
   for (const Duration cut : {1s, 4s, 60s}) cut_off(host, cut);
-  cluster_.befall(fault::PowerCut{host});
+  cluster_.inject(fault::PowerCut{host});
   cluster_.run_for(20s);
-  cluster_.befall(fault::Boot{host});
+  cluster_.inject(fault::Boot{host});
   cluster_.run_for(30s);
   EXPECT_EQ(failures(), "");
   EXPECT_EQ(cluster_.open_plan(), "");
@@ -69,8 +69,8 @@ TEST_F(ApplicationData, is_missed_when_its_role_is_not_stateful) {
 
 TEST_F(ApplicationData, is_not_replaced_when_its_host_returns_without_disks) {
   const HostId host = deploy(shop(""));
-  cluster_.befall(fault::LoseDisks{host});
-  cluster_.befall(fault::Boot{host});
+  cluster_.inject(fault::LoseDisks{host});
+  cluster_.inject(fault::Boot{host});
   cluster_.run_for(2min);
   EXPECT_EQ(failures(), "");
   EXPECT_NE(cluster_.open_plan().find("agentctl disk abandon shop-database-1"), std::string::npos);

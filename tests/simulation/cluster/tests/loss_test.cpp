@@ -125,7 +125,7 @@ class Loss : public testing::Test {
     return cluster.is_up(host) ? cluster.hypervisor(host).vms().size() : 0;
   }
   void lose(std::initializer_list<HostId> hosts) {
-    for (const HostId host : hosts) cluster.befall(fault::PowerCut{host});
+    for (const HostId host : hosts) cluster.inject(fault::PowerCut{host});
   }
   void TearDown() override {
     std::string text;
@@ -147,8 +147,8 @@ TEST_F(Loss, more_than_half_are_replaced_only_when_confirmed) {
       << mass_failure();
   // The next leader must reach the same decision.
   const HostId first = cluster.leader().value_or(n1);
-  cluster.befall(fault::KillAgent{first});
-  cluster.befall(fault::StartAgent{first});
+  cluster.inject(fault::KillAgent{first});
+  cluster.inject(fault::StartAgent{first});
   cluster.run_for(60s);
   EXPECT_EQ(vm_count(n1) + vm_count(n2), before);
   EXPECT_NE(mass_failure().find("3 of 5 hosts are lost or unreachable"), std::string::npos)
@@ -168,13 +168,14 @@ TEST_F(Loss, confirming_one_host_does_not_fail_over_the_others) {
   const std::size_t before = vm_count(n1) + vm_count(n2);
   ASSERT_EQ(confirm({"node3"}).status, 200);
   cluster.run_for(60s);
-  EXPECT_NE(mass_failure().find("3 of 5 hosts are lost or unreachable. If they are powered off, run: agentctl confirm-lost node4 node5"),
+  EXPECT_NE(mass_failure().find("3 of 5 hosts are lost or unreachable. If they are powered off, "
+                                "run: agentctl confirm-lost node4 node5"),
             std::string::npos)
       << mass_failure();
   // Only what ran on node3 has moved.
   EXPECT_LT(vm_count(n1) + vm_count(n2), names().size());
   EXPECT_GE(vm_count(n1) + vm_count(n2), before);
-  for (const HostId host : {n4, n5}) cluster.befall(fault::Boot{host});
+  for (const HostId host : {n4, n5}) cluster.inject(fault::Boot{host});
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   // node3 no longer counts now, so the loss of one more host is handled normally.
   lose({n5});
@@ -203,10 +204,10 @@ TEST_F(NewHost, gets_no_command_before_its_record_is_stored) {
   Simulator cluster(options);
   ASSERT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, 20s));
   (void)cluster.apply(*cluster.leader(), shop);
-  cluster.befall(fault::Boot{n4});
+  cluster.inject(fault::Boot{n4});
   cluster.run_for(20s);
   ASSERT_NE(cluster.open_plan(), "") << "the shop must need the new host";
-  for (const HostId host : {n2, n3}) cluster.befall(fault::SlowDisk{host, 200ms});
+  for (const HostId host : {n2, n3}) cluster.inject(fault::SlowDisk{host, 200ms});
   api::HostChange add;
   add.set_action("add");
   add.set_name("node4");
@@ -228,7 +229,7 @@ TEST_F(Loss, returning_hosts_end_mass_failure_protection) {
   lose({n3, n4, n5});
   cluster.run_for(20s);
   EXPECT_NE(mass_failure(), "");
-  for (const HostId host : {n3, n4, n5}) cluster.befall(fault::Boot{host});
+  for (const HostId host : {n3, n4, n5}) cluster.inject(fault::Boot{host});
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   EXPECT_EQ(mass_failure(), "");
 }
@@ -245,12 +246,12 @@ TEST_F(Loss, on_isolation_ignore_needs_a_stored_confirmation) {
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   EXPECT_GT(vm_count(n1), before);
   const HostId first = cluster.leader().value_or(n1);
-  cluster.befall(fault::KillAgent{first});
+  cluster.inject(fault::KillAgent{first});
   cluster.run_for(10s);
   EXPECT_EQ(row(n5).fencing_status(), api::Fencing::confirmed);
-  cluster.befall(fault::StartAgent{first});
+  cluster.inject(fault::StartAgent{first});
   // When the host returns, its record is removed, so a second loss needs a new confirmation.
-  cluster.befall(fault::Boot{n5});
+  cluster.inject(fault::Boot{n5});
   EXPECT_TRUE(
       cluster.run_until([this] { return cluster.leader() && !has_fencing_record(n5); }, 20s));
   EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
@@ -269,8 +270,8 @@ TEST_F(Loss, a_confirmed_host_gets_no_command_before_its_record_is_removed) {
   ASSERT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   ASSERT_TRUE(has_fencing_record(n5));
   // Its first report arrives long before a quorum has stored the removal.
-  for (const HostId voter : {n2, n3}) cluster.befall(fault::SlowDisk{voter, 300ms});
-  cluster.befall(fault::Boot{n5});
+  for (const HostId voter : {n2, n3}) cluster.inject(fault::SlowDisk{voter, 300ms});
+  cluster.inject(fault::Boot{n5});
   bool commanded = false;
   for (int ms = 0; ms < 20'000 && !commanded; ++ms) {
     cluster.run_for(1ms);
@@ -291,7 +292,7 @@ TEST_F(Loss, a_host_that_is_refused_for_its_version_is_lost_and_the_reason_is_sh
   begin(shop);
   ASSERT_GT(vm_count(n4), 0U);
   const std::string reason = "the agent on node4 is refused";
-  cluster.befall(fault::Isolate{n4});
+  cluster.inject(fault::Isolate{n4});
   cluster.agent(*cluster.leader())->peer_refused(n4, reason);
   cluster.run_for(60s);
   EXPECT_EQ(row(n4).state(), api::HostState::lost);
@@ -307,15 +308,15 @@ TEST_F(Loss, a_host_that_is_refused_for_its_version_is_lost_and_the_reason_is_sh
 TEST_F(Loss, a_stopped_host_without_a_guard_stays_stopped_when_it_leads) {
   begin(shop);
   ASSERT_GT(vm_count(n3), 0U);
-  cluster.befall(fault::StopAgent{n3});
+  cluster.inject(fault::StopAgent{n3});
   cluster.run_for(5s);
-  cluster.befall(fault::KillGuard{n3});
-  cluster.befall(fault::StartAgent{n3});
+  cluster.inject(fault::KillGuard{n3});
+  cluster.inject(fault::StartAgent{n3});
   cluster.run_for(5s);
   hand_over(n3);
   cluster.run_for(5s);
   EXPECT_TRUE(is_stopped(n3));
-  cluster.befall(fault::Isolate{n3});
+  cluster.inject(fault::Isolate{n3});
   cluster.run_for(20s);
   cluster.heal();
   EXPECT_TRUE(cluster.run_until([this] { return cluster.leader() && !is_stopped(n3); }, 20s));
@@ -324,12 +325,12 @@ TEST_F(Loss, a_stopped_host_without_a_guard_stays_stopped_when_it_leads) {
 // The next leader would assume that the stopped record lists all VMs of the host.
 TEST_F(Loss, nothing_starts_on_a_host_before_its_stopped_record_is_removed) {
   begin(shop);
-  cluster.befall(fault::StopAgent{n5});
+  cluster.inject(fault::StopAgent{n5});
   cluster.run_for(5s);
   lose({n5});
   ASSERT_TRUE(is_stopped(n5));
-  for (const HostId voter : {n2, n3}) cluster.befall(fault::SlowDisk{voter, 300ms});
-  cluster.befall(fault::Boot{n5});
+  for (const HostId voter : {n2, n3}) cluster.inject(fault::SlowDisk{voter, 300ms});
+  cluster.inject(fault::Boot{n5});
   for (int ms = 0; ms < 20'000 && vm_count(n5) == 0; ++ms) cluster.run_for(1ms);
   EXPECT_GT(vm_count(n5), 0U);
   EXPECT_FALSE(is_stopped(n5));
@@ -364,7 +365,7 @@ TEST_F(Loss, removing_a_host_does_not_give_up_the_disk_that_a_vm_waits_for) {
 TEST_F(Loss, a_host_is_not_removed_while_a_start_that_it_was_sent_may_run_on) {
   ASSERT_TRUE(cluster.run_until([this] { return cluster.leader() == n1; }, 20s));
   cluster.run_for(2s);
-  cluster.befall(fault::Cut{n5, n1});
+  cluster.inject(fault::Cut{n5, n1});
   cluster.apply(n1, stubborn);
   cluster.run_for(10s);
   ASSERT_GT(vm_count(n5), 0U);
