@@ -23,7 +23,7 @@ const Term* owned_term(const Body& body) {
 // True if any host has a stopped, fencing or unjoined record. That is rare, so hosts() checks once
 // instead of per host.
 bool has_any_host_record(const Catalog& catalog) {
-  const auto has_prefix_of = [&](const std::string& key) {  // "held/0"
+  const auto has_prefix_of = [&](const std::string& key) {  // "stopped/0"
     const std::string prefix = key.substr(0, key.find('/') + 1);
     const auto first = catalog.entries.lower_bound(prefix);
     return first != catalog.entries.end() && first->first.starts_with(prefix);

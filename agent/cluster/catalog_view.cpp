@@ -61,7 +61,7 @@ election::CatalogChange store_disk_record(const DiskRecord& record) {
 }
 
 std::string instances_at_stop_key(HostId host) {
-  return "held-instances/" + std::to_string(host.value);
+  return "stopped-instances/" + std::to_string(host.value);
 }
 
 std::string drain_key(HostId host) { return drain_prefix + std::to_string(host.value); }

@@ -4,8 +4,8 @@
 //   type/DIGEST            the files of a type
 //   breaker/INSTANCE/ROLE  CircuitBreaker
 //   outputs/INSTANCE/ROLE  the outputs that the role published
-//   held/ID                the host is stopped (rule 14)
-//   held-instances/ID      the instances that the stopped host had
+//   stopped/ID             the host is stopped (rule 14)
+//   stopped-instances/ID   the instances that the stopped host had
 //   drained/ID             HostDrain
 //   maintenance/ID         MaintenanceRecord; ID 0 is the whole cluster
 //   disk/INSTANCE          DiskRecord

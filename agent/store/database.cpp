@@ -16,7 +16,7 @@
 namespace cierzo {
 namespace {
 
-constexpr int schema_version = 1;
+constexpr int schema_version = 2;
 
 // Other users may traverse the directory, but not list it.
 constexpr mode_t directory_mode = S_IRWXU | S_IXGRP | S_IXOTH;
@@ -153,7 +153,7 @@ Database::Database(const std::string& directory)
     if (version != std::to_string(schema_version)) {
       throw StoreError(path_ + " has format version '" + version +
                        "', but this agent supports version " + std::to_string(schema_version) +
-                       "; use the agent that wrote it, or a newer one");
+                       "; use the version of the agent that wrote it");
     }
   } catch (const SQLite::Exception& error) {
     refuse_corrupt(path_, error.what());

@@ -21,8 +21,8 @@ CatalogDelta whole_of(const Catalog& catalog) {
   return delta;
 }
 
-// The key prefixes and the words of the records are stored formats, and keep their old names.
-std::string stopped_key(HostId host) { return "held/" + std::to_string(host.value); }
+// The key prefixes and the words of the records are stored formats.
+std::string stopped_key(HostId host) { return "stopped/" + std::to_string(host.value); }
 
 std::string lost_key(HostId host) { return "lost/" + std::to_string(host.value); }
 
@@ -66,7 +66,7 @@ std::string encode(const FencingRecord& record) {
   const char* kind = record.added ? "added" : record.fenced ? "fenced" : "confirmed";
   out << kind << " term=" << record.term.counter << "." << record.term.owner.value
       << " seq=" << record.seq << " boot=" << record.boot << " state=" << record.state_id
-      << (record.in_mass_failure ? " in-brake" : "");
+      << (record.in_mass_failure ? " in-mass-failure" : "");
   return out.str();
 }
 
@@ -93,7 +93,7 @@ std::optional<FencingRecord> decode_fencing_record(const std::string& text) {
   while (in >> word) {
     if (word.starts_with("boot=")) record.boot = word.substr(5);
     if (word.starts_with("state=")) record.state_id = word.substr(6);
-    if (word == "in-brake") record.in_mass_failure = true;
+    if (word == "in-mass-failure") record.in_mass_failure = true;
   }
   return record;
 }

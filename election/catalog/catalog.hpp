@@ -66,13 +66,13 @@ std::string encode(const FencingRecord& record);  // "confirmed|fenced|added ter
 std::optional<FencingRecord> decode_fencing_record(const std::string& text);
 
 // The IDs of the clusters that this one was recovered from, oldest first. (rule 22)
-inline constexpr const char* former_key = "site/former";
+inline constexpr const char* former_key = "cluster/former";
 std::string encode_former(const std::vector<std::string>& clusters);
 std::vector<std::string> former_clusters(const Catalog& catalog);
 
 // The first term of a recovered cluster. A VM of an older term may have been declared by a change
 // that this catalog never received. (rule 22)
-inline constexpr const char* first_term_key = "site/first-term";
+inline constexpr const char* first_term_key = "cluster/first-term";
 std::string encode(const Term& term);                    // "1000003.1"
 std::optional<Term> first_term(const Catalog& catalog);  // Nothing if never recovered.
 

@@ -50,11 +50,11 @@ std::vector<std::string> validate(const Timing& timing) {
   return found;
 }
 
-// This is a stored format. Its names differ from the configuration keys and must not change.
+// This is a stored format, independent of the configuration keys.
 std::string encode(const Timing& timing) {
   std::ostringstream out;
-  out << "heartbeat=" << timing.heartbeat.count() << " lease=" << timing.leader_lease.count()
-      << " permit=" << timing.host_lease.count() << " answer=" << timing.answer.count()
+  out << "heartbeat=" << timing.heartbeat.count() << " leader_lease=" << timing.leader_lease.count()
+      << " host_lease=" << timing.host_lease.count() << " answer=" << timing.answer.count()
       << " drift_ppm=" << std::llround(timing.drift * 1e6)
       << " guard_delay=" << timing.guard_delay.count()
       << " destroy_after=" << timing.destroy_after.count();
@@ -76,9 +76,9 @@ std::optional<Timing> decode_timing(const std::string& text) {
     const std::string name = word.substr(0, equals);
     if (name == "heartbeat")
       timing.heartbeat = Duration{value};
-    else if (name == "lease")
+    else if (name == "leader_lease")
       timing.leader_lease = Duration{value};
-    else if (name == "permit")
+    else if (name == "host_lease")
       timing.host_lease = Duration{value};
     else if (name == "answer")
       timing.answer = Duration{value};

@@ -69,7 +69,7 @@ constexpr std::size_t quorum_of(std::size_t voters) { return voters / 2 + 1; }
 
 // The catalog entry of the members, with one line per host. Decoding fails for malformed text and
 // for an invalid list.
-inline constexpr const char* members_key = "site/members";
+inline constexpr const char* members_key = "cluster/members";
 std::string encode(const Members& members);
 std::optional<Members> decode_members(const std::string& text);
 
@@ -124,7 +124,7 @@ std::vector<std::string> validate(const Timing& timing);
 
 // The catalog entry of the timing ("lease=500000000 ...", in nanoseconds). Decoding fails for
 // malformed text and for an invalid timing.
-inline constexpr const char* timing_key = "site/timing";
+inline constexpr const char* timing_key = "cluster/timing";
 std::string encode(const Timing& timing);
 std::optional<Timing> decode_timing(const std::string& text);
 
