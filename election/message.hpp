@@ -51,7 +51,7 @@ struct Accept {
   Term promised_before;  // The promise before `term`. Duplicates repeat it. (rule 15)
   LongestLeases longest;
   Configuration members{};  // The sender's; with the text if the versions differ. (rule 23)
-  std::string key{};        // The sender's public key, which identifies its machine. (rule 22)
+  std::string key{};        // The sender's public key, which identifies its computer. (rule 22)
 };
 
 // Rejects a Coordinator, a Heartbeat or a Store.

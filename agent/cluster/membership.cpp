@@ -57,7 +57,7 @@ void check_no_vms(const election::Member& member, const HostUsage& usage, bool f
                   MemberChange& result) {
   result.leaving = member.id;
   if (member.witness) return;
-  if (!usage.alive && !usage.lost) {
+  if (!usage.reporting && !usage.lost) {
     result.errors.push_back(member.name + " is unreachable and may still run VMs");
     result.next =
         "wait until it is lost, or confirm that it is down: agentctl confirm-lost " + member.name;
@@ -96,7 +96,7 @@ void check_witness(const election::Member& member, const HostUsage& usage, bool 
     result.errors.push_back(member.name + " still has " + manifests::join(usage.instances, ", "));
     result.next = "run `agentctl drain " + member.name + "`, then `" + again +
                   "` again. A stopped VM leaves its disk behind, so start or delete it first";
-  } else if (!usage.heard) {
+  } else if (!usage.reachable) {
     result.errors.emplace_back(member.name + " is unreachable and may still run VMs");
     result.next = "wait until it is online; see: agentctl hosts";
   } else if (!usage.known && !force) {
@@ -122,7 +122,7 @@ void set(const api::HostChange& change, election::Member& member, const HostUsag
     member.voter = false;
     // An ordinary host without a working hypervisor might run any VM, which would block all starts.
     // It therefore stays a witness. (rule 18)
-    if (usage.alive) member.witness = false;
+    if (usage.reporting) member.witness = false;
     if (member.witness) {
       result.warnings.push_back(member.name +
                                 " stays a witness and runs no VMs, because its hypervisor is not "

@@ -20,13 +20,13 @@ inline constexpr std::size_t voters_max = 7;
 
 // The state of a host that decides whether it can be removed, replaced or made a witness.
 struct HostUsage {
-  bool alive = false;  // It is online and its hypervisor responds, so its report is current.
-  bool lost = false;   // Its host lease has expired.
+  bool reporting = false;  // It is online and its hypervisor responds, so its report is current.
+  bool lost = false;       // Its host lease has expired.
   // The instances that have a VM, a disk or a pending start there. For a lost host, the instances
   // that may still run despite the expired lease. (rule 14)
   std::vector<std::string> instances;
-  bool heard = false;  // Its agent is reachable.
-  bool known = false;  // It has also reported its VMs, though its hypervisor may be down now.
+  bool reachable = false;  // Its agent is reachable.
+  bool known = false;      // It has also reported its VMs, though its hypervisor may be down now.
   // For a lost host, the stateful instances that wait for it because it may have their disks.
   std::vector<std::string> disks{};
 };

@@ -78,7 +78,7 @@ void Leader::report(const Report& report) {
   if (before == nullptr || before->contents != report.contents) recorder_->images_changed();
   inventory_.take(report, now());
   // A host that has not polled its hypervisor may not see the effects of its commands yet.
-  if (report.surveyed) dispatcher_.acknowledge(report);
+  if (report.polled) dispatcher_.acknowledge(report);
   converge_soon();
 }
 

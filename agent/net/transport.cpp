@@ -252,7 +252,7 @@ void Transport::Impl::on_join_request(const std::string& key, int connection,
 }
 
 void Transport::Impl::watch_connections(zmq::socket_t& socket) {
-  constexpr const char* name = "inproc://cierzo.door";
+  constexpr const char* name = "inproc://cierzo.connections";
   zmq::socket_t events(shared_.context, zmq::socket_type::pair);
   events.set(zmq::sockopt::linger, 0);
   events.set(zmq::sockopt::rcvhwm, 0);  // Or the I/O thread would wait for this loop (Z10).

@@ -315,7 +315,7 @@ void put(const Report& report, wire::Envelope& envelope) {
     *to.add_unfinished()->mutable_id() = put(unfinished.id);
     *to.mutable_unfinished()->rbegin()->mutable_action() = put(unfinished.action);
   }
-  to.set_not_surveyed(!report.surveyed);
+  to.set_not_polled(!report.polled);
   to.set_hypervisor_answers(report.hypervisor_answers);
   to.set_hypervisor_error(report.hypervisor_error);
   to.set_disks_unreadable(report.disks_unreadable);
@@ -359,7 +359,7 @@ Report get(const wire::Report& from, Checker& check) {
                   "report: a part of a command is missing");
     to.unfinished.push_back({get(unfinished.id(), check), get(unfinished.action(), check)});
   }
-  to.surveyed = !from.not_surveyed();
+  to.polled = !from.not_polled();
   to.hypervisor_answers = from.hypervisor_answers();
   to.hypervisor_error = from.hypervisor_error();
   to.disks_unreadable = from.disks_unreadable();

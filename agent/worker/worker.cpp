@@ -495,7 +495,7 @@ Report Worker::report() const {
   report.executed = high_water_;
   for (const auto& [id, action] : unfinished_) report.unfinished.push_back({id, action});
   // After a boot there can be no VMs, so the list of disks is a complete inventory.
-  report.surveyed = polled_ || disks_polled_;
+  report.polled = polled_ || disks_polled_;
   report.hypervisor_answers = hypervisor_answers_;
   if (!hypervisor_answers_) report.hypervisor_error = hypervisor_error_;
   report.disks_unreadable = disks_unreadable_;

@@ -70,7 +70,7 @@ Accept Node::State::own_accept(const Stamp& peer_version) const {
 }
 
 // True if the voter accepted under the key that the current membership lists for it. Another
-// machine with the same ID does not count. (rules 5, 22)
+// computer with the same ID does not count. (rules 5, 22)
 bool Node::State::is_accepted_by(HostId from) const {
   const auto accept = candidacy->accepts.find(from);
   return accept != candidacy->accepts.end() && accept->second.key == members.key(from);

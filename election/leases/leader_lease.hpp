@@ -27,7 +27,7 @@ class LeaderLease {
   void sent(std::uint64_t seq, Time at, const Timing& timing);
   // Records a grant. Only a host's newest grant counts, and only while the host is a voter.
   void granted(HostId host, std::uint64_t seq);
-  // Drops the grants of a host whose machine was replaced. (rule 22)
+  // Drops the grants of a host whose computer was replaced. (rule 22)
   void forget(HostId host) { granted_.erase(host); }
   // Recomputes the lease after a membership change. (rule 23)
   void recount();

@@ -19,7 +19,7 @@ struct Member {
   // A witness runs no VMs; the election treats it like any voter. It stays a witness while it waits
   // for its vote after a cluster recovery. (rule 22)
   bool witness = false;
-  // The agent's address and public key. Both are opaque here, except that a machine with a
+  // The agent's address and public key. Both are opaque here, except that a computer with a
   // different key is a different voter. (rule 22)
   std::string address{}, key{};
   bool leaving = false;  // The unfinished change removes this member.
@@ -29,7 +29,7 @@ struct Member {
 // The members, ordered by ID, and their quorum.
 //
 // During a change of voters there are two sets, `before` and `present`, and a quorum needs a
-// majority of each (rule 23). A voter whose machine was replaced stays in `before` as HostId 0: it
+// majority of each (rule 23). A voter whose computer was replaced stays in `before` as HostId 0: it
 // counts toward the size of the set but never votes.
 class Members {
  public:

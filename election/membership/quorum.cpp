@@ -201,7 +201,7 @@ Members joint(const Members& from, std::vector<Member> to, Stamp version) {
     return Members(std::move(to), {}, version);
   std::vector<HostId> before;
   for (const HostId id : from.present()) {
-    // A new machine with the same ID must not vote in place of the old one.
+    // A new computer with the same ID must not vote in place of the old one.
     const Member* same = find_in(to, id);
     const bool replaced = same != nullptr && same->key != from.key(id);
     before.push_back(replaced ? HostId{} : id);

@@ -68,7 +68,7 @@ void Node::State::use_members(Stamp as_of, Members in_force) {
   members_as_of = as_of;
   if (in_force.version() == members.version() && in_force.version() != Stamp{}) return;
   const Members former = std::exchange(members, std::move(in_force));
-  // A different key means that another machine has replaced this one. (rule 22)
+  // A different key means that another computer has replaced this one. (rule 22)
   voter = members.is_voter(config.self) && members.key(config.self) == config.key;
   if (former.all() != members.all() || former.before() != members.before())
     emit(MembersChanged{members});  // A new version alone is not a change.
@@ -85,7 +85,7 @@ void Node::State::apply_members_to_leadership(const Members& former) {
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
     const bool replaced = former.is_member(member.id) && former.key(member.id) != member.key;
-    if (replaced) {  // The old machine's grants and stores do not count for the new one.
+    if (replaced) {  // The old computer's grants and stores do not count for the new one.
       lead->leader_lease.forget(member.id);
       lead->accepted.erase(member.id);
       lead->stamps.erase(member.id);
@@ -192,7 +192,7 @@ void Node::State::begin_change(Time now) {
       delta.changes.push_back({unjoined_key(member.id), former.back()});
       continue;
     }
-    // A new machine runs no VMs until it has answered. (rule 14)
+    // A new computer runs no VMs until it has answered. (rule 14)
     FencingRecord fencing_record;
     fencing_record.added = true;
     delta.changes.push_back({lost_key(member.id), encode(fencing_record)});

@@ -10,11 +10,11 @@ void age_to_time(Failure& failure, Time now) { failure.last = now - failure.last
 }  // namespace
 
 void Inventory::take(const Report& report, Time now) {
-  if (!report.surveyed) {
-    not_surveyed_[report.host] = report.poll_error();
+  if (!report.polled) {
+    poll_errors_[report.host] = report.poll_error();
     return;
   }
-  not_surveyed_.erase(report.host);
+  poll_errors_.erase(report.host);
   Known known{report, report_digest(report)};
   for (ImageCopy& copy : known.report.copies) age_to_time(copy.failure, now);
   for (Observed& seen : known.report.instances) {
@@ -39,13 +39,13 @@ void Inventory::take(const Report& report, Time now) {
 
 void Inventory::forget(HostId host) {
   known_.erase(host);
-  not_surveyed_.erase(host);
+  poll_errors_.erase(host);
 }
 
 PollError Inventory::poll_error(HostId host) const {
   if (const Report* report = of(host)) return report->poll_error();
-  const auto found = not_surveyed_.find(host);
-  return found == not_surveyed_.end() ? PollError{} : found->second;
+  const auto found = poll_errors_.find(host);
+  return found == poll_errors_.end() ? PollError{} : found->second;
 }
 
 const Report* Inventory::of(HostId host) const {

@@ -15,7 +15,7 @@ namespace cierzo {
 class Inventory {
  public:
   // Replaces the host's last report. `now` is the leader's clock, read after receipt. A report that
-  // is not `surveyed` contributes only its error.
+  // is not `polled` contributes only its error.
   void take(const Report& report, Time now);
 
   // Discards the report of a lost host that has returned.
@@ -43,7 +43,7 @@ class Inventory {
     std::string digest;
   };
   std::map<HostId, Known> known_;
-  std::map<HostId, PollError> not_surveyed_;  // The errors of hosts without an inventory.
+  std::map<HostId, PollError> poll_errors_;  // The errors of hosts without an inventory.
 };
 
 }  // namespace cierzo

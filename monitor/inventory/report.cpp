@@ -93,8 +93,7 @@ std::string report_digest(const Report& report) {
   input.add(report.host.value, report.boot, report.state_id, report.process, Stamp{report.term, 0},
             report.lease_epoch, report.executed);
   input.add_all(report.unfinished);
-  input.add(report.surveyed, report.hypervisor_answers, report.hypervisor_error,
-            report.guard_error);
+  input.add(report.polled, report.hypervisor_answers, report.hypervisor_error, report.guard_error);
   const HostCapacity& capacity = report.capacity;
   input.add(capacity.memory_total_kib, capacity.memory_free_kib, capacity.cpus_total,
             capacity.cpus_free);

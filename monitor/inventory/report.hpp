@@ -43,7 +43,7 @@ struct Report {
   std::vector<Unfinished> unfinished;
   // False until the hypervisor has responded once in this run. Unlisted VMs may then be running.
   // (rule 18)
-  bool surveyed = true;
+  bool polled = true;
   bool hypervisor_answers =
       false;                     // If false, `instances` is the last known state and is uncertain.
   std::string hypervisor_error;  // For messages.

@@ -33,22 +33,22 @@ class Scenario {
  public:
   std::string operator()(const test::Command& command) {
     if (command.keyword == "cluster") return cluster(command);
-    if (!world_) throw std::runtime_error("the first command must be cluster");
+    if (!sim_) throw std::runtime_error("the first command must be cluster");
     if (command.keyword == "run") return run(length(command.words.at(0)));
     if (command.keyword == "status") return status();
-    if (command.keyword == "heal") return world_->heal_all(), taken();
-    if (command.keyword == "cut") return world_->cut(node(command, 0), node(command, 1)), taken();
+    if (command.keyword == "heal") return sim_->heal_all(), taken();
+    if (command.keyword == "cut") return sim_->cut(node(command, 0), node(command, 1)), taken();
     if (command.keyword == "write") return write(command);
     if (command.keyword == "restart") return restart(command);
     if (command.keyword == "members") return members(command);
     if (command.keyword == "hand-over") {  // hand-over LEADER SUCCESSOR
-      return world_->hand_over(node(command, 0), node(command, 1)), taken();
+      return sim_->hand_over(node(command, 0), node(command, 1)), taken();
     }
     act(command.keyword, node(command, 0));
     return taken();
   }
 
-  const Checker& checker() const { return world_->checker; }
+  const Checker& checker() const { return sim_->checker; }
 
  private:
   std::string cluster(const test::Command& command) {
@@ -61,10 +61,10 @@ class Scenario {
       options.members.push_back({HostId{id}, "node" + std::to_string(id), id <= voters});
       if (id > voters + others) options.spares.insert(HostId{id});
     }
-    world_ = std::make_unique<SimulatedNetwork>(options);
-    world_->on_fact = [this](HostId host, const Fact& fact) { log(host, fact); };
+    sim_ = std::make_unique<SimulatedNetwork>(options);
+    sim_->on_fact = [this](HostId host, const Fact& fact) { log(host, fact); };
     if (command.option("start", "all") == "all")
-      for (const Member& member : options.members) world_->start_agent(member.id);
+      for (const Member& member : options.members) sim_->start_agent(member.id);
     return taken();
   }
 
@@ -73,44 +73,44 @@ class Scenario {
       return;
     if (const auto* changed = std::get_if<LeaderChanged>(&fact))
       if (changed->leader && changed->leader->owner == host) return;
-    const std::string line = describe(fact, Members(world_->members()));
+    const std::string line = describe(fact, Members(sim_->members()));
     if (line.empty()) return;
     char prefix[48];
     std::snprintf(prefix, sizeof prefix, "%8.3fs node%u  ",
-                  static_cast<double>(world_->now().count()) / 1e9, host.value);
+                  static_cast<double>(sim_->now().count()) / 1e9, host.value);
     log_ += prefix + line + "\n";
   }
 
   std::string taken() { return std::exchange(log_, ""); }
 
   std::string run(Duration time) {
-    world_->run_for(time);
+    sim_->run_for(time);
     return taken();
   }
 
   std::string status() {
     std::string text = taken();
-    for (const Member& member : world_->members()) {
+    for (const Member& member : sim_->members()) {
       text += member.name + ": ";
-      if (!world_->running(member.id)) {
+      if (!sim_->running(member.id)) {
         text += "not running\n";
         continue;
       }
-      const Node& node = world_->node(member.id);
+      const Node& node = sim_->node(member.id);
       const auto leader = node.leader();
-      text += node.role() == Role::stateless        ? "no state"
-              : world_->has_leader_lease(member.id) ? "leads"
+      text += node.role() == Role::stateless      ? "no state"
+              : sim_->has_leader_lease(member.id) ? "leads"
               : leader ? "follows node" + std::to_string(leader->owner.value)
-                       : "no leader: " + to_string(node.quorum_status(world_->clock(member.id)),
-                                                   node.members());
-      text += node.host_lease_valid(world_->clock(member.id)) ? ", has a host lease\n"
-                                                              : ", has no host lease\n";
+                       : "no leader: " +
+                             to_string(node.quorum_status(sim_->clock(member.id)), node.members());
+      text += node.host_lease_valid(sim_->clock(member.id)) ? ", has a host lease\n"
+                                                            : ", has no host lease\n";
     }
     return text;
   }
 
   std::string write(const test::Command& command) {
-    const std::uint64_t value = world_->write(node(command, 0), command.words.at(1));
+    const std::uint64_t value = sim_->write(node(command, 0), command.words.at(1));
     return "write " + std::to_string(value) + " sets " + command.words.at(1) + "\n" + taken();
   }
 
@@ -120,41 +120,41 @@ class Scenario {
       std::istringstream in(ids);
       for (std::string id; std::getline(in, id, ',');) {
         const HostId host{static_cast<std::uint32_t>(std::stoul(id))};
-        members.push_back({host, "node" + id, votes, false, "", world_->key(host)});
+        members.push_back({host, "node" + id, votes, false, "", sim_->key(host)});
       }
     };
     add(command.option("voters", ""), true);
     add(command.option("others", ""), false);
-    world_->change_members(node(command, 0), std::move(members));
+    sim_->change_members(node(command, 0), std::move(members));
     return taken();
   }
 
   std::string restart(const test::Command& command) {
     const HostId host = node(command, 0);
-    world_->kill_agent(host);
-    world_->run_for(length(command.option("after", "5ms")));
-    world_->start_agent(host);
+    sim_->kill_agent(host);
+    sim_->run_for(length(command.option("after", "5ms")));
+    sim_->start_agent(host);
     return taken();
   }
 
   void act(const std::string& keyword, HostId host) {
-    if (keyword == "kill") return world_->kill_agent(host);
-    if (keyword == "start") return world_->start_agent(host);
-    if (keyword == "power-off") return world_->power_off(host);
-    if (keyword == "boot") return world_->boot(host);
-    if (keyword == "pause") return world_->pause_agent(host);
-    if (keyword == "resume") return world_->resume_agent(host);
-    if (keyword == "release") return world_->release(host);
-    if (keyword == "lose-disk") return world_->lose_disk(host);
-    if (keyword == "replace") return world_->replace_host(host);
-    if (keyword == "stop") return world_->stop_cleanly(host);
-    if (keyword == "isolate") return world_->isolate(host);
-    for (const Member& other : world_->members()) {
+    if (keyword == "kill") return sim_->kill_agent(host);
+    if (keyword == "start") return sim_->start_agent(host);
+    if (keyword == "power-off") return sim_->power_off(host);
+    if (keyword == "boot") return sim_->boot(host);
+    if (keyword == "pause") return sim_->pause_agent(host);
+    if (keyword == "resume") return sim_->resume_agent(host);
+    if (keyword == "release") return sim_->release(host);
+    if (keyword == "lose-disk") return sim_->lose_disk(host);
+    if (keyword == "replace") return sim_->replace_host(host);
+    if (keyword == "stop") return sim_->stop_cleanly(host);
+    if (keyword == "isolate") return sim_->isolate(host);
+    for (const Member& other : sim_->members()) {
       if (other.id == host) continue;
       if (keyword == "drop-incoming")
-        world_->cut(other.id, host);
+        sim_->cut(other.id, host);
       else if (keyword == "drop-outgoing")
-        world_->cut(host, other.id);
+        sim_->cut(host, other.id);
       else
         throw std::runtime_error("unknown command: " + keyword);
     }
@@ -175,7 +175,7 @@ class Scenario {
     throw std::runtime_error("a time is 20ms or 5s, not " + text);
   }
 
-  std::unique_ptr<SimulatedNetwork> world_;
+  std::unique_ptr<SimulatedNetwork> sim_;
   std::string log_;
 };
 

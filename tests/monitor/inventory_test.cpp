@@ -52,7 +52,7 @@ TEST(Inventory, IsUnknownIfTheHostOrItsHypervisorDoesNotRespond) {
 TEST(Inventory, IgnoresAReportWithoutAnInventory) {
   Inventory inventory;
   Report blind = report_of(1);
-  blind.surveyed = false;
+  blind.polled = false;
   blind.hypervisor_answers = false;
   blind.hypervisor_error = "libvirtd cannot be reached";
   inventory.take(blind, 0s);

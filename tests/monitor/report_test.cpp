@@ -47,7 +47,7 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
       [](Report& r) {
         r.unfinished.push_back({{{3, HostId{2}}, 7}, {}});
       },
-      [](Report& r) { r.surveyed = false; },
+      [](Report& r) { r.polled = false; },
       [](Report& r) { r.hypervisor_answers = true; },
       [](Report& r) { r.hypervisor_error = "hangs"; },
       [](Report& r) { r.guard_error = "hangs"; },

@@ -45,16 +45,17 @@ HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, Ho
   HostUsage ties;
   // A witness is not in the ClusterState, so the defaults come from its report.
   const Report* report = leader.report_of(host);
-  ties.heard = std::any_of(hosts.begin(), hosts.end(), [&](const HostFacts& one) {
+  ties.reachable = std::any_of(hosts.begin(), hosts.end(), [&](const HostFacts& one) {
     return one.id == host && one.state == cierzo::HostState::online;
   });
-  ties.alive = ties.heard && report != nullptr && report->surveyed && report->hypervisor_answers;
+  ties.reporting =
+      ties.reachable && report != nullptr && report->polled && report->hypervisor_answers;
   std::set<std::string> names;
   for (const HostView& view : cluster.hosts) {
     if (view.id != host) continue;
     ties.lost = view.state == cierzo::HostState::lost;
-    ties.known = ties.heard && view.inventory_known;
-    ties.alive = ties.known && view.hypervisor_answers;
+    ties.known = ties.reachable && view.inventory_known;
+    ties.reporting = ties.known && view.hypervisor_answers;
     if (!ties.lost) continue;
     ties.disks = instances_awaiting(cluster, host);
     names = unfenced_on(cluster, view);

@@ -186,13 +186,13 @@ TEST_F(WorkerTest, HasNoInventoryBeforeTheFirstSuccessfulPoll) {
   provider_.set_hypervisor_answers(false);
   make_worker({});
   executor_.run_for(10s);
-  EXPECT_FALSE(worker_->report().surveyed);
+  EXPECT_FALSE(worker_->report().polled);
   provider_.set_hypervisor_answers(true);
   executor_.run_for(5s);
-  EXPECT_TRUE(worker_->report().surveyed);
+  EXPECT_TRUE(worker_->report().polled);
   provider_.set_hypervisor_answers(false);
   executor_.run_for(5s);
-  EXPECT_TRUE(worker_->report().surveyed) << "the last inventory is still reported";
+  EXPECT_TRUE(worker_->report().polled) << "the last inventory is still reported";
 }
 
 // After a boot there are no VMs, but there may be disks. A late libvirtd must not make the VM
@@ -204,7 +204,7 @@ TEST_F(WorkerTest, AfterABootTheDisksAloneAreAnInventory) {
   fresh_boot_ = true;
   make_worker({});
   executor_.run_for(5s);
-  EXPECT_TRUE(worker_->report().surveyed);
+  EXPECT_TRUE(worker_->report().polled);
   EXPECT_FALSE(worker_->report().hypervisor_answers);
   ASSERT_TRUE(seen()) << "its disk is listed";
   EXPECT_TRUE(seen()->overlay);
@@ -232,7 +232,7 @@ TEST_F(WorkerTest, AfterABootHasNoInventoryUntilTheDisksAreListed) {
   fresh_boot_ = true;
   make_worker({});
   executor_.run_for(20s);
-  EXPECT_FALSE(worker_->report().surveyed);
+  EXPECT_FALSE(worker_->report().polled);
 }
 
 // A process exit is reported without a poll, and frees the VM's capacity.

@@ -9,11 +9,11 @@ namespace {
 // After all agents restart, host 3 accepts host 1, and then receives host 2's Coordinator.
 Failures two_candidates(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
-  for (const HostId id : {n1, n2, n3}) cluster.world.kill_agent(id);
-  cluster.world.cut_both(n1, n2);
-  cluster.world.run_for(1s);
-  for (const HostId id : {n1, n2, n3}) cluster.world.start_agent(id);
-  cluster.world.run_for(1s);
+  for (const HostId id : {n1, n2, n3}) cluster.sim.kill_agent(id);
+  cluster.sim.cut_both(n1, n2);
+  cluster.sim.run_for(1s);
+  for (const HostId id : {n1, n2, n3}) cluster.sim.start_agent(id);
+  cluster.sim.run_for(1s);
   return cluster.done();
 }
 
@@ -21,25 +21,25 @@ Failures two_candidates(const Mutations& mutations) {
 Failures heartbeat_lands_in_the_round(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 5);
   cluster.heartbeat_time(n1);
-  cluster.world.cut(n1, n2);
-  cluster.world.cut(n1, n3);
-  cluster.world.run_for(350ms);
-  cluster.world.cut(n1, n4);
-  cluster.await([&] { return cluster.world.node(n2).role() == Role::candidate; }, 1s,
+  cluster.sim.cut(n1, n2);
+  cluster.sim.cut(n1, n3);
+  cluster.sim.run_for(350ms);
+  cluster.sim.cut(n1, n4);
+  cluster.await([&] { return cluster.sim.node(n2).role() == Role::candidate; }, 1s,
                 "host 2 starts a round");
-  cluster.world.heal(n1, n2);
-  cluster.world.run_for(1s);
+  cluster.sim.heal(n1, n2);
+  cluster.sim.run_for(1s);
   return cluster.done();
 }
 
 // Host 2 missed a write that hosts 1 and 3 have; then it leads with host 3.
 Failures next_leader_missed_a_write(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
-  cluster.world.isolate(n2);
-  cluster.world.write(n1, "k");
-  cluster.world.run_for(100ms);
-  cluster.world.power_off(n1);
-  cluster.world.heal_all();
+  cluster.sim.isolate(n2);
+  cluster.sim.write(n1, "k");
+  cluster.sim.run_for(100ms);
+  cluster.sim.power_off(n1);
+  cluster.sim.heal_all();
   cluster.await([&] { return cluster.leads(n2); }, 3s, "host 2 leads");
   return cluster.done();
 }
@@ -48,35 +48,35 @@ Failures next_leader_missed_a_write(const Mutations& mutations) {
 // vote.
 Failures voter_restarts_within_a_lease(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
-  cluster.world.cut_both(n1, n3);
-  cluster.world.run_for(1s);
-  cluster.world.kill_agent(n2);
-  cluster.world.run_for(5ms);
-  cluster.world.start_agent(n2);
-  cluster.world.run_for(1s);
+  cluster.sim.cut_both(n1, n3);
+  cluster.sim.run_for(1s);
+  cluster.sim.kill_agent(n2);
+  cluster.sim.run_for(5ms);
+  cluster.sim.start_agent(n2);
+  cluster.sim.run_for(1s);
   return cluster.done();
 }
 
 // A Release of host 1's first term arrives when it leads a later one.
 Failures old_release_arrives(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
-  const Term first = cluster.world.node(n1).term();
-  const std::string name = cluster.world.node(n1).record().cluster;
-  cluster.world.kill_agent(n1);
+  const Term first = cluster.sim.node(n1).term();
+  const std::string name = cluster.sim.node(n1).record().cluster;
+  cluster.sim.kill_agent(n1);
   cluster.await([&] { return cluster.leads(n2); }, 2s, "host 2 leads");
-  cluster.world.start_agent(n1);
-  cluster.world.run_for(1s);
-  cluster.world.kill_agent(n2);
+  cluster.sim.start_agent(n1);
+  cluster.sim.run_for(1s);
+  cluster.sim.kill_agent(n2);
   cluster.await([&] { return cluster.leads(n1); }, 2s, "host 1 leads again");
-  cluster.world.start_agent(n2);
-  cluster.world.run_for(1s);
-  cluster.world.kill_agent(n2);  // It forgets the released terms.
-  cluster.world.start_agent(n2);
-  cluster.world.run_for(1s);
-  cluster.world.cut_both(n1, n3);
-  cluster.world.run_for(1s);
-  cluster.world.inject(n1, n2, {name, Release{first}}, 1ms);
-  cluster.world.run_for(300ms);
+  cluster.sim.start_agent(n2);
+  cluster.sim.run_for(1s);
+  cluster.sim.kill_agent(n2);  // It forgets the released terms.
+  cluster.sim.start_agent(n2);
+  cluster.sim.run_for(1s);
+  cluster.sim.cut_both(n1, n3);
+  cluster.sim.run_for(1s);
+  cluster.sim.inject(n1, n2, {name, Release{first}}, 1ms);
+  cluster.sim.run_for(300ms);
   return cluster.done();
 }
 
@@ -85,13 +85,13 @@ Failures old_release_arrives(const Mutations& mutations) {
 Failures released_and_silent(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
   cluster.heartbeat_time(n1);
-  cluster.world.run_for(1ms);
-  cluster.world.kill_agent(n1);
-  cluster.world.run_for(5ms);
-  cluster.world.start_agent(n1);
-  cluster.world.isolate(n1);  // The Release is already in flight.
-  cluster.world.kill_agent(n1);
-  cluster.world.run_for(3s);
+  cluster.sim.run_for(1ms);
+  cluster.sim.kill_agent(n1);
+  cluster.sim.run_for(5ms);
+  cluster.sim.start_agent(n1);
+  cluster.sim.isolate(n1);  // The Release is already in flight.
+  cluster.sim.kill_agent(n1);
+  cluster.sim.run_for(3s);
   return cluster.done();
 }
 
@@ -99,25 +99,25 @@ Failures released_and_silent(const Mutations& mutations) {
 // host 1's older lease still depends on host 2's grant.
 Failures candidacy_of_a_leader_fails(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 5);
-  const std::string name = cluster.world.node(n1).record().cluster;
-  const Term first = cluster.world.node(n1).term();
-  cluster.world.cut_both(n1, n4);
-  cluster.world.cut_both(n1, n5);
-  cluster.world.run_for(1s);
+  const std::string name = cluster.sim.node(n1).record().cluster;
+  const Term first = cluster.sim.node(n1).term();
+  cluster.sim.cut_both(n1, n4);
+  cluster.sim.cut_both(n1, n5);
+  cluster.sim.run_for(1s);
   cluster.heartbeat_time(n1);
-  cluster.world.run_for(5ms);
-  cluster.world.intercept = [](HostId from, HostId to, const Message& message) {
+  cluster.sim.run_for(5ms);
+  cluster.sim.intercept = [](HostId from, HostId to, const Message& message) {
     const bool lost =
         (from == n1 && to == n3 && is<Coordinator>(message)) || (to == n1 && is<Accept>(message));
     return Fate{lost, {}};
   };
   const Term higher{first.counter + 9, n4};
-  cluster.world.inject(n3, n1, {name, Refuse{first, higher, HostId{}, Duration{0}}}, 1ms);
-  cluster.world.run_for(3ms);
-  const Term again = cluster.world.node(n1).record().promised;
+  cluster.sim.inject(n3, n1, {name, Refuse{first, higher, HostId{}, Duration{0}}}, 1ms);
+  cluster.sim.run_for(3ms);
+  const Term again = cluster.sim.node(n1).record().promised;
   for (const HostId id : {n3, n4, n5})
-    cluster.world.inject(id, n1, {name, Refuse{again, higher, HostId{}, Duration{0}}}, 1ms);
-  cluster.world.run_for(400ms);
+    cluster.sim.inject(id, n1, {name, Refuse{again, higher, HostId{}, Duration{0}}}, 1ms);
+  cluster.sim.run_for(400ms);
   return cluster.done();
 }
 
@@ -125,19 +125,19 @@ Failures candidacy_of_a_leader_fails(const Mutations& mutations) {
 // It stands when host 3's grant has expired.
 Failures acknowledged_but_not_granted(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
-  cluster.world.kill_agent(n1);
+  cluster.sim.kill_agent(n1);
   cluster.await([&] { return cluster.leads(n2); }, 2s, "host 2 leads");
-  cluster.world.start_agent(n1);
-  cluster.world.run_for(1s);
-  cluster.world.intercept = [](HostId from, HostId to, const Message& message) {
+  cluster.sim.start_agent(n1);
+  cluster.sim.run_for(1s);
+  cluster.sim.intercept = [](HostId from, HostId to, const Message& message) {
     return Fate{from == n1 && to == n2 && (is<Coordinator>(message) || is<Store>(message)), {}};
   };
-  cluster.world.kill_agent(n2);
+  cluster.sim.kill_agent(n2);
   cluster.await([&] { return cluster.leads(n1); }, 2s, "host 1 leads again");
-  cluster.world.start_agent(n2);
-  cluster.world.run_for(1s);
-  cluster.world.cut_both(n1, n3);
-  cluster.world.run_for(2s);
+  cluster.sim.start_agent(n2);
+  cluster.sim.run_for(1s);
+  cluster.sim.cut_both(n1, n3);
+  cluster.sim.run_for(2s);
   return cluster.done();
 }
 
@@ -148,7 +148,7 @@ Failures acknowledged_but_not_granted(const Mutations& mutations) {
 // Host 2's Coordinator reaches host 4 after that renewed grant has expired, at 1090.
 Failures store_below_the_promise(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 5);
-  SimulatedNetwork& world = cluster.world;
+  SimulatedNetwork& sim = cluster.sim;
   const Time zero = cluster.heartbeat_time(n1) + 200ms;
   const auto heartbeat_fate = [&](HostId to, Duration at) -> Fate {
     if (to == n2) return at < -50ms ? Fate{false, 50ms} : Fate{true, {}};
@@ -159,8 +159,8 @@ Failures store_below_the_promise(const Mutations& mutations) {
     }
     return Fate{};
   };
-  world.intercept = [&](HostId from, HostId to, const Message& message) -> Fate {
-    const Duration at = world.now() - zero;
+  sim.intercept = [&](HostId from, HostId to, const Message& message) -> Fate {
+    const Duration at = sim.now() - zero;
     if (from == n1 && is<Heartbeat>(message)) return heartbeat_fate(to, at);
     if (to == n2 && is<election::Election>(message)) return Fate{true, {}};
     if (from == n1 && is<Store>(message)) return Fate{to == n2 || to == n4, {}};
@@ -169,12 +169,12 @@ Failures store_below_the_promise(const Mutations& mutations) {
     if (from == n2 && to == n4 && is<Coordinator>(message)) return Fate{at < 1000ms, 1093ms - at};
     return Fate{};
   };
-  world.run_for(zero - world.now() + 607ms);
-  world.write(n1, "k");
-  world.run_for(50ms);
-  world.power_off(n1);
-  world.power_off(n5);
-  world.run_for(2s);
+  sim.run_for(zero - sim.now() + 607ms);
+  sim.write(n1, "k");
+  sim.run_for(50ms);
+  sim.power_off(n1);
+  sim.power_off(n5);
+  sim.run_for(2s);
   return cluster.done();
 }
 
@@ -182,13 +182,13 @@ Failures store_below_the_promise(const Mutations& mutations) {
 Failures store_does_not_follow(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
   cluster.heartbeat_time(n1);
-  cluster.world.isolate(n2);
-  cluster.world.write(n1, "k");
-  cluster.world.run_for(20ms);
-  cluster.world.heal_all();
-  cluster.world.write(n1, "l");
-  cluster.world.run_for(1ms);
-  cluster.world.power_off(n1);
+  cluster.sim.isolate(n2);
+  cluster.sim.write(n1, "k");
+  cluster.sim.run_for(20ms);
+  cluster.sim.heal_all();
+  cluster.sim.write(n1, "l");
+  cluster.sim.run_for(1ms);
+  cluster.sim.power_off(n1);
   cluster.await([&] { return cluster.leads(n2); }, 3s, "host 2 leads");
   return cluster.done();
 }
@@ -196,15 +196,15 @@ Failures store_does_not_follow(const Mutations& mutations) {
 // Hosts 1 and 3 have a write; host 3 loses its disk, host 1 its power; host 2 never had it.
 Failures voter_loses_its_disk(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
-  cluster.world.isolate(n2);
-  cluster.world.write(n1, "k");
-  cluster.world.run_for(100ms);
-  cluster.world.power_off(n1);
-  cluster.world.kill_agent(n3);
-  cluster.world.lose_disk(n3);
-  cluster.world.heal_all();
-  cluster.world.start_agent(n3);
-  cluster.world.run_for(3s);
+  cluster.sim.isolate(n2);
+  cluster.sim.write(n1, "k");
+  cluster.sim.run_for(100ms);
+  cluster.sim.power_off(n1);
+  cluster.sim.kill_agent(n3);
+  cluster.sim.lose_disk(n3);
+  cluster.sim.heal_all();
+  cluster.sim.start_agent(n3);
+  cluster.sim.run_for(3s);
   return cluster.done();
 }
 

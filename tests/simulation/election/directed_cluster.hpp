@@ -24,36 +24,36 @@ inline Options healthy_options(const Mutations& mutations, std::uint32_t voters,
 struct DirectedCluster {
   explicit DirectedCluster(const Mutations& mutations, std::uint32_t voters,
                            std::uint32_t others = 0, double duplication = 0)
-      : world([&] {
+      : sim([&] {
           Options options = healthy_options(mutations, voters, others);
           options.duplication = duplication;
           return options;
         }()) {
-    for (const Member& member : world.members()) world.start_agent(member.id);
-    world.run_for(3s);
-    if (world.leader() != n1) world.checker.fail(world.now(), "setup: host 1 does not lead");
+    for (const Member& member : sim.members()) sim.start_agent(member.id);
+    sim.run_for(3s);
+    if (sim.leader() != n1) sim.checker.fail(sim.now(), "setup: host 1 does not lead");
   }
 
-  Failures done() { return world.checker.failures(); }
+  Failures done() { return sim.checker.failures(); }
   void await(const std::function<bool()>& condition, Duration limit, const std::string& what) {
-    if (!world.run_until(condition, limit))
-      world.checker.fail(world.now(), "setup: timed out waiting for: " + what);
+    if (!sim.run_until(condition, limit))
+      sim.checker.fail(sim.now(), "setup: timed out waiting for: " + what);
   }
-  bool leads(HostId host) { return world.ready(host); }
+  bool leads(HostId host) { return sim.ready(host); }
   // Runs until the leader has just sent its heartbeats, and returns that time.
   Time heartbeat_time(HostId leader) {
     bool sent = false;
-    const auto before = world.intercept;
-    world.intercept = [&, leader](HostId from, HostId, const Message& message) {
+    const auto before = sim.intercept;
+    sim.intercept = [&, leader](HostId from, HostId, const Message& message) {
       if (from == leader && std::holds_alternative<Heartbeat>(message.body)) sent = true;
       return Fate{};
     };
     await([&] { return sent; }, 1s, "a heartbeat");
-    world.intercept = before;
-    return world.now();
+    sim.intercept = before;
+    return sim.now();
   }
 
-  SimulatedNetwork world;
+  SimulatedNetwork sim;
 };
 
 template <class Kind>

@@ -9,54 +9,54 @@ namespace cierzo::simulation {
 Failures heartbeat_is_late(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   cluster.heartbeat_time(n1);
-  const Time first = cluster.world.now();
-  cluster.world.intercept = [&cluster, first](HostId, HostId to, const Message& message) {
+  const Time first = cluster.sim.now();
+  cluster.sim.intercept = [&cluster, first](HostId, HostId to, const Message& message) {
     if (to != n4 || !is<Heartbeat>(message)) return Fate{};
-    if (cluster.world.now() < first + 150ms) return Fate{false, Duration{1500ms}};
+    if (cluster.sim.now() < first + 150ms) return Fate{false, Duration{1500ms}};
     return Fate{true, {}};
   };
-  cluster.world.run_for(200ms);
-  cluster.world.cut(n4, n1);
-  cluster.world.run_for(4s);
+  cluster.sim.run_for(200ms);
+  cluster.sim.cut(n4, n1);
+  cluster.sim.run_for(4s);
   return cluster.done();
 }
 
 // A heartbeat that echoes the stamp of host 4's last boot arrives in the next one.
 Failures echo_of_another_boot(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
-  cluster.world.power_off(n4);
-  cluster.world.boot(n4);
-  cluster.world.run_for(2100ms);
-  cluster.world.intercept = [](HostId, HostId to, const Message& message) {
+  cluster.sim.power_off(n4);
+  cluster.sim.boot(n4);
+  cluster.sim.run_for(2100ms);
+  cluster.sim.intercept = [](HostId, HostId to, const Message& message) {
     if (to != n4 || !is<Heartbeat>(message)) return Fate{};
     return Fate{false, Duration{2600ms}};
   };
-  cluster.world.run_for(120ms);
-  cluster.world.intercept = nullptr;
-  cluster.world.power_off(n4);
-  cluster.world.boot(n4);
-  cluster.world.run_for(900ms);
-  cluster.world.isolate(n4);
-  cluster.world.run_for(4s);
+  cluster.sim.run_for(120ms);
+  cluster.sim.intercept = nullptr;
+  cluster.sim.power_off(n4);
+  cluster.sim.boot(n4);
+  cluster.sim.run_for(900ms);
+  cluster.sim.isolate(n4);
+  cluster.sim.run_for(4s);
   return cluster.done();
 }
 
 // Host 4 is cut off while its lease is valid.
 Failures host_falls_silent(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
-  cluster.world.isolate(n4);
-  cluster.world.run_for(5s);
+  cluster.sim.isolate(n4);
+  cluster.sim.run_for(5s);
   return cluster.done();
 }
 
 // Host 4 is stopped cleanly, so its VM keeps running with a disarmed guard.
 Failures host_is_stopped(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
-  cluster.world.stop_cleanly(n4);
-  cluster.await([&] { return !cluster.world.running(n4); }, 1s, "host 4 stopped");
-  cluster.world.run_for(10s);
-  cluster.world.kill_agent(n1);  // The next leader must not declare it lost either.
-  cluster.world.run_for(10s);
+  cluster.sim.stop_cleanly(n4);
+  cluster.await([&] { return !cluster.sim.running(n4); }, 1s, "host 4 stopped");
+  cluster.sim.run_for(10s);
+  cluster.sim.kill_agent(n1);  // The next leader must not declare it lost either.
+  cluster.sim.run_for(10s);
   return cluster.done();
 }
 
@@ -64,10 +64,10 @@ Failures host_is_stopped(const Mutations& mutations) {
 Failures host_lease_of_the_former_leader(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   cluster.heartbeat_time(n1);
-  cluster.world.run_for(5ms);
-  cluster.world.isolate(n4);
-  cluster.world.power_off(n1);
-  cluster.world.run_for(5s);
+  cluster.sim.run_for(5ms);
+  cluster.sim.isolate(n4);
+  cluster.sim.power_off(n1);
+  cluster.sim.run_for(5s);
   return cluster.done();
 }
 
@@ -75,20 +75,20 @@ Failures host_lease_of_the_former_leader(const Mutations& mutations) {
 // host lease and releases its term. Then host 2 is cut off.
 Failures promised_but_never_led(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 5);
-  const std::string name = cluster.world.node(n1).record().cluster;
-  const Term first = cluster.world.node(n1).term();
+  const std::string name = cluster.sim.node(n1).record().cluster;
+  const Term first = cluster.sim.node(n1).term();
   const Term failed{first.counter + 1, n2};
-  cluster.world.cut_both(n1, n3);
-  cluster.world.run_for(600ms);
-  cluster.world.inject(n2, n3, {name, Coordinator{failed, default_timing()}}, 1ms);
-  cluster.world.inject(n2, n3, {name, Release{failed}}, 3ms);
-  cluster.world.run_for(20ms);
+  cluster.sim.cut_both(n1, n3);
+  cluster.sim.run_for(600ms);
+  cluster.sim.inject(n2, n3, {name, Coordinator{failed, default_timing()}}, 1ms);
+  cluster.sim.inject(n2, n3, {name, Release{failed}}, 3ms);
+  cluster.sim.run_for(20ms);
   cluster.heartbeat_time(n1);
-  cluster.world.run_for(1ms);
-  cluster.world.isolate(n2);
-  cluster.world.release(n1);
-  cluster.world.isolate(n1);  // The Release is already in flight.
-  cluster.world.run_for(3s);
+  cluster.sim.run_for(1ms);
+  cluster.sim.isolate(n2);
+  cluster.sim.release(n1);
+  cluster.sim.isolate(n1);  // The Release is already in flight.
+  cluster.sim.run_for(3s);
   return cluster.done();
 }
 
@@ -128,48 +128,48 @@ Failures answers_after_confirmed_lost(const Mutations& mutations) {
 // Every message arrives twice, commands too.
 Failures everything_twice(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1, 1.0);
-  cluster.world.power_off(n4);
-  cluster.world.boot(n4);
-  cluster.world.run_for(3s);
+  cluster.sim.power_off(n4);
+  cluster.sim.boot(n4);
+  cluster.sim.run_for(3s);
   return cluster.done();
 }
 
 // Host 4 loses its disk while a command for it is in flight.
 Failures command_for_another_state(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
-  cluster.world.power_off(n4);
+  cluster.sim.power_off(n4);
   bool first = true;
-  cluster.world.intercept_command = [&first](HostId to, const VmCommand&) {
+  cluster.sim.intercept_command = [&first](HostId to, const VmCommand&) {
     if (to != n4) return Fate{};
     const bool late = std::exchange(first, false);
     return Fate{!late, Duration{1s}};
   };
-  cluster.world.lose_disk(n4);
-  cluster.world.boot(n4);
+  cluster.sim.lose_disk(n4);
+  cluster.sim.boot(n4);
   cluster.await([&] { return !first; }, 1s, "a command is sent");
-  cluster.world.kill_agent(n4);
-  cluster.world.lose_disk(n4);
-  cluster.world.start_agent(n4);
-  cluster.world.run_for(3s);
+  cluster.sim.kill_agent(n4);
+  cluster.sim.lose_disk(n4);
+  cluster.sim.start_agent(n4);
+  cluster.sim.run_for(3s);
   return cluster.done();
 }
 
 // Host 4 is lost and returns in the same term. Then a command from before the loss arrives.
 Failures command_from_before_the_loss(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
-  cluster.world.power_off(n4);
+  cluster.sim.power_off(n4);
   bool first = true;
-  cluster.world.intercept_command = [&first](HostId to, const VmCommand&) {
+  cluster.sim.intercept_command = [&first](HostId to, const VmCommand&) {
     if (to != n4) return Fate{};
     const bool late = std::exchange(first, false);
     return Fate{!late, Duration{6s}};
   };
-  cluster.world.boot(n4);
+  cluster.sim.boot(n4);
   cluster.await([&] { return !first; }, 1s, "a command is sent");
-  cluster.world.isolate(n4);
-  cluster.world.run_for(4s);
-  cluster.world.heal_all();
-  cluster.world.run_for(5s);
+  cluster.sim.isolate(n4);
+  cluster.sim.run_for(4s);
+  cluster.sim.heal_all();
+  cluster.sim.run_for(5s);
   return cluster.done();
 }
 

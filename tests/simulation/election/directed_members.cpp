@@ -7,14 +7,14 @@ namespace {
 
 // Returns host 1's members with these as the voters.
 std::vector<Member> voting(DirectedCluster& cluster, const std::set<HostId>& voters) {
-  std::vector<Member> members = cluster.world.node(n1).members().all();
+  std::vector<Member> members = cluster.sim.node(n1).members().all();
   for (Member& member : members) member.voter = voters.count(member.id) > 0;
   return members;
 }
 
 void change(DirectedCluster& cluster, const std::set<HostId>& voters) {
-  const std::uint64_t write = cluster.world.change_members(n1, voting(cluster, voters));
-  cluster.await([&] { return cluster.world.is_acknowledged(write); }, 2s, "the members changed");
+  const std::uint64_t write = cluster.sim.change_members(n1, voting(cluster, voters));
+  cluster.await([&] { return cluster.sim.is_acknowledged(write); }, 2s, "the members changed");
 }
 
 // Admits the hosts, so that they have the catalog and grant leases, but leaves them non-voters.
@@ -23,13 +23,13 @@ void admit(DirectedCluster& cluster, const std::set<HostId>& hosts) {
     change(cluster, {n1, n2, n3, host});
     change(cluster, {n1, n2, n3});
   }
-  cluster.world.run_for(1s);
+  cluster.sim.run_for(1s);
 }
 
 void cut_between(DirectedCluster& cluster, const std::set<HostId>& these,
                  const std::set<HostId>& those) {
   for (const HostId a : these)
-    for (const HostId b : those) cluster.world.cut_both(a, b);
+    for (const HostId b : those) cluster.sim.cut_both(a, b);
 }
 
 }  // namespace
@@ -40,9 +40,9 @@ Failures new_voter_on_the_leaders_side(const Mutations& mutations) {
   admit(cluster, {n4});
   cluster.heartbeat_time(n1);
   cut_between(cluster, {n1, n4}, {n2, n3});
-  cluster.world.run_for(5ms);
-  cluster.world.change_members(n1, voting(cluster, {n1, n2, n4}));
-  cluster.world.run_for(3s);
+  cluster.sim.run_for(5ms);
+  cluster.sim.change_members(n1, voting(cluster, {n1, n2, n4}));
+  cluster.sim.run_for(3s);
   return cluster.done();
 }
 
@@ -52,11 +52,11 @@ Failures next_change_before_the_first_is_committed(const Mutations& mutations) {
   admit(cluster, {n4, n5});
   cluster.heartbeat_time(n1);
   cut_between(cluster, {n1, n4, n5}, {n2, n3});
-  cluster.world.run_for(5ms);
-  cluster.world.change_members(n1, voting(cluster, {n1, n2, n4}));
-  cluster.world.run_for(1ms);
-  cluster.world.change_members(n1, voting(cluster, {n1, n4, n5}));
-  cluster.world.run_for(3s);
+  cluster.sim.run_for(5ms);
+  cluster.sim.change_members(n1, voting(cluster, {n1, n2, n4}));
+  cluster.sim.run_for(1ms);
+  cluster.sim.change_members(n1, voting(cluster, {n1, n4, n5}));
+  cluster.sim.run_for(3s);
   return cluster.done();
 }
 
@@ -65,22 +65,21 @@ Failures next_change_before_the_first_is_committed(const Mutations& mutations) {
 Failures change_finished_by_a_new_leader(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   admit(cluster, {n4});
-  cluster.world.power_off(n3);
+  cluster.sim.power_off(n3);
   cluster.heartbeat_time(n1);
   cut_between(cluster, {n1, n4}, {n2});
-  cluster.world.run_for(5ms);
-  cluster.world.change_members(n1, voting(cluster, {n1, n2, n4}));
-  cluster.await([&] { return cluster.world.leader() != n1; }, 1s,
-                "host 1 has lost the leader lease");
-  cluster.world.intercept = [](HostId from, HostId to, const Message& message) {
+  cluster.sim.run_for(5ms);
+  cluster.sim.change_members(n1, voting(cluster, {n1, n2, n4}));
+  cluster.await([&] { return cluster.sim.leader() != n1; }, 1s, "host 1 has lost the leader lease");
+  cluster.sim.intercept = [](HostId from, HostId to, const Message& message) {
     return Fate{from == n1 && to == n2 && is<Store>(message), {}};
   };
-  cluster.world.heal_all();
-  cluster.await([&] { return cluster.world.has_leader_lease(n1); }, 3s, "host 1 is elected again");
-  cluster.world.run_for(5ms);
+  cluster.sim.heal_all();
+  cluster.await([&] { return cluster.sim.has_leader_lease(n1); }, 3s, "host 1 is elected again");
+  cluster.sim.run_for(5ms);
   cut_between(cluster, {n1, n4}, {n2, n3});
-  cluster.world.boot(n3);
-  cluster.world.run_for(4s);
+  cluster.sim.boot(n3);
+  cluster.sim.run_for(4s);
   return cluster.done();
 }
 
@@ -89,16 +88,16 @@ Failures change_finished_by_a_new_leader(const Mutations& mutations) {
 Failures candidate_missed_a_change(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3, 1);
   admit(cluster, {n4});
-  cluster.world.isolate(n2);
-  cluster.world.intercept = [](HostId, HostId to, const Message& message) {
+  cluster.sim.isolate(n2);
+  cluster.sim.intercept = [](HostId, HostId to, const Message& message) {
     const bool news =
         (to == n3 && is<MembersNews>(message)) || (to == n2 && is<StateAnswer>(message));
     return Fate{news, {}};
   };
   change(cluster, {n1, n2, n4});
-  cluster.world.heal_all();
+  cluster.sim.heal_all();
   cut_between(cluster, {n1, n4}, {n2, n3});
-  cluster.world.run_for(3s);
+  cluster.sim.run_for(3s);
   return cluster.done();
 }
 

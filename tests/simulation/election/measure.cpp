@@ -42,38 +42,38 @@ void measure_timing(const std::string& name, const Timing& timing, std::uint64_t
   std::vector<Duration> lost_after;
   std::vector<Duration> restart;
   for (std::uint64_t seed = 1; seed <= count; ++seed) {
-    SimulatedNetwork world(lan(seed, timing));
+    SimulatedNetwork sim(lan(seed, timing));
     const auto ready = [&] {
-      const auto leader = world.leader();
-      return leader && world.ready(*leader);
+      const auto leader = sim.leader();
+      return leader && sim.ready(*leader);
     };
-    for (std::uint32_t id = 1; id <= 3; ++id) world.start_agent(HostId{id});
-    world.run_until(ready, 10s);
-    start.push_back(world.now());
-    world.run_for(world.random.between(3s, 4s));
+    for (std::uint32_t id = 1; id <= 3; ++id) sim.start_agent(HostId{id});
+    sim.run_until(ready, 10s);
+    start.push_back(sim.now());
+    sim.run_for(sim.random.between(3s, 4s));
 
-    const HostId first = *world.leader();
+    const HostId first = *sim.leader();
     Time lost{};
-    world.on_fact = [&](HostId, const Fact& fact) {
+    sim.on_fact = [&](HostId, const Fact& fact) {
       const auto* gone = std::get_if<HostLost>(&fact);
-      if (gone != nullptr && gone->host == first) lost = world.now();
+      if (gone != nullptr && gone->host == first) lost = sim.now();
     };
-    const Time cut = world.now();
-    world.power_off(first);
-    world.run_until(ready, 10s);
-    leaderless.push_back(world.now() - cut);
-    world.run_until([&] { return lost > Time{}; }, 20s);
+    const Time cut = sim.now();
+    sim.power_off(first);
+    sim.run_until(ready, 10s);
+    leaderless.push_back(sim.now() - cut);
+    sim.run_until([&] { return lost > Time{}; }, 20s);
     lost_after.push_back(lost - cut);
 
-    world.boot(first);
-    world.run_for(world.random.between(3s, 4s));
-    const HostId second = *world.leader();
-    const Time killed = world.now();
-    world.kill_agent(second);
-    world.run_for(20ms);
-    world.start_agent(second);
-    world.run_until(ready, 10s);
-    restart.push_back(world.now() - killed);
+    sim.boot(first);
+    sim.run_for(sim.random.between(3s, 4s));
+    const HostId second = *sim.leader();
+    const Time killed = sim.now();
+    sim.kill_agent(second);
+    sim.run_for(20ms);
+    sim.start_agent(second);
+    sim.run_until(ready, 10s);
+    restart.push_back(sim.now() - killed);
   }
   print(name + ": start to ready leader", start);
   print(name + ": leader's power cut to new leader", leaderless);

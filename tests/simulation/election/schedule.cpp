@@ -55,15 +55,15 @@ class Schedule {
  public:
   Schedule(std::uint64_t seed, const Mutations& mutations, bool trace)
       : options_(random_options(seed, mutations)),
-        world_(with_trace(options_, trace)),
+        sim_(with_trace(options_, trace)),
         random_(seed * 31 + 7),
         timings_(seed * 37 + 5) {}
 
   Outcome run() {
     observe();
     start();
-    while (world_.now() < faults_end && world_.checker.failures().empty()) {
-      world_.run_for(random_.between(5ms, 600ms));
+    while (sim_.now() < faults_end && sim_.checker.failures().empty()) {
+      sim_.run_for(random_.between(5ms, 600ms));
       fault();
       write();
       if (timings_.chance(0.1)) change_timing();
@@ -71,10 +71,10 @@ class Schedule {
       if (!options_.spares.empty() && random_.chance(0.2)) partition_and_exchange();
       restart_some();
     }
-    if (world_.checker.failures().empty()) heal_and_check();
-    outcome_.failures = world_.checker.failures();
-    outcome_.events = world_.events;
-    outcome_.leaderless = world_.leaderless();
+    if (sim_.checker.failures().empty()) heal_and_check();
+    outcome_.failures = sim_.checker.failures();
+    outcome_.events = sim_.events;
+    outcome_.leaderless = sim_.leaderless();
     return outcome_;
   }
 
@@ -85,7 +85,7 @@ class Schedule {
   }
 
   void observe() {
-    world_.on_fact = [this](HostId, const Fact& fact) {
+    sim_.on_fact = [this](HostId, const Fact& fact) {
       if (std::holds_alternative<WriteCommitted>(fact)) ++outcome_.acknowledged;
       if (std::holds_alternative<HostLost>(fact)) ++outcome_.lost_hosts;
       if (std::holds_alternative<LeaderLeaseBegan>(fact)) ++outcome_.terms;
@@ -95,20 +95,20 @@ class Schedule {
 
   void start() {
     // Use the two extremes of the allowed clock drift.
-    for (const Member& member : world_.members())
-      world_.set_rate(member.id, random_.chance(0.5) ? 4950 : -4950);
-    if (random_.chance(0.3)) world_.set_loss(0.3);  // Until a fault changes it.
-    for (const Member& member : world_.members()) {
-      world_.run_for(random_.between(0ms, 300ms));
-      world_.start_agent(member.id);
+    for (const Member& member : sim_.members())
+      sim_.set_rate(member.id, random_.chance(0.5) ? 4950 : -4950);
+    if (random_.chance(0.3)) sim_.set_loss(0.3);  // Until a fault changes it.
+    for (const Member& member : sim_.members()) {
+      sim_.run_for(random_.between(0ms, 300ms));
+      sim_.start_agent(member.id);
     }
   }
 
-  HostId anyone() { return world_.members()[random_.below(world_.members().size())].id; }
+  HostId anyone() { return sim_.members()[random_.below(sim_.members().size())].id; }
 
   // Half of the faults hit the leader.
   HostId victim() {
-    const auto leader = world_.leader();
+    const auto leader = sim_.leader();
     return leader && random_.chance(0.5) ? *leader : anyone();
   }
 
@@ -117,45 +117,45 @@ class Schedule {
     switch (random_.below(16)) {
       case 0:
       case 1:
-        if (!world_.running(host)) return;
-        world_.kill_agent(host);
-        world_.run_for(random_.chance(0.5) ? Duration{5ms} : random_.between(5ms, 1500ms));
-        return world_.start_agent(host);
+        if (!sim_.running(host)) return;
+        sim_.kill_agent(host);
+        sim_.run_for(random_.chance(0.5) ? Duration{5ms} : random_.between(5ms, 1500ms));
+        return sim_.start_agent(host);
       case 2:
-        return world_.kill_agent(host);
+        return sim_.kill_agent(host);
       case 3:
-        return world_.power_off(host);
+        return sim_.power_off(host);
       case 4:
       case 5:
       case 6:
-        return random_.chance(0.5) ? world_.pause_agent(host) : world_.resume_agent(host);
+        return random_.chance(0.5) ? sim_.pause_agent(host) : sim_.resume_agent(host);
       case 7:
       case 8:
-        return world_.cut(host, anyone());
+        return sim_.cut(host, anyone());
       case 9:
-        return world_.cut_both(host, anyone());
+        return sim_.cut_both(host, anyone());
       case 10:
-        return world_.isolate(host);
+        return sim_.isolate(host);
       case 11:
       case 12:
-        return world_.heal_all();
+        return sim_.heal_all();
       case 13:
-        return world_.set_loss(random_.chance(0.5) ? 0 : 0.3);
+        return sim_.set_loss(random_.chance(0.5) ? 0 : 0.3);
       case 14:
         return random_.chance(0.3) ? lose_disk(host) : stop_and_start(host);
       case 15:
-        if (random_.chance(0.5)) return world_.set_straggling(random_.chance(0.5) ? 0.01 : 0.3);
-        return world_.stop_cleanly(host);
+        if (random_.chance(0.5)) return sim_.set_straggling(random_.chance(0.5) ? 0.01 : 0.3);
+        return sim_.stop_cleanly(host);
     }
   }
 
   void stop_and_start(HostId host) {
-    if (!world_.running(host)) return;
-    if (random_.chance(0.5)) return world_.hand_over(host, anyone());
-    world_.release(host);
-    world_.run_for(random_.between(0ms, 50ms));
-    world_.kill_agent(host);
-    world_.start_agent(host);
+    if (!sim_.running(host)) return;
+    if (random_.chance(0.5)) return sim_.hand_over(host, anyone());
+    sim_.release(host);
+    sim_.run_for(random_.between(0ms, 50ms));
+    sim_.kill_agent(host);
+    sim_.start_agent(host);
   }
 
   // Returns how many voters with disks exceed the quorum. Negative if there are too few.
@@ -164,7 +164,7 @@ class Schedule {
     for (const auto* voters : {&members.present(), &members.before()}) {
       if (voters->empty()) continue;
       const auto with_state = std::count_if(voters->begin(), voters->end(), [&](HostId id) {
-        return id != HostId{} && world_.has_disk(id) && world_.key(id) == members.key(id);
+        return id != HostId{} && sim_.has_disk(id) && sim_.key(id) == members.key(id);
       });
       spare = std::min(spare,
                        static_cast<int>(with_state) - static_cast<int>(quorum_of(voters->size())));
@@ -174,39 +174,39 @@ class Schedule {
 
   // Disk loss must leave a quorum with state in every known membership, as S3 assumes.
   bool may_lose_disk(HostId host) const {
-    const auto known = world_.known_members();
-    return world_.has_disk(host) &&
-           std::all_of(known.begin(), known.end(),
-                       [&](const auto& members) { return spare_disks(members) >= 1; });
+    const auto known = sim_.known_members();
+    return sim_.has_disk(host) && std::all_of(known.begin(), known.end(), [&](const auto& members) {
+             return spare_disks(members) >= 1;
+           });
   }
 
   void lose_disk(HostId host) {
     if (!may_lose_disk(host)) return;
-    world_.kill_agent(host);
-    world_.lose_disk(host);
-    if (random_.chance(0.5)) world_.start_agent(host);
+    sim_.kill_agent(host);
+    sim_.lose_disk(host);
+    if (random_.chance(0.5)) sim_.start_agent(host);
   }
 
   // ---- Membership (rule 23)
 
   // Makes a change as an administrator would: adds, removes or replaces a host or a vote.
   void change_members() {
-    const auto leader = world_.leader();
+    const auto leader = sim_.leader();
     if (!leader) return;
     std::vector<Member> to;
-    for (const Member& member : world_.node(*leader).members().all())
+    for (const Member& member : sim_.node(*leader).members().all())
       if (!member.leaving) to.push_back(member);
     const HostId host = anyone();
     const auto at =
         std::find_if(to.begin(), to.end(), [&](const Member& m) { return m.id == host; });
     if (at == to.end()) {
       const bool votes = random_.chance(0.3);  // Add and admit it in one change.
-      to.push_back({host, "node" + std::to_string(host.value), votes, false, "", world_.key(host)});
+      to.push_back({host, "node" + std::to_string(host.value), votes, false, "", sim_.key(host)});
     } else if (at->voter) {
       if (random_.chance(0.3) && may_lose_disk(host)) {
-        world_.replace_host(host);
-        at->key = world_.key(host);
-        if (random_.chance(0.7)) world_.start_agent(host);
+        sim_.replace_host(host);
+        at->key = sim_.key(host);
+        if (random_.chance(0.7)) sim_.start_agent(host);
       } else if (random_.chance(0.3)) {
         to.erase(at);
       } else {
@@ -217,7 +217,7 @@ class Schedule {
       at->voter = true;
     }
     const HostId asked = random_.chance(0.9) ? *leader : anyone();
-    world_.change_members(asked, std::move(to));
+    sim_.change_members(asked, std::move(to));
   }
 
   void someone_else_stops_voting(std::vector<Member>& members) {
@@ -228,37 +228,37 @@ class Schedule {
   // Repeatedly partitions the cluster while the leader replaces voters by hosts on its side.
   // (rule 23)
   void partition_and_exchange() {
-    world_.heal_all();
-    world_.run_for(random_.between(100ms, 600ms));  // Let the others catch up.
+    sim_.heal_all();
+    sim_.run_for(random_.between(100ms, 600ms));  // Let the others catch up.
     std::set<HostId> here;
     for (std::uint64_t times = 1 + random_.below(4); times > 0; --times) {
-      if (!world_.run_until([this] { return world_.leader().has_value(); }, 1s)) break;
-      const HostId leader = *world_.leader();
+      if (!sim_.run_until([this] { return sim_.leader().has_value(); }, 1s)) break;
+      const HostId leader = *sim_.leader();
       // Partitions often recur in the same place.
       if (here.count(leader) == 0 || random_.chance(0.5)) here = half_with(leader);
       partition(here);
       for (std::uint64_t changes = random_.below(3); changes > 0; --changes) {
-        world_.run_for(random_.between(1ms, 8ms));
+        sim_.run_for(random_.between(1ms, 8ms));
         exchange_voter(leader, here);
       }
       // Heal between the two writes of a change, or after the other side has elected a leader.
-      world_.run_for(random_.chance(0.5) ? random_.between(1ms, 30ms) : random_.between(600ms, 2s));
-      world_.heal_all();
+      sim_.run_for(random_.chance(0.5) ? random_.between(1ms, 30ms) : random_.between(600ms, 2s));
+      sim_.heal_all();
       if (random_.chance(0.5)) lose_stores_beyond(here);
     }
-    world_.intercept = {};
+    sim_.intercept = {};
   }
 
   // Drops only Stores, like a path with a wrong MTU. The other side votes again but misses writes.
   void lose_stores_beyond(const std::set<HostId>& here) {
-    world_.intercept = [here](HostId, HostId to, const Message& message) {
+    sim_.intercept = [here](HostId, HostId to, const Message& message) {
       return Fate{here.count(to) == 0 && std::holds_alternative<Store>(message.body), {}};
     };
   }
 
   std::set<HostId> half_with(HostId one) {
     std::set<HostId> half{one};
-    for (const Member& member : world_.members())
+    for (const Member& member : sim_.members())
       if (random_.chance(0.5)) half.insert(member.id);
     return half;
   }
@@ -266,17 +266,17 @@ class Schedule {
   // The other hosts stay connected, or are all isolated so that none can lead.
   void partition(const std::set<HostId>& here) {
     const bool scattered = random_.chance(0.5);
-    for (const Member& one : world_.members())
-      for (const Member& other : world_.members())
+    for (const Member& one : sim_.members())
+      for (const Member& other : sim_.members())
         if (one.id != other.id && here.count(other.id) == 0 &&
             (scattered || here.count(one.id) > 0))
-          world_.cut_both(one.id, other.id);
+          sim_.cut_both(one.id, other.id);
   }
 
   void exchange_voter(HostId leader, const std::set<HostId>& here) {
-    if (!world_.running(leader)) return;
+    if (!sim_.running(leader)) return;
     std::vector<Member> to;
-    for (const Member& member : world_.node(leader).members().all())
+    for (const Member& member : sim_.node(leader).members().all())
       if (!member.leaving) to.push_back(member);
     std::vector<Member*> out, in;
     const bool anybody = random_.chance(0.3);  // Otherwise only unreachable voters.
@@ -288,48 +288,48 @@ class Schedule {
     if (out.empty() || in.empty()) return;
     out[random_.below(out.size())]->voter = false;
     in[random_.below(in.size())]->voter = true;
-    world_.change_members(leader, std::move(to));
+    sim_.change_members(leader, std::move(to));
   }
 
   // Registers the keys of replaced machines. Returns true when none is left.
   bool all_keys_known() {
-    const auto leader = world_.leader();
-    if (!leader || !world_.ready(*leader)) return false;
+    const auto leader = sim_.leader();
+    if (!leader || !sim_.ready(*leader)) return false;
     std::vector<Member> to;
     bool known = true;
-    for (const Member& member : world_.node(*leader).members().all()) {
+    for (const Member& member : sim_.node(*leader).members().all()) {
       if (!member.leaving) to.push_back(member);
-      if (!known || member.key == world_.key(member.id)) continue;
+      if (!known || member.key == sim_.key(member.id)) continue;
       known = false;
-      to.back().key = world_.key(member.id);
+      to.back().key = sim_.key(member.id);
     }
-    if (!known) world_.change_members(*leader, std::move(to));
-    return known && !world_.node(*leader).members().changing();
+    if (!known) sim_.change_members(*leader, std::move(to));
+    return known && !sim_.node(*leader).members().changing();
   }
 
   void restart_some() {
-    for (const Member& member : world_.members()) {
-      if (!world_.running(member.id) && random_.chance(0.2)) world_.start_agent(member.id);
-      if (world_.is_paused(member.id) && random_.chance(0.2)) world_.resume_agent(member.id);
+    for (const Member& member : sim_.members()) {
+      if (!sim_.running(member.id) && random_.chance(0.2)) sim_.start_agent(member.id);
+      if (sim_.is_paused(member.id) && random_.chance(0.2)) sim_.resume_agent(member.id);
     }
   }
 
   void write() {
-    const auto leader = world_.leader();
+    const auto leader = sim_.leader();
     const std::string key = "k" + std::to_string(random_.below(4));
-    world_.write(leader && random_.chance(0.9) ? *leader : anyone(), key);
+    sim_.write(leader && random_.chance(0.9) ? *leader : anyone(), key);
   }
 
   // Changes the timing while leases of the previous timing are still valid.
   void change_timing() {
-    const auto leader = world_.leader();
+    const auto leader = sim_.leader();
     if (!leader) return;
     Timing timing = timings_.chance(0.5) ? fast_timing() : default_timing();
     timing.leader_lease = timings_.between(timing.leader_lease, 3 * timing.leader_lease / 2);
     timing.host_lease = timings_.between(3 * timing.leader_lease, 5 * timing.leader_lease);
     // The longest so far.
     if (timings_.chance(0.3)) timing.host_lease = default_timing().host_lease;
-    world_.change_timing(*leader, timing);
+    sim_.change_timing(*leader, timing);
   }
 
   // True if all voters that the host knows were replaced while it was away. It then trusts no host,
@@ -337,13 +337,13 @@ class Schedule {
   bool stranded(HostId host, const Members& members) const {
     const auto& voters = members.present();
     return std::none_of(voters.begin(), voters.end(), [&](HostId voter) {
-      return world_.node(host).members().key(voter) == world_.key(voter);
+      return sim_.node(host).members().key(voter) == sim_.key(voter);
     });
   }
 
   bool all_healthy(HostId leader) {
-    const Members& members = world_.node(leader).members();
-    for (const HostStatus& status : world_.node(leader).hosts(world_.clock(leader))) {
+    const Members& members = sim_.node(leader).members();
+    for (const HostStatus& status : sim_.node(leader).hosts(sim_.clock(leader))) {
       const bool fine =
           status.liveness == Liveness::online && (!members.is_voter(status.id) || status.has_state);
       if (!fine && !stranded(status.id, members)) return false;
@@ -352,11 +352,11 @@ class Schedule {
   }
 
   std::string describe_unhealthy_hosts() {
-    const auto leader = world_.leader();
+    const auto leader = sim_.leader();
     if (!leader) return "; no leader";
-    const Node& node = world_.node(*leader);
+    const Node& node = sim_.node(*leader);
     std::string text = node.members().changing() ? "; the members are changing" : "";
-    for (const HostStatus& status : node.hosts(world_.clock(*leader)))
+    for (const HostStatus& status : node.hosts(sim_.clock(*leader)))
       if (status.liveness != Liveness::online || !status.has_state)
         text +=
             "; " + node.members().name(status.id) +
@@ -365,67 +365,66 @@ class Schedule {
   }
 
   void heal_and_check() {
-    world_.heal_all();
-    world_.cancel_stops();
-    world_.set_loss(0);
-    world_.set_straggling(0);
-    for (const Member& member : world_.members()) {
+    sim_.heal_all();
+    sim_.cancel_stops();
+    sim_.set_loss(0);
+    sim_.set_straggling(0);
+    for (const Member& member : sim_.members()) {
       // A host that still uses its configuration file may list only removed hosts.
-      if (world_.running(member.id) && world_.node(member.id).members().version() == Stamp{})
-        world_.kill_agent(member.id);
-      world_.start_agent(member.id);
-      world_.resume_agent(member.id);
+      if (sim_.running(member.id) && sim_.node(member.id).members().version() == Stamp{})
+        sim_.kill_agent(member.id);
+      sim_.start_agent(member.id);
+      sim_.resume_agent(member.id);
     }
     const auto led = [this] {
-      const auto leader = world_.leader();
-      return leader && world_.ready(*leader);
+      const auto leader = sim_.leader();
+      return leader && sim_.ready(*leader);
     };
     // A change may have made voters without disks indispensable, so no quorum has state. (rule 22)
-    const auto hopeless = [this] { return spare_disks(world_.known_members().back()) < 0; };
-    if (!world_.run_until(led, heal_limit)) {
+    const auto hopeless = [this] { return spare_disks(sim_.known_members().back()) < 0; };
+    if (!sim_.run_until(led, heal_limit)) {
       if (hopeless()) return;
-      return world_.checker.fail(world_.now(),
-                                 "L1: no leader " + text(heal_limit) + " after healing");
+      return sim_.checker.fail(sim_.now(), "L1: no leader " + text(heal_limit) + " after healing");
     }
-    for (int i = 0; i < 60 && !all_keys_known(); ++i) world_.run_for(200ms);
-    const auto healthy = [&] { return led() && all_healthy(*world_.leader()); };
-    if (!world_.run_until(healthy, heal_limit)) {
+    for (int i = 0; i < 60 && !all_keys_known(); ++i) sim_.run_for(200ms);
+    const auto healthy = [&] { return led() && all_healthy(*sim_.leader()); };
+    if (!sim_.run_until(healthy, heal_limit)) {
       if (!led() && hopeless()) return;
-      return world_.checker.fail(
-          world_.now(), "L1: not every host is online with its state" + describe_unhealthy_hosts());
+      return sim_.checker.fail(
+          sim_.now(), "L1: not every host is online with its state" + describe_unhealthy_hosts());
     }
     // A leader lease from before the healing may end during the write, for example after a voter's
     // restart (rule 7). Then the next leader must acknowledge a write.
     const auto acknowledged_next = [&] {
-      return world_.run_until(led, heal_limit) && write_is_acknowledged();
+      return sim_.run_until(led, heal_limit) && write_is_acknowledged();
     };
     if (!write_is_acknowledged() && !acknowledged_next())
-      return world_.checker.fail(world_.now(), "L1: a write is not acknowledged");
-    world_.run_for(500ms);  // A lease from before the healing may still end.
-    if (!world_.run_until(led, heal_limit))
-      return world_.checker.fail(world_.now(), "L1: the leader was lost after healing");
-    const HostId leader = *world_.leader();
-    world_.checker.reads(world_.now(), leader, world_.node(leader).committed());
-    const std::vector<HostId> voters = world_.node(leader).members().voters();
-    if (world_.now() < schedule_length) world_.run_for(schedule_length - world_.now());
-    if (!world_.run_until(led, heal_limit))
-      return world_.checker.fail(world_.now(), "L1: no leader at the end");
+      return sim_.checker.fail(sim_.now(), "L1: a write is not acknowledged");
+    sim_.run_for(500ms);  // A lease from before the healing may still end.
+    if (!sim_.run_until(led, heal_limit))
+      return sim_.checker.fail(sim_.now(), "L1: the leader was lost after healing");
+    const HostId leader = *sim_.leader();
+    sim_.checker.reads(sim_.now(), leader, sim_.node(leader).committed());
+    const std::vector<HostId> voters = sim_.node(leader).members().voters();
+    if (sim_.now() < schedule_length) sim_.run_for(schedule_length - sim_.now());
+    if (!sim_.run_until(led, heal_limit))
+      return sim_.checker.fail(sim_.now(), "L1: no leader at the end");
     // A change of voters from before the healing may still complete and remove the leader.
     // (rule 23)
-    const bool same_voters = world_.node(*world_.leader()).members().voters() == voters;
-    if (same_voters && world_.leader() != leader)
-      world_.checker.fail(world_.now(), "L1: the leader changed without a fault");
+    const bool same_voters = sim_.node(*sim_.leader()).members().voters() == voters;
+    if (same_voters && sim_.leader() != leader)
+      sim_.checker.fail(sim_.now(), "L1: the leader changed without a fault");
   }
 
   // May fail if the leader has just met a higher promise, which makes the outcome unknown.
   bool write_is_acknowledged() {
-    const auto leader = world_.leader();
-    const std::uint64_t value = leader ? world_.write(*leader, "k0") : 0;
-    return world_.run_until([&] { return world_.is_acknowledged(value); }, 500ms);
+    const auto leader = sim_.leader();
+    const std::uint64_t value = leader ? sim_.write(*leader, "k0") : 0;
+    return sim_.run_until([&] { return sim_.is_acknowledged(value); }, 500ms);
   }
 
   Options options_;
-  SimulatedNetwork world_;
+  SimulatedNetwork sim_;
   Random random_;
   Random timings_;  // Separate, so that timing changes do not affect the other choices.
   Outcome outcome_;
