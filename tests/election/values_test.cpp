@@ -52,8 +52,9 @@ TEST(TimingTest, RejectsMalformedText) {
   EXPECT_EQ(decode_timing(""), std::nullopt);
   EXPECT_EQ(decode_timing("lease"), std::nullopt);
   EXPECT_EQ(decode_timing(encode(fast_timing()) + " more=1"), std::nullopt);
-  EXPECT_EQ(decode_timing(encode(fast_timing()) + " lease=x"), std::nullopt);
-  EXPECT_EQ(decode_timing(encode(fast_timing()) + " lease=5000000000000000000"), std::nullopt);
+  EXPECT_EQ(decode_timing(encode(fast_timing()) + " leader_lease=x"), std::nullopt);
+  EXPECT_EQ(decode_timing(encode(fast_timing()) + " leader_lease=5000000000000000000"),
+            std::nullopt);
 }
 
 TEST(LongestTest, KeepsTheLongestDifferenceAsOneValue) {
