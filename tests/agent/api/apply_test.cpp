@@ -78,9 +78,9 @@ TEST_F(ChangeTest, PlanAndApplyReportTheSameChanges) {
   request.resources[0].slots[RoleName{"app"}].push_back({"10.0.0.12", "app.qcow2", 2});
   const api::ChangeRow row = plan(request).changes().at(0);
   EXPECT_EQ(row.change(), api::ChangeKind::changed);
-  EXPECT_EQ(
-      test::texts(row.details()),
-      (std::vector<std::string>{"app: 1 address -> 2, new: 10.0.0.12", "vm_mem: 1 GiB -> 2 GiB"}));
+  EXPECT_EQ(test::texts(row.details()),
+            (std::vector<std::string>{"app: 1 address -> 2, added: 10.0.0.12",
+                                      "vm_mem: 1 GiB -> 2 GiB"}));
   EXPECT_EQ(
       test::texts(row.effects()),
       std::vector<std::string>{"VMs to restart on their current disks, one at a time: shop-app-1"});

@@ -327,7 +327,8 @@ TEST(Config, an_even_number_of_voters_is_only_a_warning) {
 TEST(Config, inconsistent_timing_is_refused) {
   const std::string errors =
       errors_of(cluster() + "timing: {host_lease: 1s, resync_interval: 100ms}\n");
-  EXPECT_NE(errors.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 times leader_lease"),
+  EXPECT_NE(errors.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 times "
+                        "leader_lease"),
             std::string::npos)
       << errors;
   EXPECT_NE(errors.find("timing.resync_interval: must not be shorter than leader_lease"),
