@@ -304,7 +304,7 @@ void Transport::Impl::on_accept_failed(int error) {
   shortage_logged_at_ = now;
   log(std::string("warning: ") + std::strerror(error) + ": closing new connections to port " +
       std::to_string(port_) +
-      "  until file descriptors are free; raise LimitNOFILE= in the agentd unit");
+      " until file descriptors are free; raise LimitNOFILE= in the agentd unit");
 }
 
 // Shuts the connection down; libzmq then closes it. The descriptor may have been reused, so only
