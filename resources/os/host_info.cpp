@@ -1,6 +1,7 @@
 #include "resources/os/host_info.hpp"
 
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <fstream>
@@ -17,6 +18,16 @@ std::uint64_t memory_available_kib() {
     if (word == "MemAvailable:" && in >> value) return value;
   }
   return 0;
+}
+
+bool has_free_descriptors(int count) {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return true;
+  // The kernel assigns the lowest free number, so a search from the top usually ends at once.
+  for (rlim_t end = limit.rlim_cur; end > 0 && count > 0; --end) {
+    if (fcntl(static_cast<int>(end - 1), F_GETFD) < 0) --count;
+  }
+  return count == 0;
 }
 
 Processor host_processor() {

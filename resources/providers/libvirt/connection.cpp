@@ -8,6 +8,7 @@
 #include <thread>
 #include <vector>
 
+#include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/event_loop.hpp"
 
 namespace cierzo::libvirt {
@@ -18,6 +19,8 @@ using namespace std::chrono_literals;
 constexpr int keepalive_seconds = 2, keepalive_count = 3;  // Detects a hung daemon after 8 s.
 constexpr int hung_seconds = 1, hung_count = 1;            // Ends the blocked calls 2 s later.
 constexpr auto retry_first = 100ms, retry_most = 2000ms;
+// A connection needs two descriptors. The rest is for other threads that open some meanwhile.
+constexpr int descriptor_headroom = 64;
 
 }  // namespace
 
@@ -123,10 +126,17 @@ void on_close(virConnectPtr, int, void* opaque) {
 
 void free_weak(void* opaque) { delete static_cast<std::weak_ptr<LinkState>*>(opaque); }
 
-Connection open(const std::string& uri) {
-  return {virConnectOpen(uri.c_str()), [](virConnectPtr closing) {
-            if (closing != nullptr) virConnectClose(closing);
-          }};
+// Returns no connection, and sets `error`, if it fails.
+Connection open(const std::string& uri, std::string& error) {
+  // GLib aborts the process if a new connection gets no descriptor for its event loop (L17).
+  if (!has_free_descriptors(descriptor_headroom)) {
+    error = "too many open files; raise LimitNOFILE= in the agentd unit";
+    return {};
+  }
+  const virConnectPtr opened = virConnectOpen(uri.c_str());
+  if (opened != nullptr) return {opened, virConnectClose};
+  error = last_error().text;
+  return {};
 }
 
 void give_back(LinkState& state, Connection connection) {
@@ -162,11 +172,11 @@ void end_calls(LinkState& state) {  // With the mutex held.
 
 // Opens the event connection and holds it until it is lost. Returns false if it cannot be opened.
 bool serve(const State& state) {
-  const Connection connection = open(state->uri);
+  std::string error;
+  const Connection connection = open(state->uri, error);
   if (!connection) {
-    auto error = last_error();
     const std::lock_guard lock(state->mutex);
-    state->error = std::move(error.text);
+    state->error = std::move(error);
     return false;
   }
   // An in-process driver cannot hang, and has no keepalive or close callback.
@@ -261,8 +271,9 @@ Connection Link::get() const {
     dead.push_back(std::move(last));
   }
   lock.unlock();
-  Connection made = open(state_->uri);
-  if (!made) throw unreachable(last_error().text);
+  std::string error;
+  Connection made = open(state_->uri, error);
+  if (!made) throw unreachable(error);
   return lend(state_, std::move(made));
 }
 
