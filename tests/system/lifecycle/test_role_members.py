@@ -39,7 +39,7 @@ def inside(cluster, name):
 
 def member_log(cluster):
     """Returns the join and leave calls that the head has recorded, in order."""
-    return inside(cluster, HEAD).shell("cat /data/members 2>/dev/null")[1].splitlines()
+    return inside(cluster, HEAD).shell("cat /data/member-log 2>/dev/null")[1].splitlines()
 
 
 def row(cluster, name):
