@@ -153,7 +153,7 @@ api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest
     for (int round = 0; round < rounds; ++round) {
       if (round > 0) client.run(round_pause);
       for (const api::MemberRow& member : token.members()) {
-        progress("contacting " + member.name() + " (" + member.address() + ")");
+        if (round == 0) progress("contacting " + member.name() + " (" + member.address() + ")");
         const Outcome outcome = client.ask(member, invitation, text);
         if (outcome != Outcome::answered) {
           seen.insert(outcome);
