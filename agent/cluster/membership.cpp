@@ -52,11 +52,21 @@ void add(const api::HostChange& change, MemberChange& result) {
       {HostId{change.id()}, change.name(), false, false, change.address(), change.key()});
 }
 
+// The leader sees only the retention areas of hosts that can run VMs.
+void warn_of_retained_disks(const election::Member& member, const HostUsage& usage,
+                            MemberChange& result) {
+  if (usage.retained == 0) return;
+  result.warnings.push_back("the retained disks on " + member.name +
+                            " can no longer be listed or restored; their files stay in its "
+                            "disks/retained directory until they expire");
+}
+
 // Checks that a host to remove or replace has no VMs, since they would be started again elsewhere.
 void check_no_vms(const election::Member& member, const HostUsage& usage, bool force,
                   MemberChange& result) {
   result.leaving = member.id;
   if (member.witness) return;
+  warn_of_retained_disks(member, usage, result);
   if (!usage.reporting && !usage.lost) {
     result.errors.push_back(member.name + " is unreachable and may still run VMs");
     result.next =
@@ -91,6 +101,7 @@ void check_no_vms(const election::Member& member, const HostUsage& usage, bool f
 void check_witness(const election::Member& member, const HostUsage& usage, bool force,
                    MemberChange& result) {
   result.leaving = member.id;
+  warn_of_retained_disks(member, usage, result);
   const std::string again = "agentctl host set " + member.name + " --witness";
   if (!usage.instances.empty()) {
     result.errors.push_back(member.name + " still has " + manifests::join(usage.instances, ", "));

@@ -29,6 +29,7 @@ struct HostUsage {
   bool known = false;      // It has also reported its VMs, though its hypervisor may be down now.
   // For a lost host, the stateful instances that wait for it because it may have their disks.
   std::vector<std::string> disks{};
+  std::size_t retained = 0;  // The number of disks in its retention area.
 };
 
 struct MemberChange {

@@ -78,6 +78,18 @@ TEST_F(MembershipTest, AHostBecomesAWitness) {
   EXPECT_TRUE(result.members.back().voter);
 }
 
+TEST_F(MembershipTest, WarnsThatRetainedDisksBecomeUnavailable) {
+  api::HostChange witness = on("set", "node3");
+  witness.set_witness(true);
+  usage_[HostId{3}] = {true, false, {}, true, true, {}, 2};
+  for (const api::HostChange& change : {witness, on("remove", "node3")}) {
+    const MemberChange result = validate(change);
+    EXPECT_TRUE(result.errors.empty());
+    ASSERT_FALSE(result.warnings.empty());
+    EXPECT_TRUE(result.warnings[0].starts_with("the retained disks on node3 can no longer"));
+  }
+}
+
 // The leader ignores a witness's VMs, so they would be started elsewhere and run twice.
 TEST_F(MembershipTest, AHostWithVmsCannotBecomeAWitness) {
   api::HostChange change = on("set", "node3");
