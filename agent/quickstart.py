@@ -290,7 +290,8 @@ Other commands are passed to agentctl, for example:
   status    hosts    events    plan    types
   stop myweb    start myweb    apply manifests/examples/web.yaml
   drain node2    undrain node2    disk list
-  scale myweb server=1    exec myweb-balancer-1 -- killall nginx"""
+  scale myweb server=1    exec myweb-balancer-1 -- killall nginx
+The demo's guests run from memory. Only their /data directory is on the disk."""
 
 
 def run_prompt(cluster, reporter):
@@ -357,7 +358,7 @@ def run_prompt_command(cluster, words, isolated):
         subprocess.run(cluster.agentctl_command(cluster.host(rest[0]), *rest[2:]), check=False)
     elif command == "on" and len(rest) >= 2:
         subprocess.run([*cluster.host(rest[0]).enter, *rest[1:]], check=False)
-    elif command == "help":
+    elif words == ["help"]:
         print(COMMANDS)
     else:
         powered = [host for host in cluster.hosts if host.powered]

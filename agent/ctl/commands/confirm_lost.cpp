@@ -22,7 +22,7 @@ constexpr const char* confirm_lost_warning =
 std::string action_lines(const api::ConfirmView& view) {
   std::string out;
   for (const api::ActionRow& action : view.actions()) out += "  " + action.text() + "\n";
-  return out.empty() ? "  no VM can be failed over now\n" : out;
+  return out.empty() ? "  this starts no VM now\n" : out;
 }
 
 Refusal needs_yes(const Context& context, const ConfirmLostOptions& options,

@@ -156,8 +156,10 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
   const api::DisksView view = select_disks(context, options);
   if (view.disks().empty()) {
     throw Refusal{exit_failed,
-                  no_such_disk(options),
-                  check_the_name,
+                  no_such_disk(options) + (view.warnings().empty() ? "" : " on an online host"),
+                  view.warnings().empty()
+                      ? check_the_name
+                      : "a disk on an offline host can be restored once that host is back",
                   {view.warnings().begin(), view.warnings().end()}};
   }
   print_warnings(context, view.warnings());

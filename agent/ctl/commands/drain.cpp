@@ -114,7 +114,10 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
 int run_drain(Context& context, const DrainOptions& given) {
   DrainOptions options = given;
   const api::DrainView preview = request_drain(context, options, true);
-  if (options.dry_run) return print_answer(context, preview, show_drain);
+  if (options.dry_run) {
+    print(context, preview, "dry run, nothing was changed\n" + show_drain(preview));
+    return exit_done;
+  }
   const auto& rows = preview.instances();
   if (!options.yes && std::ranges::any_of(rows, will_lose_disk)) {
     if (!context.interactive) throw needs_yes(context, options, preview);

@@ -31,6 +31,14 @@ Refusal needs_yes(const Context& context, const api::RebalanceView& view) {
               command_hint(context, "rebalance --yes")};
 }
 
+// Describes what is left after the approved moves.
+std::string remaining(const api::RebalanceView& view) {
+  if (!view.moves().empty()) return "more moves are possible; run agentctl rebalance again\n";
+  if (view.pinned().empty()) return "the cluster is balanced\n";
+  return "these VMs cannot move:\n" +
+         join(std::vector<std::string>(view.pinned().begin(), view.pinned().end()), "\n") + "\n";
+}
+
 // Performs the moves that the user approved, and none that were proposed later.
 class Mover {
  public:
@@ -60,7 +68,7 @@ class Mover {
       return std::nullopt;
     }
     if (view.moves().empty() || !approved_.contains(view.moves(0).instance())) {
-      print(context_, view, show_rebalance(view));
+      print(context_, view, "moved " + counted(moved_, "VM") + "; " + remaining(view));
       return exit_done;
     }
     const api::MoveRow next = view.moves(0);
@@ -72,6 +80,7 @@ class Mover {
     const auto& begun = std::get<api::RebalanceView>(answer);
     if (begun.current() == next.instance()) {
       approved_.erase(next.instance());
+      ++moved_;
       waiting_.print_line(next.instance() + " is moving from " + next.from() + " to " + next.to());
     } else if (!begun.reason().empty()) {
       waiting_.report_problem(next.instance() + " is waiting to move: " + begun.reason());
@@ -87,6 +96,7 @@ class Mover {
   Context& context_;
   const std::chrono::seconds timeout_;
   std::set<std::string> approved_;  // The approved moves that have not started.
+  std::size_t moved_ = 0;
   Waiting waiting_;
 };
 

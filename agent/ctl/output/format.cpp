@@ -164,7 +164,7 @@ std::string show_confirmed(const api::ConfirmView& view) {
            "\n";
   }
   out += warning_lines(view.warnings());
-  if (view.actions().empty()) out += "no VM can be failed over now\n";
+  if (view.actions().empty()) out += "this starts no VM now\n";
   for (const api::ActionRow& action : view.actions()) out += action.text() + "\n";
   return out;
 }

@@ -129,6 +129,7 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
 std::string leader_line(const api::StatusView& view) {
   if (!view.has_leader()) {
     return "no leader: " + view.no_leader() +
+           "\nwithout a leader, this host pauses its VMs when its lease expires (self-fencing)"
            "\nshowing this host's local view, which may be out of date\n";
   }
   return fmt::format("leader: {} (id {}, term {})\n", view.leader().name(), view.leader().id(),

@@ -109,7 +109,9 @@ Problem instance_problem(const std::string& resource,
                    state_phrase(first, true) + reason + " (" + abbreviated_list(names) + ")";
   }
   if (first.reason_has_advice() || first.state() == api::InstanceState::unknown) return problem;
-  problem.hint = placement_advice(first.reason_code());
+  problem.hint = parse_reason_code(first.reason_code()) == ReasonCode::insufficient_capacity
+                     ? "lower vm_mem or vm_ncpu in the manifest, stop other VMs, or add a host"
+                     : placement_advice(first.reason_code());
   if (!problem.hint.empty()) return problem;
   const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent;
   problem.hint =

@@ -159,7 +159,7 @@ TEST_F(Ctl, RebalancePerformsOnlyApprovedMoves) {
   EXPECT_TRUE(
       out_.starts_with("   0 s  web-1 is moving from node1 to node2\n   0 s  web-1: it boots\n"
                        "   0 s  no leader: missing: node3; waiting\n"
-                       "   0 s  web-1: it boots\n  web-2 from node1 to node3"))
+                       "   0 s  web-1: it boots\nmoved 1 VM; more moves are possible"))
       << out_;
   EXPECT_EQ(last_request().body, api::to_json(api::RebalanceRequest{}));
 }
