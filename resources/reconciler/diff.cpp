@@ -114,7 +114,11 @@ std::vector<std::string> details_of_new(const Resource& resource) {
     lines.push_back(role.value + ": " + listed(addresses(slots)) + ", image " +
                     listed(images(slots)));
   }
-  lines.push_back("each VM: " + print_memory(resource.memory_kib) + " of memory, " +
+  const bool overridden = std::ranges::any_of(resource.attributes, [](const auto& attribute) {
+    return attribute.first.ends_with(".vm_mem") || attribute.first.ends_with(".vm_ncpu");
+  });
+  lines.push_back((overridden ? "each VM, unless its role sets a size: " : "each VM: ") +
+                  print_memory(resource.memory_kib) + " of memory, " +
                   many(static_cast<std::size_t>(resource.vcpus), "CPU"));
   return lines;
 }

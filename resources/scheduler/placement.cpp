@@ -74,7 +74,7 @@ Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance, 
   if (memory < instance.memory_kib) {
     // The host's reserved memory is mentioned only if it makes the difference.
     return {ReasonCode::insufficient_capacity,
-            "has " + mebibytes(memory) + " of free memory but needs " +
+            "has " + mebibytes(memory) + " of free memory but the VM needs " +
                 mebibytes(instance.memory_kib) +
                 (capacity.memory_returning_kib < memory_kept + instance.memory_kib
                      ? ""
@@ -83,9 +83,9 @@ Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance, 
   }
   const int cpus = std::max(capacity.cpus_free - (beside_kept ? capacity.cpus_kept : 0), 0);
   if (cpus < instance.vcpus) {
-    return {
-        ReasonCode::insufficient_capacity,
-        "has " + std::to_string(cpus) + " free vCPUs but needs " + std::to_string(instance.vcpus)};
+    return {ReasonCode::insufficient_capacity, "has " + std::to_string(cpus) +
+                                                   " free vCPUs but the VM needs " +
+                                                   std::to_string(instance.vcpus)};
   }
   return {};
 }

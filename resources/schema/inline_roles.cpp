@@ -194,7 +194,8 @@ class InlineRoleReader {
     const Value* text = hash ? manifests::find(*hash, "run") : &field.value;
     const auto* command = text ? text->get<std::string>() : nullptr;
     if (!command || command->find_first_not_of(" \t\r\n") == std::string::npos) {
-      return error(text ? text->at : field.at, where, "must be a shell command");
+      return error(text ? text->at : field.at, where,
+                   "must be a shell command, or a mapping with the command under 'run'");
     }
     files_[file] = *command + (command->ends_with('\n') ? "" : "\n");
     Hash options{make_entry("run", file)};

@@ -156,7 +156,7 @@ class Describer {
       for (const RoleName& before : role.after) row.add_after(before.value);
     }
     fact("", "type", it.type + " (" + it.type_digest.substr(0, 12) + ")");
-    fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs each");
+    fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " vCPU each");
     fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
     fact("", "disks",
          storage_traits(it.disk).survives_host_loss ? std::string(storage_traits(it.disk).name)
@@ -182,7 +182,7 @@ class Describer {
     show_instances([&](const api::InstanceRow& one) { return one.name() == it.name.value; });
     fact("", "MAC", it.mac);
     fact("", "image", it.image);
-    fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs");
+    fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " vCPU");
     fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
     std::set<std::string> shown;
     for (const Observed& seen : cluster_.observed) {

@@ -31,7 +31,7 @@ std::string role_start_reason(const RoleObserved& seen, const std::string& input
   if (!seen.stopped_digest.empty()) return "the role was stopped";
   if (seen.draining != Draining::no) return "the role was drained and is needed again";
   if (!seen.configured_digest.empty()) return changed_inputs(seen.configured_digest, inputs);
-  return "not started since the guest booted";
+  return "first start after the guest booted";
 }
 
 Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, std::size_t i) {

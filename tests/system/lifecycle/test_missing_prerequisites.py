@@ -71,7 +71,7 @@ def test_each_missing_prerequisite_is_reported_and_other_resources_converge(lack
         assert f"{host} has no image {ABSOLUTE}" in reason(lacking, "nowhere")
     assert "node9 is in its pool but not in the cluster" in reason(lacking, "nohost")
     assert "node1 has" in reason(lacking, "nomemory")
-    assert "of free memory but needs 1024 MiB" in reason(lacking, "nomemory")
+    assert "of free memory but the VM needs 1024 MiB" in reason(lacking, "nomemory")
     for name in ("noimage", "nohost", "nomemory", "nowhere"):
         row = resource(lacking, name)
         assert row["state"] == "failed"
