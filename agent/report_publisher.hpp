@@ -36,6 +36,7 @@ class ReportPublisher {
   std::uint64_t sent_ = 0;  // The number of the last report.
   // These are as of the last update.
   std::string digest_;
+  std::uint64_t disk_free_bytes_ = 0;
   Term lease_term_;
   std::uint64_t lease_epoch_ = 0;
 };

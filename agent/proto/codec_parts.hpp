@@ -175,6 +175,13 @@ void put_vm_settings(const VmSettings& from, Message& to) {
     to.mutable_ssh()->set_user(from.ssh.user);
     to.mutable_ssh()->set_key(from.ssh.key);
   }
+  to.set_disk_bytes(from.disk_bytes);
+  for (const auto& [name, volume] : from.volumes) {
+    wire::Volume& made = *to.add_volumes();
+    made.set_name(name);
+    made.set_bytes(volume.bytes);
+    made.set_mount(volume.mount);
+  }
 }
 
 // `pool_error` is the error for a host name that is too long.
@@ -190,6 +197,11 @@ void get_vm_settings(const Message& from, VmSettings& to, Checker& check, const 
   const Strings& keys = from.cloud_init().ssh_keys();
   to.cloud_init = {from.cloud_init().user_data(), {keys.begin(), keys.end()}};
   to.ssh = {from.ssh().user(), from.ssh().key()};
+  to.disk_bytes = from.disk_bytes();
+  for (const wire::Volume& volume : from.volumes()) {
+    to.volumes[check.name(volume.name(), "name of a volume too long")] = {
+        volume.bytes(), check.name(volume.mount(), "mount point of a volume too long")};
+  }
 }
 
 }  // namespace cierzo::codec

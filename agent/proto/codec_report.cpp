@@ -326,6 +326,8 @@ void put(const Report& report, wire::Envelope& envelope) {
   to.set_memory_returning_kib(report.capacity.memory_returning_kib);
   to.set_cpus_total(report.capacity.cpus_total);
   to.set_cpus_free(report.capacity.cpus_free);
+  to.set_disk_total_bytes(report.capacity.disk_total_bytes);
+  to.set_disk_free_bytes(report.capacity.disk_free_bytes);
   put_pairs(report.images, *to.mutable_images());
   for (const std::string& image : report.images_asked) to.add_images_asked(image);
   for (const auto& [image, content] : report.contents) {
@@ -370,6 +372,8 @@ Report get(const wire::Report& from, Checker& check) {
   to.capacity.memory_returning_kib = from.memory_returning_kib();
   to.capacity.cpus_total = from.cpus_total();
   to.capacity.cpus_free = from.cpus_free();
+  to.capacity.disk_total_bytes = from.disk_total_bytes();
+  to.capacity.disk_free_bytes = from.disk_free_bytes();
   to.images = get_pairs(from.images(), check);
   to.images_asked = get_names(from.images_asked(), check, "report: path of an image too long");
   for (const wire::NamedContent& content : from.contents()) {

@@ -1,6 +1,7 @@
 #include "agent/worker/worker.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 namespace cierzo {
@@ -42,6 +43,13 @@ HostCapacity reported_capacity(const HostPoll& poll) {
   capacity.memory_free_kib = rounded(capacity.memory_total_kib - used);
   capacity.memory_returning_kib = rounded(capacity.memory_returning_kib);
   capacity.cpus_free = capacity.cpus_total - poll.cpus_used;
+  // Guests write all the time, so the exact figure would make every poll a new report.
+  const DiskSpace& space = poll.disks.space;
+  const std::uint64_t step =
+      std::clamp<std::uint64_t>(std::bit_floor(space.total / 256), 1 << 20, 1 << 30);
+  const std::uint64_t free = space.free - std::min(space.free, poll.disks.promised_bytes);
+  capacity.disk_total_bytes = space.total;
+  capacity.disk_free_bytes = free - free % step;
   return capacity;
 }
 

@@ -1,4 +1,4 @@
-// Formats memory sizes.
+// Formats memory and disk sizes.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -11,6 +11,18 @@ namespace cierzo {
   if (kib % gib == 0) return std::to_string(kib / gib) + " GiB";
   if (kib % mib == 0) return std::to_string(kib / mib) + " MiB";
   return std::to_string(kib) + " KiB";
+}
+
+// Like print_memory(), for a declared disk size.
+[[nodiscard]] inline std::string print_disk_size(std::uint64_t bytes) {
+  return print_memory(bytes / 1024);
+}
+
+// For a measured size, rounded down: "17.5 GiB", "300 MiB".
+[[nodiscard]] inline std::string print_disk_space(std::uint64_t bytes) {
+  const std::uint64_t mib = bytes >> 20, tenths = mib % 1024 * 10 / 1024;
+  if (mib < 1024) return std::to_string(mib) + " MiB";
+  return std::to_string(mib / 1024) + (tenths == 0 ? "" : "." + std::to_string(tenths)) + " GiB";
 }
 
 }  // namespace cierzo

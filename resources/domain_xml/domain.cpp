@@ -85,21 +85,41 @@ void set_disk(xml_node devices, const DomainInput& input) {
   }
 }
 
+// Returns the target name that follows all those with this prefix ("vd"). A disk with that name
+// comes after the others, so that the VM does not boot from it.
+std::string next_target(xml_node devices, const std::string& prefix, const std::string& purpose) {
+  char next = 'a';
+  for (const xml_node disk : devices.children("disk")) {
+    const std::string_view name = disk.child("target").attribute("dev").value();
+    if (name.size() != 3 || !name.starts_with(prefix)) continue;
+    next = std::max(next, static_cast<char>(name[2] + 1));
+  }
+  if (prefix.size() == 2 && next <= 'z') return prefix + next;
+  throw std::invalid_argument("the domain template has no free disk target for " + purpose);
+}
+
+// Attaches a volume. It is a virtio disk whatever the boot disk's bus is, because the guest can
+// then read its serial number without udev.
+void add_volume(xml_node devices, const VolumeDisk& volume) {
+  const std::string target = next_target(devices, "vd", "the volume " + volume.name);
+  xml_node disk = devices.append_child("disk");
+  set_attribute(disk, "type", "file");
+  set_attribute(disk, "device", "disk");
+  set_attribute(disk.append_child("driver"), "name", "qemu");
+  set_attribute(disk.child("driver"), "type", volume.format);
+  set_attribute(disk.append_child("source"), "file", volume.path);
+  set_attribute(disk.append_child("target"), "dev", target);
+  set_attribute(disk.child("target"), "bus", "virtio");
+  set_text(disk, "serial", volume_serial(volume.name));
+}
+
 // Attaches the cloud-init seed on the boot disk's bus, because cloud kernels often support no
-// other. It comes after all other disks, so that the VM does not boot from it. IDE and SATA have no
-// read-only disks, so it is a CD-ROM there.
+// other. IDE and SATA have no read-only disks, so it is a CD-ROM there.
 void set_seed(xml_node devices, const std::string& path) {
   const xml_node own = own_disk(devices).child("target");
   const std::string bus = own.attribute("bus").value();
   const std::string prefix = std::string(own.attribute("dev").value()).substr(0, 2);
-  char last = 'a';
-  for (const xml_node disk : devices.children("disk")) {
-    const std::string_view name = disk.child("target").attribute("dev").value();
-    if (name.size() == 3 && name.starts_with(prefix)) last = std::max(last, name[2]);
-  }
-  if (prefix.size() != 2 || last >= 'z')
-    throw std::invalid_argument(
-        "the domain template has no free disk target for the cloud-init seed");
+  const std::string target = next_target(devices, prefix, "the cloud-init seed");
   const bool can_be_disk = bus == "virtio" || bus == "scsi" || (bus.empty() && prefix != "hd");
   xml_node disk = devices.append_child("disk");
   set_attribute(disk, "type", "file");
@@ -107,7 +127,7 @@ void set_seed(xml_node devices, const std::string& path) {
   set_attribute(disk.append_child("driver"), "name", "qemu");
   set_attribute(disk.child("driver"), "type", "raw");
   set_attribute(disk.append_child("source"), "file", path);
-  set_attribute(disk.append_child("target"), "dev", prefix + static_cast<char>(last + 1));
+  set_attribute(disk.append_child("target"), "dev", target);
   if (!bus.empty()) set_attribute(disk.child("target"), "bus", bus);
   disk.append_child("readonly");
 }
@@ -193,6 +213,14 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   set_attribute(node, "disk", std::string(storage_traits(metadata.disk).name));
   set_attribute(node, "new_disk", metadata.new_disk ? "yes" : "no");
   if (metadata.external_disks) set_attribute(node, "external_disks", "yes");
+  if (metadata.disk_bytes > 0)
+    set_attribute(node, "disk_bytes", std::to_string(metadata.disk_bytes));
+  for (const auto& [name, volume] : metadata.volumes) {
+    xml_node entry = node.append_child((prefix + "volume").c_str());
+    set_attribute(entry, "name", name);
+    set_attribute(entry, "bytes", std::to_string(volume.bytes));
+    set_attribute(entry, "mount", volume.mount);
+  }
   for (const RoleName& role : metadata.roles) {
     node.append_child((prefix + "role").c_str()).text().set(role.value.c_str());
   }
@@ -208,7 +236,7 @@ void set_metadata(xml_node domain, const DomainInput& input) {
   fill_metadata(node,
                 {instance.name, instance.resource, instance.roles, input.incarnation,
                  instance.spec_digest, instance.on_isolation, instance.disk, input.new_disk,
-                 fails_over_with_external_disks(instance)},
+                 fails_over_with_external_disks(instance), instance.disk_bytes, instance.volumes},
                 prefix);
 }
 
@@ -242,6 +270,7 @@ std::string domain_xml(const DomainInput& input) {
   set_nvram(domain, input.nvram_path);
   xml_node devices = child(domain, "devices");
   set_disk(devices, input);
+  for (const VolumeDisk& volume : input.volumes) add_volume(devices, volume);
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
   set_interfaces(devices, input);
   set_guest_agent(devices);
@@ -277,8 +306,12 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
   }
   metadata.new_disk = is("new_disk", "yes");
   metadata.external_disks = is("external_disks", "yes");
-  for (const xml_node& role : node.children()) {
-    if (local_name(role) == "role") metadata.roles.push_back(RoleName{role.child_value()});
+  metadata.disk_bytes = node.attribute("disk_bytes").as_ullong();
+  for (const xml_node& entry : node.children()) {
+    if (local_name(entry) == "role") metadata.roles.push_back(RoleName{entry.child_value()});
+    if (local_name(entry) != "volume") continue;
+    metadata.volumes[entry.attribute("name").value()] = {entry.attribute("bytes").as_ullong(),
+                                                         entry.attribute("mount").value()};
   }
   if (metadata.instance.value.empty()) return std::nullopt;
   return metadata;

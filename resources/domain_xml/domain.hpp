@@ -3,6 +3,7 @@
 #pragma once
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "resources/model/action.hpp"
 #include "resources/model/image.hpp"
@@ -15,15 +16,16 @@ struct DomainInput {
   Incarnation incarnation;
   bool new_disk = false;
   std::string disk_path,
-      disk_format;  // The overlay (qcow2), or the shared image (qcow2 or raw).
-  std::string nvram_path;  // The UEFI variables, if the template uses UEFI.
-  std::string seed_path;   // The cloud-init seed; empty if there is none.
-  std::string bridge;      // Used if the template has no interface.
+      disk_format;             // The overlay (qcow2), or the shared image (qcow2 or raw).
+  std::string nvram_path;      // The UEFI variables, if the template uses UEFI.
+  std::string seed_path;       // The cloud-init seed; empty if there is none.
+  std::string bridge;          // Used if the template has no interface.
   std::string virtualization;  // "kvm" or "qemu", whichever this host supports.
   // A secret of the host that makes the VM's UUID unguessable. It may be empty.
   std::string secret;
   std::string console_log;  // The serial console's log file; empty keeps the template's console.
   std::optional<DirectKernel> kernel;
+  std::vector<VolumeDisk> volumes{};
 };
 
 // Cierzo's element in a domain's metadata. Domains without it are never touched.

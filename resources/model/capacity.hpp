@@ -1,4 +1,4 @@
-// The memory and the CPUs that a host offers to VMs. Pure.
+// The memory, the CPUs and the disk space that a host offers to VMs. Pure.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +15,7 @@ struct Capacity {
   int reserved_cpus = 0;                             // Physical CPUs reserved for the host itself.
 };
 
-// The memory and the virtual CPUs of a host. They travel unchanged from its report to the planner.
+// The capacity of a host. It travels unchanged from its report to the planner.
 struct HostCapacity {
   std::uint64_t memory_total_kib = 0, memory_free_kib = 0;  // For VMs.
   std::uint64_t memory_reserved_kib =
@@ -24,6 +24,9 @@ struct HostCapacity {
   std::uint64_t memory_returning_kib = 0;
   int cpus_total = 0;
   int cpus_free = 0;  // Negative only after the configured capacity was lowered.
+  // The file system of the disks. A total of 0 means unknown, and refuses no VM. The free space
+  // excludes what is promised to declared sizes but not yet allocated, and is rounded down.
+  std::uint64_t disk_total_bytes = 0, disk_free_bytes = 0;
 };
 
 // CPUs are overcommitted because VMs are mostly idle. Otherwise two cores would run only two VMs

@@ -30,6 +30,12 @@ inline constexpr const char* local_identity = "local:";
 // Prefix of the identity of a source that `storage.shared` declares to be the same on all hosts.
 inline constexpr const char* declared_identity = "declared:";
 
+// A volume as a storage driver provides it to the hypervisor.
+struct VolumeDisk {
+  std::string name;  // A key of VmSettings::volumes.
+  std::string path, format;
+};
+
 // What happens to the local disk that an action removes.
 enum class Disposal {
   retain,           // It moves to the host's retention area.

@@ -4,6 +4,14 @@
 
 namespace cierzo {
 
+std::string volume_serial(const std::string& name) { return "vol-" + name; }
+
+std::uint64_t declared_disk_bytes(const VmSettings& vm) {
+  std::uint64_t bytes = vm.disk_bytes;
+  for (const auto& [name, volume] : vm.volumes) bytes += volume.bytes;
+  return bytes;
+}
+
 int wanted_count(const Resource& resource, const RoleName& role) {
   for (const auto* counts : {&resource.scaled, &resource.count}) {
     if (const auto found = counts->find(role); found != counts->end()) return found->second;

@@ -62,6 +62,17 @@ struct RoleRules {
   bool operator==(const RoleRules&) const = default;
 };
 
+// A data volume: a further disk of a VM, with a file system that outlives a change of the image.
+struct Volume {
+  std::uint64_t bytes = 0;  // As the guest sees it; a multiple of 1 MiB.
+  std::string mount{};      // An absolute path in the guest.
+  bool operator==(const Volume&) const = default;
+};
+using Volumes = std::map<std::string, Volume>;  // By name.
+
+// The serial number of a volume's disk, by which the guest finds it. It has at most 20 characters.
+[[nodiscard]] std::string volume_serial(const std::string& name);
+
 // The settings that a resource makes for all of its VMs and that a role can override. Each member
 // has a row in attribute_table.cpp, and its initializer is the default of that attribute.
 struct VmSettings {
@@ -74,8 +85,13 @@ struct VmSettings {
   NetworkBy network = NetworkBy::agent;
   CloudInit cloud_init{};
   Ssh ssh{};
+  std::uint64_t disk_bytes = 0;  // The size of the root disk. 0 means the size of the image.
+  Volumes volumes{};
   bool operator==(const VmSettings&) const = default;
 };
+
+// The space that a VM is promised: its `disk_size` and its volumes.
+[[nodiscard]] std::uint64_t declared_disk_bytes(const VmSettings& vm);
 
 struct Resource : VmSettings {
   ResourceName name;

@@ -18,6 +18,9 @@ struct VmMetadata {
   Disk disk = Disk::local;
   bool new_disk = false;
   bool external_disks = false;  // fails_over_with_external_disks()
+  // The VM's own settings, which the guest needs at each boot whatever is declared by then.
+  std::uint64_t disk_bytes = 0;
+  Volumes volumes{};
 };
 
 }  // namespace cierzo

@@ -216,6 +216,7 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
     capacity.memory_returning_kib =
         std::max(host.capacity.memory_free_kib, host.capacity.memory_returning_kib);
     capacity.cpus_free = host.capacity.cpus_free;
+    capacity.disk_free_bytes = host.capacity.disk_free_bytes;
   }
   for (const InFlight& command : cluster.in_flight) {
     if (!index.host(command.action.on)) continue;

@@ -25,6 +25,7 @@ struct FreeCapacity {
   std::uint64_t memory_reserved_kib = 0;
   int cpus_kept = 0;
   std::uint64_t memory_returning_kib = 0;  // See HostCapacity.
+  std::uint64_t disk_free_bytes = 0;       // Meaningless if the host's disk_total_bytes is 0.
 
   void take(std::uint64_t memory_kib, int cpus);
   void give_back(std::uint64_t memory_kib, int cpus);

@@ -23,13 +23,16 @@ struct DiskInventory {
   std::vector<RetainedDisk> retained;        // `expires_at` is not filled in.
   DiskSpace space;
   std::int64_t wall_time = 0;  // Seconds since 1970, on the clock of RetainedDisk::retained_at.
+  // The part of `space.free` that disks of a declared size may still allocate. Drivers add to it.
+  std::uint64_t promised_bytes = 0;
 };
 
-// The details that a hypervisor needs to attach a VM's root disk.
+// The details that a hypervisor needs to attach a VM's root disk and its volumes.
 struct RootDisk {
   std::string path, format;
-  std::string nvram_path;  // The UEFI variables, which belong to the disk.
-  bool fresh = false;      // The disk was created in place of another one.
+  std::string nvram_path;             // The UEFI variables, which belong to the disk.
+  bool fresh = false;                 // The disk was created in place of another one.
+  std::vector<VolumeDisk> volumes{};  // One for each of the instance's volumes, ordered by name.
 };
 
 // The storage operations that the agent calls directly, because they concern no VM. None throws.

@@ -121,6 +121,7 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.new_disk = disk.fresh;
   input.disk_path = disk.path;
   input.disk_format = disk.format;
+  input.volumes = disk.volumes;
   const auto* network = network_of(config_.networks, start.instance.address);
   if (network) input.bridge = network->bridge;
   if (start.instance.network == NetworkBy::cloud_init) {

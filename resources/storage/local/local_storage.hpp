@@ -43,7 +43,12 @@ class LocalStorage : public StorageDriver {
     if (!storage_traits(start.instance.disk).managed) {
       return {image.path, image.format, disks_.nvram_path(name), start.new_disk};
     }
-    return {disks_.overlay_path(name), "qcow2", disks_.nvram_path(name), disks_.is_fresh(name)};
+    RootDisk disk{disks_.overlay_path(name), "qcow2", disks_.nvram_path(name),
+                  disks_.is_fresh(name)};
+    for (const auto& [volume, path] : disks_.volumes(name)) {
+      disk.volumes.push_back({volume, path, "qcow2"});
+    }
+    return disk;
   }
   std::string disk_id(const InstanceName& name) const override { return disks_.disk_id(name); }
   std::string make_seed(const InstanceName& name,

@@ -16,6 +16,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 #include "resources/storage/local/snapshots.hpp"
+#include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
 
 namespace cierzo {
@@ -257,6 +258,10 @@ std::string Disks::owner_path(const InstanceName& name) const {
 
 std::string Disks::overlay_path(const InstanceName& name) const {
   return disks_directory_ + "/" + name.value + std::string(overlay_suffix);
+}
+
+std::map<std::string, std::string> Disks::volumes(const InstanceName& name) const {
+  return volumes_in(disks_directory_ + "/" + name.value + ".volumes");
 }
 
 std::string Disks::expected_path(const InstanceName& name) const {

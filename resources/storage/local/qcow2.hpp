@@ -43,6 +43,9 @@ class Disks {
   // Lists all overlays or throws, because a disk that is not listed counts as missing.
   [[nodiscard]] std::map<InstanceName, DiskUse> overlays() const;
   [[nodiscard]] std::string overlay_path(const InstanceName& name) const;
+  // Maps the name of each volume that the instance has here to its file,
+  // DISKS/INSTANCE.volumes/VOLUME.qcow2.
+  [[nodiscard]] std::map<std::string, std::string> volumes(const InstanceName& name) const;
   [[nodiscard]] std::string console_path(const InstanceName& name) const;
   // The file of UEFI variables. libvirt creates it, and it is retained or removed with its disk.
   [[nodiscard]] std::string nvram_path(const InstanceName& name) const;

@@ -67,7 +67,9 @@ inline constexpr int count<election::Message> = 2;
 template <>
 inline constexpr int count<election::Record> = 12;
 template <>
-inline constexpr int count<VmSettings> = 9;
+inline constexpr int count<VmSettings> = 11;
+template <>
+inline constexpr int count<Volume> = 2;
 template <>
 inline constexpr int count<Instance> = 11;  // The base class counts as one field.
 template <>
@@ -139,7 +141,7 @@ inline constexpr int count<Observed> = 28;
 template <>
 inline constexpr int count<Unfinished> = 2;
 template <>
-inline constexpr int count<HostCapacity> = 6;
+inline constexpr int count<HostCapacity> = 8;
 template <>
 inline constexpr int count<Report> = 26;
 template <>
