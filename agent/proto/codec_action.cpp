@@ -25,12 +25,14 @@ wire::Disk put(Disk value) {
       return wire::DISK_LOCAL;
     case Disk::shared:
       return wire::DISK_SHARED;
+    case Disk::replicated:
+      return wire::DISK_REPLICATED;
   }
   std::abort();
 }
 
 Disk get(wire::Disk from, Checker& check) {
-  return get_enum(from, put, Disk::shared, check, "disk: unknown value");
+  return get_enum(from, put, Disk::replicated, check, "disk: unknown value");
 }
 
 wire::NetworkBy put(NetworkBy value) {
@@ -337,6 +339,8 @@ MigrateVm get(const wire::MigrateVm& from, Checker& check) {
           check.name(from.to_name(), "migrate: name of a host too long")};
 }
 
+void put(const Replicate& from, wire::Action& to) { *to.mutable_replicate() = codec::put(from); }
+
 ActionSpec work_of(const wire::Action& from, Checker& check) {
   using Case = wire::Action::WorkCase;
   switch (from.work_case()) {
@@ -364,6 +368,8 @@ ActionSpec work_of(const wire::Action& from, Checker& check) {
       return get(from.migrate_vm(), check);
     case Case::kRestoreDisk:
       return get(from.restore_disk(), check);
+    case Case::kReplicate:
+      return codec::get(from.replicate(), check);
     case Case::WORK_NOT_SET:
       break;
   }

@@ -54,6 +54,8 @@ std::string encode_disk_record(const DiskRecord& record) {
   codec::put_pairs(record.storage, *to.mutable_storage());
   to.set_restore(record.restore);
   to.set_restore_host(record.restore_host.value);
+  if (record.replication != ReplicationRecord{})
+    *to.mutable_replication() = codec::put(record.replication);
   return to.SerializeAsString();
 }
 
@@ -62,16 +64,18 @@ std::optional<DiskRecord> decode_disk_record(std::string_view bytes, std::string
       bytes, error, [](const auto& from, codec::Checker& check) {
         check.require(!from.instance().empty() && from.has_incarnation(),
                       "disk record: a part is missing");
-        return DiskRecord{InstanceName{check.name(from.instance(), "disk record: name too long")},
-                          ResourceName{check.name(from.resource(), "disk record: name too long")},
-                          HostId{from.host()},
-                          codec::get(from.incarnation(), check),
-                          from.local(),
-                          HostId{from.next_host()},
-                          from.abandoned(),
-                          codec::get_pairs(from.storage(), check),
-                          check.name(from.restore(), "disk record: id too long"),
-                          HostId{from.restore_host()}};
+        return DiskRecord{
+            InstanceName{check.name(from.instance(), "disk record: name too long")},
+            ResourceName{check.name(from.resource(), "disk record: name too long")},
+            HostId{from.host()},
+            codec::get(from.incarnation(), check),
+            from.local(),
+            HostId{from.next_host()},
+            from.abandoned(),
+            codec::get_pairs(from.storage(), check),
+            check.name(from.restore(), "disk record: id too long"),
+            HostId{from.restore_host()},
+            from.has_replication() ? codec::get(from.replication(), check) : ReplicationRecord{}};
       });
 }
 

@@ -127,6 +127,16 @@ ImageBytes get(const wire::ImageBytes& from, Checker& check);
 wire::RetainedDisk put(const RetainedDisk& from);
 RetainedDisk get(const wire::RetainedDisk& from, Checker& check);
 
+// codec_replication.cpp
+wire::Replicate put(const Replicate& from);
+wire::ReplicaLink put(const ReplicaLink& from);
+wire::Replica put(const Replica& from);
+wire::ReplicationRecord put(const ReplicationRecord& from);
+Replicate get(const wire::Replicate& from, Checker& check);
+ReplicaLink get(const wire::ReplicaLink& from, Checker& check);
+Replica get(const wire::Replica& from, Checker& check);
+ReplicationRecord get(const wire::ReplicationRecord& from, Checker& check);
+
 // codec_tunnel.cpp
 void put(const TunnelPart& from, wire::Envelope& envelope);
 TunnelPart get(const wire::TunnelPart& from, Checker& check);

@@ -232,6 +232,8 @@ wire::Observed put(const Observed& from) {
   to.set_arrival(put(from.arrival));
   if (from.leave != Leave{}) *to.mutable_leave() = put(from.leave);
   if (from.resume != Failure{}) *to.mutable_resume() = put(from.resume);
+  if (from.link != ReplicaLink{}) *to.mutable_link() = codec::put(from.link);
+  if (from.replication.count > 0) *to.mutable_replication() = put(from.replication);
   return to;
 }
 
@@ -275,6 +277,8 @@ Observed get(const wire::Observed& from, Checker& check) {
   to.arrival = get(from.arrival(), check);
   if (from.has_leave()) to.leave = get(from.leave(), check);
   if (from.has_resume()) to.resume = get(from.resume(), check);
+  if (from.has_link()) to.link = codec::get(from.link(), check);
+  if (from.has_replication()) to.replication = get(from.replication(), check);
   return to;
 }
 
@@ -342,6 +346,9 @@ void put(const Report& report, wire::Envelope& envelope) {
   to.set_migration_problem(report.migration_problem);
   put_pairs(report.storage, *to.mutable_storage());
   for (const RetainedDisk& disk : report.retained) *to.add_retained() = put(disk);
+  to.set_replicates(report.replicates);
+  to.set_replication_problem(report.replication_problem);
+  for (const Replica& replica : report.replicas) *to.add_replicas() = put(replica);
   to.set_software(report.software);
 }
 
@@ -393,6 +400,9 @@ Report get(const wire::Report& from, Checker& check) {
   to.migration_problem = from.migration_problem();
   to.storage = get_pairs(from.storage(), check);
   for (const wire::RetainedDisk& disk : from.retained()) to.retained.push_back(get(disk, check));
+  to.replicates = from.replicates();
+  to.replication_problem = from.replication_problem();
+  for (const wire::Replica& replica : from.replicas()) to.replicas.push_back(get(replica, check));
   to.software = check.name(from.software(), "report: version too long");
   return to;
 }

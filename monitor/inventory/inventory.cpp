@@ -24,6 +24,7 @@ void Inventory::take(const Report& report, Time now) {
     age_to_time(seen.configure, now);
     age_to_time(seen.resume, now);
     age_to_time(seen.leave.failure, now);
+    age_to_time(seen.replication, now);
     for (Joined& joined : seen.joined) age_to_time(joined.failure, now);
     for (auto& [role, observed] : seen.roles) {
       age_to_time(observed.start, now);
@@ -113,6 +114,9 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
       view.migration_problem = report->migration_problem;
       view.storage = report->storage;
       view.retained = report->retained;
+      view.replicates = report->replicates;
+      view.replication_problem = report->replication_problem;
+      view.replicas = report->replicas;
     }
   }
   return views;

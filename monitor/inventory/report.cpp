@@ -72,6 +72,16 @@ class DigestInput {
     add(joined.on, member.name.value, member.role, member.address, member.index, joined.digest,
         joined.failure);
   }
+  void put(const ReplicaLink& link) {
+    add(link.state, link.generation, link.bytes, link.done, link.error, link.own_disk_fails,
+        link.layout.id, link.layout.image_sample, link.layout.used_bytes);
+    add_all(link.layout.sizes);
+  }
+  // The key changes only with the generation and with `complete`.
+  void put(const Replica& replica) {
+    add(replica.instance.value, replica.resource.value, replica.generation, replica.disk_id,
+        replica.complete, replica.bytes, replica.port);
+  }
   void put(const Observed& seen) {
     add(seen.name.value, seen.resource.value, seen.presence, seen.run, seen.paused_under,
         seen.overlay, seen.new_disk, seen.guest_answers, seen.incarnation, seen.spec_digest,
@@ -81,6 +91,8 @@ class DigestInput {
     add_all(seen.role_names);
     add_all(seen.roles);
     add_all(seen.joined);
+    // A digest is unchanged without replication, so hosts of two versions agree on it.
+    if (seen.link != ReplicaLink{}) add(seen.link, seen.replication);
   }
 
   std::string text_;
@@ -107,6 +119,8 @@ std::string report_digest(const Report& report) {
   // Nothing else about a retained disk changes while the agent runs.
   for (const RetainedDisk& disk : report.retained) input.add(disk.id);
   input.add(report.migrates, report.migration_problem, report.software);
+  for (const Replica& replica : report.replicas) input.add(replica);
+  if (!report.replication_problem.empty()) input.add(report.replication_problem);
   return input.digest();
 }
 

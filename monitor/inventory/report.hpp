@@ -66,6 +66,9 @@ struct Report {
       instances;  // Sorted by name. All times are ages, because clocks differ between hosts.
   StorageIdentities storage;           // For the external disks that a leader has asked about.
   std::vector<RetainedDisk> retained;  // The oldest first.
+  bool replicates = false;             // It supports replicated disks. The digest omits this.
+  std::string replication_problem;     // Optionally, why it does not.
+  std::vector<Replica> replicas;       // By instance and generation.
   std::string software;                // The version of the agent, for display: "0.1.0".
 
   [[nodiscard]] PollError poll_error() const { return {hypervisor_error, disks_unreadable}; }

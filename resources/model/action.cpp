@@ -187,6 +187,48 @@ struct ActionTraits<MigrateVm> : WithoutKey {
   }
 };
 
+template <>
+struct ActionTraits<Replicate> {
+  struct Words {
+    const char *name, *verb, *progress;
+  };
+  static Words words(const Replicate& replicate) {
+    switch (replicate.step) {
+      case Replicate::Step::copy:
+        return {"sync-replica", "sync the replica of", "starting to sync its replica from"};
+      case Replicate::Step::attach:
+        return {"attach-replica", "attach the replica of", "attaching its replica on"};
+      case Replicate::Step::detach:
+        return {"detach-replica", "detach the replica of", "detaching its replica on"};
+      case Replicate::Step::serve:
+        return {"create-replica", "create a replica of", "creating its replica on"};
+      case Replicate::Step::confirm:
+        return {"confirm-replica", "confirm the replica of", "confirming its replica on"};
+      case Replicate::Step::stop:
+        return {"close-replica", "close the replica of", "closing its replica on"};
+      case Replicate::Step::erase:
+        return {"remove-replica", "remove a replica of", "removing a replica on"};
+      case Replicate::Step::retain:
+        return {"retain-replica", "retain a replica of", "retaining a replica on"};
+      case Replicate::Step::promote:
+        return {"promote-replica", "promote the replica of", "promoting its replica on"};
+    }
+    std::abort();
+  }
+  static constexpr bool loads_host = true;
+  static std::string progress(const Replicate& replicate, const std::string& host) {
+    return words(replicate).progress + (" " + host);
+  }
+  static std::string name(const Replicate& replicate) { return words(replicate).name; }
+  static std::string label(const Replicate& replicate, const std::string& vm,
+                           const std::string& host) {
+    const bool sends = replicate.step == Replicate::Step::copy;
+    return words(replicate).verb + (" " + vm) + (sends ? " from " : " on ") + host;
+  }
+  // The key omits the generation, so that a new attempt inherits the backoff of the last one.
+  static std::string key(const Replicate& replicate) { return name(replicate); }
+};
+
 }  // namespace
 
 std::string_view to_string(ScriptKind kind) {

@@ -11,6 +11,7 @@
 #include "resources/common/ids.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/instance.hpp"
+#include "resources/model/replication.hpp"
 
 namespace cierzo {
 
@@ -126,13 +127,20 @@ struct MigrateVm {
 };
 
 // Each alternative has its ActionTraits in action.cpp.
-using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
-                                SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk>;
+using ActionSpec =
+    std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
+                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk, Replicate>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the
 // agent.
 [[nodiscard]] bool loads_host(const ActionSpec& work);
+
+// True when the action makes a replica the instance's disk.
+[[nodiscard]] inline bool is_promotion(const ActionSpec& work) {
+  const auto* replicate = std::get_if<Replicate>(&work);
+  return replicate != nullptr && replicate->step == Replicate::Step::promote;
+}
 
 struct Action {
   InstanceName instance;

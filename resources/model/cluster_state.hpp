@@ -125,7 +125,9 @@ struct Observed {
   // absent, its remains must be removed and do not count as a disk. (rule 24)
   Arrival arrival = Arrival::no;
   Leave leave;
-  Time since{};  // When `run` or `guest_answers` last changed, on the leader's clock.
+  ReplicaLink link;
+  Failure replication;  // Failed links since the last one that lasted.
+  Time since{};         // When `run` or `guest_answers` last changed, on the leader's clock.
 };
 
 // An image transfer to the reporting host, which is in progress or has failed.
@@ -199,6 +201,10 @@ struct HostView : HostFacts {
   std::string migration_problem;
   StorageIdentities storage;           // For the external disks that the leader has asked about.
   std::vector<RetainedDisk> retained;  // Its retention area.
+  // Whether the host supports replicated disks, and optionally why it does not.
+  bool replicates = false;
+  std::string replication_problem;
+  std::vector<Replica> replicas;  // By instance and generation.
 };
 
 // A command that was sent and is not known to have finished. It counts as executed. (rule 17)

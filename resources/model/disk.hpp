@@ -6,6 +6,7 @@
 #include <string>
 
 #include "resources/common/ids.hpp"
+#include "resources/model/replication.hpp"
 
 namespace cierzo {
 
@@ -88,6 +89,7 @@ struct DiskRecord {
   // The retained disk that an administrator wants back, and its host; empty when there is none.
   std::string restore;
   HostId restore_host;
+  ReplicationRecord replication{};
   bool operator==(const DiskRecord&) const = default;
 };
 

@@ -28,7 +28,8 @@ struct Instance : VmSettings {
 // True when a VM with a local disk is restarted elsewhere and finds its external disks there. It is
 // then fenced like a VM on a shared disk: pausing it does not release them. (rule 14)
 [[nodiscard]] inline bool fails_over_with_external_disks(const Instance& instance) {
-  return storage_traits(instance.disk).managed && !instance.stateful &&
+  const StorageTraits storage = storage_traits(instance.disk);
+  return storage.managed && (!instance.stateful || storage.replicated) &&
          !instance.external_disks.empty();
 }
 

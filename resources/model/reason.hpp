@@ -24,6 +24,7 @@ enum class ReasonCode {
   health_check_pending,
   image_transfer,
   live_migration,
+  replica_sync,  // The disk is being copied to its replica.
   rolling_update,
   evacuation,  // The instance is to leave a drained host.
   draining,  // The guest is finishing its work before it is stopped.
@@ -38,6 +39,7 @@ enum class ReasonCode {
   health_check_flapping,
   duplicate_vm,  // Two VMs of the instance have the same incarnation.
   disk_conflict,  // Another VM has one of its disks, or its newest disk cannot be determined.
+  replica_missing,  // A replicated disk has no current replica, and none is being made.
   update_blocked,  // The host could not start the VM with its new settings.
 
   // No host can take the instance.

@@ -125,8 +125,15 @@ StateIndex::StateIndex(const ClusterState& cluster)
     for (const InstanceName& name : host.instances_at_stop) {
       if (keeps_them) stopped_with_.emplace(name.value, &host);
     }
+    for (const Replica& replica : host.replicas) {
+      replicas_[replica.instance.value].push_back({&host, &replica});
+    }
     if (host.inventory_known || host.state == HostState::stopped) continue;
     (host.state == HostState::lost ? unreported_lost_ : unreported_).push_back(&host);
+  }
+  for (auto& [name, replicas] : replicas_) {
+    std::ranges::stable_sort(replicas, std::greater{},
+                             [](const HostedReplica& one) { return one.replica->generation; });
   }
   declared_.resize(cluster.observed.size());
   for (const DesiredResource& desired : cluster.desired) {
@@ -139,8 +146,14 @@ StateIndex::StateIndex(const ClusterState& cluster)
   }
   for (const InFlight& command : cluster.in_flight) {
     const HostView* on = host(command.action.on);
-    // An image transfer to one host must not block the instance's VM on another.
-    if (!on || std::holds_alternative<CopyImage>(command.action.work)) continue;
+    // An image transfer to one host must not block the instance's VM on another. Replication runs
+    // beside the instance's other commands, but a promotion changes its disk.
+    const ActionSpec& work = command.action.work;
+    if (!on || std::holds_alternative<CopyImage>(work)) continue;
+    if (std::holds_alternative<Replicate>(work)) {
+      replicating_.emplace(command.action.instance.value, &command.action);
+      if (!is_promotion(work)) continue;
+    }
     if (on->state == HostState::lost) {
       const auto* start = std::get_if<StartVm>(&command.action.work);
       if (!start || !may_run_on(*on, start->instance)) continue;
@@ -196,6 +209,19 @@ std::vector<const Observed*> StateIndex::observed(const InstanceName& name) cons
 const InFlight* StateIndex::in_flight(const InstanceName& name) const {
   const auto found = in_flight_.find(name.value);
   return found == in_flight_.end() ? nullptr : found->second;
+}
+
+const Action* StateIndex::replicating(const InstanceName& name, HostId on) const {
+  for (auto [at, end] = replicating_.equal_range(name.value); at != end; ++at) {
+    if (at->second->on == on) return at->second;
+  }
+  return nullptr;
+}
+
+const std::vector<HostedReplica>& StateIndex::replicas(const InstanceName& name) const {
+  static const std::vector<HostedReplica> none;
+  const auto found = replicas_.find(name.value);
+  return found == replicas_.end() ? none : found->second;
 }
 
 bool StateIndex::answers(const HostView& host) {

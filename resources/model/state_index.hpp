@@ -36,6 +36,12 @@ struct Copies {
   [[nodiscard]] const Observed* right() const { return newest_is_live ? live.front() : nullptr; }
 };
 
+// A replica and the host that has reported it, which may have gone offline since.
+struct HostedReplica {
+  const HostView* host = nullptr;
+  const Replica* replica = nullptr;
+};
+
 // Finds the Observed entries by instance name. It is a flat hash table, because memory access
 // dominates the planning time of a large cluster.
 class ObservedByName {
@@ -101,6 +107,10 @@ class StateIndex {
     return command && std::holds_alternative<Kind>(command->action.work) ? &command->action
                                                                          : nullptr;
   }
+  // The command of replication in flight to that host, or nullptr. It blocks no other command.
+  [[nodiscard]] const Action* replicating(const InstanceName& name, HostId on) const;
+  // Returns the instance's replicas, the highest generation first.
+  [[nodiscard]] const std::vector<HostedReplica>& replicas(const InstanceName& name) const;
   [[nodiscard]] const HostView* host(HostId id) const;
   [[nodiscard]] std::string host_name(HostId id) const;  // "host 7" for an unknown ID.
 
@@ -120,6 +130,8 @@ class StateIndex {
   std::vector<std::size_t> first_of_;  // The first Observed of each desired instance, or npos.
   std::vector<std::size_t> offsets_;   // Where each resource begins in `first_of_`.
   std::unordered_map<std::string_view, const InFlight*> in_flight_;
+  std::unordered_multimap<std::string_view, const Action*> replicating_;
+  std::unordered_map<std::string_view, std::vector<HostedReplica>> replicas_;
   std::unordered_map<std::string_view, const HostView*> stopped_with_;
   // Hosts without a report that are neither lost nor stopped.
   std::vector<const HostView*> unreported_;

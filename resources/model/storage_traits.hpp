@@ -6,8 +6,8 @@
 
 namespace cierzo {
 
-enum class Disk { local, shared };
-inline constexpr Disk disk_kinds[] = {Disk::local, Disk::shared};
+enum class Disk { local, shared, replicated };
+inline constexpr Disk disk_kinds[] = {Disk::local, Disk::shared, Disk::replicated};
 
 struct StorageTraits {
   std::string_view name;  // As in manifests and in a domain's metadata.
@@ -19,6 +19,8 @@ struct StorageTraits {
   bool needs_fencing;
   // A live migration copies the disk to the destination.
   bool copied_on_migration;
+  // A second host keeps a replica, which can be promoted to become the disk there. (rule 25)
+  bool replicated = false;
 };
 
 [[nodiscard]] constexpr StorageTraits storage_traits(Disk disk) {
@@ -29,6 +31,13 @@ struct StorageTraits {
               .survives_host_loss = false,
               .needs_fencing = false,
               .copied_on_migration = true};
+    case Disk::replicated:
+      return {.name = "replicated",
+              .managed = true,
+              .survives_host_loss = false,  // Only by way of a promotion.
+              .needs_fencing = false,
+              .copied_on_migration = true,
+              .replicated = true};
     case Disk::shared:
       break;
   }

@@ -77,7 +77,17 @@ inline constexpr int count<ExternalDisk> = 2;
 template <>
 inline constexpr int count<RetainedDisk> = 10;
 template <>
-inline constexpr int count<DiskRecord> = 10;
+inline constexpr int count<DiskRecord> = 11;
+template <>
+inline constexpr int count<ReplicationRecord> = 4;
+template <>
+inline constexpr int count<DiskLayout> = 4;
+template <>
+inline constexpr int count<ReplicaLink> = 7;
+template <>
+inline constexpr int count<Replica> = 8;
+template <>
+inline constexpr int count<Replicate> = 10;
 template <>
 inline constexpr int count<RemoveDisk> = 2;
 template <>
@@ -137,13 +147,13 @@ inline constexpr int count<RoleObserved> = 15;
 template <>
 inline constexpr int count<Joined> = 4;
 template <>
-inline constexpr int count<Observed> = 28;
+inline constexpr int count<Observed> = 30;
 template <>
 inline constexpr int count<Unfinished> = 2;
 template <>
 inline constexpr int count<HostCapacity> = 8;
 template <>
-inline constexpr int count<Report> = 26;
+inline constexpr int count<Report> = 29;
 template <>
 inline constexpr int count<Hello> = 4;
 template <>
@@ -268,6 +278,11 @@ auto all(T& x) {
            z5] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
                     z4, z5);
+  } else if constexpr (n == 29) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
+           z6] = x;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
+                    z4, z5, z6);
   } else {
     static_assert(n == 30);
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
