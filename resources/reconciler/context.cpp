@@ -61,50 +61,59 @@ Subject Context::subject(std::size_t resource, std::size_t which) const {
           index.copies(resource, which)};
 }
 
-Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
-                       bool despite_maintenance) {
-  FreeCapacity* capacity = ledger().of(on);
+Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSpec& work,
+                         bool despite_maintenance) {
+  const FreeCapacity* capacity = ledger().of(on);
   if (!capacity || !StateIndex::answers(*capacity->host)) {
-    return wait(instance, ReasonCode::host_unreachable,
-                "host " + index.host_name(on) + " is not responding");
+    return {ReasonCode::host_unreachable, "host " + index.host_name(on) + " is not responding"};
   }
   const HostView& host = *capacity->host;
-  if (loads_host(work) && capacity->actions >= actions_per_host_max) {
-    return wait(instance, ReasonCode::concurrency_limit,
-                "queued: " + host.name + " already has " + std::to_string(capacity->actions) +
-                    " actions in progress");
+  // A VM cannot write until its failed replica is detached, so nothing delays that.
+  const auto* replicate = std::get_if<Replicate>(&work);
+  const bool urgent = replicate && replicate->step == Replicate::Step::detach;
+  if (loads_host(work) && !urgent && capacity->actions >= actions_per_host_max) {
+    return {ReasonCode::concurrency_limit, "queued: " + host.name + " already has " +
+                                               std::to_string(capacity->actions) +
+                                               " actions in progress"};
   }
   // Maintenance must not keep the VMs paused that an isolated host has self-fenced.
   const auto* resume = std::get_if<Resume>(&work);
-  const bool exempt = despite_maintenance || (resume && resume->generation != 0);
+  const bool exempt = despite_maintenance || urgent || (resume && resume->generation != 0);
   if (!exempt && (cluster.maintenance || host.maintenance)) {
     const std::string what = cluster.maintenance ? "the cluster" : "host " + host.name;
-    return wait(instance, ReasonCode::maintenance,
-                what + " is in maintenance. To end it, run: agentctl maintenance off" +
-                    (cluster.maintenance ? "" : " " + host.name));
+    return {ReasonCode::maintenance,
+            what + " is in maintenance. To end it, run: agentctl maintenance off" +
+                (cluster.maintenance ? "" : " " + host.name)};
   }
   if (const auto& failures = cluster.action_failures; !failures.empty()) {
     const auto failure = failures.find(action_key(instance, on, work));
     if (failure != failures.end() && retry_at(failure->second) > cluster.now) {
       const Time next = retry_at(failure->second);
       requeue(next);
-      const std::string what = to_string(Action{instance, on, std::move(work), {}}, host.name);
-      return wait(instance, ReasonCode::backoff,
-                  describe_failure(what, failure->second, next - cluster.now));
+      const std::string what = to_string(Action{instance, on, work, {}}, host.name);
+      return {ReasonCode::backoff, describe_failure(what, failure->second, next - cluster.now)};
     }
   }
+  const bool starts = std::holds_alternative<StartVm>(work);
+  if (starts && cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
+    return {ReasonCode::concurrency_limit,
+            "queued: " + std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
+                " already starting, and recovery.max_concurrent_starts is " +
+                std::to_string(cluster.starts_max)};
+  }
+  return {};
+}
+
+Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
+                       bool despite_maintenance) {
+  if (Reason why = obstacle(instance, on, work, despite_maintenance); !why.empty()) {
+    return wait(instance, why.code, std::move(why.text));
+  }
   if (const auto* start = std::get_if<StartVm>(&work)) {
-    if (cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
-      return wait(instance, ReasonCode::concurrency_limit,
-                  "queued: " + std::to_string(starting_) +
-                      (starting_ == 1 ? " VM is" : " VMs are") +
-                      " already starting, and recovery.max_concurrent_starts is " +
-                      std::to_string(cluster.starts_max));
-    }
     ++starting_;
     reservations.note_start(on, start->instance);
   }
-  if (loads_host(work)) ++capacity->actions;
+  if (loads_host(work)) ++ledger().of(on)->actions;
   plan.actions.push_back({instance, on, std::move(work), std::move(reason)});
   return Decision(Decision::Kind::act);
 }

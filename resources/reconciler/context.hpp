@@ -66,6 +66,9 @@ class Context {
   // is in maintenance, if a concurrency limit is reached, or if the action is backing off.
   Decision emit(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
                 bool despite_maintenance = false);
+  // Returns why emit() would make the instance wait; empty when it would not.
+  [[nodiscard]] Reason obstacle(const InstanceName& instance, HostId on, const ActionSpec& work,
+                                bool despite_maintenance = false);
   // Makes the instance wait for something that ends by itself.
   Decision wait(const InstanceName& instance, ReasonCode code, std::string text);
   // Makes the instance wait for something that the cluster lacks. Its resource is then degraded.

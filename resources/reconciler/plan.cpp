@@ -4,6 +4,9 @@
 #include <cstdlib>
 
 #include "resources/reconciler/context.hpp"
+#include "resources/reconciler/replication/cleanup.hpp"
+#include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/replication/redundancy.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/data_protection.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
@@ -29,6 +32,7 @@ struct Steps {
   Context& ctx;
   ImageDistribution& images;
   LiveMigration& migrations;
+  Redundancy& redundancy;
   int& evacuating;
   Dependencies dependencies{ctx};
   Shutdown shutdown{ctx, dependencies};
@@ -59,6 +63,16 @@ When::Bits situation_of(const Subject& s) {
   return s.vm->run == RunState::paused ? When::paused : When::halted;
 }
 
+// An instance that is to leave its host stays in Plan::leaving while its replica is worked on.
+Decision maintain_replica(Steps& steps, const Subject& s) {
+  const Decision decision = steps.redundancy.maintain(s);
+  if (decision && s.vm && !evacuation_reason(steps.ctx, s, *s.vm).empty()) {
+    steps.ctx.plan.leaving.push_back(
+        {s.name, s.vm->host, Leaving::State::waiting, false, "preparing its disk", true});
+  }
+  return decision;
+}
+
 Decision await_command(Context& ctx, const Subject& s) {
   const InFlight* command = ctx.index.in_flight(s.name);
   if (!command) return Decision::pass();
@@ -84,9 +98,11 @@ Decision stateless(Steps& steps, const Subject& s) {
 constexpr Step step_table[] = {
     // Safety comes first, whatever is desired.
     {When::no_vm, stateless<request_fencing>},
+    {When::always, maintain_replica},
     {When::always, stateless<await_command>},
     {When::always, stateless<finish_migration>},
     {When::always, stateless<stop_duplicate>},
+    {When::always, stateless<promote_replica>},
     {When::always, stateless<restore_disk>},
     // The VM is stopped or made to run.
     {When::unwanted, [](Steps& x, auto& s) { return x.shutdown.stop(s); }},
@@ -98,6 +114,8 @@ constexpr Step step_table[] = {
     {When::running, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
     {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
     {When::running, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
+    // A replica is made while the guest boots.
+    {When::running, [](Steps& x, auto& s) { return x.redundancy.rebuild(s); }},
     // The guest is provisioned and kept healthy.
     {When::silent, stateless<await_guest>},
     {When::answering, stateless<configure_network>},
@@ -118,6 +136,7 @@ constexpr Step step_table[] = {
     {When::running, stateless<report_evacuation>},
     {When::running, [](Steps& x, auto& s) { return x.update.report(s); }},
     {When::running, stateless<report_pending_join>},
+    {When::running, [](Steps& x, auto& s) { return x.redundancy.report(s); }},
 };
 
 void plan_resource(Steps& steps, std::size_t resource) {
@@ -134,6 +153,7 @@ void plan_resource(Steps& steps, std::size_t resource) {
     for (const Step& step : step_table) {
       if ((step.when & situation) != 0 && step.decide(steps, s)) break;
     }
+    steps.redundancy.finish(s);
   }
 }
 
@@ -141,6 +161,7 @@ Plan make_plan(const ClusterState& cluster) {
   Context ctx(cluster);
   ImageDistribution images(ctx);
   LiveMigration migrations(ctx, images);
+  Redundancy redundancy(ctx, images);
   requeue_for_fencing(ctx);
   // An evacuation must not take the capacity of an instance that returns to its host.
   reserve_homes(ctx, std::nullopt);
@@ -155,9 +176,10 @@ Plan make_plan(const ClusterState& cluster) {
       grant_claims(ctx, images);
       reserve_homes(ctx, priority);
     }
-    Steps steps{ctx, images, migrations, evacuating};
+    Steps steps{ctx, images, migrations, redundancy, evacuating};
     plan_resource(steps, resource);
   }
+  collect_replicas(ctx);
   ctx.plan.move_over = is_move_over(ctx);
   ctx.plan.disk_records = ctx.ledger().records().changes();
   return std::move(ctx.plan);

@@ -43,6 +43,16 @@ struct Leaving {
   ReasonCode code = ReasonCode::evacuation;  // The code of `reason`.
 };
 
+// The redundancy of an instance with `disk: replicated`, once it has a disk.
+struct DiskRedundancy {
+  InstanceName instance;
+  ReplicationState state = ReplicationState::degraded;  // Never `none`.
+  HostId primary;
+  HostId replica;                     // Zero while degraded.
+  std::uint64_t bytes = 0, done = 0;  // The progress of a sync; zero while unknown.
+  std::string reason;                 // What a degraded or syncing disk waits for; may be empty.
+};
+
 struct Plan {
   // The actions to send now, in order, at most one per instance. The leader assigns the new
   // incarnations when it issues the commands.
@@ -66,6 +76,7 @@ struct Plan {
   std::set<HostId> hosts_to_fence;
   std::vector<Kept> kept;  // Each of them is also in `blocked`.
   std::vector<Leaving> leaving;
+  std::vector<DiskRedundancy> redundancy;
   // ClusterState::move has ended or cannot begin, so it is to be deleted from the catalog.
   bool move_over = false;
 };

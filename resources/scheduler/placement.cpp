@@ -5,6 +5,7 @@
 
 #include "resources/common/ipv4.hpp"
 #include "resources/model/unreachable_hosts.hpp"
+#include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
@@ -235,6 +236,31 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
       if (!there) take(migrate->to, migrate->instance);
     }
   }
+  if (!cluster.disk_records.empty()) reserve_for_promotions(cluster, index);
+}
+
+void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const StateIndex& index) {
+  for (const DesiredResource& desired : cluster.desired) {
+    if (desired.resource->ensure != Ensure::running) continue;
+    for (const Instance& instance : desired.instances) {
+      if (!storage_traits(instance.disk).replicated) continue;
+      const DiskRecord& record = records_.of(instance);
+      const ReplicationState state = record.replication.state;
+      // A VM that is to leave its host may need that memory for its live migration.
+      const HostView* primary = index.host(record.host);
+      const bool leaves = (primary && primary->drain != HostDrain::no) ||
+                          (cluster.move && cluster.move->instance == instance.name);
+      if ((has_replica(record.replication) && !leaves) || state == ReplicationState::promoting) {
+        reserve_for_promotion(record.replication.replica, instance);
+      }
+    }
+  }
+}
+
+void CapacityLedger::reserve_for_promotion(HostId id, const Instance& instance) {
+  FreeCapacity* capacity = of(id);
+  if (!capacity) return;
+  capacity->memory_free_kib -= std::min(capacity->memory_free_kib, instance.memory_kib);
 }
 
 FreeCapacity* CapacityLedger::of(HostId id) {

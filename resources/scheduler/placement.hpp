@@ -52,11 +52,16 @@ class CapacityLedger {
   [[nodiscard]] std::string why_storage_binds(const Instance& instance, HostId home) const;
   void take(HostId id, const Instance& instance);
   void give_back(HostId id, const Instance& instance);  // Undoes take().
+  // Keeps the instance's memory free on the host of its replica. A VM that starts on its own disk
+  // may still use it (for_return()), and so does the instance after a promotion.
+  void reserve_for_promotion(HostId id, const Instance& instance);
   // Protects capacity from the instance's dependents, until forget_kept() is called.
   void keep(HostId id, const Instance& instance);
   void forget_kept();
 
  private:
+  void reserve_for_promotions(const ClusterState& cluster, const StateIndex& index);
+
   Affinity affinity_;
   DiskRecords records_;
   std::vector<FreeCapacity> hosts_;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "resources/model/spec.hpp"
+#include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
@@ -73,7 +74,8 @@ std::string describe_host(const HostView* host) {
 
 bool is_blank(const DiskRecord& record) {
   return record.host == no_host && record.next_host == no_host && !record.abandoned &&
-         record.storage.empty() && record.restore.empty();
+         record.storage.empty() && record.restore.empty() &&
+         record.replication.state == ReplicationState::none;
 }
 
 bool has_local_data(const Instance& instance) {
@@ -93,7 +95,10 @@ const RetainedDisk* find_retained(const HostView* host, const std::string& id) {
 
 const DiskRecord& DiskRecords::of(const Instance& instance) const {
   static const DiskRecord blank;
-  if (!needs_record(instance) && !cluster_.disk_records.contains(instance.name)) return blank;
+  if (!needs_record(instance) && !cluster_.disk_records.contains(instance.name)) {
+    const auto edited = records_.find(instance.name);
+    return edited == records_.end() ? blank : edited->second;
+  }
   const auto [found, added] = records_.try_emplace(instance.name);
   if (added) found->second = derive(instance);
   return found->second;
@@ -104,9 +109,52 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
   const bool is_stored = stored != cluster_.disk_records.end();
   DiskRecord record = is_stored ? stored->second : blank_record(instance.name);
   record.resource = instance.resource;
+  ReplicationRecord& replication = record.replication;
+  const bool untrusted = replication.generation < first_trusted_generation(cluster_);
+  const bool replaced = record.abandoned || !record.restore.empty();  // rule 25.9
+  const bool promotes = replication.state == ReplicationState::promoting;
+  if ((has_replica(replication) && (untrusted || replaced)) ||
+      (promotes && (untrusted || record.next_host != replication.replica))) {
+    cierzo::change_replication(cluster_, index_, record, ReplicationState::degraded);
+  }
+  if (replication.state == ReplicationState::promoting) {
+    follow_promotion(record);
+    return record;
+  }
   apply_reports(instance, is_stored, record);
   end_finished_steps(record);
-  return needs_record(instance) || !record.restore.empty() ? record : blank_record(instance.name);
+  const bool needed = needs_record(instance) || !record.restore.empty() ||
+                      replication.state != ReplicationState::none;
+  return needed ? record : blank_record(instance.name);
+}
+
+// Only the new disk counts during a promotion. The former primary may be back with its VM.
+void DiskRecords::follow_promotion(DiskRecord& record) const {
+  const HostId to = record.replication.replica;
+  const auto is_waiting = [&](const HostedReplica& one) {
+    return one.host->id == to && one.replica->generation == record.replication.promoted;
+  };
+  if (std::ranges::any_of(index_.replicas(record.instance), is_waiting)) return;
+  for (const Observed* seen : index_.observed(record.instance)) {
+    if (seen->host != to || !has_run(*seen) || seen->incarnation <= record.incarnation) continue;
+    record.host = to;
+    record.incarnation = seen->incarnation;
+    record.local = true;
+    record.next_host = no_host;
+    cierzo::change_replication(cluster_, index_, record, ReplicationState::degraded);
+  }
+}
+
+DiskRecord& DiskRecords::edit(const Instance& instance) {
+  (void)of(instance);
+  DiskRecord& record = records_.try_emplace(instance.name).first->second;
+  record.instance = instance.name;
+  record.resource = instance.resource;
+  return record;
+}
+
+void DiskRecords::change_replication(const Instance& instance, ReplicationState state) {
+  cierzo::change_replication(cluster_, index_, edit(instance), state);
 }
 
 void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecord& record) const {
@@ -196,6 +244,10 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
 }
 
 void DiskRecords::note_start(const Instance& instance, const HostView& host, bool is_new) {
+  // A new VM writes to its own disk alone. (rules 25.2, 25.5)
+  if (is_new && has_replica(of(instance).replication)) {
+    change_replication(instance, ReplicationState::degraded);
+  }
   if (!needs_record(instance)) return;
   (void)of(instance);
   DiskRecord& record = records_.at(instance.name);
@@ -287,6 +339,11 @@ std::optional<AwaitedDisk> find_awaited_disk(const ClusterState& cluster, const 
   }
   if (record.abandoned) return std::nullopt;
   if (record.host == no_host) {
+    // The catalog has lost the record, and the replica may be all that is left. (rule 25.6)
+    const HostedReplica* replica = find_complete_replica(index, instance.name);
+    if (replica && copies.live.empty() && copies.disks.empty()) {
+      return AwaitedDisk{"no online host has its disk", replica->host->id};
+    }
     if (!copies.lost || copies.lost->inventory_known || !may_lack_record(cluster, desired)) {
       return std::nullopt;
     }

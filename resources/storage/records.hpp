@@ -24,6 +24,11 @@ class DiskRecords {
   // Notes that a VM of the instance is about to run on the host. `is_new` is false for a resume.
   void note_start(const Instance& instance, const HostView& host, bool is_new);
 
+  // Gives the instance's replication a new state under a new generation. (rule 25)
+  void change_replication(const Instance& instance, ReplicationState state);
+  // The record of a declared instance, for changes that the plan is to store.
+  [[nodiscard]] DiskRecord& edit(const Instance& instance);
+
   // The records that differ from the catalog's. A blank one is to be deleted.
   [[nodiscard]] std::vector<DiskRecord> changes() const;
 
@@ -41,6 +46,7 @@ class DiskRecords {
   [[nodiscard]] DiskRecord derive(const Instance& instance) const;
   [[nodiscard]] DiskRecord derive_surplus(DiskRecord record, bool declared) const;
   void apply_reports(const Instance& instance, bool stored, DiskRecord& record) const;
+  void follow_promotion(DiskRecord& record) const;
   void end_finished_steps(DiskRecord& record) const;
   void add_writer(const Instance& instance, bool wanted) const;
 

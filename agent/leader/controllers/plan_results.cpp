@@ -25,6 +25,12 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
   for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent || seen.overlay) instances_left.insert(seen.name);
   }
+  for (const HostView& host : cluster.hosts) {
+    if (host.state == HostState::lost) continue;
+    for (const Replica& replica : host.replicas) {
+      if (!cluster.disk_records.contains(replica.instance)) instances_left.insert(replica.instance);
+    }
+  }
   for (const InFlight& flight : cluster.in_flight) instances_left.insert(flight.action.instance);
   std::vector<election::CatalogChange> changes;
   for (const DesiredResource& desired : cluster.desired) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "resources/reconciler/steps/stop.hpp"
+#include "resources/storage/promotion.hpp"
 #include "resources/storage/reasons.hpp"
 #include "resources/storage/same_storage.hpp"
 
@@ -11,6 +12,20 @@ namespace {
 
 std::string abandon_command(const InstanceName& instance) {
   return "agentctl disk abandon " + instance.value;
+}
+
+// Describes the replica that could take the place of a missing disk; empty when there is none.
+std::string replica_advice(const Context& ctx, const Subject& s) {
+  const ReplicationRecord& record = ctx.ledger().records().of(s.instance).replication;
+  if (record.state == ReplicationState::in_sync) {
+    return ". It also starts as soon as its replica on " + ctx.index.host_name(record.replica) +
+           " is available";
+  }
+  const HostedReplica* old = find_complete_replica(ctx.index, s.name);
+  if (!old) return {};
+  return ". Its replica on " + old->host->name +
+         " is not in sync. To continue on it and lose the latest writes: agentctl disk promote " +
+         s.name.value + " --force";
 }
 
 }  // namespace
@@ -34,7 +49,7 @@ Decision await_disk(Context& ctx, const Subject& s) {
       s.name, ReasonCode::disk_unavailable,
       disk->where +
           "; the instance is stateful and needs that disk. Bring it back, or give up the data: " +
-          abandon_command(s.name));
+          abandon_command(s.name) + replica_advice(ctx, s));
 }
 
 Decision restore_disk(Context& ctx, const Subject& s) {
@@ -98,7 +113,9 @@ Decision remove_stale_disk(Context& ctx, const Subject& s) {
   // A live migration has taken every block along, so nothing is given up.
   const bool migrated =
       stale.leave.state == Leave::State::left && stale.leave.to == vm.host && !vm.new_disk;
-  const std::string what = migrated      ? "the VM was migrated to "
+  const std::string what = migrated ? "the VM was migrated to "
+                           : storage_traits(vm.disk).replicated && !vm.new_disk
+                               ? "the VM continued on "
                            : vm.new_disk ? "the VM continued on an empty disk on "
                                          : std::string(switched_disks) + " on ";
   return ctx.emit(

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/start.hpp"
@@ -67,6 +68,7 @@ std::string evacuation_reason(const Context& ctx, const Subject& s, const Observ
 
 std::string why_disk_binds(const Context& ctx, const Subject& s, const Observed& there) {
   if (storage_traits(there.disk).survives_host_loss) return {};
+  if (storage_traits(s.instance.disk).replicated) return "it has no replica that could take over";
   if (s.instance.stateful) return "it is stateful and has a local disk";
   const HostView* home = ctx.index.host(there.host);
   const bool keeps = home != nullptr && home->drain == HostDrain::keep_disks;
@@ -107,14 +109,17 @@ int reserve_evacuations(Context& ctx) {
 void note_evacuation(Context& ctx, const Subject& s, const Action& command) {
   if (!s.vm || evacuation_reason(ctx, s, *s.vm).empty()) return;
   const auto* migrate = std::get_if<MigrateVm>(&command.work);
-  const bool loses_disk = !migrate && !storage_traits(s.vm->disk).survives_host_loss;
+  const StorageTraits storage = storage_traits(s.vm->disk);
+  const bool loses_disk = !migrate && !storage.survives_host_loss && !storage.replicated;
   Leaving leaving{s.name,     s.vm->host, Leaving::State::in_progress,
                   loses_disk, {},         migrate != nullptr};
   if (migrate) {
     leaving.reason = describe_migration(ctx, s, *migrate);
   } else if (!ends_service(command.work)) {
     leaving.reason = ctx.ledger().why_storage_binds(s.instance, s.vm->host);
-    if (leaving.reason.empty()) leaving.reason = why_disk_binds(ctx, s, *s.vm);
+    if (leaving.reason.empty() && !storage.replicated) {
+      leaving.reason = why_disk_binds(ctx, s, *s.vm);
+    }
     leaving.state = leaving.reason.empty() ? Leaving::State::waiting : Leaving::State::blocked;
     if (leaving.reason.empty()) leaving.reason = ctx.describe_progress(command);
   }
@@ -156,7 +161,13 @@ Decision Evacuation::evacuate(const Subject& s) {
   Leaving leaving{s.name, vm.host, Leaving::State::blocked,
                   !storage_traits(vm.disk).survives_host_loss, why_disk_binds(ctx_, s, vm)};
   Decision decision = Decision::pass();
-  if (!leaving.reason.empty()) {
+  if (ctx_.index.host(vm.host)->drain != HostDrain::no && can_restart_on_replica(ctx_, s)) {
+    // The replica is promoted once the VM has stopped.
+    leaving.state = Leaving::State::waiting;
+    leaving.loses_disk = false;
+    leaving.reason = is_taken_down(vm) ? "" : await_turn(s);
+    if (leaving.reason.empty()) moving_ = &s.name;
+  } else if (!leaving.reason.empty()) {
     if (!live.obstacle.empty())
       leaving.reason += ", and live migration is not possible: " + live.obstacle;
   } else if (!ctx_.reservations.has_destination(s.name)) {

@@ -5,6 +5,7 @@
 
 #include "resources/model/spec.hpp"
 #include "resources/model/unreachable_hosts.hpp"
+#include "resources/reconciler/replication/redundancy.hpp"
 #include "resources/reconciler/steps/data_protection.hpp"
 #include "resources/reconciler/steps/evacuation.hpp"
 #include "resources/reconciler/steps/start.hpp"
@@ -160,6 +161,11 @@ std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
   if (ctx_.requeue_retry(last.failure)) {
     return ctx_.describe_retry("live migration to " + ctx_.index.host_name(last.to), last.failure);
   }
+  // Each attempt costs the replica, so a retry leaves time to make a new one.
+  const ReplicationState replication = ctx_.ledger().records().of(s.instance).replication.state;
+  if (last.failure.count > 0 && replication == ReplicationState::syncing) {
+    return "waiting for the sync of its replica";
+  }
   for (const HostId host : {s.vm->host, to.id}) {
     const auto busy = migrating().find(host);
     if (busy != migrating().end()) return "waiting for the live migration of " + busy->second.value;
@@ -187,8 +193,12 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     ctx_.ledger().take(to.id, s.instance);
     migrating().emplace(vm.host, s.name);
     migrating().emplace(to.id, s.name);
-    decision =
-        ctx_.emit(s.name, vm.host, MigrateVm{s.instance, vm.incarnation, to.id, to.name}, reason);
+    MigrateVm work{s.instance, vm.incarnation, to.id, to.name};
+    const bool can_begin = ctx_.obstacle(s.name, vm.host, work).empty();
+    decision = can_begin && !release_replica(ctx_, s)
+                   ? ctx_.wait(s.name, ReasonCode::live_migration,
+                               "detaching its replica for the live migration")
+                   : ctx_.emit(s.name, vm.host, std::move(work), reason);
   }
   ctx_.plan.leaving.push_back(std::move(leaving));
   return {decision};

@@ -11,6 +11,10 @@ Decision resume_vm(Context& ctx, const Subject& s) {
   if (!s.copies.unknown.empty()) {
     return ctx.wait(s.name, ReasonCode::host_unreachable, "cannot resume yet: " + s.copies.unknown);
   }
+  // The host may have paused the VM for a moment to attach or detach its replica.
+  if (const Action* step = ctx.index.replicating(s.name, vm.host); step && vm.paused_under == 0) {
+    return ctx.wait(s.name, ReasonCode::action_in_progress, ctx.describe_progress(*step));
+  }
   const auto& disks = s.copies.disks;
   if (!disks.empty() && disks.front()->incarnation > vm.incarnation) {
     return stop_superseded(

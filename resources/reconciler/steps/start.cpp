@@ -133,6 +133,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
     reason = "the last start failed: " + brief(disk.start.error);
   }
   StartVm start{s.instance, {}};
+  start.replaces = storage_traits(s.instance.disk).replicated && s.copies.lost_seen;
   start.existing_disk = s.instance.stateful && !disk.disk_unused;
   return run_vm(ctx, s, disk.host, std::move(start), std::move(reason));
 }

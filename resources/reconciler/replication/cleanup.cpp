@@ -1,0 +1,132 @@
+#include "resources/reconciler/replication/cleanup.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "resources/storage/promotion.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+Decision try_on_replica(Context& ctx, const HostedReplica& one, Replicate::Step step,
+                        std::string reason) {
+  const InstanceName& name = one.replica->instance;
+  const Replicate work{step, one.replica->generation};
+  if (ctx.index.replicating(name, one.host->id) || !ctx.obstacle(name, one.host->id, work).empty())
+    return Decision::pass();
+  return ctx.emit(name, one.host->id, work, std::move(reason));
+}
+
+Decision close_replica(Context& ctx, const HostedReplica& one, std::string reason) {
+  if (one.replica->port == 0) return Decision::pass();
+  return try_on_replica(ctx, one, Replicate::Step::stop, std::move(reason));
+}
+
+// True when no VM of the instance exists or may be about to.
+bool is_at_rest(const Context& ctx, const InstanceName& name) {
+  return !ctx.index.may_run(name) && !ctx.index.in_flight(name);
+}
+
+Decision tidy_current_replica(Context& ctx, const Subject& s, const HostedReplica& current) {
+  const ReplicationState state = ctx.ledger().records().of(s.instance).replication.state;
+  if (state == ReplicationState::in_sync && !current.replica->complete) {
+    return try_on_replica(ctx, current, Replicate::Step::confirm, "it is in sync");
+  }
+  const bool stopped = s.desired.resource->ensure == Ensure::stopped;
+  if (!stopped || !s.copies.unknown.empty() || !is_at_rest(ctx, s.name)) return Decision::pass();
+  return close_replica(ctx, current, "its VM is stopped");
+}
+
+Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedReplica& old,
+                               const HostedReplica* current) {
+  if (!old.replica->complete) {
+    return try_on_replica(ctx, old, Replicate::Step::erase, "its sync was not finished");
+  }
+  const bool superseded = current && current->replica->complete;
+  const bool unwanted = s.vm && !storage_traits(s.instance.disk).replicated;
+  const std::string disk_id = superseded ? current->replica->disk_id
+                              : s.vm     ? s.vm->link.layout.id
+                                         : "";
+  // A replica beside the disk itself protects against nothing.
+  const bool useless = s.vm && s.vm->host == old.host->id && disk_id == old.replica->disk_id;
+  if (!superseded && !unwanted && !useless) return close_replica(ctx, old, "it is outdated");
+  // The replica of a disk that has been replaced may be the last copy of that disk.
+  if (disk_id != old.replica->disk_id) {
+    return try_on_replica(ctx, old, Replicate::Step::retain, "the replica of a former disk");
+  }
+  return try_on_replica(ctx, old, Replicate::Step::erase,
+                        unwanted ? "the disk is no longer replicated" : "it is outdated");
+}
+
+Decision collect_replica(Context& ctx, const HostedReplica& one) {
+  const Replica& replica = *one.replica;
+  const ClusterState& cluster = ctx.cluster;
+  const bool deleted = std::ranges::any_of(cluster.desired, [&](const DesiredResource& desired) {
+    return desired.resource->name == replica.resource && desired.resource->ensure == Ensure::absent;
+  });
+  if (deleted) return erase_replicas(ctx, replica.instance);
+  if (!is_at_rest(ctx, replica.instance) || cluster.unreadable.contains(replica.resource)) {
+    return Decision::pass();
+  }
+  const bool may_be_declared =
+      cluster.recovered && !cluster.recovered->settled.contains(replica.resource);
+  if (may_be_declared || cluster.disk_records.contains(replica.instance)) {
+    return close_replica(ctx, one, "its VM is gone");
+  }
+  return try_on_replica(ctx, one,
+                        replica.complete ? Replicate::Step::retain : Replicate::Step::erase,
+                        "the replica of an instance that is no longer declared");
+}
+
+}  // namespace
+
+Decision tidy_replicas(Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  if (record.replication.state == ReplicationState::promoting) return Decision::pass();
+  const HostedReplica* current = find_current_replica(ctx.index, record);
+  for (const HostedReplica& one : ctx.index.replicas(s.name)) {
+    // A VM that may still be attached to an outdated replica would be paused by its removal.
+    const bool may_be_linked = s.vm ? s.vm->link.state == ReplicaLink::State::unknown ||
+                                          s.vm->link.generation == one.replica->generation
+                                    : !s.copies.unknown.empty();
+    if (&one != current && may_be_linked) continue;
+    const Decision decision = &one == current ? tidy_current_replica(ctx, s, one)
+                                              : tidy_outdated_replica(ctx, s, one, current);
+    if (decision) return decision;
+  }
+  return Decision::pass();
+}
+
+Decision erase_replicas(Context& ctx, const InstanceName& name) {
+  if (ctx.index.may_run(name)) return Decision::pass();
+  for (const HostedReplica& one : ctx.index.replicas(name)) {
+    const Decision decision =
+        try_on_replica(ctx, one, Replicate::Step::erase, "its resource is being deleted");
+    if (decision) return decision;
+  }
+  return Decision::pass();
+}
+
+void collect_replicas(Context& ctx) {
+  const auto has_none = [](const HostView& host) { return host.replicas.empty(); };
+  if (std::ranges::all_of(ctx.cluster.hosts, has_none)) return;
+  std::set<std::string_view> decided;  // An instance gets at most one action.
+  for (const Action& action : ctx.plan.actions) decided.insert(action.instance.value);
+  for (const DesiredResource& desired : ctx.cluster.desired) {
+    for (const Instance& instance : desired.instances) decided.insert(instance.name.value);
+  }
+  std::vector<HostedReplica> orphans;
+  for (const HostView& host : ctx.cluster.hosts) {
+    for (const Replica& replica : host.replicas) {
+      if (!decided.contains(replica.instance.value)) orphans.push_back({&host, &replica});
+    }
+  }
+  decided.clear();  // The next action may move the names that it points to.
+  for (const HostedReplica& one : orphans) {
+    const std::string& name = one.replica->instance.value;
+    if (!decided.contains(name) && collect_replica(ctx, one)) decided.insert(name);
+  }
+}
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,20 @@
+// Ends the servers of replicas that get no more writes, and removes the replicas that are no longer
+// needed. An outdated replica stays until a newer one is complete, because it is the only copy that
+// survives the loss of the primary meanwhile (rule 25.5). These steps act or pass, and never make
+// an instance wait.
+#pragma once
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// For an instance of a resource that is running or stopped.
+Decision tidy_replicas(Context& ctx, const Subject& s);
+
+// For an instance of a resource that is being deleted. It waits for the end of the VM.
+Decision erase_replicas(Context& ctx, const InstanceName& name);
+
+// For the replicas of surplus and undeclared instances. A replica stays as long as its disk record,
+// and then moves to the retention area, because it may be the last copy of the data.
+void collect_replicas(Context& ctx);
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,101 @@
+#include "resources/reconciler/replication/failover.hpp"
+
+#include "resources/storage/promotion.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+// Returns the replica that has every acknowledged write, if its host answers. (rule 25.3)
+const HostedReplica* find_promotable(const Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  if (record.replication.state != ReplicationState::in_sync) return nullptr;
+  const HostedReplica* current = find_current_replica(ctx.index, record);
+  return current && StateIndex::answers(*current->host) ? current : nullptr;
+}
+
+// Returns why the VM could not start on its disk if that were on this host; empty when it could.
+std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& host) {
+  if (host.maintenance) return "is in maintenance";
+  if (!pool_rank(s.instance, host)) return "is not in its pool";
+  const Reason why = cannot_take(for_return(*ctx.ledger().of(host.id)), s.instance);
+  return why.empty() ? ctx.ledger().storage_problem(s.instance, host).text : why.text;
+}
+
+// Returns why the instance must leave its disk for the replica; empty when it need not.
+std::string promotion_reason(Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const std::string name = ctx.index.host_name(record.host);
+  if (s.vm) return s.vm->link.own_disk_fails ? "its disk on " + name + " is failing" : "";
+  if (!s.copies.unknown.empty() || s.desired.resource->ensure != Ensure::running) return {};
+  const HostView* primary = ctx.index.host(record.host);
+  if (!primary || primary->state == HostState::lost) return "host " + name + " is lost";
+  if (!StateIndex::answers(*primary) || primary->maintenance) return {};
+  const auto awaited =
+      find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance, record, s.copies);
+  if (awaited) return awaited->retained ? "" : awaited->where;
+  if (!can_restart_on_replica(ctx, s)) return {};
+  if (primary->drain != HostDrain::no) return "host " + name + " is drained";
+  // The capacity that is reserved for the instance on the primary is its own.
+  if (ctx.reservations.has_home(s.name)) return {};
+  const std::string why = why_cannot_start(ctx, s, *primary);
+  return why.empty() ? why : name + " " + why;
+}
+
+Decision continue_promotion(Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  if (!s.copies.live.empty()) {
+    const Observed& vm = *s.copies.live.front();
+    return ctx.emit(s.name, vm.host, StopVm{vm.incarnation, Duration::zero(), false},
+                    "its replica on " + ctx.index.host_name(record.next_host) + " takes over");
+  }
+  if (!s.copies.unknown.empty()) {
+    return ctx.wait(s.name, ReasonCode::host_unreachable, s.copies.unknown);
+  }
+  const HostView* host = ctx.index.host(record.next_host);
+  if (!host || host->state == HostState::lost) {
+    return ctx.block(s.name, ReasonCode::disk_unavailable,
+                     "its replica was being promoted on " + ctx.index.host_name(record.next_host) +
+                         ", which is lost. Bring it back, or give up that copy: agentctl disk "
+                         "abandon " +
+                         s.name.value);
+  }
+  const HostView* primary = ctx.index.host(record.host);
+  const bool lost = primary && primary->state == HostState::lost;
+  return ctx.emit(s.name, host->id,
+                  Replicate{Replicate::Step::promote, record.replication.promoted},
+                  lost ? "host " + primary->name + " lost" : "its disk cannot be used");
+}
+
+}  // namespace
+
+bool can_restart_on_replica(Context& ctx, const Subject& s) {
+  const HostedReplica* replica = find_promotable(ctx, s);
+  return replica && replica->host->drain == HostDrain::no &&
+         why_cannot_start(ctx, s, *replica->host).empty();
+}
+
+Decision promote_replica(Context& ctx, const Subject& s) {
+  DiskRecords& records = ctx.ledger().records();
+  const ReplicationRecord replication = records.of(s.instance).replication;
+  if (s.desired.resource->ensure == Ensure::absent) return Decision::pass();
+  if (replication.state == ReplicationState::promoting) return continue_promotion(ctx, s);
+  if (replication.state != ReplicationState::in_sync) return Decision::pass();
+  const std::string why = promotion_reason(ctx, s);
+  if (why.empty()) return Decision::pass();
+  if (ctx.mass_failure.on && s.copies.lost_unconfirmed) {
+    return ctx.block(s.name, ReasonCode::mass_failure, ctx.mass_failure.reason);
+  }
+  const HostedReplica* replica = find_promotable(ctx, s);
+  if (!replica) return Decision::pass();  // The instance waits for whichever host returns first.
+  // The promotion would tie the instance to a host that cannot run it, though its own may return.
+  if (const std::string lacks = why_cannot_start(ctx, s, *replica->host); !lacks.empty()) {
+    if (s.vm) return Decision::pass();
+    return ctx.block(s.name, ReasonCode::no_eligible_host,
+                     why + ", and its replica is on " + replica->host->name + ", which " + lacks);
+  }
+  if (ctx.cluster.maintenance) return Decision::pass();
+  begin_promotion(ctx.cluster, ctx.index, records.edit(s.instance), *replica);
+  return continue_promotion(ctx, s);
+}
+
+}  // namespace cierzo::reconciler

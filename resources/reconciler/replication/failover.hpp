@@ -1,0 +1,19 @@
+// Promotes the replica of an instance whose own disk cannot be used. (rule 25)
+//
+//   1. The record names the replica as the next disk. From then on no VM of the instance may run.
+//   2. A VM that is still on the former primary is destroyed, or fenced with its host.
+//   3. The replica's host ends its server, and makes the replica the instance's newest disk.
+//
+// The instance then starts as on any local disk, and the former disk is retained when it reappears.
+#pragma once
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// True when the instance's replica is in sync, and the VM could be restarted on its host now.
+[[nodiscard]] bool can_restart_on_replica(Context& ctx, const Subject& s);
+
+// Begins a promotion if the primary is lost, is drained, or cannot run the VM, or continues one.
+Decision promote_replica(Context& ctx, const Subject& s);
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,319 @@
+#include "resources/reconciler/replication/redundancy.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "resources/model/spec.hpp"
+#include "resources/reconciler/replication/cleanup.hpp"
+#include "resources/storage/promotion.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+using Link = ReplicaLink::State;
+using ReplicaStep = Replicate::Step;
+
+// After so many failures of one step, the sync is given up and another host is preferred.
+constexpr int step_failures_max = 3;
+// A replica needs this much space beyond the present size of the disk.
+constexpr std::uint64_t replica_headroom_bytes = 64 << 20;
+
+bool wants_replica(const Subject& s) {
+  return storage_traits(s.instance.disk).replicated &&
+         (!s.vm || storage_traits(s.vm->disk).replicated);
+}
+
+bool is_linked(const ReplicaLink& link) {
+  return link.state != Link::none && link.state != Link::unknown;
+}
+
+std::uint64_t replica_bytes(const Subject& s) {
+  const std::uint64_t used = s.vm ? s.vm->link.layout.used_bytes : 0;
+  return std::max(used + replica_headroom_bytes, declared_disk_bytes(s.instance));
+}
+
+const Failure* find_step_failure(const Context& ctx, const Subject& s, HostId on,
+                                 ReplicaStep step) {
+  const auto& failures = ctx.cluster.action_failures;
+  const auto found = failures.find(action_key(s.name, on, Replicate{step}));
+  return found == failures.end() ? nullptr : &found->second;
+}
+
+// Returns a step of the last sync that has failed repeatedly and is still backing off, or nullptr.
+const Failure* find_repeated_failure(const Context& ctx, const Subject& s, HostId replica) {
+  for (const Failure* failure : {find_step_failure(ctx, s, replica, ReplicaStep::serve),
+                                 find_step_failure(ctx, s, s.vm->host, ReplicaStep::copy)}) {
+    if (failure && failure->count >= step_failures_max && due(*failure) > ctx.cluster.now) {
+      return failure;
+    }
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+Redundancy::Redundancy(Context& ctx, ImageDistribution& images) : ctx_(ctx), images_(images) {
+  for (const Observed& seen : ctx.cluster.observed) {
+    if (seen.presence == Presence::present && seen.link.state == Link::copying) ++syncs_[seen.host];
+  }
+}
+
+Decision Redundancy::pause(ReasonCode code, std::string text) {
+  pending_ = {code, std::move(text)};
+  return Decision::pass();
+}
+
+Decision Redundancy::try_step(const Subject& s, HostId on, Replicate step, std::string reason) {
+  if (const Action* sent = ctx_.index.replicating(s.name, on)) {
+    return pause(ReasonCode::replica_sync, ctx_.describe_progress(*sent));
+  }
+  if (Reason why = ctx_.obstacle(s.name, on, step); !why.empty()) {
+    return pause(ReasonCode::replica_sync, std::move(why.text));
+  }
+  return ctx_.emit(s.name, on, std::move(step), std::move(reason));
+}
+
+ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
+  const std::string image = s.vm ? image_of(s.vm->spec_digest) : s.instance.image;
+  ReplicaRequest request{&s.instance, ctx_.index.host(primary), image, replica_bytes(s)};
+  const HostId last = ctx_.ledger().records().of(s.instance).replication.replica;
+  if (s.vm &&
+      (s.vm->replication.count > 0 || find_step_failure(ctx_, s, last, ReplicaStep::serve) ||
+       find_step_failure(ctx_, s, primary, ReplicaStep::copy))) {
+    request.avoid = last;
+  }
+  return place_replica(request, ctx_.ledger());
+}
+
+// Returns why the VM must give up the record's replica; empty when it need not.
+std::string Redundancy::why_replica_is_lost(const Subject& s) {
+  const DiskRecord& record = ctx_.ledger().records().of(s.instance);
+  const ReplicationRecord& replication = record.replication;
+  const ReplicaLink& link = s.vm->link;
+  const HostView* host = ctx_.index.host(replication.replica);
+  if (!host) return "its host was removed from the cluster";
+  if (host->state == HostState::lost) return "host " + host->name + " is lost";
+  if (!wants_replica(s)) return "the disk is no longer replicated";
+  if (link.state == Link::failed) return link.error;
+  if (host->id == s.vm->host) return "the VM has moved to its host";
+  const bool in_sync = replication.state == ReplicationState::in_sync;
+  if (in_sync && link.state == Link::none) return "the VM is not attached to it";
+  if (!in_sync) {
+    if (const Failure* failure = find_repeated_failure(ctx_, s, host->id)) return failure->error;
+    const HostedReplica* current = find_current_replica(ctx_.index, record);
+    const bool ended = current && current->replica->port == 0;
+    if (ended && !ctx_.index.replicating(s.name, host->id)) return "its server has ended";
+    if (!is_linked(link) && host->state == HostState::stopped) {
+      return "the agent of " + host->name + " is stopped";
+    }
+  }
+  // A replica stays on a drained host while no other host can take it, because one is better than
+  // none.
+  const bool must_move = host->drain != HostDrain::no || !pool_rank(s.instance, *host);
+  if (!must_move || !place(s, s.vm->host).host) return {};
+  return "host " + host->name + (host->drain != HostDrain::no ? " is drained" : " left its pool");
+}
+
+// Without a VM nothing is written, so the record stays as it is and the replica stays current.
+void Redundancy::update_record(const Subject& s) {
+  DiskRecords& records = ctx_.ledger().records();
+  const ReplicationRecord replication = records.of(s.instance).replication;
+  if (!s.vm || replication.state == ReplicationState::promoting) return;
+  const ReplicaLink& link = s.vm->link;
+  // The replica has all acknowledged writes, which a failing disk may not have. (rule 25.8)
+  if (link.own_disk_fails && replication.state == ReplicationState::in_sync) return;
+  // Only a lost catalog can leave the record behind a link.
+  const bool is_ahead = is_linked(link) && link.generation >= replication.generation &&
+                        !(has_replica(replication) && link.generation == replication.generation);
+  const bool is_other = is_linked(link) && link.generation != replication.generation;
+  if (is_ahead || (has_replica(replication) && (is_other || !why_replica_is_lost(s).empty())) ||
+      (replication.state == ReplicationState::none && wants_replica(s))) {
+    records.change_replication(s.instance, ReplicationState::degraded);
+  } else if (replication.state == ReplicationState::syncing && link.state == Link::attached) {
+    records.edit(s.instance).replication.state = ReplicationState::in_sync;  // rule 25.1
+  } else if (replication.state == ReplicationState::degraded && link.state == Link::none &&
+             !storage_traits(s.instance.disk).replicated) {
+    records.edit(s.instance).replication = {};
+  }
+}
+
+// The record has a higher generation than the link, and is stored before the command is sent.
+// (rule 25.2)
+Decision Redundancy::detach(const Subject& s) {
+  const Observed& vm = *s.vm;
+  if (const Action* sent = ctx_.index.replicating(s.name, vm.host)) {
+    return ctx_.wait(s.name, ReasonCode::action_in_progress, ctx_.describe_progress(*sent));
+  }
+  const ReplicationRecord& replication = ctx_.ledger().records().of(s.instance).replication;
+  std::string reason = why_replica_is_lost(s);
+  if (reason.empty()) reason = "the VM or its disk is about to change";
+  return ctx_.emit(s.name, vm.host, Replicate{ReplicaStep::detach, replication.generation},
+                   std::move(reason));
+}
+
+Decision Redundancy::continue_sync(const Subject& s) {
+  const DiskRecord& record = ctx_.ledger().records().of(s.instance);
+  const Observed& vm = *s.vm;
+  const HostView& primary = *ctx_.index.host(vm.host);
+  const HostView& host = *ctx_.index.host(record.replication.replica);
+  const std::string image = image_of(vm.spec_digest);
+  Replicate step{ReplicaStep::attach, record.replication.generation};
+  pending_ = {ReasonCode::replica_sync, "syncing its replica on " + host.name};
+  if (vm.link.state == Link::copying && vm.link.bytes > 0) {
+    pending_.text += ", " + progress(vm.link.done, vm.link.bytes);
+  }
+  // These steps must not meet the start, the stop or the live migration of the VM.
+  const InFlight* command = ctx_.index.in_flight(s.name);
+  if (vm.run != RunState::running || (command && loads_host(command->action.work))) {
+    return Decision::pass();
+  }
+  if (vm.link.state == Link::copied) return try_step(s, vm.host, step, "the copy has caught up");
+  if (vm.link.state != Link::none) return Decision::pass();
+  const HostedReplica* current = find_current_replica(ctx_.index, record);
+  if (!current) {
+    step.step = ReplicaStep::serve;
+    step.resource = s.instance.resource;
+    step.image = image;
+    step.layout = vm.link.layout;
+    step.layout.used_bytes = replica_bytes(s);
+    return try_step(s, host.id, std::move(step), "only " + primary.name + " has the current disk");
+  }
+  if (!StateIndex::answers(host) || current->replica->port == 0) return Decision::pass();
+  if (syncs_[vm.host] >= syncs_per_host_max) {
+    return pause(ReasonCode::replica_sync,
+                 "the sync of its replica is queued behind others on " + primary.name);
+  }
+  step.step = ReplicaStep::copy;
+  step.address = host.address;
+  step.port = current->replica->port;
+  step.key = current->replica->key;
+  step.with_image = is_same_image(primary, host, image) != true;
+  const Decision decision = try_step(s, vm.host, std::move(step), "the replica is on " + host.name);
+  if (decision.acts()) ++syncs_[vm.host];
+  return decision;
+}
+
+Decision Redundancy::maintain(const Subject& s) {
+  pending_ = {};
+  const DiskRecords& records = ctx_.ledger().records();
+  if (!storage_traits(s.instance.disk).replicated && !(s.vm && is_linked(s.vm->link)) &&
+      records.of(s.instance).replication.state == ReplicationState::none &&
+      ctx_.index.replicas(s.name).empty()) {
+    return Decision::pass();
+  }
+  if (s.desired.resource->ensure == Ensure::absent) return erase_replicas(ctx_, s.name);
+  update_record(s);
+  const ReplicationRecord& replication = records.of(s.instance).replication;
+  if (s.vm && replication.state != ReplicationState::promoting) {
+    // A process that the guard has stopped takes no commands. It is resumed first, which is safe
+    // because it cannot write without its replica.
+    const bool outdated = is_linked(s.vm->link) && s.vm->link.generation < replication.generation;
+    if (outdated && s.vm->paused_under == 0) return detach(s);
+    if (replication.state == ReplicationState::syncing) {
+      if (const Decision decision = continue_sync(s)) return decision;
+    }
+  }
+  return tidy_replicas(ctx_, s);
+}
+
+Decision Redundancy::fetch_image(const Subject& s, const HostView& to) {
+  if (const auto delay = images_.check_transfer(s.instance.image, to)) {
+    return pause(delay->waiting ? ReasonCode::replica_sync : ReasonCode::replica_missing,
+                 delay->why.empty() ? to.name + " has no image " + s.instance.image : delay->why);
+  }
+  return images_.transfer(s, to, "needed for the replica of " + s.name.value);
+}
+
+Decision Redundancy::rebuild(const Subject& s) {
+  DiskRecords& records = ctx_.ledger().records();
+  const DiskRecord& record = records.of(s.instance);
+  if (record.replication.state != ReplicationState::degraded || !wants_replica(s)) {
+    return Decision::pass();
+  }
+  const Observed& vm = *s.vm;
+  const HostView& primary = *ctx_.index.host(vm.host);
+  if (!primary.replicates) {
+    return pause(ReasonCode::replica_missing,
+                 primary.name + " cannot replicate disks: " + primary.replication_problem);
+  }
+  const bool is_recorded = record.host == vm.host && record.next_host == HostId{};
+  if (vm.link.state != Link::none || !is_recorded || !record.restore.empty() || record.abandoned) {
+    return pause(ReasonCode::replica_sync, "preparing a replica");
+  }
+  const ReplicaPlacement there = place(s, vm.host);
+  if (!there.host) return pause(ReasonCode::replica_missing, there.problem);
+  const HostView& host = *there.host;
+  // The first failure is retried at once, because it is usually the end of the replica's host.
+  const Failure* failure = find_repeated_failure(ctx_, s, host.id);
+  if (!failure && vm.replication.count > 1) failure = &vm.replication;
+  if (failure && ctx_.requeue_retry(*failure)) {
+    return pause(ReasonCode::replica_missing, ctx_.describe_retry("replication", *failure));
+  }
+  const std::string image = image_of(vm.spec_digest);
+  if (!host.images.contains(image)) return fetch_image(s, host);
+  for (const HostView* one : {&primary, &host}) {
+    if (image.starts_with('/') || one->contents.contains(image) || !one->images.contains(image)) {
+      continue;
+    }
+    return pause(ReasonCode::replica_sync, one->name + " has not read " + image + " yet");
+  }
+  for (const HostedReplica& old : ctx_.index.replicas(s.name)) {
+    if (!there.lacks_space || old.host != &host) continue;
+    return try_step(s, host.id, Replicate{ReplicaStep::erase, old.replica->generation},
+                    "it is outdated, and the next replica needs its space");
+  }
+  records.change_replication(s.instance, ReplicationState::syncing);
+  records.edit(s.instance).replication.replica = host.id;
+  ctx_.ledger().reserve_for_promotion(host.id, s.instance);
+  std::uint64_t& free_bytes = ctx_.ledger().of(host.id)->disk_free_bytes;
+  free_bytes -= std::min(free_bytes, replica_bytes(s));
+  return continue_sync(s);
+}
+
+Decision Redundancy::report(const Subject& s) {
+  if (pending_.code == ReasonCode::replica_sync) {
+    return ctx_.wait(s.name, pending_.code, pending_.text);
+  }
+  if (pending_.empty()) return Decision::pass();
+  return ctx_.block(s.name, pending_.code,
+                    "its disk has no replica, so it cannot fail over: " + pending_.text);
+}
+
+void Redundancy::finish(const Subject& s) {
+  if (!storage_traits(s.instance.disk).replicated) return;
+  if (s.desired.resource->ensure == Ensure::absent) return;
+  const DiskRecord& record = ctx_.ledger().records().of(s.instance);
+  const ReplicationRecord& replication = record.replication;
+  const bool has_host =
+      has_replica(replication) || replication.state == ReplicationState::promoting;
+  if (record.host != HostId{}) {
+    DiskRedundancy& entry = ctx_.plan.redundancy.emplace_back();
+    entry.instance = s.name;
+    entry.state = has_host ? replication.state : ReplicationState::degraded;
+    entry.primary = record.host;
+    if (has_host) entry.replica = replication.replica;
+    if (s.vm && entry.state == ReplicationState::syncing) {
+      entry.bytes = s.vm->link.bytes;
+      entry.done = s.vm->link.done;
+    }
+    entry.reason = pending_.text;
+  }
+  // Instances that are planned later must leave capacity for this one's replica.
+  const HostId primary = record.next_host == HostId{} ? record.host : record.next_host;
+  if (has_host || s.desired.resource->ensure != Ensure::running || !ctx_.index.host(primary))
+    return;
+  if (ctx_.index.host(primary)->state == HostState::lost) return;
+  if (const HostView* host = place(s, primary).host) {
+    ctx_.ledger().reserve_for_promotion(host->id, s.instance);
+  }
+}
+
+bool release_replica(Context& ctx, const Subject& s) {
+  DiskRecords& records = ctx.ledger().records();
+  if (has_replica(records.of(s.instance).replication)) {
+    records.change_replication(s.instance, ReplicationState::degraded);
+  }
+  return s.vm->link.state == Link::none && !ctx.index.replicating(s.name, s.vm->host);
+}
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,85 @@
+#include "resources/scheduler/replica_placement.hpp"
+
+#include <tuple>
+
+#include "resources/common/units.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::size_t replica_refusals_max = 8;  // Further hosts are left out of the reason.
+
+// True when the replica does not fit, even after the host has freed `reclaimed` bytes.
+bool lacks_replica_space(const ReplicaRequest& request, const FreeCapacity& capacity,
+                         std::uint64_t reclaimed) {
+  return capacity.host->capacity.disk_total_bytes != 0 &&
+         capacity.disk_free_bytes + reclaimed < request.bytes;
+}
+
+std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger& ledger,
+                            const FreeCapacity& capacity) {
+  const HostView& host = *capacity.host;
+  const Instance& instance = *request.instance;
+  if (Reason why = cannot_take_with_image(capacity, instance); !why.empty()) return why.text;
+  if (host.drain != HostDrain::no) return "is drained";
+  if (host.maintenance) return "is in maintenance";
+  if (!host.replicates) {
+    const std::string& why = host.replication_problem;
+    return "cannot keep replicas" + (why.empty() ? "" : ": " + why);
+  }
+  if (Reason why = ledger.storage_problem(instance, host); !why.empty()) return why.text;
+  const bool can_be_sent = request.image == instance.image && !request.image.starts_with('/');
+  if (!host.images.contains(request.image) && !can_be_sent) return "has no image " + request.image;
+  if (is_same_image(*request.primary, host, request.image) == false) {
+    return "has a different " + request.image + " than " + request.primary->name;
+  }
+  std::uint64_t outdated = 0;
+  for (const Replica& replica : host.replicas) {
+    if (replica.instance == instance.name) outdated += replica.bytes;
+  }
+  if (!lacks_replica_space(request, capacity, outdated)) return {};
+  return "has " + print_disk_space(capacity.disk_free_bytes) +
+         " of free disk space but the replica needs " + print_disk_space(request.bytes);
+}
+
+}  // namespace
+
+std::optional<bool> is_same_image(const HostView& a, const HostView& b, const std::string& image) {
+  const auto here = a.contents.find(image), there = b.contents.find(image);
+  if (here == a.contents.end() || there == b.contents.end() || here->second.files.empty() ||
+      there->second.files.empty()) {
+    return std::nullopt;
+  }
+  return digest_of(here->second) == digest_of(there->second);
+}
+
+ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedger& ledger) {
+  const Instance& instance = *request.instance;
+  ReplicaPlacement best;
+  std::tuple<bool, bool, bool, bool, std::size_t, std::size_t, std::uint64_t> best_key;
+  std::size_t refusals = 0;
+  for (const FreeCapacity& capacity : ledger.all()) {
+    const HostView& host = *capacity.host;
+    const auto rank = pool_rank(instance, host);
+    if (!rank || host.id == request.primary->id) continue;
+    if (const std::string why = replica_refusal(request, ledger, capacity); !why.empty()) {
+      if (++refusals > replica_refusals_max) continue;
+      best.problem += (best.problem.empty() ? "" : "; ") + host.name + " " + why;
+      continue;
+    }
+    const bool lacks_space = lacks_replica_space(request, capacity, 0);
+    const std::tuple key(request.avoid == host.id, lacks_space,
+                         !ledger.affinity().against(instance, host.id).empty(),
+                         !host.images.contains(request.image), host.replicas.size(), *rank,
+                         ~capacity.memory_free_kib);
+    if (best.host && key >= best_key) continue;
+    best.host = &host;
+    best.lacks_space = lacks_space;
+    best_key = key;
+  }
+  if (best.host) best.problem.clear();
+  if (!best.host && refusals == 0) best.problem = "its pool has no other host";
+  return best;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,53 @@
+#include "resources/storage/promotion.hpp"
+
+#include <algorithm>
+
+namespace cierzo {
+
+// A recovered cluster's terms are above those of its past, and no disk has 2^32 generations.
+std::uint64_t first_trusted_generation(const ClusterState& cluster) {
+  return cluster.recovered ? cluster.recovered->first_term.counter << 32 : 0;
+}
+
+void change_replication(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
+                        ReplicationState state) {
+  std::uint64_t last = std::max(record.replication.generation, first_trusted_generation(cluster));
+  for (const HostedReplica& one : index.replicas(record.instance)) {
+    last = std::max(last, one.replica->generation);
+  }
+  for (const Observed* seen : index.observed(record.instance)) {
+    last = std::max(last, seen->link.generation);
+  }
+  record.replication = {state, last + 1, record.replication.replica};
+}
+
+void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
+                     const HostedReplica& replica) {
+  change_replication(cluster, index, record, ReplicationState::promoting);
+  record.replication.replica = record.next_host = replica.host->id;
+  record.replication.promoted = replica.replica->generation;
+  record.abandoned = false;
+  // Only the promoted disk is newer than this, so no other disk is taken for it.
+  for (const Observed* seen : index.observed(record.instance)) {
+    record.incarnation = std::max(record.incarnation, seen->incarnation);
+  }
+}
+
+const HostedReplica* find_current_replica(const StateIndex& index, const DiskRecord& record) {
+  if (!has_replica(record.replication)) return nullptr;
+  for (const HostedReplica& one : index.replicas(record.instance)) {
+    const bool is_current = one.host->id == record.replication.replica &&
+                            one.replica->generation == record.replication.generation;
+    if (is_current) return &one;
+  }
+  return nullptr;
+}
+
+const HostedReplica* find_complete_replica(const StateIndex& index, const InstanceName& name) {
+  for (const HostedReplica& one : index.replicas(name)) {
+    if (one.replica->complete && StateIndex::answers(*one.host)) return &one;
+  }
+  return nullptr;
+}
+
+}  // namespace cierzo

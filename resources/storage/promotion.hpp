@@ -1,0 +1,40 @@
+// The changes of a ReplicationRecord, and the questions that decide on a promotion. Pure.
+// (docs/design/LEADERSHIP.md, rule 25)
+//
+// The leader stores one change at a time, each made from the stored record, and sends no command
+// that depends on a change before a quorum has it. Degrading and promoting both leave `in_sync` and
+// raise the generation, so only one of them can follow it.
+#pragma once
+#include <cstdint>
+
+#include "resources/model/state_index.hpp"
+
+namespace cierzo {
+
+// True when the VM may be, or may become, attached to the record's replica.
+[[nodiscard]] inline bool has_replica(const ReplicationRecord& record) {
+  return record.state == ReplicationState::syncing || record.state == ReplicationState::in_sync;
+}
+
+// The lowest generation that this cluster has assigned itself. A recovered catalog may be older
+// than the disks, so what it says about a lower generation is not trusted. (rule 25.6)
+[[nodiscard]] std::uint64_t first_trusted_generation(const ClusterState& cluster);
+
+// Gives the record a new state, under a generation that no host has reported for the instance.
+void change_replication(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
+                        ReplicationState state);
+
+// Makes the record name this replica as the instance's next disk.
+void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
+                     const HostedReplica& replica);
+
+// The replica of the record's generation, if the record has one and its host has reported it.
+[[nodiscard]] const HostedReplica* find_current_replica(const StateIndex& index,
+                                                        const DiskRecord& record);
+
+// The newest complete replica on a host that answers, or nullptr. It may lack acknowledged writes,
+// so only an administrator promotes it.
+[[nodiscard]] const HostedReplica* find_complete_replica(const StateIndex& index,
+                                                         const InstanceName& name);
+
+}  // namespace cierzo
