@@ -101,6 +101,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const ForgetFailures&) { finish({}); }
   void begin(const CopyImage& copy) { finish(context_.copy_image(copy)); }
   void begin(const MigrateVm& migrate) { context_.migrate(migrate, finisher()); }
+  void begin(const Replicate& step) { context_.replicate(step, finisher()); }
 
   void register_with_guard(const StartVm& start);
   void undo(const StartVm& start, std::function<void()> then);

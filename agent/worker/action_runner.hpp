@@ -37,6 +37,8 @@ struct ActionContext {
   std::function<Outcome(const CopyImage&)> copy_image;
   // Live-migrates the VM, and calls back when the migration has ended.
   std::function<void(const MigrateVm&, std::function<void(Outcome)>)> migrate;
+  // Performs a step of replication, and calls back when it has ended.
+  std::function<void(const Replicate&, std::function<void(Outcome)>)> replicate;
 };
 
 // `done` is called exactly once, possibly before this function returns.

@@ -9,6 +9,9 @@ namespace {
 // host is stopped to be tried here again.
 constexpr Duration failure_kept = std::chrono::hours(24);
 
+// How long a VM must stay attached to a replica before earlier failures are forgotten.
+constexpr Duration link_settled = std::chrono::seconds(30);
+
 // Returns the failure counter of this script.
 Failure& script_failure(LocalInstance& local, const RunScript& run) {
   switch (run.kind) {
@@ -61,7 +64,8 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
   } else if (const auto* script = std::get_if<RunScript>(&action.work)) {
     note(script_failure(*this, *script));
     if (script->kind == ScriptKind::start) drains.erase(script->role);
-  } else if (std::holds_alternative<RestoreDisk>(action.work) && outcome.ok()) {
+  } else if (outcome.ok() &&
+             (std::holds_alternative<RestoreDisk>(action.work) || is_promotion(action.work))) {
     // Failures on the replaced disk must not count against the restored one.
     restarts.clear();
     resets = early_ends = 0;
@@ -114,6 +118,19 @@ void LocalInstance::note_health() {
   }
 }
 
+void LocalInstance::note_link(Time now) {
+  if (!vm || vm->link.state != ReplicaLink::State::attached) {
+    attached_since.reset();
+  } else if (!attached_since) {
+    attached_since = now;
+  } else if (now - *attached_since >= link_settled) {
+    replication = Failure{};
+  }
+  if (!vm || vm->link.state != ReplicaLink::State::failed) return;
+  if (std::exchange(failed_generation, vm->link.generation) == vm->link.generation) return;
+  replication = {replication.count + 1, now, vm->link.error};
+}
+
 bool LocalInstance::is_obsolete(const Leave* leave, Time now) const {
   const bool left = leave != nullptr && leave->state == Leave::State::left;
   return !vm && !overlay && !unarrived && shared == Incarnation{} &&
@@ -151,6 +168,8 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     seen.run = run;
     seen.arrival = vm->arrival;
     seen.resume = aged(resume);
+    seen.link = vm->link;
+    if (replication.count > 0) seen.replication = aged(replication);
     seen.resource = metadata.resource;
     seen.incarnation = metadata.incarnation;
     seen.spec_digest = metadata.spec_digest;

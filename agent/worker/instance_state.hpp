@@ -23,6 +23,8 @@ struct LocalInstance {
   void note_end(Time now);
   // Updates the restart counters from the guest monitor.
   void note_health();
+  // Counts the failures of the VM's links to its replicas, so that new attempts back off.
+  void note_link(Time now);
 
   // These two take the instance's live migration from this host, which may be null.
 
@@ -43,7 +45,9 @@ struct LocalInstance {
   Disk shared_disk{};
   std::shared_ptr<GuestMonitor> watch;
   Incarnation watched;
-  Failure start, configure, resume;
+  Failure start, configure, resume, replication;
+  std::uint64_t failed_generation = 0;  // The last link whose failure was counted.
+  std::optional<Time> attached_since;
   Incarnation stalled;  // The last VM whose disk failure was counted.
   std::map<RoleName, Failure> scripts, stops, drains;
   std::map<std::pair<RoleName, Member>, Failure> member_scripts;  // The join and leave scripts.

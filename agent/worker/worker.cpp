@@ -32,6 +32,8 @@ Action without_secrets(Action action) {
   } else if (auto* migrate = std::get_if<MigrateVm>(&action.work)) {
     migrate->instance.domain_template.clear();
     migrate->instance.cloud_init = {};
+  } else if (auto* replicate = std::get_if<Replicate>(&action.work)) {
+    replicate->key.clear();
   }
   return action;
 }
@@ -55,7 +57,7 @@ HostCapacity reported_capacity(const HostPoll& poll) {
 
 // True when the success of this action makes the record of an earlier live migration obsolete.
 bool supersedes_migration(const Action& action) {
-  return std::holds_alternative<StartVm>(action.work) ||
+  return std::holds_alternative<StartVm>(action.work) || is_promotion(action.work) ||
          std::holds_alternative<RemoveDisk>(action.work) ||
          std::holds_alternative<RestoreDisk>(action.work);
 }
@@ -91,6 +93,7 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
       high_water_(config_.high_water),
       copier_(deps_.executor, deps_.drivers.images, deps_.peers, *this, deps_.log),
       migrator_(deps_.executor, deps_.drivers.migration, config_.tunnel, deps_.peers, *this),
+      replicator_(deps_.executor, deps_.drivers.replication, *this),
       storage_(deps_.executor, deps_.drivers.storage, config_.self, config_.name, config_.retention,
                *this, deps_.events) {
   // An earlier process's commands count as unfinished until a poll shows their effects.
@@ -161,22 +164,25 @@ void Worker::command(const Command& command) {
   }
   high_water_ = command.id;
   unfinished_.emplace(command.id, without_secrets(command.action));
-  locals_[command.action.instance].queue.push_back({command});
+  locals_[command.action.instance].queue_of(command.action).push_back({command});
   Batch batch;
   batch.received.push_back(command);
   deps_.store.commit(std::move(batch), [this, name = command.action.instance, id = command.id] {
-    for (Queued& queued : locals_[name].queue) {
-      if (queued.command.id == id) queued.durable = true;
+    Local& local = locals_[name];
+    for (std::deque<Queued>* queue : {&local.queue, &local.replication_queue}) {
+      const auto stored = std::ranges::find(*queue, id, [](auto& one) { return one.command.id; });
+      if (stored == queue->end()) continue;
+      stored->durable = true;
+      return run_next(name, *queue);
     }
-    run_next(name);
   });
   report_soon();
 }
 
-void Worker::run_next(const InstanceName& name) {
+void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
+  if (queue.empty()) return;
   const auto found = locals_.find(name);
-  if (found == locals_.end() || found->second.queue.empty()) return;
-  Queued& next = found->second.queue.front();
+  Queued& next = queue.front();
   if (!next.durable || next.begun) return;
   next.begun = true;
   const Command command = next.command;
@@ -208,6 +214,7 @@ void Worker::run_next(const InstanceName& name) {
                                const MigrateVm& migrate, Migrator::Done done) {
     migrator_.begin(id, migrate, may_begin, std::move(done));
   };
+  action_context.replicate = std::bind_front(&Replicator::perform, &replicator_, name);
   deps_.log.info(to_string(command.action, "this host"));
   perform(
       command.action, std::move(action_context),
@@ -236,8 +243,9 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
     end_command(command.id);
   }
   deps_.peers.send(command.id.term.owner, answer);
-  if (!local.queue.empty()) local.queue.pop_front();
-  run_next(name);
+  std::deque<Queued>& queue = local.queue_of(command.action);
+  if (!queue.empty()) queue.pop_front();
+  run_next(name, queue);
   report_soon();
 }
 
@@ -391,12 +399,14 @@ void Worker::take_vms(const HostPoll& poll) {
     }
     local.unarrived = unarrived.contains(name);
     note_disk(name, local);
+    local.note_link(now);
+    if (here && deps_.guard.stopped_under(name) == 0) replicator_.follow(*local.vm);
     note_run(name, local);
     update_monitor(name, local);
   }
   std::erase_if(locals_, [&](const auto& entry) {
-    const bool obsolete =
-        entry.second.queue.empty() && entry.second.is_obsolete(migrator_.leave(entry.first), now);
+    const bool idle = entry.second.queue.empty() && entry.second.replication_queue.empty();
+    const bool obsolete = idle && entry.second.is_obsolete(migrator_.leave(entry.first), now);
     if (obsolete) migrator_.forget(entry.first);
     return obsolete;
   });
@@ -429,6 +439,8 @@ void Worker::note_run(const InstanceName& name, Local& local) {
   // The hypervisor paused the VM after a disk error and will do so again. Counting a failure makes
   // the resumes back off until the VM has run for a while.
   const Incarnation& current = local.vm->metadata.incarnation;
+  const ReplicaLink& link = local.vm->link;
+  if (link.state != ReplicaLink::State::none && !link.own_disk_fails) return;  // See note_link().
   if (!local.vm->disk_fails || std::exchange(local.stalled, current) == current) return;
   local.resume = {local.resume.count + 1, now,
                   "a disk write failed; check the free space on the host"};
@@ -522,6 +534,9 @@ Report Worker::report() const {
   }
   report.migrates = migrator_.able() && poll.migrates;
   report.migration_problem = poll.migration_problem;
+  report.replicates = poll.replicates;
+  report.replication_problem = poll.replication_problem;
+  report.replicas = poll.replicas;
   for (const auto& [name, local] : locals_) {
     const Leave* leave = migrator_.leave(name);
     if (local.is_obsolete(leave, now)) continue;

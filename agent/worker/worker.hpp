@@ -23,6 +23,7 @@
 #include "agent/worker/image_transfer.hpp"
 #include "agent/worker/instance_state.hpp"
 #include "agent/worker/migrator.hpp"
+#include "agent/worker/replicator.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "election/leases/command_fencing.hpp"
 #include "monitor/events/event_sink.hpp"
@@ -109,7 +110,11 @@ class Worker final : private MigratorOwner {
     bool begun = false;
   };
   struct Local : LocalInstance {
-    std::deque<Queued> queue;  // Only the first command runs.
+    // Only the first command of each queue runs. Replication has its own (see Replicate).
+    std::deque<Queued> queue, replication_queue;
+    std::deque<Queued>& queue_of(const Action& action) {
+      return std::holds_alternative<Replicate>(action.work) ? replication_queue : queue;
+    }
   };
   struct Ended {  // A finished command whose effect no poll has shown yet.
     Stamp id;
@@ -129,7 +134,7 @@ class Worker final : private MigratorOwner {
   void note_run(const InstanceName& name, Local& local);
   void note_disk(const InstanceName& name, Local& local);
   void update_monitor(const InstanceName& name, Local& local);
-  void run_next(const InstanceName& name);
+  void run_next(const InstanceName& name, std::deque<Queued>& queue);
   void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
   void end_command(Stamp id);
   void end_commands_shown_by(unsigned poll);
@@ -140,6 +145,7 @@ class Worker final : private MigratorOwner {
   Stamp high_water_;
   ImageCopier copier_;
   Migrator migrator_;
+  Replicator replicator_;
   StorageMonitor storage_;
   std::map<InstanceName, Local> locals_;
   std::map<Stamp, Action> unfinished_;

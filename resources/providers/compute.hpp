@@ -35,6 +35,7 @@ struct PolledVm {
   HypervisorProcess process{};
   Arrival arrival = Arrival::no;  // Set for a migrated VM until renew() is called for it.
   bool disk_fails = false;        // The hypervisor paused it because its disk is full or failing.
+  ReplicaLink link{};
 };
 
 // The state of a host at one moment.
@@ -50,8 +51,11 @@ struct HostPoll {
   // The instances that Migration::expect() prepared for, and whose VM is not here and never ran
   // here. Their disks may be incomplete, so `disks` omits them. remove_disk() deletes them.
   std::vector<InstanceName> unarrived;
-  bool migrates = false;          // VMs can be live-migrated to and from this host.
-  std::string migration_problem;  // Otherwise the reason, for an administrator.
+  bool migrates = false;            // VMs can be live-migrated to and from this host.
+  std::string migration_problem;    // Otherwise the reason, for an administrator.
+  bool replicates = false;          // The host can be a primary, and can keep replicas.
+  std::string replication_problem;  // Otherwise the reason, for an administrator.
+  std::vector<Replica> replicas;    // By instance and generation.
   HostCapacity capacity;  // Without the free figures, which the worker derives from the next two.
   // These count every VM, also foreign ones, and leave no more than is really free. They can exceed
   // the totals.

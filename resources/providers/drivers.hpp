@@ -10,6 +10,7 @@
 #include "resources/providers/compute.hpp"
 #include "resources/providers/console.hpp"
 #include "resources/providers/migration.hpp"
+#include "resources/providers/replication.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/image_store.hpp"
 
@@ -23,6 +24,7 @@ struct HostDrivers {
   // The optional capabilities of the compute driver. They are null when it lacks them.
   Migration* migration = nullptr;
   Console* console = nullptr;
+  Replication* replication = nullptr;
 };
 
 }  // namespace cierzo
