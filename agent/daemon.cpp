@@ -8,6 +8,7 @@
 #include "agent/agent.hpp"
 #include "agent/api/http/server.hpp"
 #include "agent/api/http/tcp_listener.hpp"
+#include "agent/config/address.hpp"
 #include "agent/guard/client/client.hpp"
 #include "agent/net/transport.hpp"
 #include "agent/proto/api.pb.h"
@@ -53,6 +54,9 @@ LibvirtConfig provider_config(const Config& config) {
   made.capacity = config.capacity;
   made.virtualization = config.virtualization;
   made.shared_storage = config.shared_storage;
+  made.replication = config.replication;
+  const std::string listens_on = host_of(endpoint_of(config.listen).value_or(""));
+  if (listens_on != "*") made.replication.address = listens_on;
   return made;
 }
 

@@ -17,6 +17,7 @@
 #include "resources/common/ids.hpp"
 #include "resources/model/capacity.hpp"
 #include "resources/model/network.hpp"
+#include "resources/model/replication.hpp"
 #include "resources/storage/retention.hpp"
 
 namespace cierzo {
@@ -56,6 +57,7 @@ struct Config {
   std::vector<NetworkConfig> networks;
   Capacity capacity;
   RetentionPolicy retention;
+  ReplicationConfig replication;            // Without its address, which follows from `listen`.
   std::vector<std::string> shared_storage;  // Sources that are the same storage on every host.
   std::string state;                        // A directory.
   std::string socket;                       // Path of the control socket.

@@ -70,6 +70,20 @@ std::optional<std::string> Field::absolute_path() const {
   });
 }
 
+std::optional<std::pair<std::uint16_t, std::uint16_t>> Field::port_range() const {
+  using Range = std::pair<std::uint16_t, std::uint16_t>;
+  return parse<Range>("a range of ports such as 7700-7899", [](const auto& given, auto& value) {
+    std::istringstream in(given);
+    Range range;
+    char dash = 0;
+    const bool read = in >> range.first >> dash >> range.second && in.eof();
+    const bool digits = given.find('-') == given.rfind('-');  // A stream accepts "-1".
+    if (read && digits && dash == '-' && range.first > 0 && range.first <= range.second) {
+      value = range;
+    }
+  });
+}
+
 std::optional<std::string> Field::name() const {
   constexpr const char* wanted = "a name of at most 63 letters, digits, '.', '-' and '_'";
   return parse<std::string>(wanted, [](const std::string& given, auto& value) {

@@ -1,5 +1,7 @@
 #include "agent/config/keys.hpp"
 
+#include <tuple>
+
 namespace cierzo::config {
 namespace {
 
@@ -260,6 +262,19 @@ const std::vector<Key>& keys() {
        "Stateful disks are never deleted early.",
        [](Draft& d, const Field& f) {
          if (const auto kib = f.memory_kib(0)) d.config.retention.min_free = *kib * 1024;
+       }},
+      {"replication.rate_limit", "100 MiB",
+       "The most data per second that the sync of one replicated disk sends from this host, or 0 "
+       "for no limit. The VM's own writes are not limited.",
+       [](Draft& d, const Field& f) {
+         if (const auto kib = f.memory_kib(0)) d.config.replication.rate = *kib * 1024;
+       }},
+      {"replication.ports", "7700-7899",
+       "The TCP ports on which this host receives replicated disks from other hosts. Each replica "
+       "takes one.",
+       [](Draft& d, const Field& f) {
+         ReplicationConfig& to = d.config.replication;
+         if (const auto range = f.port_range()) std::tie(to.first_port, to.last_port) = *range;
        }},
       {"storage.shared", "none",
        "A device, file or directory, or a list of them, that is the same storage on every host. "

@@ -132,6 +132,27 @@ void set_seed(xml_node devices, const std::string& path) {
   disk.append_child("readonly");
 }
 
+// Prepares the root disk and the volumes for a replica. A write that fails on either host must
+// pause the VM, and no flush may be dropped. QEMU cannot switch the node of a disk in an I/O
+// thread.
+void prepare_for_replica(xml_node devices, const DomainInput& input) {
+  for (xml_node disk : devices.children("disk")) {
+    const std::string_view path = disk.child("source").attribute("file").value();
+    const auto is_this = [&](const VolumeDisk& volume) { return volume.path == path; };
+    if (path != input.disk_path && std::ranges::none_of(input.volumes, is_this)) continue;
+    xml_node driver = disk.child("driver");
+    set_attribute(driver, "error_policy", "stop");
+    for (const char* name : {"iothread", "copy_on_read"}) driver.remove_attribute(name);
+    remove_all(driver, "iothreads");
+    if (std::string_view(driver.attribute("cache").value()) == "unsafe") {
+      driver.remove_attribute("cache");
+    }
+  }
+  for (xml_node controller : devices.children("controller")) {
+    controller.child("driver").remove_attribute("iothread");
+  }
+}
+
 // Gives the first interface the instance's MAC address. libvirt generates the others.
 void set_interfaces(xml_node devices, const DomainInput& input) {
   xml_node first = devices.child("interface");
@@ -271,6 +292,7 @@ std::string domain_xml(const DomainInput& input) {
   xml_node devices = child(domain, "devices");
   set_disk(devices, input);
   for (const VolumeDisk& volume : input.volumes) add_volume(devices, volume);
+  if (storage_traits(input.instance.disk).replicated) prepare_for_replica(devices, input);
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
   set_interfaces(devices, input);
   set_guest_agent(devices);

@@ -29,7 +29,7 @@ constexpr auto destroy_timeout = 10s;
 
 LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor,
                                StorageDrivers& storage, const ImageStore& images, SshGuests& ssh,
-                               const LibvirtConsole& console)
+                               const LibvirtConsole& console, LibvirtReplication& replication)
     : config_(config),
       test_driver_(config.uri.starts_with("test:") || config.uri.starts_with("test+")),
       virtualization_(test_driver_                      ? "test"
@@ -40,11 +40,13 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
       images_(images),
       ssh_(ssh),
       console_(console),
+      replication_(replication),
       memory_(config.capacity, test_driver_) {}
 
 // ---- Poll
 
 HostPoll LibvirtCompute::poll() {
+  const auto began = steady_clock::now();
   HostPoll poll;
   poll.has_processes = !test_driver_;
   const auto ask_storage = [&poll](const auto& call) {
@@ -100,6 +102,7 @@ HostPoll LibvirtCompute::poll() {
       });
     }
     ask_storage([&] { poll.disks = storage_.list(); });
+    ask_storage([&] { replication_.fill(poll, began); });
     poll.disks_known = true;
     poll.images = images_.list();
     memory_.fill(poll, hypervisor_.link, connection, rows);

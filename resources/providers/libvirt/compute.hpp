@@ -9,6 +9,7 @@
 #include "resources/providers/libvirt/capacity.hpp"
 #include "resources/providers/libvirt/console.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
+#include "resources/providers/libvirt/replication/driver.hpp"
 #include "resources/providers/storage_drivers.hpp"
 
 namespace cierzo::libvirt {
@@ -17,7 +18,8 @@ class LibvirtCompute : public ComputeDriver {
  public:
   // All arguments must outlive this object.
   LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor, StorageDrivers& storage,
-                 const ImageStore& images, SshGuests& ssh, const LibvirtConsole& console);
+                 const ImageStore& images, SshGuests& ssh, const LibvirtConsole& console,
+                 LibvirtReplication& replication);
 
   HostPoll poll() override;
   Outcome create(const StartVm& start) override;
@@ -54,6 +56,7 @@ class LibvirtCompute : public ComputeDriver {
   const ImageStore& images_;
   SshGuests& ssh_;
   const LibvirtConsole& console_;
+  LibvirtReplication& replication_;
   HostMemory memory_;
 };
 

@@ -24,15 +24,17 @@ struct Host {
   const Disks disks{config.images_directory, config.state_directory};
   FileImageStore images{disks, config.images_directory, config.state_directory};
   LocalStorage files{disks, {config.images_directory, config.shared_storage}};
-  StorageDrivers storage{{{Disk::local, &files}, {Disk::shared, &files}}};
+  StorageDrivers storage{
+      {{Disk::local, &files}, {Disk::shared, &files}, {Disk::replicated, &files}}};
   SshGuests ssh{config.state_directory + "/ssh"};
   Hypervisor hypervisor{config};
   LibvirtConsole console{hypervisor, std::bind_front(&Disks::console_path, &disks)};
-  LibvirtCompute compute{config, hypervisor, storage, images, ssh, console};
+  LibvirtReplication replication{config, hypervisor, disks};
+  LibvirtCompute compute{config, hypervisor, storage, images, ssh, console, replication};
   LibvirtMigration migration{hypervisor, compute, storage, config.migration_directory};
   AgentChannel agent_channel{hypervisor};
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
-  const HostDrivers drivers{compute, storage, images, guests, &migration, &console};
+  const HostDrivers drivers{compute, storage, images, guests, &migration, &console, &replication};
 };
 
 }  // namespace cierzo::libvirt

@@ -25,6 +25,7 @@ struct LibvirtConfig {
   // For the sockets of live migrations (agent/worker/socket_tunnel.hpp).
   std::string migration_directory = "/run/libvirt/cierzo";
   std::vector<std::string> shared_storage;  // `storage.shared` of agentd.yaml.
+  ReplicationConfig replication{};
 };
 
 // The drivers live as long as the pointer. This does not wait for libvirtd: while it is down, calls

@@ -81,25 +81,6 @@ std::optional<DirectKernel> read_sidecar(const std::string& path) {
 
 std::string new_id() { return random_hex(16); }
 
-// Fingerprints an image without reading all of it: its size, samples from all over it, and the
-// start of the first partition, where the file system records its last write.
-std::string sample_of(const std::string& path) {
-  constexpr std::uint64_t parts = 16, part_bytes = 64 * 1024, first_partition = 1024 * 1024;
-  std::ifstream in(path, std::ios::binary | std::ios::ate);
-  const auto size = static_cast<std::uint64_t>(std::max<std::streamoff>(in.tellg(), 0));
-  Sha256 hash;
-  hash.add(std::to_string(size));
-  std::string bytes(part_bytes, '\0');
-  for (std::uint64_t i = 0; i <= parts && in; ++i) {
-    in.seekg(static_cast<std::streamoff>(i == parts ? first_partition : size / parts * i));
-    in.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
-    hash.add(std::string_view(bytes).substr(0, static_cast<std::size_t>(in.gcount())));
-    if (in.eof()) in.clear();  // The image ends inside this sample.
-  }
-  if (!in) refuse("cannot read " + path);
-  return hash.end().substr(0, 32);
-}
-
 // Refuses when the image is not the one that the disk was created on.
 void check_image(const InstanceName& name, const DiskOwner& owner, const std::string& image,
                  const std::string& sample) {
@@ -118,6 +99,23 @@ bool is_mounted(const std::string& directory, const std::string& above) {
 }
 
 }  // namespace
+
+std::string sample_of(const std::string& path) {
+  constexpr std::uint64_t parts = 16, part_bytes = 64 * 1024, first_partition = 1024 * 1024;
+  std::ifstream in(path, std::ios::binary | std::ios::ate);
+  const auto size = static_cast<std::uint64_t>(std::max<std::streamoff>(in.tellg(), 0));
+  Sha256 hash;
+  hash.add(std::to_string(size));
+  std::string bytes(part_bytes, '\0');
+  for (std::uint64_t i = 0; i <= parts && in; ++i) {
+    in.seekg(static_cast<std::streamoff>(i == parts ? first_partition : size / parts * i));
+    in.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
+    hash.add(std::string_view(bytes).substr(0, static_cast<std::size_t>(in.gcount())));
+    if (in.eof()) in.clear();  // The image ends inside this sample.
+  }
+  if (!in) refuse("cannot read " + path);
+  return hash.end().substr(0, 32);
+}
 
 bool is_image_name(const std::string& name) {
   const auto extension = fs::path(name).extension();
@@ -516,6 +514,10 @@ DiskOwner Disks::owner_of(const InstanceName& name) const { return read_owner(ow
 std::string Disks::disk_id(const InstanceName& name) const {
   const std::string id = owner_of(name).id;
   return id.empty() ? name.value : name.value + "-" + id;
+}
+
+std::string Disks::image_sample(const InstanceName& name) const {
+  return owner_of(name).samples[backing_file(overlay_path(name))];
 }
 
 std::string Disks::make_seed(const InstanceName& name,

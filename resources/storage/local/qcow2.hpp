@@ -84,6 +84,9 @@ class Disks {
   // overlay, as with a shared disk, the ID is the same on every host.
   [[nodiscard]] std::string disk_id(const InstanceName& name) const;
 
+  // The sample_of() the image when the overlay was created on it; empty if that is not known.
+  [[nodiscard]] std::string image_sample(const InstanceName& name) const;
+
   // Recreates the cloud-init seed (nocloud_seed.hpp) from these files, and returns its path. Only
   // its owner can read it, and libvirt makes QEMU's user the owner.
   [[nodiscard]] std::string make_seed(const InstanceName& name,
@@ -132,6 +135,10 @@ class Disks {
 // Combines the size, modification time and inode of a file, to detect changes. Empty if it is
 // missing.
 [[nodiscard]] std::string file_identity(const std::string& path);
+
+// Fingerprints an image without reading all of it: its size, samples from all over it, and the
+// start of the first partition, where the file system records its last write.
+[[nodiscard]] std::string sample_of(const std::string& path);
 
 // Returns the backing file of a qcow2 file; empty if it has none or is not qcow2.
 [[nodiscard]] std::string backing_file(const std::string& path);

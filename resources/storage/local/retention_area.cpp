@@ -163,6 +163,17 @@ void RetentionArea::take(const InstanceName& instance, const std::string& id,
   remove_tree(directory);
 }
 
+void RetentionArea::adopt(const InstanceName& instance, const std::string& id,
+                          const std::string& directory, const std::string& reason) const {
+  const fs::path from = directory;
+  DiskOwner owner = read_owner(from / owner_file);
+  owner.retained_at = retention_clock();
+  owner.reason = reason;
+  write_owner(from / owner_file, instance, owner);
+  make_private_directory(root_);
+  move_durably(from, fs::path(root_) / (instance.value + "." + id));
+}
+
 void RetentionArea::purge(const InstanceName& instance, const std::string& id) const {
   const fs::path directory = find(instance, id);
   remove_tree(directory / disk_file);

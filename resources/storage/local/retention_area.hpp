@@ -29,6 +29,9 @@ class RetentionArea {
 
   // Moves the disk in. `owner.reason` says why; the time is set here.
   void add(const InstanceName& instance, const DiskFiles& files, DiskOwner owner) const;
+  // Moves in a directory that has the form of a retained disk. The ID has 8 hexadecimal digits.
+  void adopt(const InstanceName& instance, const std::string& id, const std::string& directory,
+             const std::string& reason) const;
   // Moves a disk out. Precondition: there is no file at `to.overlay`.
   void take(const InstanceName& instance, const std::string& id, const DiskFiles& to) const;
   void purge(const InstanceName& instance, const std::string& id) const;

@@ -1,0 +1,83 @@
+#include "resources/providers/libvirt/replication/link_sockets.hpp"
+
+#include <linux/sockios.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <string>
+
+namespace cierzo::libvirt {
+namespace {
+
+constexpr std::uint8_t tcp_established = 1;  // <linux/tcp.h> has the fields but not the states.
+
+tcp_info tcp_info_of(const UniqueFd& socket) {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  ::getsockopt(socket.get(), IPPROTO_TCP, TCP_INFO, &info, &size);
+  return info;
+}
+
+// The port is at the same offset for both address families.
+bool has_peer_port(const UniqueFd& socket, std::uint16_t port) {
+  sockaddr_in6 peer{};
+  socklen_t size = sizeof peer;
+  return ::getpeername(socket.get(), reinterpret_cast<sockaddr*>(&peer), &size) == 0 &&
+         (peer.sin6_family == AF_INET || peer.sin6_family == AF_INET6) &&
+         peer.sin6_port == htons(port);
+}
+
+}  // namespace
+
+std::optional<LinkSockets> LinkSockets::of(std::int64_t pid, std::uint16_t port) {
+  const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+  if (!process) return std::nullopt;
+  LinkSockets found;
+  std::error_code error, closed;
+  for (std::filesystem::directory_iterator at("/proc/" + std::to_string(pid) + "/fd", error), end;
+       !error && at != end; at.increment(error)) {
+    if (!std::filesystem::read_symlink(at->path(), closed).native().starts_with("socket:")) {
+      if (closed && closed != std::errc::no_such_file_or_directory) return std::nullopt;
+      continue;
+    }
+    const int number = std::stoi(at->path().filename());
+    UniqueFd socket(static_cast<int>(::syscall(SYS_pidfd_getfd, process.get(), number, 0)));
+    if (!socket && errno != EBADF) return std::nullopt;
+    if (socket && has_peer_port(socket, port)) found.sockets_.push_back(std::move(socket));
+  }
+  return error ? std::nullopt : std::optional(std::move(found));
+}
+
+std::size_t LinkSockets::established() const {
+  return static_cast<std::size_t>(std::ranges::count_if(sockets_, [](const UniqueFd& socket) {
+    return tcp_info_of(socket).tcpi_state == tcp_established;
+  }));
+}
+
+std::optional<std::uint64_t> LinkSockets::received_while_waiting() const {
+  std::optional<std::uint64_t> received;
+  for (const UniqueFd& socket : sockets_) {
+    const tcp_info info = tcp_info_of(socket);
+    int unsent = 0;  // Without a route, the request is never sent at all.
+    ::ioctl(socket.get(), SIOCOUTQ, &unsent);
+    // The times are ages. A request in the same clock tick as the last reply shows in its own ACK.
+    const std::uint32_t reply = info.tcpi_last_data_recv;
+    const bool open = info.tcpi_last_data_sent < reply ||
+                      (info.tcpi_last_data_sent == reply && info.tcpi_last_ack_recv < reply);
+    if (unsent == 0 && !open) continue;
+    received = received.value_or(0) + info.tcpi_bytes_received;
+  }
+  return received;
+}
+
+void LinkSockets::shut_down() const {
+  for (const UniqueFd& socket : sockets_) ::shutdown(socket.get(), SHUT_RDWR);
+}
+
+}  // namespace cierzo::libvirt

@@ -1,0 +1,30 @@
+// Inspects and breaks QEMU's connections to a replica from outside its process. QEMU has no timeout
+// for an NBD request, and its monitor can hang on one, so neither can be left to QEMU.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "resources/os/unique_fd.hpp"
+
+namespace cierzo::libvirt {
+
+class LinkSockets {
+ public:
+  // Borrows the process's TCP connections to that port (pidfd_getfd(2)). Returns none if the kernel
+  // does not allow that.
+  [[nodiscard]] static std::optional<LinkSockets> of(std::int64_t pid, std::uint16_t port);
+
+  // The number of connections that the server has not closed.
+  [[nodiscard]] std::size_t established() const;
+  // For the connections that have sent a request since their last reply, the bytes that they have
+  // received in all. None if no request is open. The same value twice means that none was answered.
+  [[nodiscard]] std::optional<std::uint64_t> received_while_waiting() const;
+  // Makes all open and later requests fail.
+  void shut_down() const;
+
+ private:
+  std::vector<UniqueFd> sockets_;
+};
+
+}  // namespace cierzo::libvirt

@@ -1,0 +1,233 @@
+#include "resources/storage/replica/replica_store.hpp"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <charconv>
+#include <filesystem>
+#include <optional>
+#include <sstream>
+#include <tuple>
+
+#include "resources/common/digest.hpp"
+#include "resources/os/files.hpp"
+#include "resources/os/subprocess.hpp"
+#include "resources/storage/local/volume_files.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr auto create_limit = std::chrono::seconds(20);
+constexpr std::uint64_t allocation_step = 64 << 20;
+constexpr std::size_t key_digits = 64;
+constexpr const char* marker_file = "/replica";
+
+// The stored format is one line with the fields in this order.
+struct Marker {
+  std::string resource;
+  std::uint16_t port = 0;
+  std::uint64_t reserved_bytes = 0;
+  bool complete = false;
+};
+
+std::optional<Marker> read_marker(const std::string& directory) {
+  std::istringstream in(file_text(directory + marker_file));
+  Marker marker;
+  in >> marker.resource >> marker.port >> marker.reserved_bytes >> marker.complete;
+  return in ? std::optional(marker) : std::nullopt;
+}
+
+void write_marker(const std::string& directory, const Marker& marker) {
+  std::ostringstream text;
+  text << marker.resource << ' ' << marker.port << ' ' << marker.reserved_bytes << ' '
+       << marker.complete << '\n';
+  write_whole_file(directory + marker_file, text.str());
+}
+
+std::string replica_file(const std::string& directory, const std::string& volume) {
+  return directory + (volume.empty() ? "/disk.qcow2" : "/volumes/" + volume + ".qcow2");
+}
+
+// Names come from the network, and must not lead out of the directory.
+void check_replica_name(const std::string& name) {
+  if (name.starts_with('.') || name.find_first_of(std::string("/ \n\0", 4)) != name.npos) {
+    refuse("'" + name + "' is not a valid disk name");
+  }
+}
+
+std::vector<fs::path> replica_directories(const std::string& root) {
+  std::vector<fs::path> found;
+  std::error_code error;
+  for (fs::directory_iterator at(root, error), end; !error && at != end; at.increment(error)) {
+    found.push_back(at->path());
+  }
+  if (error != std::errc::no_such_file_or_directory) check_error(error, root);
+  return found;
+}
+
+// Returns 0 for an entry that is not named INSTANCE.GENERATION.
+std::uint64_t generation_in(const fs::path& directory) {
+  const std::string text = directory.extension().string();
+  std::uint64_t generation = 0;
+  const char* const end = text.data() + text.size();
+  return !text.empty() && std::from_chars(text.data() + 1, end, generation).ptr == end ? generation
+                                                                                       : 0;
+}
+
+void remove_replica_directory(const std::string& directory) {
+  stop_nbd_server(directory);
+  remove_file(directory + marker_file);
+  std::error_code error;
+  fs::remove_all(directory, error);
+  check_error(error, directory);
+}
+
+void make_replica_directory(const std::string& path) {
+  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(path);
+}
+
+}  // namespace
+
+std::uint64_t rounded_allocation(const std::vector<std::string>& files) {
+  std::uint64_t bytes = 0;
+  for (const std::string& file : files) {
+    struct stat status {};
+    if (::stat(file.c_str(), &status) == 0)
+      bytes += static_cast<std::uint64_t>(status.st_blocks) * 512;
+  }
+  return (bytes + allocation_step - 1) / allocation_step * allocation_step;
+}
+
+ReplicaStore::ReplicaStore(const Disks& disks, const std::string& state_directory,
+                           NbdListener listener)
+    : disks_(disks), root_(state_directory + "/disks/replicas"), servers_(std::move(listener)) {}
+
+std::string ReplicaStore::directory_of(const InstanceName& name, std::uint64_t generation) const {
+  check_replica_name(name.value);
+  return root_ + "/" + name.value + "." + std::to_string(generation);
+}
+
+std::vector<Replica> ReplicaStore::list(std::uint64_t& promised_bytes) const {
+  std::vector<Replica> replicas;
+  for (const fs::path& directory : replica_directories(root_)) {
+    const auto marker = read_marker(directory);
+    if (!marker || generation_in(directory) == 0) continue;
+    std::vector<std::string> files{replica_file(directory, "")};
+    for (const auto& [volume, path] : volumes_in(directory / "volumes")) files.push_back(path);
+    const InstanceName name{directory.stem()};
+    const bool serves = is_nbd_server_running(directory);
+    replicas.push_back({name,
+                        {marker->resource},
+                        generation_in(directory),
+                        name.value + "-" + read_owner(directory / "owner").id,
+                        marker->complete,
+                        rounded_allocation(files),
+                        serves ? marker->port : std::uint16_t{0},
+                        serves && !marker->complete ? nbd_server_key(directory) : ""});
+    if (serves) {
+      promised_bytes +=
+          marker->reserved_bytes - std::min(marker->reserved_bytes, replicas.back().bytes);
+    }
+  }
+  std::ranges::sort(replicas, {},
+                    [](const Replica& one) { return std::tie(one.instance, one.generation); });
+  return replicas;
+}
+
+void ReplicaStore::create_disks(const InstanceName& name, const Replicate& step,
+                                const std::string& directory) const {
+  const Image image = disks_.find(step.image);
+  DiskOwner owner;
+  owner.samples[image.path] = sample_of(image.path);
+  const std::string& sample = step.layout.image_sample;
+  if (!sample.empty() && owner.samples[image.path] != sample) {
+    refuse(image.path + " differs from the image on which the disk of " + name.value +
+           " was created; put the same file on both hosts");
+  }
+  // The replica keeps the disk's identity, so that cloud-init does not set the guest up again.
+  owner.id = step.layout.id.substr(std::min(step.layout.id.size(), name.value.size() + 1));
+  check_replica_name(owner.id);
+  owner.image = step.image;
+  owner.stateful = true;
+  write_owner(directory + "/owner", name, owner);
+  for (const auto& [volume, bytes] : step.layout.sizes) {
+    check_replica_name(volume);
+    const std::string path = replica_file(directory, volume);
+    std::vector<std::string> command{"qemu-img", "create", "-q", "-f", "qcow2"};
+    if (volume.empty()) command.insert(command.end(), {"-F", image.format, "-b", image.path});
+    if (!volume.empty()) make_replica_directory(directory + "/volumes");
+    command.insert(command.end(), {path, std::to_string(bytes)});
+    const ProgramResult ended = run_program(command, create_limit);
+    if (!ended.ok) refuse("qemu-img failed to create the replica: " + ended.output);
+    if (::chmod(path.c_str(), 0600) != 0) refuse_errno(path);
+    sync_directory(fs::path(path).parent_path());
+  }
+}
+
+void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
+  const std::string directory = directory_of(name, step.generation);
+  if (read_marker(directory)) return;
+  check_replica_name(step.resource.value);
+  if (!step.layout.sizes.contains("") || step.resource.value.empty()) {
+    refuse("the description of the disk is incomplete");
+  }
+  for (const fs::path& other : replica_directories(root_)) {
+    const bool is_ours = other.stem() == name.value && generation_in(other) != 0;
+    if (is_ours && !path_exists(other.string() + marker_file)) remove_replica_directory(other);
+  }
+  make_replica_directory(root_);
+  make_replica_directory(directory);
+  try {
+    create_disks(name, step, directory);
+    std::map<std::string, std::string> exports;
+    for (const auto& [volume, bytes] : step.layout.sizes) {
+      exports[nbd_export_name(volume)] = replica_file(directory, volume);
+    }
+    const std::uint16_t port = servers_.start(directory, exports, random_hex(key_digits));
+    write_marker(directory, {step.resource.value, port, step.layout.used_bytes, false});
+    sync_directory(root_);
+    sync_directory(fs::path(root_).parent_path());
+  } catch (const Refused&) {
+    remove_replica_directory(directory);
+    throw;
+  }
+}
+
+void ReplicaStore::confirm(const InstanceName& name, std::uint64_t generation) {
+  const std::string directory = directory_of(name, generation);
+  auto marker = read_marker(directory);
+  if (!marker) refuse(FailureKind::not_found, directory + " is missing");
+  marker->complete = true;
+  write_marker(directory, *marker);
+}
+
+void ReplicaStore::stop(const InstanceName& name, std::uint64_t generation) {
+  stop_nbd_server(directory_of(name, generation));
+}
+
+void ReplicaStore::erase(const InstanceName& name, std::uint64_t generation) {
+  remove_replica_directory(directory_of(name, generation));
+}
+
+void ReplicaStore::retain(const InstanceName& name, std::uint64_t generation) {
+  const std::string directory = directory_of(name, generation);
+  if (!read_marker(directory)) return;
+  stop_nbd_server(directory);
+  disks_.retention().adopt(name, random_hex(8), directory, "an outdated replica");
+}
+
+void ReplicaStore::promote(const InstanceName& name, std::uint64_t generation,
+                           const Incarnation& incarnation) {
+  const std::string directory = directory_of(name, generation);
+  // The ID follows from the generation, so that an interrupted promotion can be continued.
+  const std::string id = sha256("replica " + std::to_string(generation)).substr(0, 8);
+  if (read_marker(directory)) {
+    stop_nbd_server(directory);
+    disks_.retention().adopt(name, id, directory, "a replica that was being promoted");
+  }
+  disks_.restore(name, {id, incarnation});
+}
+
+}  // namespace cierzo

@@ -1,0 +1,55 @@
+// The replicas that this host keeps for VMs on other hosts. (docs/design/STORAGE.md, "Replication")
+//
+// A replica is the directory DISKS/replicas/INSTANCE.GENERATION. It has the form of a retained
+// disk, so that one rename retains it, and a restore promotes it. Its marker file is written last
+// and removed first: a directory without one is the remains of an interrupted step.
+//
+// All functions throw Refused. They may run on several threads, but on one per instance.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "resources/model/replication.hpp"
+#include "resources/storage/local/qcow2.hpp"
+#include "resources/storage/replica/nbd_server.hpp"
+
+namespace cierzo {
+
+class ReplicaStore {
+ public:
+  // `disks` must outlive this object.
+  ReplicaStore(const Disks& disks, const std::string& state_directory, NbdListener listener);
+
+  // Lists the replicas by instance and generation. Adds the space that is set aside for them but
+  // not yet allocated to `promised_bytes`.
+  [[nodiscard]] std::vector<Replica> list(std::uint64_t& promised_bytes) const;
+
+  // Creates an empty replica and starts its server. Does nothing if that generation exists, so that
+  // no generation is served twice (rule 25.4). Refuses if this host's image is not the primary's.
+  void serve(const InstanceName& name, const Replicate& step);
+  void confirm(const InstanceName& name, std::uint64_t generation);
+
+  // The following calls end the server first, and succeed if they have been made before.
+
+  void stop(const InstanceName& name, std::uint64_t generation);
+  void erase(const InstanceName& name, std::uint64_t generation);
+  void retain(const InstanceName& name, std::uint64_t generation);
+  // Makes the replica the instance's disk, and retains the disk that it replaces. Precondition: the
+  // instance has no VM on this host.
+  void promote(const InstanceName& name, std::uint64_t generation, const Incarnation& incarnation);
+
+ private:
+  [[nodiscard]] std::string directory_of(const InstanceName& name, std::uint64_t generation) const;
+  void create_disks(const InstanceName& name, const Replicate& step,
+                    const std::string& directory) const;
+
+  const Disks& disks_;
+  const std::string root_;
+  NbdServers servers_;
+};
+
+// Returns the space that the files occupy, rounded up so that reports seldom change.
+[[nodiscard]] std::uint64_t rounded_allocation(const std::vector<std::string>& files);
+
+}  // namespace cierzo
