@@ -31,6 +31,7 @@ class LocalStorage : public StorageDriver {
     const auto retained = disks_.retention().list();
     disks.retained.insert(disks.retained.end(), retained.begin(), retained.end());
     disks.space = disks_.retention().space();
+    disks.promised_bytes += disks_.promised_bytes();
     disks.wall_time = retention_clock();
   }
 

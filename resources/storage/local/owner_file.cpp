@@ -14,6 +14,8 @@ namespace {
 
 // The stored format: flag lines, and keys that a value follows. Unknown lines are ignored.
 constexpr std::string_view switched_line = "switched";
+constexpr std::string_view sized_line = "sized", volumes_only_line = "only volumes",
+                           volume_key = "volume ";
 constexpr std::string_view fresh_line = "in place of another one", stateful_line = "stateful",
                            image_changed_line = "superseded by another image";
 constexpr std::string_view id_key = "id ",
@@ -51,6 +53,9 @@ void read_line(const std::string& line, DiskOwner& owner) {
   if (has(made_key)) owner.unused = true;
   if (has(retained_key)) std::istringstream(value) >> owner.retained_at;
   if (has(reason_key)) owner.reason = value;
+  if (has(volume_key)) owner.volumes.insert(value);
+  if (line == sized_line) owner.sized = true;
+  if (line == volumes_only_line) owner.volumes_only = true;
   if (line == fresh_line) owner.fresh = true;
   if (line == switched_line) owner.switched = true;
   if (line == stateful_line) owner.stateful = true;
@@ -79,6 +84,9 @@ void write_owner(const std::string& path, const InstanceName& instance, const Di
   if (owner.last != Incarnation{}) {
     text << (owner.unused ? made_key : used_key) << print_incarnation(owner.last) << "\n";
   }
+  for (const std::string& volume : owner.volumes) text << volume_key << volume << "\n";
+  if (owner.sized) text << sized_line << "\n";
+  if (owner.volumes_only) text << volumes_only_line << "\n";
   if (owner.fresh) text << fresh_line << "\n";
   if (owner.switched) text << switched_line << "\n";
   if (owner.stateful) text << stateful_line << "\n";

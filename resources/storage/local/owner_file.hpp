@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 
 #include "resources/common/ids.hpp"
@@ -23,8 +24,11 @@ struct DiskOwner {
   // In the retention area only: when (seconds since 1970) and why it was superseded.
   std::int64_t retained_at = 0;
   std::string reason;
-  bool switched = false;       // RetainedDisk::switched
-  bool image_changed = false;  // A rollback to its image brings it back.
+  bool switched = false;          // RetainedDisk::switched
+  bool image_changed = false;     // A rollback to its image brings it back.
+  bool sized = false;             // `disk_size` has promised it its full size.
+  std::set<std::string> volumes;  // The volumes that were attached at its last start.
+  bool volumes_only = false;      // A retained directory that has volumes and no root disk.
   bool operator==(const DiskOwner&) const = default;
 };
 

@@ -10,8 +10,10 @@
 #include <system_error>
 #include <utility>
 
+#include "manifests/join.hpp"
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/common/units.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
@@ -88,6 +90,12 @@ void check_image(const InstanceName& name, const DiskOwner& owner, const std::st
   if (created_on == owner.samples.end() || created_on->second == sample) return;
   refuse(image + " has changed since the disk of " + name.value +
          " was created on it; restore the original image, and give the new one a new name");
+}
+
+void note_sizes(const Instance& instance, DiskOwner& owner) {
+  owner.sized = instance.disk_bytes != 0;
+  owner.volumes.clear();
+  for (const auto& [name, volume] : instance.volumes) owner.volumes.insert(name);
 }
 
 bool is_mounted(const std::string& directory, const std::string& above) {
@@ -181,7 +189,12 @@ void Disks::clear_unfinished() const {
     const std::string path = overlay_path(name);
     std::error_code error;
     fs::remove(path + std::string(unfinished_suffix), error);
-    if (!path_exists(path)) remove(name);
+    if (path_exists(path)) {
+      retention_.drop_links(name, volumes(name));
+    } else {
+      clear_volumes(name);
+      remove(name);
+    }
   }
   retention_.clear_unfinished();
   cleared_ = true;
@@ -259,7 +272,15 @@ std::string Disks::overlay_path(const InstanceName& name) const {
 }
 
 std::map<std::string, std::string> Disks::volumes(const InstanceName& name) const {
-  return volumes_in(disks_directory_ + "/" + name.value + ".volumes");
+  return volumes_in(volumes_path(name));
+}
+
+std::string Disks::volumes_path(const InstanceName& name) const {
+  return disks_directory_ + "/" + name.value + ".volumes";
+}
+
+DiskFiles Disks::files_of(const InstanceName& name) const {
+  return {overlay_path(name), nvram_path(name), volumes_path(name)};
 }
 
 std::string Disks::expected_path(const InstanceName& name) const {
@@ -380,9 +401,48 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   }
   if (!present && start.existing_disk) refuse(FailureKind::not_found, path + " is missing");
   const std::string sample = sample_of(image.path);
-  const bool image_changed = present && !start.new_disk;
-  if (image_changed && reuse_overlay(start, image, sample)) return false;
+  const bool may_reuse = present && !start.new_disk;
+  if (may_reuse) check_volumes(instance);
+  const bool is_new = !may_reuse || !reuse_overlay(start, image, sample);
+  if (is_new) make_root_disk(start, image, sample);
+  grow_disk(path, instance.disk_bytes);
 
+  VolumePaths undeclared = volumes(name);
+  retention_.drop_links(name, undeclared);
+  for (const auto& [volume, file] : undeclared) commit_snapshots(file);
+  std::erase_if(undeclared, [&](const auto& one) { return instance.volumes.contains(one.first); });
+  retain_volumes(name, undeclared, "removed from the manifest");
+  provide_volumes(volumes_path(name), instance.volumes);
+  change_owner(name, [&](DiskOwner& owner) { note_sizes(instance, owner); });
+  return is_new;
+}
+
+// A stateful instance must not get an empty volume in place of one that has its data.
+void Disks::check_volumes(const Instance& instance) const {
+  const DiskOwner owner = owner_of(instance.name);
+  if (!instance.stateful || owner.unused) return;
+  const VolumePaths present = volumes(instance.name);
+  const std::string give_up = "give up the data with: agentctl disk abandon " + instance.name.value;
+  for (const std::string& volume : owner.volumes) {
+    if (present.contains(volume) || !instance.volumes.contains(volume)) continue;
+    refuse(volumes_path(instance.name) + "/" + volume + ".qcow2 is missing; restore it, or " +
+           give_up);
+  }
+  const bool other_image = !owner.image.empty() && owner.image != instance.image;
+  if (owner.stateful && other_image && present.empty() && !instance.volumes.empty()) {
+    refuse("the data is not on volumes yet; start the VM once with its volumes and the image " +
+           owner.image + ", or " + give_up);
+  }
+}
+
+// Gives the instance a new overlay, and retains the one that it has.
+void Disks::make_root_disk(const StartVm& start, const Image& image,
+                           const std::string& sample) const {
+  const Instance& instance = start.instance;
+  const InstanceName& name = instance.name;
+  const std::string path = overlay_path(name);
+  const bool present = path_exists(path), image_changed = present && !start.new_disk;
+  if (!present) clear_volumes(name);
   DiskOwner owner;
   owner.id = new_id();
   owner.image = instance.image;
@@ -394,26 +454,66 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   const DiskOwner before = owner_of(name);
   owner.unused = !image_changed || before.unused;
   owner.last = owner.unused ? start.incarnation : before.last;
+  if (image_changed) owner.volumes = before.volumes;
   const auto write = [&] { change_owner(name, [&](DiskOwner& stored) { stored = owner; }); };
   // The old disk stays in place until the new one exists. No disk is ever without an owner file.
   if (!present) write();
   const std::string made = path + std::string(unfinished_suffix);
   make_overlay(image, {}, made);
+  // A disk that replaces another one is as large as the image, because a failover must not fail.
+  if (const std::uint64_t least = virtual_size(made);
+      !owner.fresh && instance.disk_bytes != 0 && instance.disk_bytes < least) {
+    remove(name);
+    refuse("disk_size is " + print_disk_size(instance.disk_bytes) + ", but the image " +
+           instance.image + " has " + print_disk_space(least) +
+           " and cannot shrink; raise or remove disk_size");
+  }
   if (present) {
     set_aside(name, instance.stateful,
               {image_changed ? "the image was changed to " + instance.image
                              : "the VM was restarted on a new disk"},
               image_changed);
+    if (!image_changed) remove_volumes(volumes_path(name));
     write();
   }
   drop_snapshots(path);
   (void)std::remove(nvram_path(name).c_str());  // Its UEFI variables refer to the old disk.
   rename_file(made, path);
   sync_directory(disks_directory_);
-  return true;
 }
 
-// Moves the overlay into the retention area, or deletes it if it has no data. The owner file stays.
+// Moves these volumes into the retention area, without the root disk.
+void Disks::retain_volumes(const InstanceName& name, const VolumePaths& paths,
+                           const std::string& reason) const {
+  if (paths.empty()) return;
+  DiskOwner owner = owner_of(name);
+  if (!owner.unused && !is_expected(name)) {
+    // Neither the planner nor `disk restore` without an id may take it for the instance's disk.
+    owner.last = {};
+    owner.switched = true;
+    owner.reason = (paths.size() == 1 ? "only the volume " : "only the volumes ") +
+                   manifests::join(paths, ", ", &VolumePaths::value_type::first) + ": " + reason;
+    for (const auto& [volume, path] : paths) commit_snapshots(path);
+    retention_.add_volumes(name, paths, owner);
+  }
+  for (const auto& [volume, path] : paths) remove_file(path);
+  sync_directory(volumes_path(name));
+}
+
+// Removes the volumes of an instance that has no overlay. Usually they have gone to the retention
+// area with it. If the overlay was lost instead, they are retained now.
+void Disks::clear_volumes(const InstanceName& name) const {
+  VolumePaths only_copies = volumes(name);
+  std::erase_if(only_copies, [](const auto& volume) {
+    struct stat status {};
+    return ::stat(volume.second.c_str(), &status) == 0 && status.st_nlink > 1;
+  });
+  retain_volumes(name, only_copies, "the root disk was missing");
+  remove_volumes(volumes_path(name));
+}
+
+// Moves the overlay into the retention area, or deletes it if it has no data. The owner file and
+// the volumes stay.
 void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
                       bool image_changed) const {
   const std::string path = overlay_path(name);
@@ -424,8 +524,9 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionRe
   owner.reason = reason.text;
   owner.switched = reason.switched;
   owner.image_changed = image_changed;
+  for (const auto& [volume, file] : volumes(name)) commit_snapshots(file);
   try {
-    retention_.add(name, {path, nvram_path(name)}, owner);
+    retention_.add(name, files_of(name), owner);
   } catch (const Refused&) {
     // Retaining takes a few blocks. If there are none, and no other stateless disk can be evicted,
     // this disk is deleted to keep the other VMs running.
@@ -435,6 +536,7 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionRe
                                      [](const RetainedDisk& disk) { return disk.stateful; });
     const bool is_full = space.total > 0 && space.free < full_below;
     if (owner.stateful || !is_next || !is_full || std::remove(path.c_str()) != 0) throw;
+    remove_volumes(volumes_path(name));
     refuse(disks_directory_ + " is full, so the stateless disk of " + name.value +
            " was deleted instead of retained");
   }
@@ -448,12 +550,14 @@ void Disks::bring_back(const InstanceName& name, const std::string& id,
   owner.fresh = owner.image_changed = owner.switched = false;
   owner.retained_at = 0;
   change_owner(name, [&](DiskOwner& stored) { stored = owner; });
-  retention_.take(name, id, {overlay_path(name), nvram_path(name)});
+  retention_.take(name, id, files_of(name));
+  retention_.drop_links(name, volumes(name));
 }
 
 void Disks::retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const {
   check_mounted();
   set_aside(name, stateful, reason, false);
+  clear_volumes(name);
   remove(name);
 }
 
@@ -462,12 +566,45 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
   const std::string base = backing_file(retention_.disk_path(name, restore.id));
   const DiskOwner owner = retention_.owner(name, restore.id);
   if (path_exists(base)) check_image(name, owner, base, sample_of(base));
-  retain(name, owner.stateful, {switched_to_disk(restore.id), true});
-  if (path_exists(overlay_path(name))) {
+  if (path_exists(overlay_path(name)) && !path_exists(owner_path(name))) {
     refuse(FailureKind::already_exists,
            overlay_path(name) + " was not created by Cierzo; move it away");
   }
+  const RetentionReason reason{switched_to_disk(restore.id), true};
+  if (!path_exists(overlay_path(name)) || owner_of(name).unused || is_expected(name)) {
+    if (!owner.volumes.empty() && retention_.volumes(name, restore.id).empty()) {
+      refuse("disk " + restore.id + " is only a root disk, and the volumes of " + name.value +
+             " are not on this host");
+    }
+    retain(name, owner.stateful, reason);
+  }
+  if (owner.volumes_only) return restore_volumes(name, restore);
+  set_aside(name, owner.stateful, reason, false);
+  remove_root_disk(name);
   bring_back(name, restore.id, restore.incarnation);
+}
+
+// Restores a retained directory that has no root disk. Without one of its own, the instance gets a
+// new one. An interrupted call can be repeated.
+void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore) const {
+  if (!path_exists(overlay_path(name))) {
+    const DiskOwner retained = retention_.owner(name, restore.id);
+    StartVm start;
+    start.instance.name = name;
+    start.instance.image = retained.image;
+    start.instance.stateful = retained.stateful;
+    start.incarnation = restore.incarnation;
+    const Image image = find(retained.image);
+    make_root_disk(start, image, sample_of(image.path));
+    change_owner(name, [&](DiskOwner& owner) { owner.volumes = retained.volumes; });
+  }
+  const VolumePaths restored = retention_.volumes(name, restore.id);
+  VolumePaths displaced = volumes(name);
+  std::erase_if(displaced, [&](const auto& volume) { return !restored.contains(volume.first); });
+  retain_volumes(name, displaced, switched_to_disk(restore.id));
+  link_volumes(restored, volumes_path(name));
+  note_use(name, std::max(restore.incarnation, owner_of(name).last));
+  retention_.purge(name, restore.id);
 }
 
 void Disks::expect(const Instance& instance, const Image& image,
@@ -477,6 +614,7 @@ void Disks::expect(const Instance& instance, const Image& image,
   if (path_exists(marker)) remove(name);
   if (path_exists(path))
     refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
+  clear_volumes(name);
   // The marker is durable before the overlay exists, so that a partial disk never counts as
   // complete.
   write_whole_file(marker, name.value + " is being migrated to this host\n");
@@ -486,14 +624,27 @@ void Disks::expect(const Instance& instance, const Image& image,
     owner.id = new_id();
     owner.image = instance.image;
     owner.stateful = instance.stateful;
+    note_sizes(instance, owner);
   });
   make_overlay(image, bytes, path);
+  provide_volumes(volumes_path(name), instance.volumes);
 }
 
 std::uint64_t Disks::size(const InstanceName& name) const {
-  // The size is the 8 bytes at offset 24 (docs/interop/qcow2.txt in QEMU).
-  const std::string header = first_bytes(overlay_path(name), 32);
-  return header.size() < 32 ? 0 : big_endian(std::string_view(header).substr(24, 8));
+  return virtual_size(overlay_path(name));
+}
+
+std::uint64_t Disks::promised_bytes() const {
+  std::uint64_t bytes = 0;
+  const auto add = [&](const std::string& path) {
+    const std::uint64_t whole = virtual_size(path);
+    bytes += whole - std::min(whole, allocated_size(path));
+  };
+  for (const InstanceName& name : named(owner_suffix)) {
+    if (owner_of(name).sized) add(overlay_path(name));
+    for (const auto& [volume, path] : volumes(name)) add(path);
+  }
+  return bytes;
 }
 
 bool Disks::is_expected(const InstanceName& name) const { return path_exists(expected_path(name)); }
@@ -527,6 +678,12 @@ std::string Disks::make_seed(const InstanceName& name,
 }
 
 void Disks::remove(const InstanceName& name) const {
+  // The volumes go first, because those that outlast their overlay are retained.
+  remove_volumes(volumes_path(name));
+  remove_root_disk(name);
+}
+
+void Disks::remove_root_disk(const InstanceName& name) const {
   const std::string overlay = overlay_path(name);
   // A shared disk has a console and perhaps a seed, but no overlay and no owner. The owner goes
   // last, so that an interrupted removal is continued.

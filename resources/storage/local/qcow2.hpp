@@ -22,6 +22,9 @@ namespace cierzo {
 // after it. The owner file identifies the disk and the last VM that used it. A file without one is
 // foreign, and is never listed, used or removed.
 //
+// The volumes in NAME.volumes/ belong to the overlay. Whenever it moves to the retention area they
+// are linked there too, even if they stay in use, so that a crash never separates them from it.
+//
 // The directory of the disks may be a separate file system. If it once was and is not mounted now,
 // calls fail, so that the disks do not count as missing.
 class Disks {
@@ -55,8 +58,13 @@ class Disks {
   // The disk that a new one supersedes is retained. When the manifest goes back to an earlier
   // image, the retained disk of that image is used again.
   //
-  // Refuses when a foreign file has the overlay's name, when `existing_disk` is not met, and when
-  // the image was changed under the disk, which holds only the blocks that differ from it.
+  // The disks get their declared sizes, but never shrink. Volumes stay when the image changes, and
+  // are retained with the overlay for `new_disk`. A volume that is no longer declared is retained.
+  //
+  // Refuses when a stateful instance has lost a volume, or would leave its data behind on the root
+  // disk of another image. Refuses when a foreign file has the overlay's name, when `existing_disk`
+  // is not met, and when the image was changed under the disk, which holds only the blocks that
+  // differ from it.
   bool prepare(const StartVm& start, const Image& image) const;
 
   // Records durably that this incarnation is about to run on the overlay. Does nothing if a later
@@ -75,6 +83,8 @@ class Disks {
   [[nodiscard]] std::vector<InstanceName> expected() const;
   // The overlay's size as the guest sees it; 0 if there is none.
   [[nodiscard]] std::uint64_t size(const InstanceName& name) const;
+  // The bytes that the volumes, and the overlays of a declared size, may still allocate.
+  [[nodiscard]] std::uint64_t promised_bytes() const;
 
   // True when the overlay was created in place of another one, on this host or a lost one. This
   // stays true for later VMs on the overlay.
@@ -92,16 +102,19 @@ class Disks {
   [[nodiscard]] std::string make_seed(const InstanceName& name,
                                       const std::map<std::string, std::string>& files) const;
 
-  // Deletes the overlay, the seed and the console log. Succeeds when there are none.
+  // Deletes the overlay, the volumes, the seed and the console log. Succeeds when there are none.
   void remove(const InstanceName& name) const;
   // Like remove(), but moves an overlay that a VM has run on into the retention area.
   void retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const;
-  // Exchanges the overlay, if there is one, for a retained disk.
+  // Exchanges the overlay, if there is one, for a retained disk. The volumes of that disk replace
+  // those of the same name, and other volumes stay.
   void restore(const InstanceName& name, const RestoreDisk& restore) const;
   [[nodiscard]] const RetentionArea& retention() const { return retention_; }
 
  private:
   [[nodiscard]] std::string owner_path(const InstanceName& name) const;
+  [[nodiscard]] std::string volumes_path(const InstanceName& name) const;
+  [[nodiscard]] DiskFiles files_of(const InstanceName& name) const;
   [[nodiscard]] std::string seed_path(const InstanceName& name) const;
   [[nodiscard]] std::string expected_path(const InstanceName& name) const;
   // Lists the instances that have a file with this suffix.
@@ -113,6 +126,13 @@ class Disks {
   void change_owner(const InstanceName& name, const std::function<void(DiskOwner&)>& change) const;
   [[nodiscard]] bool reuse_overlay(const StartVm& start, const Image& image,
                                    const std::string& sample) const;
+  void make_root_disk(const StartVm& start, const Image& image, const std::string& sample) const;
+  void check_volumes(const Instance& instance) const;
+  void retain_volumes(const InstanceName& name, const VolumePaths& paths,
+                      const std::string& reason) const;
+  void clear_volumes(const InstanceName& name) const;
+  void restore_volumes(const InstanceName& name, const RestoreDisk& restore) const;
+  void remove_root_disk(const InstanceName& name) const;
   void set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
                  bool image_changed) const;
   void bring_back(const InstanceName& name, const std::string& id, const Incarnation& last) const;

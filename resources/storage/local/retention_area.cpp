@@ -22,6 +22,7 @@ constexpr const char* disk_file = "disk.qcow2";
 constexpr const char* owner_file = "owner";
 constexpr const char* nvram_file = "nvram.fd";
 constexpr const char* snapshots_directory = "snapshots";
+constexpr const char* retained_volumes = "volumes";
 
 bool is_id(const std::string& text) {
   return text.size() == id_digits && text.find_first_not_of("0123456789abcdef") == text.npos;
@@ -104,12 +105,16 @@ std::vector<RetainedDisk> RetentionArea::list() const {
     const DiskOwner owner = read_owner(directory / owner_file);
     struct stat status {};
     if (owner.retained_at == 0 || ::stat((directory / disk_file).c_str(), &status) != 0) continue;
+    std::uint64_t bytes = static_cast<std::uint64_t>(status.st_blocks) * 512;
+    for (const auto& [name, path] : volumes_in(directory / retained_volumes)) {
+      bytes += allocated_size(path);
+    }
     disks.push_back({directory.extension().string().substr(1),
                      {directory.stem().string()},
                      owner.image.empty() ? base_image_of(directory / disk_file) : owner.image,
                      owner.stateful,
                      owner.last,
-                     static_cast<std::uint64_t>(status.st_blocks) * 512,
+                     bytes,
                      owner.retained_at,
                      0,
                      owner.reason,
@@ -128,8 +133,8 @@ DiskSpace RetentionArea::space() const {
   return error ? DiskSpace{} : DiskSpace{space.capacity, space.available};
 }
 
-void RetentionArea::add(const InstanceName& instance, const DiskFiles& files,
-                        DiskOwner owner) const {
+void RetentionArea::make_entry(const InstanceName& instance, DiskOwner owner,
+                               const std::function<void(const fs::path&)>& fill) const {
   make_private_directory(root_);
   fs::path directory;
   do {
@@ -139,17 +144,48 @@ void RetentionArea::add(const InstanceName& instance, const DiskFiles& files,
   try {
     owner.retained_at = retention_clock();
     write_owner(directory / owner_file, instance, owner);
-    duplicate_if_there(files.nvram, directory / nvram_file);
-    const std::vector<std::string> snapshots = snapshots_on(files.overlay);
-    if (!snapshots.empty()) make_private_directory(directory / snapshots_directory);
-    link_into({snapshots.begin(), snapshots.end()}, directory / snapshots_directory);
     sync_directory(root_);
-    move_durably(files.overlay, directory / disk_file);
+    fill(directory);
   } catch (const Refused&) {
     if (!path_exists(directory / disk_file)) remove_tree(directory);
     throw;
   }
+}
+
+void RetentionArea::add(const InstanceName& instance, const DiskFiles& files,
+                        DiskOwner owner) const {
+  make_entry(instance, std::move(owner), [&](const fs::path& directory) {
+    duplicate_if_there(files.nvram, directory / nvram_file);
+    const std::vector<std::string> snapshots = snapshots_on(files.overlay);
+    if (!snapshots.empty()) make_private_directory(directory / snapshots_directory);
+    link_into({snapshots.begin(), snapshots.end()}, directory / snapshots_directory);
+    link_volumes(volumes_in(files.volumes), directory / retained_volumes);
+    move_durably(files.overlay, directory / disk_file);
+  });
   drop_snapshots(files.overlay);
+}
+
+void RetentionArea::add_volumes(const InstanceName& instance, const VolumePaths& volumes,
+                                DiskOwner owner) const {
+  owner.volumes_only = true;
+  make_entry(instance, std::move(owner), [&](const fs::path& directory) {
+    link_volumes(volumes, directory / retained_volumes);
+    write_whole_file(directory / disk_file, "");
+  });
+}
+
+void RetentionArea::drop_links(const InstanceName& instance, const VolumePaths& in_use) const {
+  if (in_use.empty()) return;
+  for (const fs::path& directory : disk_directories(root_)) {
+    if (directory.stem() != instance.value) continue;
+    for (const auto& [name, path] : volumes_in(directory / retained_volumes)) {
+      const auto used = in_use.find(name);
+      std::error_code error;
+      if (used == in_use.end() || !fs::equivalent(path, used->second, error)) continue;
+      remove_file(path);
+      sync_directory(directory / retained_volumes);
+    }
+  }
 }
 
 void RetentionArea::take(const InstanceName& instance, const std::string& id,
@@ -159,6 +195,7 @@ void RetentionArea::take(const InstanceName& instance, const std::string& id,
   link_into(entries_of(directory / snapshots_directory), disks_);
   remove_tree(to.nvram);
   duplicate_if_there(directory / nvram_file, to.nvram);
+  link_volumes(volumes_in(directory / retained_volumes), to.volumes);
   move_durably(directory / disk_file, to.overlay);
   remove_tree(directory);
 }
@@ -186,6 +223,10 @@ DiskOwner RetentionArea::owner(const InstanceName& instance, const std::string& 
 
 std::string RetentionArea::disk_path(const InstanceName& instance, const std::string& id) const {
   return fs::path(find(instance, id)) / disk_file;
+}
+
+VolumePaths RetentionArea::volumes(const InstanceName& instance, const std::string& id) const {
+  return volumes_in(fs::path(find(instance, id)) / retained_volumes);
 }
 
 void RetentionArea::clear_unfinished() const {

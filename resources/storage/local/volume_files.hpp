@@ -1,8 +1,11 @@
 // A directory of data volumes: one qcow2 file VOLUME.qcow2 for each, without a backing file. All
 // functions throw Refused.
 #pragma once
+#include <cstdint>
 #include <map>
 #include <string>
+
+#include "resources/model/resource.hpp"
 
 namespace cierzo {
 
@@ -10,5 +13,23 @@ using VolumePaths = std::map<std::string, std::string>;  // By the name of the v
 
 // Lists the volumes. A directory that is missing has none.
 [[nodiscard]] VolumePaths volumes_in(const std::string& directory);
+
+// Creates the volumes that are missing, as empty disks, and grows those that are too small.
+void provide_volumes(const std::string& directory, const Volumes& declared);
+
+// Gives the volumes a second name in the directory, durably. A volume of that name is replaced.
+void link_volumes(const VolumePaths& volumes, const std::string& directory);
+
+// Deletes the directory with everything in it. Succeeds when there is none.
+void remove_volumes(const std::string& directory);
+
+// The following are for any qcow2 file. The sizes are in bytes, and 0 if there is no such file.
+
+// The size that the guest sees.
+[[nodiscard]] std::uint64_t virtual_size(const std::string& path);
+// The space that the file occupies.
+[[nodiscard]] std::uint64_t allocated_size(const std::string& path);
+// Makes the disk at least this large. Precondition: no VM has it open.
+void grow_disk(const std::string& path, std::uint64_t bytes);
 
 }  // namespace cierzo

@@ -1,0 +1,198 @@
+// Tests local volumes by the data on real disks.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+
+#include "resources/os/error.hpp"
+#include "resources/os/subprocess.hpp"
+#include "tests/resources/storage/local/test_disks.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+
+class LocalVolumes : public ::testing::Test {
+ protected:
+  static constexpr std::uint64_t mib = 1 << 20;
+
+  void SetUp() override {
+    std::string name = (fs::temp_directory_path() / "cierzo-volumes-XXXXXX").string();
+    root_ = mkdtemp(name.data());
+    fs::create_directories(root_ / "images");
+    for (const char* image : {"a.qcow2", "b.qcow2"}) {
+      ASSERT_TRUE(
+          run({"qemu-img", "create", "-q", "-f", "qcow2", root_ / "images" / image, "64M"}));
+    }
+    restart_agent();
+    instance_.name = name_;
+    instance_.image = "a.qcow2";
+    instance_.stateful = true;
+    instance_.volumes["data"] = {32 * mib, "/srv/data"};
+  }
+  void TearDown() override { fs::remove_all(root_); }
+
+  void restart_agent() { disks_.emplace(root_ / "images", root_ / "state"); }
+  static bool run(const std::vector<std::string>& command) {
+    const auto ended = run_program(command, std::chrono::seconds(10));
+    return ended.ok && ended.output.find("verification failed") == std::string::npos;
+  }
+  // Starts a VM, and returns the error.
+  std::string boot(bool new_disk = false) {
+    const StartVm start{instance_, {{1, {1}}, ++starts_}, new_disk};
+    return guarded([&] {
+             disks_->prepare(start, disks_->find(instance_.image));
+             disks_->note_use(name_, start.incarnation);
+           })
+        .text;
+  }
+  // Writes a byte to the first block of a volume, or checks that it is there.
+  bool access(const std::string& verb, int byte, const std::string& volume = "data") {
+    const std::string command = verb + " -P " + std::to_string(byte) + " 0 64k";
+    return run({"qemu-io", "-f", "qcow2", "-c", command, disks_->volumes(name_)[volume]});
+  }
+  void boot_and_write(int byte, bool new_disk = false) {
+    ASSERT_EQ(boot(new_disk), "");
+    ASSERT_TRUE(access("write", byte));
+  }
+  bool holds(int byte) { return access("read", byte); }
+  std::vector<RetainedDisk> retained() { return disks_->retention().list(); }
+  std::string restore(const std::string& id) {
+    return guarded([&] { disks_->restore(name_, {id, {{1, {1}}, ++starts_}}); }).text;
+  }
+  fs::path directory() { return root_ / "state/disks/db-data-1.volumes"; }
+
+  const InstanceName name_{"db-data-1"};
+  Instance instance_;
+  std::uint64_t starts_ = 0;
+  fs::path root_;
+  std::optional<TestDisks> disks_;
+};
+
+TEST_F(LocalVolumes, outlive_a_change_of_image_and_its_rollback) {
+  boot_and_write(1);
+  instance_.image = "b.qcow2";
+  EXPECT_EQ(boot(), "");
+  EXPECT_TRUE(holds(1));
+  ASSERT_EQ(retained().size(), 1U);
+  EXPECT_EQ(fs::hard_link_count(directory() / "data.qcow2"), 1U);
+  ASSERT_TRUE(access("write", 2));
+  instance_.image = "a.qcow2";
+  EXPECT_EQ(boot(), "");
+  EXPECT_TRUE(holds(2));
+  EXPECT_EQ(restore(retained().at(0).id), "");
+  EXPECT_TRUE(holds(2)) << "that retained disk is only a root disk";
+  EXPECT_EQ(fs::hard_link_count(directory() / "data.qcow2"), 1U);
+}
+
+TEST_F(LocalVolumes, grow_with_their_data_and_never_shrink) {
+  boot_and_write(1);
+  EXPECT_NEAR(static_cast<double>(disks_->promised_bytes()), 32 * mib, mib);
+  for (const std::uint64_t size : {128 * mib, 96 * mib}) {
+    instance_.disk_bytes = instance_.volumes["data"].bytes = size;
+    EXPECT_EQ(boot(), "");
+    EXPECT_EQ(disks_->size(name_), 128 * mib);
+    EXPECT_EQ(virtual_size(directory() / "data.qcow2"), 128 * mib);
+  }
+  EXPECT_TRUE(holds(1));
+  EXPECT_NEAR(static_cast<double>(disks_->promised_bytes()), 256 * mib, 2 * mib);
+}
+
+TEST_F(LocalVolumes, a_disk_size_below_that_of_the_image_creates_nothing) {
+  instance_.disk_bytes = 32 * mib;
+  EXPECT_TRUE(boot().starts_with("disk_size is 32 MiB, but the image a.qcow2 has 64 MiB"));
+  EXPECT_TRUE(fs::is_empty(root_ / "state/disks"));
+}
+
+TEST_F(LocalVolumes, are_retained_restored_and_deleted_with_the_root_disk) {
+  boot_and_write(1);
+  ASSERT_EQ(boot(true), "");
+  EXPECT_TRUE(holds(0));
+  ASSERT_TRUE(access("write", 2));
+  EXPECT_EQ(restore(retained().at(0).id), "");
+  EXPECT_TRUE(holds(1));
+  EXPECT_EQ(restore(retained().at(0).id), "");
+  EXPECT_TRUE(holds(2));
+  disks_->remove(name_);
+  EXPECT_FALSE(fs::exists(directory()));
+  EXPECT_EQ(restore(retained().at(0).id), "");
+  disks_->retain(name_, true, {"scaled in"});
+  EXPECT_FALSE(fs::exists(directory()));
+  ASSERT_EQ(retained().size(), 1U);
+  EXPECT_EQ(restore(retained().at(0).id), "");
+  EXPECT_TRUE(holds(1));
+}
+
+TEST_F(LocalVolumes, a_removed_volume_is_retained_and_can_be_restored_alone) {
+  boot_and_write(1);
+  const Volumes declared = std::exchange(instance_.volumes, {});
+  EXPECT_EQ(boot(), "");
+  EXPECT_TRUE(disks_->volumes(name_).empty());
+  const RetainedDisk removed = retained().at(0);
+  EXPECT_EQ(removed.reason, "only the volume data: removed from the manifest");
+  EXPECT_EQ(removed.last, Incarnation{}) << "the planner must not take it for the disk";
+  instance_.volumes = declared;
+  boot_and_write(2);
+  const std::string root_disk = disks_->disk_id(name_);
+  EXPECT_EQ(restore(removed.id), "");
+  EXPECT_EQ(boot(), "");
+  EXPECT_TRUE(holds(1));
+  EXPECT_EQ(disks_->disk_id(name_), root_disk);
+  EXPECT_EQ(restore(retained().at(0).id), "");
+  EXPECT_TRUE(holds(2));
+}
+
+TEST_F(LocalVolumes, a_lost_volume_is_not_replaced_by_an_empty_one) {
+  boot_and_write(1);
+  fs::remove(directory() / "data.qcow2");
+  EXPECT_NE(boot().find("data.qcow2 is missing"), std::string::npos);
+  EXPECT_TRUE(disks_->volumes(name_).empty());
+}
+
+TEST_F(LocalVolumes, survive_the_loss_of_the_root_disk) {
+  boot_and_write(1);
+  fs::remove(disks_->overlay_path(name_));
+  restart_agent();
+  EXPECT_EQ(restore(retained().at(0).id), "");
+  EXPECT_EQ(boot(), "");
+  EXPECT_TRUE(holds(1));
+}
+
+TEST_F(LocalVolumes, a_crash_during_a_change_of_image_leaves_a_complete_retained_disk) {
+  boot_and_write(1);
+  const std::string overlay = disks_->overlay_path(name_);
+  disks_->retention().add(name_, {overlay, disks_->nvram_path(name_), directory()},
+                          read_owner(root_ / "state/disks/db-data-1.owner"));
+  restart_agent();
+  ASSERT_EQ(retained().size(), 1U);
+  EXPECT_EQ(restore(retained().at(0).id), "");
+  EXPECT_TRUE(holds(1));
+}
+
+TEST_F(LocalVolumes, an_old_root_disk_is_not_restored_without_them) {
+  boot_and_write(1);
+  instance_.image = "b.qcow2";
+  EXPECT_EQ(boot(), "");
+  disks_->remove(name_);  // The VM was migrated to another host.
+  EXPECT_NE(restore(retained().at(0).id).find("not on this host"), std::string::npos);
+}
+
+TEST_F(LocalVolumes, data_on_the_root_disk_is_not_left_behind_by_a_new_image) {
+  const Volumes declared = std::exchange(instance_.volumes, {});
+  EXPECT_EQ(boot(), "");
+  instance_.volumes = declared;
+  instance_.image = "b.qcow2";
+  EXPECT_TRUE(boot().starts_with("the data is not on volumes yet"));
+  EXPECT_TRUE(retained().empty());
+}
+
+TEST_F(LocalVolumes, those_of_an_unfinished_migration_are_discarded) {
+  disks_->Disks::expect(instance_, disks_->find("a.qcow2"), 64 * mib);
+  ASSERT_TRUE(access("write", 1));
+  EXPECT_EQ(boot(), "");
+  EXPECT_TRUE(holds(0));
+  EXPECT_TRUE(retained().empty());
+}
+
+}  // namespace
+}  // namespace cierzo
