@@ -109,6 +109,14 @@ std::string disk_target(const std::string& xml, const std::string& path) {
   return {};
 }
 
+std::string volume_target(const std::string& xml, const std::string& volume) {
+  const pugi::xml_document document = load(xml);
+  for (const xml_node disk : document.document_element().child("devices").children("disk")) {
+    if (disk.child_value("serial") == volume_serial(volume)) return std::string(target_of(disk));
+  }
+  return {};
+}
+
 bool uses_host_passthrough(const std::string& xml) {
   const pugi::xml_document document = load(xml);
   const std::string_view mode = document.document_element().child("cpu").attribute("mode").value();

@@ -17,6 +17,9 @@ namespace cierzo {
 // Returns the target name ("vda") of the disk with this source file, or "".
 [[nodiscard]] std::string disk_target(const std::string& xml, const std::string& path);
 
+// Returns the target name of the volume's disk, or "".
+[[nodiscard]] std::string volume_target(const std::string& xml, const std::string& volume);
+
 // True when the guest sees the host's CPU unchanged, so that it cannot move to a different one.
 [[nodiscard]] bool uses_host_passthrough(const std::string& xml);
 

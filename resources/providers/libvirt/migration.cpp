@@ -147,6 +147,11 @@ void Migrations::begin(const Connection& connection, DomainFound migrating,
     if (target.empty()) refuse("the VM does not use the disk " + disk.path);
     flags |= VIR_MIGRATE_NON_SHARED_INC;
     parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, target);
+    for (const auto& [volume, settings] : migrating.metadata->volumes) {
+      const std::string device = volume_target(xml.get(), volume);
+      if (device.empty()) refuse("the volume " + volume + " was detached from the VM");
+      parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, device);
+    }
     parameters->add(VIR_MIGRATE_PARAM_DISKS_URI, "unix://" + sockets.disks);
     chown_to_qemu(sockets.disks, qemu_user_of(connection));  // QEMU connects to this socket itself.
   }
