@@ -20,6 +20,7 @@ constexpr Duration set_clock_timeout = 5s;  // A resumed guest agent needs a mom
 constexpr Duration set_clock_retry = 500ms;
 constexpr Duration configure_timeout = 30s;
 constexpr Duration cloud_init_timeout = 90s;  // The script waits up to a minute for cloud-init.
+constexpr Duration volumes_timeout = 60min;   // A new volume gets a copy of the existing data.
 
 using Done = std::function<void(ActionResult)>;
 
@@ -323,10 +324,12 @@ void ActionRunner::begin(const Configure& configure) {
   }
   GuestCommand command;
   command.script = configure_script(configure, network ? guest_network(*network) : GuestNetwork{},
-                                    configure.mac);
+                                    configure.mac, context_.disks);
   command.log = "configure";
   command.timeout =
       configure.network == NetworkBy::cloud_init ? cloud_init_timeout : configure_timeout;
+  if (context_.disks.grows_root || !context_.disks.volumes.empty())
+    command.timeout = volumes_timeout;
   const Duration limit = command.timeout;
   watch->run(std::move(command),
              [self = shared_from_this(), watch, configure, limit](const GuestProgress& progress) {
@@ -342,7 +345,7 @@ void ActionRunner::begin(const RunScript& run) {
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});
   GuestCommand command;
-  command.script = role_script(run);
+  command.script = role_script(run, context_.disks.volumes);
   command.environment = run.input.environment;
   command.log = run.role.value + "-" + std::string(to_string(run.kind));
   command.timeout = run.timeout;

@@ -11,6 +11,7 @@
 #include "monitor/health/guest_monitor.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/guest/channel.hpp"
+#include "resources/guest/volumes.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/network.hpp"
 #include "resources/providers/compute.hpp"
@@ -39,6 +40,7 @@ struct ActionContext {
   std::function<void(const MigrateVm&, std::function<void(Outcome)>)> migrate;
   // Performs a step of replication, and calls back when it has ended.
   std::function<void(const Replicate&, std::function<void(Outcome)>)> replicate;
+  GuestDisks disks;  // Those of the instance's VM on this host.
 };
 
 // `done` is called exactly once, possibly before this function returns.

@@ -209,6 +209,10 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     const auto local = locals_.find(name);
     return local == locals_.end() ? nullptr : local->second.watch;
   };
+  if (const auto known = locals_.find(name); known != locals_.end() && known->second.vm) {
+    const VmMetadata& metadata = known->second.vm->metadata;
+    action_context.disks = {metadata.disk_bytes != 0, metadata.volumes};
+  }
   action_context.copy_image = [this](const CopyImage& copy) { return copier_.begin(copy); };
   action_context.migrate = [this, id = command.id, may_begin = action_context.may_begin](
                                const MigrateVm& migrate, Migrator::Done done) {

@@ -311,7 +311,7 @@ printf '%s\n' "$cierzo_boot $digest" >/run/cierzo/network
 }  // namespace
 
 std::string configure_script(const Configure& configure, const GuestNetwork& network,
-                             const std::string& mac) {
+                             const std::string& mac, const GuestDisks& disks) {
   std::string resolv;
   for (const auto& server : network.dns) resolv += "nameserver " + server + "\n";
   std::string text = first_line("configure", "", configure.digest);
@@ -324,12 +324,18 @@ std::string configure_script(const Configure& configure, const GuestNetwork& net
   text += "hosts=" + shell_quote(configure.hosts_file) + "\n";
   text += "resolv=" + shell_quote(resolv) + "\n";
   text += "digest=" + shell_quote(configure.digest) + "\n";
+  if (configure.network == NetworkBy::cloud_init) text += cloud_init_part;
+  if (!disks.volumes.empty()) {
+    // The script of an earlier agent may still be copying files to a volume.
+    text.append("lock=/run/cierzo/volumes.setup fact=\n").append(lock_part);
+  }
+  text += mount_volumes_part(disks);
   switch (configure.network) {
     case NetworkBy::agent:
       text.append(network_part).append(hosts_part).append(names_part);
       break;
     case NetworkBy::cloud_init:
-      text.append(cloud_init_part).append(hosts_part);
+      text += hosts_part;
       break;
     case NetworkBy::image:
       break;
@@ -337,7 +343,7 @@ std::string configure_script(const Configure& configure, const GuestNetwork& net
   return text.append(done_part);
 }
 
-std::string role_script(const RunScript& run) {
+std::string role_script(const RunScript& run, const Volumes& volumes) {
   const std::string kind(to_string(run.kind));
   const bool has_member = run.kind == ScriptKind::join || run.kind == ScriptKind::leave;
   std::string text = first_line(kind, run.role.value, run.input.digest,
@@ -347,6 +353,7 @@ std::string role_script(const RunScript& run) {
   text += "fact=" + shell_quote("/run/cierzo/roles/" + run.role.value) + "\n";
   text += "lock=" + shell_quote("/run/cierzo/" + run.role.value + ".lock") + "\n";
   text += "outputs_file=" + shell_quote("/run/cierzo/outputs/" + run.role.value) + "\n";
+  if (run.kind == ScriptKind::start) text += require_volumes_part(volumes);
   text += lock_part;
   // Only root reads it: attributes may be secrets.
   text += "(umask 077; printf %s " + shell_quote(run.input.json) +

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "resources/guest/volumes.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/network.hpp"
 
@@ -22,13 +23,16 @@ namespace cierzo {
 //
 // With cloud-init it waits up to a minute, fails if the address is not set, and writes only
 // /etc/hosts. With `network: image` it changes nothing.
+//
+// In every case it mounts the volumes and grows the file systems, before it sets an address.
 [[nodiscard]] std::string configure_script(const Configure& configure, const GuestNetwork& network,
-                                           const std::string& mac);
+                                           const std::string& mac, const GuestDisks& disks = {});
 
 // Writes /run/cierzo/resource.json, runs the script's text, records the result and exits with the
 // script's status. The input's environment may have secrets, so it goes into
-// GuestCommand::environment instead. The scripts of one role run one at a time in a guest.
-[[nodiscard]] std::string role_script(const RunScript& run);
+// GuestCommand::environment instead. The scripts of one role run one at a time in a guest. A start
+// fails unless the VM's `volumes` are mounted: the guest may have rebooted since it was configured.
+[[nodiscard]] std::string role_script(const RunScript& run, const Volumes& volumes = {});
 
 // Runs a health check. It records nothing and, for a shell script, starts no extra process.
 [[nodiscard]] std::string check_script(const RoleCheck& check);

@@ -1,0 +1,25 @@
+// The shell code that sets up a VM's volumes in its guest. It is part of the scripts in
+// scripts.hpp, and exits the script with a message when it fails. Pure.
+// (docs/design/STORAGE.md, "Volumes")
+#pragma once
+#include <cstdint>
+#include <string>
+
+#include "resources/model/resource.hpp"
+
+namespace cierzo {
+
+// The disks of a running VM, from its metadata. They may differ from those that are declared now.
+struct GuestDisks {
+  bool grows_root = false;  // The VM has a `disk_size`.
+  Volumes volumes{};
+};
+
+// Formats the volumes that are new, copies to them what their mount points contain, mounts all of
+// them, and grows the file systems. It is idempotent, but must not run twice at once.
+[[nodiscard]] std::string mount_volumes_part(const GuestDisks& disks);
+
+// Fails unless all the volumes are mounted.
+[[nodiscard]] std::string require_volumes_part(const Volumes& volumes);
+
+}  // namespace cierzo
