@@ -133,8 +133,9 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     instance.image = vm.image;
     static_cast<VmSettings&>(instance) = vm_settings_of(vm.roles, resource, type);
     instance.spec_digest = spec_digest(instance);
-    instance.stateful = storage_traits(instance.disk).replicated ||
-                        is_stateful(vm.roles, instance.roles, resource, type);
+    instance.stateful =
+        storage_traits(instance.disk).replicated ||
+        is_stateful(vm.roles, instance.roles, resource, type, !instance.volumes.empty());
     instance.external_disks = find_external_disks(instance);
     instances.push_back(std::move(instance));
   }

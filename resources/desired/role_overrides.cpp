@@ -29,7 +29,7 @@ bool is_role_override(const Type& type, std::string_view key) {
 }
 
 bool is_stateful(const std::vector<RoleName>& declared, const std::vector<RoleName>& roles,
-                 const Resource& resource, const Type& type) {
+                 const Resource& resource, const Type& type, bool has_volumes) {
   const auto is_set_to = [&](const RoleName& role, const char* value) {
     const auto found = resource.attributes.find(role.value + "." + stateful_field);
     return found != resource.attributes.end() && is_role_override(type, found->first) &&
@@ -39,6 +39,7 @@ bool is_stateful(const std::vector<RoleName>& declared, const std::vector<RoleNa
   const auto is_false = [&](const RoleName& role) { return is_set_to(role, "false"); };
   if (std::any_of(declared.begin(), declared.end(), is_true)) return true;
   if (std::all_of(declared.begin(), declared.end(), is_false)) return false;
+  if (has_volumes) return true;
   return std::any_of(roles.begin(), roles.end(), [&](const RoleName& role) {
     return type.role(role)->stateful && !is_false(role);
   });
@@ -58,10 +59,15 @@ void store_role_overrides(const RoleName& role, const VmSettings& settings,
 VmSettings vm_settings_of(const std::vector<RoleName>& roles, const Resource& resource,
                           const Type& type) {
   VmSettings settings = resource;
+  Volumes of_roles;
   for (const RoleName& role : roles) {
     for (const BuiltInAttribute& attribute : built_in_attributes()) {
       const std::string* text = find_override(resource, type, role, attribute);
-      if (text) attribute.vm.parse(settings, *text);
+      if (!text) continue;
+      attribute.vm.parse(settings, *text);
+      if (attribute.name != "volumes") continue;
+      of_roles.merge(settings.volumes);
+      settings.volumes = of_roles;
     }
   }
   // A rollback can leave secrets that the settings do not use.

@@ -18,10 +18,10 @@ inline constexpr const char* stateful_field = "stateful";
 
 // Whether a VM is stateful. `declared` are the roles that have its address in the manifest; `roles`
 // also has the implied roles. One `stateful: true` decides. To override the type for the implied
-// roles, every declared role must have `stateful: false`.
+// roles, or the default of a VM with volumes, every declared role must have `stateful: false`.
 [[nodiscard]] bool is_stateful(const std::vector<RoleName>& declared,
                                const std::vector<RoleName>& roles, const Resource& resource,
-                               const Type& type);
+                               const Type& type, bool has_volumes);
 
 // True if the key of a stored attribute is a role override and not an attribute of the type.
 [[nodiscard]] bool is_role_override(const Type& type, std::string_view key);
@@ -31,7 +31,8 @@ inline constexpr const char* stateful_field = "stateful";
 void store_role_overrides(const RoleName& role, const VmSettings& settings,
                           const std::set<std::string>& given, Resource& to);
 
-// Returns the settings of a VM with these roles. The overrides of a later role take precedence.
+// Returns the settings of a VM with these roles. The overrides of a later role take precedence,
+// except that the VM has the volumes of all its roles.
 [[nodiscard]] VmSettings vm_settings_of(const std::vector<RoleName>& roles,
                                         const Resource& resource, const Type& type);
 

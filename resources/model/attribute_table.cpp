@@ -1,6 +1,7 @@
 #include "resources/model/attribute_table.hpp"
 
 #include <algorithm>
+#include <sstream>
 #include <utility>
 
 #include "manifests/join.hpp"
@@ -73,6 +74,37 @@ ValueError parse_vm_ncpu(VmSettings& to, const std::string& text) {
   const bool has_unit = text.find_first_not_of("0123456789") != text.npos;
   if (has_unit || !count || *count > 512) return "must be from 1 to 512";
   to.vcpus = static_cast<int>(*count);
+  return {};
+}
+
+std::string print_root_size(const VmSettings& from) {
+  return from.disk_bytes == 0 ? "" : print_disk_size(from.disk_bytes);
+}
+
+ValueError parse_root_size(VmSettings& to, const std::string& text) {
+  if (!text.empty()) return parse_disk_size(text, to.disk_bytes);
+  to.disk_bytes = 0;
+  return {};
+}
+
+// "data 20 GiB at /var/lib/mysql, logs 1 GiB at /srv/logs". The catalog stores a role's volumes in
+// this form. Manifests have a mapping instead (resources/schema/volumes.hpp).
+std::string print_volumes(const VmSettings& from) {
+  return manifests::join(from.volumes, ", ", [](const Volumes::value_type& volume) {
+    return volume.first + " " + print_disk_size(volume.second.bytes) + " at " + volume.second.mount;
+  });
+}
+
+ValueError parse_volumes(VmSettings& to, const std::string& text) {
+  Volumes volumes;
+  std::istringstream list(text);
+  for (std::string entry; std::getline(list, entry, ',');) {
+    std::string name, number, unit, at, mount;
+    std::istringstream(entry) >> name >> number >> unit >> at >> mount;
+    volumes[name].mount = mount;
+    if (ValueError error = parse_disk_size(number + unit, volumes[name].bytes)) return error;
+  }
+  to.volumes = std::move(volumes);
   return {};
 }
 
@@ -170,6 +202,13 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .default_note = "the host's key",
        .vm = any_text([](auto& vm) -> auto& { return vm.ssh.key; }),
        .secret = true},
+      {.name = "disk_size", .summary = "Size of the root disk, such as `20G`; it can only grow",
+       .default_note = "the image's",
+       .vm = {print_root_size, parse_root_size},
+       .if_empty = "the image's", .restart_key = "disk_size"},
+      {.name = "volumes", .summary = "Data volumes: `{NAME: {size: 20G, mount: PATH}}`",
+       .vm = {print_volumes, parse_volumes},
+       .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "volumes"},
   };
   // clang-format on
   return table;
@@ -208,6 +247,16 @@ std::vector<std::string> vm_attribute_names() {
     if (attribute.is_vm_attribute()) names.emplace_back(attribute.name);
   }
   return names;
+}
+
+ValueError parse_disk_size(const std::string& text, std::uint64_t& bytes) {
+  const auto kib = parse_memory_kib(text);
+  if (!kib || text.find_first_of("MGT") == text.npos) {
+    return "must be a whole number with the unit M, G or T, such as 20G, and at most 64T";
+  }
+  if (*kib < 32 * 1024) return "must be at least 32M";
+  bytes = *kib * 1024;
+  return {};
 }
 
 std::vector<std::string> list_elements(std::string_view text) {

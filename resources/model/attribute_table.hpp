@@ -68,6 +68,9 @@ struct BuiltInAttribute {
 // The names of the attributes that a role can override, for suggestions.
 [[nodiscard]] std::vector<std::string> vm_attribute_names();
 
+// Parses a disk size such as "20G" into bytes. It changes nothing when it fails.
+[[nodiscard]] ValueError parse_disk_size(const std::string& text, std::uint64_t& bytes);
+
 // Splits the text of a list attribute into its elements.
 [[nodiscard]] std::vector<std::string> list_elements(std::string_view text);
 

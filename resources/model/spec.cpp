@@ -28,7 +28,7 @@ std::string digest_value(const BuiltInAttribute& attribute, const VmSettings& vm
   if (attribute.restart_key == "memory") return std::to_string(vm.memory_kib);
   const std::string text = attribute.vm.print(vm);
   if (text.empty()) return std::string(attribute.if_empty);
-  const bool hashed = attribute.secret || attribute.shown_as == ShownAs::changed;
+  const bool hashed = attribute.secret || attribute.shown_as != ShownAs::value;
   return hashed ? sha256(text).substr(0, 16) : text;
 }
 
@@ -86,6 +86,10 @@ Size size_of(std::string_view digest) {
 
 std::string image_of(std::string_view digest) { return std::string(field_value(digest, "image")); }
 
+bool has_same_volumes(std::string_view running, std::string_view wanted) {
+  return field_value(running, "volumes") == field_value(wanted, "volumes");
+}
+
 bool has_same_disks(std::string_view running, std::string_view wanted) {
   const auto same = [&](std::string_view key) {
     return field_value(running, key) == field_value(wanted, key);
@@ -102,11 +106,15 @@ std::string spec_difference(std::string_view running, std::string_view wanted) {
   std::string text;
   const auto compare = [&](std::string_view key, std::string_view omitted) {
     if (field_value(running, key, omitted) == field_value(wanted, key, omitted)) return;
+    if (!text.empty()) text += ", ";
+    if (key == "volumes") {
+      text += "volumes changed";
+      return;
+    }
     const auto shown = [&](std::string_view digest) {
       return key == "memory" ? print_memory(size_of(digest).memory_kib)
                              : std::string(field_value(digest, key, omitted));
     };
-    if (!text.empty()) text += ", ";
     text += fmt::format("{} {} -> {}", key, shown(running), shown(wanted));
   };
   for (const DigestField& field : digest_fields()) compare(field.key, field.omitted.value_or(""));

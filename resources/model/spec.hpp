@@ -25,6 +25,9 @@ struct Size {
 // The image that a digest names, or the empty string.
 [[nodiscard]] std::string image_of(std::string_view digest);
 
+// True when VMs with these digests have the same volumes, with the same sizes and mount points.
+[[nodiscard]] bool has_same_volumes(std::string_view running, std::string_view wanted);
+
 // True when VMs with these digests have the same external disks.
 [[nodiscard]] bool has_same_disks(std::string_view running, std::string_view wanted);
 

@@ -18,6 +18,7 @@
 #include "resources/schema/inline_roles.hpp"
 #include "resources/schema/role_addresses.hpp"
 #include "resources/schema/type_fields.hpp"
+#include "resources/schema/volumes.hpp"
 
 namespace cierzo {
 namespace {
@@ -76,6 +77,7 @@ class ResourceReader {
     check_max_from_role();
     check_rules(context);
     read_overrides();
+    check_disk_settings(context);
     warn_of_colocated_roles(context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
@@ -165,6 +167,10 @@ class ResourceReader {
     if (key == "pool") return read_pool(entry);
     if (key == "user_data" || key == "ssh_authorized_keys") return read_cloud_init(entry);
     if (key == "channel" || key == "ssh_user" || key == "ssh_key") return read_channel(entry);
+    if (key == "volumes") {
+      resource_.volumes = read_volumes(entry.value, prefix_ + key, diagnostics_);
+      return;
+    }
     const auto text = scalar_text(entry.value);
     if (key == "pm_password" || key == "root_password") {
       if (!text)

@@ -1,0 +1,173 @@
+#include "resources/schema/volumes.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+
+#include "manifests/ascii.hpp"
+#include "manifests/join.hpp"
+#include "resources/desired/role_overrides.hpp"
+#include "resources/model/attribute_table.hpp"
+#include "resources/schema/attributes.hpp"
+#include "resources/schema/type_fields.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::size_t volumes_max = 16;
+constexpr std::size_t volume_name_max = 16;  // A virtio serial number has 20 characters.
+constexpr std::size_t mount_point_max = 200;
+
+bool is_volume_name(const std::string& name) {
+  return manifests::consists_of(name, "abcdefghijklmnopqrstuvwxyz0123456789_-") &&
+         name.size() <= volume_name_max && name[0] >= 'a';
+}
+
+// Volumes are mounted after the guest has booted, so they cannot replace what it boots from.
+bool is_system_directory(const std::string& path) {
+  for (const std::string tree : {"/dev/", "/proc/", "/run/", "/sys/"}) {
+    if ((path + "/").starts_with(tree)) return true;
+  }
+  static const std::set<std::string> whole = {"/",     "/bin", "/boot", "/etc",    "/lib",
+                                              "/sbin", "/usr", "/var",  "/var/lib"};
+  return whole.contains(path);
+}
+
+ValueError parse_mount_point(const std::string& text, std::string& mount) {
+  const auto is_plain_character = [](char c) {
+    return manifests::is_alnum(c) || c == '/' || c == '.' || c == '_' || c == '-';
+  };
+  if (!text.starts_with('/')) return "must be an absolute path such as /var/lib/mysql";
+  if (text.size() > mount_point_max || !std::ranges::all_of(text, is_plain_character)) {
+    return fmt::format("must consist of at most {} letters, digits and the characters / . _ -",
+                       mount_point_max);
+  }
+  std::string path = std::filesystem::path("/." + text).lexically_normal();
+  if (path.size() > 1 && path.ends_with('/')) path.pop_back();
+  if (is_system_directory(path)) {
+    return "must be a data directory such as /var/lib/mysql, not a system directory";
+  }
+  mount = path;
+  return {};
+}
+
+Volume read_volume(const manifests::Entry& entry, const std::string& where,
+                   std::vector<manifests::Diagnostic>& diagnostics) {
+  const auto reject = [&](const manifests::Value& value, const std::string& path,
+                          const std::string& expected) {
+    diagnostics.push_back(
+        manifests::error_at(value.at, path, expected + ", got " + manifests::shown(value)));
+  };
+  Volume volume;
+  const auto* fields = entry.value.get<manifests::Hash>();
+  if (!fields) {
+    reject(entry.value, where, "must be {size: SIZE, mount: PATH}");
+    return volume;
+  }
+  for (const manifests::Entry& field : *fields) {
+    const std::string path = where + "." + field.key, text = scalar_text(field.value).value_or("");
+    if (field.key != "size" && field.key != "mount") {
+      diagnostics.push_back(unknown_field(field.at, path, field.key, {"size", "mount"}));
+    } else if (const ValueError expected = field.key == "size"
+                                               ? parse_disk_size(text, volume.bytes)
+                                               : parse_mount_point(text, volume.mount)) {
+      reject(field.value, path, *expected);
+    }
+  }
+  for (const char* field : {"size", "mount"}) {
+    if (manifests::find(*fields, field)) continue;
+    diagnostics.push_back(manifests::error_at(entry.at, where + "." + field, "required"));
+  }
+  return volume;
+}
+
+// Returns the name of another volume with the same mount point, or nullptr.
+const std::string* find_mount_rival(const Volumes& volumes, const std::string& name,
+                                    const std::string& mount) {
+  for (const auto& [other, volume] : volumes) {
+    if (other != name && volume.mount == mount) return &other;
+  }
+  return nullptr;
+}
+
+// Returns what is wrong with the disks of a VM with these roles, and sets `field`.
+std::string find_disk_error(const ResourceContext& context, const std::vector<RoleName>& roles,
+                            std::string& field) {
+  const VmSettings vm = vm_settings_of(roles, context.resource, context.type);
+  field = vm.volumes.empty() ? ".disk_size" : ".volumes";
+  if (!storage_traits(vm.disk).managed && declared_disk_bytes(vm) > 0) {
+    return fmt::format(
+        "cannot be combined with `disk: {}`, because Cierzo does not create that storage; size "
+        "the disk yourself, and attach further disks with vm_domain",
+        storage_traits(vm.disk).name);
+  }
+  if (vm.volumes.size() > volumes_max) {
+    return fmt::format("a VM can have at most {} volumes, got {}", volumes_max, vm.volumes.size());
+  }
+  for (const RoleName& role : roles) {
+    if (!find_override(context.resource, context.type, role, *find_built_in("volumes"))) continue;
+    const VmSettings own = vm_settings_of({role}, context.resource, context.type);
+    for (const auto& [name, volume] : own.volumes) {
+      if (vm.volumes.at(name) == volume && !find_mount_rival(vm.volumes, name, volume.mount)) {
+        continue;
+      }
+      return "the roles " + manifests::join(roles, ", ", &RoleName::value) +
+             " share a VM, and disagree about the volume " + name + " or about " + volume.mount;
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Volumes read_volumes(const manifests::Value& value, const std::string& where,
+                     std::vector<manifests::Diagnostic>& diagnostics) {
+  const auto error = [&](const manifests::Position& at, const std::string& path,
+                         const std::string& text) {
+    diagnostics.push_back(manifests::error_at(at, path, text));
+  };
+  Volumes volumes;
+  const auto* entries = value.get<manifests::Hash>();
+  if (!entries) {
+    error(value.at, where,
+          "must be {NAME: {size: SIZE, mount: PATH}}, got " + manifests::shown(value));
+    return volumes;
+  }
+  for (const manifests::Entry& entry : *entries) {
+    const std::string path = where + "." + entry.key;
+    if (!is_volume_name(entry.key)) {
+      error(entry.at, path,
+            fmt::format("a name must start with a letter, and consist of at most {} lowercase "
+                        "letters, digits, hyphens and underscores",
+                        volume_name_max));
+    }
+    const Volume volume = read_volume(entry, path, diagnostics);
+    if (volume.bytes == 0 || volume.mount.empty()) continue;
+    if (const std::string* rival = find_mount_rival(volumes, entry.key, volume.mount)) {
+      error(entry.at, path, "the volume " + *rival + " is already mounted at " + volume.mount);
+    }
+    volumes[entry.key] = volume;
+  }
+  return volumes;
+}
+
+void check_disk_settings(const ResourceContext& context) {
+  if (manifests::has_errors(context.diagnostics)) return;
+  std::map<std::string, std::vector<RoleName>> by_address;
+  for (const RoleType& role : context.type.roles) {
+    const auto slots = context.resource.slots.find(role.name);
+    if (slots == context.resource.slots.end()) continue;
+    for (const Slot& slot : slots->second) by_address[slot.address].push_back(role.name);
+  }
+  std::set<std::vector<RoleName>> checked;
+  for (const auto& [address, roles] : by_address) {
+    if (!checked.insert(roles).second) continue;
+    std::string field;
+    const std::string error = find_disk_error(context, roles, field);
+    if (!error.empty()) context.error(roles.back(), field, error);
+  }
+}
+
+}  // namespace cierzo
