@@ -8,6 +8,7 @@
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/volume_changes.hpp"
 #include "resources/storage/records.hpp"
 
 namespace cierzo {
@@ -120,6 +121,13 @@ std::vector<std::string> details_of_new(const Resource& resource) {
   lines.push_back((overridden ? "each VM, unless its role sets a size: " : "each VM: ") +
                   print_memory(resource.memory_kib) + " of memory, " +
                   many(static_cast<std::size_t>(resource.vcpus), "CPU"));
+  for (const std::string name : {"disk_size", "volumes"}) {
+    const std::string text = find_built_in(name)->print(resource);
+    if (!text.empty()) lines.push_back(name + ": " + text);
+    for (const auto& [key, value] : resource.attributes) {
+      if (key.ends_with("." + name) && !value.empty()) lines.push_back(key + ": " + value);
+    }
+  }
   return lines;
 }
 
@@ -206,16 +214,20 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
     to.removes_disks = !shared && !before.instances.empty();
     return;
   }
-  std::vector<std::string> gone, restarted, on_new_disk;
+  std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone;
   const ByName wanted = by_name(after);
   for (const Instance& old : before.instances) {
     const auto now = wanted.find(old.name);
     if (now == wanted.end())
       gone.push_back(old.name.value);
     else if (old.image != now->second->image)
-      on_new_disk.push_back(old.name.value);
+      (old.volumes.empty() ? on_new_disk : on_new_root).push_back(old.name.value);
     else if (old.spec_digest != now->second->spec_digest)
       restarted.push_back(old.name.value);
+    for (const auto& [name, volume] : old.volumes) {
+      if (now == wanted.end() || now->second->volumes.contains(name)) continue;
+      volumes_gone.push_back(name + " of " + old.name.value);
+    }
   }
   const bool stops = after.resource->ensure == Ensure::stopped;
   const bool manual = after.resource->update == Update::manual;
@@ -232,6 +244,15 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
   if (!on_new_disk.empty()) {
     to.effects.push_back("VMs to restart on new disks (the old disks are retained), " + how + ": " +
                          listed(on_new_disk));
+  }
+  if (!on_new_root.empty()) {
+    to.effects.push_back(
+        "VMs to restart with their volumes on new root disks (files outside the volumes stay on "
+        "the old root disks, which are retained), " +
+        how + ": " + listed(on_new_root));
+  }
+  if (!volumes_gone.empty()) {
+    to.effects.push_back("Volumes to detach and retain: " + listed(volumes_gone));
   }
   if (enables_rolling_update(before, after) && !stops)
     to.effects.push_back("VMs that are already outdated will also be restarted, one at a time");
@@ -292,6 +313,7 @@ std::vector<std::string> instances_losing_disks(const DesiredResource& before,
     const bool same = runs == images.end() || runs->second == now->image;
     const bool keeps_disk = was->second->disk == now->disk || !now->stateful;
     if (same && keeps_disk && was->second->image == now->image) continue;
+    if (keeps_disk && has_data_on_volumes(*was->second, *now, cluster)) continue;
     const bool may_have_disk = !all_known && !before.surplus.contains(name);
     if (recorded || may_have_disk || with_disk.contains(name.value)) names.push_back(name.value);
   }

@@ -19,7 +19,8 @@ struct Difference {
 [[nodiscard]] Difference difference(const DesiredResource* before, const DesiredResource& after);
 
 // The instances that the change would start on a new disk although their disk has data: they are
-// stateful or on a shared disk, and get another image or another kind of disk.
+// stateful or on a shared disk, and get another image or another kind of disk. Another image is
+// safe for an instance that has its data on volumes.
 [[nodiscard]] std::vector<std::string> instances_losing_disks(const DesiredResource& before,
                                                               const DesiredResource& after,
                                                               const ClusterState& cluster);

@@ -13,6 +13,7 @@ const RoleObserved& role_of(const Observed& vm, const RoleName& role) {
 }
 
 bool needs_guest(const DesiredResource& desired, const Instance& instance) {
+  if (!instance.volumes.empty()) return true;  // The guest mounts them.
   return std::ranges::any_of(instance.roles, [&](const RoleName& name) {
     const RoleType* role = desired.type->role(name);
     return role && (role->start || role->check || role->stop);

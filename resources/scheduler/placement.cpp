@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "resources/common/ipv4.hpp"
+#include "resources/common/units.hpp"
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -201,13 +202,20 @@ void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus) {
   cpus_free += cpus;
 }
 
+Reason disk_space_problem(const FreeCapacity& capacity, std::uint64_t bytes) {
+  if (capacity.host->capacity.disk_total_bytes == 0 || bytes <= capacity.disk_free_bytes) return {};
+  return {ReasonCode::insufficient_capacity, "has " + print_disk_space(capacity.disk_free_bytes) +
+                                                 " of free disk space but the VM needs " +
+                                                 print_disk_space(bytes)};
+}
+
 FreeCapacity for_return(FreeCapacity capacity) {
   capacity.memory_free_kib = capacity.memory_returning_kib;
   return capacity;
 }
 
 CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& index)
-    : affinity_(cluster, index), records_(cluster, index) {
+    : index_(index), affinity_(cluster, index), records_(cluster, index) {
   hosts_.reserve(cluster.hosts.size());
   for (const HostView& host : cluster.hosts) {
     by_id_.emplace(host.id.value, hosts_.size());
@@ -287,10 +295,18 @@ std::string CapacityLedger::why_storage_binds(const Instance& instance, HostId h
   return why;
 }
 
+std::uint64_t CapacityLedger::disk_needed(const Instance& instance, HostId host) const {
+  const std::uint64_t bytes = declared_disk_bytes(instance);
+  if (bytes == 0 || !storage_traits(instance.disk).copied_on_migration) return 0;
+  const auto has_disk = [&](const Observed* seen) { return seen->host == host && seen->overlay; };
+  return std::ranges::any_of(index_.observed(instance.name), has_disk) ? 0 : bytes;
+}
+
 void CapacityLedger::take(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
   capacity->take(instance.memory_kib, instance.vcpus);
+  capacity->disk_free_bytes -= std::min(capacity->disk_free_bytes, disk_needed(instance, id));
   affinity_.put(id, instance);
 }
 
@@ -298,6 +314,8 @@ void CapacityLedger::give_back(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
   capacity->give_back(instance.memory_kib, instance.vcpus);
+  capacity->disk_free_bytes = std::min(capacity->disk_free_bytes + disk_needed(instance, id),
+                                       capacity->host->capacity.disk_free_bytes);
   affinity_.remove(id, instance);
 }
 
@@ -392,6 +410,9 @@ Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
     why = ledger.storage_problem(instance, *capacity.host, request.live_from != nullptr);
   }
   if (why.empty()) why = ineligible(live_problem(request, *capacity.host));
+  if (why.empty() && state_problem(*capacity.host).empty()) {
+    why = disk_space_problem(capacity, ledger.disk_needed(instance, capacity.host->id));
+  }
   const bool returns = request.home == capacity.host->id && !request.live_from;
   if (why.empty()) {
     why = cannot_take(returns ? for_return(capacity) : capacity, *request.instance,
@@ -434,6 +455,7 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
         !live_problem(request, host).empty() ||
         !ledger.storage_problem(instance, host, request.live_from != nullptr).empty() ||
         !cannot_take_with_image(capacity, instance, request.beside_kept).empty() ||
+        !disk_space_problem(capacity, ledger.disk_needed(instance, host.id)).empty() ||
         !ledger.affinity().against(instance, host.id).empty()) {
       return std::nullopt;
     }

@@ -31,6 +31,9 @@ struct FreeCapacity {
   void give_back(std::uint64_t memory_kib, int cpus);
 };
 
+// Returns why the host has no space for `bytes` more; empty if it has, or if its space is unknown.
+[[nodiscard]] Reason disk_space_problem(const FreeCapacity& capacity, std::uint64_t bytes);
+
 // Returns the capacity for a VM that restarts on its host, which may use the reserved memory.
 [[nodiscard]] FreeCapacity for_return(FreeCapacity capacity);
 
@@ -50,6 +53,9 @@ class CapacityLedger {
   // Why storage keeps the instance on this host: "node2 has other storage at ...". Empty when
   // another host in its pool may have the same storage, or when there is no other host.
   [[nodiscard]] std::string why_storage_binds(const Instance& instance, HostId home) const;
+  // The space that a new VM of the instance takes on the host: its declared sizes, or nothing if
+  // the host already has its disk or does not store that kind.
+  [[nodiscard]] std::uint64_t disk_needed(const Instance& instance, HostId host) const;
   void take(HostId id, const Instance& instance);
   void give_back(HostId id, const Instance& instance);  // Undoes take().
   // Keeps the instance's memory free on the host of its replica. A VM that starts on its own disk
@@ -62,6 +68,7 @@ class CapacityLedger {
  private:
   void reserve_for_promotions(const ClusterState& cluster, const StateIndex& index);
 
+  const StateIndex& index_;
   Affinity affinity_;
   DiskRecords records_;
   std::vector<FreeCapacity> hosts_;

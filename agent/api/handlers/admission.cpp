@@ -14,6 +14,7 @@
 #include "resources/desired/secrets.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/diff.hpp"
+#include "resources/reconciler/volume_changes.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/schema/conflicts.hpp"
 #include "resources/schema/type_parser.hpp"
@@ -151,6 +152,16 @@ void check_disks(const DesiredResource* before, const DesiredResource& after,
                      "start with empty disks");
   }
   for (const std::string& name : instances_losing_disks(*before, after, cluster)) {
+    const auto now = std::ranges::find(after.instances, InstanceName{name}, &Instance::name);
+    const auto was = std::ranges::find(before->instances, InstanceName{name}, &Instance::name);
+    if (now != after.instances.end() && was != before->instances.end() && !now->volumes.empty() &&
+        was->disk == now->disk) {
+      errors.push_back(name +
+                       ": it has not yet run with all of these volumes, so the new image could "
+                       "leave data behind on the root disk. Change the image later, or add "
+                       "--new-disks, which keeps the volumes");
+      continue;
+    }
     errors.push_back(
         name +
         ": the new image or `disk` setting would restart this VM on another disk, without its "
@@ -252,6 +263,11 @@ Declared declared(const Declarations& request, const Desired& desired,
     const DesiredResource* const was = stored ? &before->second : nullptr;
     made.changes.push_back(change_of(was, made.resources.back()));
     check_planned(request, made.changes.back(), made.errors);
+    if (was) {
+      std::ranges::move(
+          find_unsafe_volume_changes(*was, made.resources.back(), cluster, request.new_disks),
+          std::back_inserter(made.errors));
+    }
     if (request.new_disks) continue;
     check_disks(was, made.resources.back(), cluster, made.errors);
     if (desired.unreadable().contains(resource.name)) {
@@ -261,6 +277,7 @@ Declared declared(const Declarations& request, const Desired& desired,
                             "Install the version that stored it, or add --new-disks");
     }
   }
+  std::ranges::move(find_space_shortages(made.resources, cluster), std::back_inserter(made.errors));
   static const Places no_locations;
   const auto places_of = [&](const ResourceName& name) {
     const auto found = request.places.find(name.value);

@@ -91,8 +91,9 @@ Decision await_guest(Context& ctx, const Subject& s) {
 Decision configure_network(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   if (vm.network_digest == s.wanted.network_digest) return Decision::pass();
-  if (const Decision decision = ctx.back_off(s.name, "guest network setup", vm.configure))
-    return decision;
+  const char* what = s.instance.volumes.empty() ? "guest network setup"
+                                                : "setup of the guest's volumes and network";
+  if (const Decision decision = ctx.back_off(s.name, what, vm.configure)) return decision;
   return ctx.emit(
       s.name, vm.host, make_configure(s.desired, s.which, vm.incarnation),
       vm.network_digest.empty() ? "the guest has booted" : "the resource's members changed");

@@ -153,6 +153,11 @@ class Scenario {
         value.data = all;
       } else if (name.find('.') != name.npos) {  // add_rules() handles these.
         continue;
+      } else if (name == "volume") {
+        const manifests::Hash volume = {{"size", value, {}}, {"mount", word("/srv/data"), {}}};
+        const manifests::Hash volumes = {{"data", Value{volume, {}}, {}}};
+        declaration.attributes.push_back({"volumes", Value{volumes, {}}, {}});
+        continue;
       } else if (name == "pool") {
         Array all;
         for (const std::string& host : split(text)) all.push_back(word(host));
@@ -361,6 +366,10 @@ class Scenario {
         host.migrates = (host.migration_problem = value == "yes" ? "" : value).empty();
       else if (name == "memory")
         host.capacity.memory_total_kib = host.capacity.memory_free_kib = std::stoull(value) * 1024;
+      else if (name == "disk")
+        host.capacity.disk_total_bytes = host.capacity.disk_free_bytes = std::stoull(value) << 30;
+      else if (name == "disk-free")
+        host.capacity.disk_free_bytes = std::stoull(value) << 30;
       else if (name == "reserved")
         host.capacity.memory_reserved_kib = std::stoull(value) * 1024;
       else if (name == "inventory")

@@ -1,0 +1,168 @@
+#include "resources/reconciler/volume_changes.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+
+#include "resources/common/units.hpp"
+#include "resources/model/spec.hpp"
+#include "resources/scheduler/placement.hpp"
+
+namespace cierzo {
+namespace {
+
+// Finds a wanted or a surplus instance.
+const Instance* find_declared(const DesiredResource& desired, const InstanceName& name) {
+  const auto wanted = std::ranges::find(desired.instances, name, &Instance::name);
+  if (wanted != desired.instances.end()) return &*wanted;
+  const auto surplus = desired.surplus.find(name);
+  return surplus == desired.surplus.end() ? nullptr : &surplus->second;
+}
+
+bool may_have_disk(const InstanceName& name, const ClusterState& cluster) {
+  const auto record = cluster.disk_records.find(name);
+  if (record != cluster.disk_records.end() && !record->second.abandoned) return true;
+  return std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
+    return seen.name == name && (seen.overlay || seen.presence != Presence::absent);
+  });
+}
+
+// True when a VM of the instance runs, and has not yet moved its data to the declared volumes. A
+// new root disk has no data to move.
+bool runs_without_volumes(const Instance& instance, const ClusterState& cluster) {
+  return std::ranges::any_of(cluster.observed, [&](const Observed& vm) {
+    if (vm.name != instance.name || vm.presence == Presence::absent) return false;
+    const bool mounted = !vm.network_digest.empty() || vm.new_disk;
+    return !mounted || !has_same_volumes(vm.spec_digest, instance.spec_digest);
+  });
+}
+
+void check_volume_change(const Instance& was, const Instance& now, const ClusterState& cluster,
+                         bool new_disks, std::vector<std::string>& errors) {
+  const std::string& vm = now.name.value;
+  const auto check_size = [&](const std::string& what, std::uint64_t from, std::uint64_t to) {
+    if (to >= from) return;
+    errors.push_back(fmt::format("{}: {} cannot shrink from {} to {}; declare {} or more", vm, what,
+                                 print_disk_size(from), print_disk_size(to),
+                                 print_disk_size(from)));
+  };
+  if (now.disk_bytes != 0 && was.image == now.image) {
+    check_size("the root disk", was.disk_bytes, now.disk_bytes);
+  }
+  for (const auto& [name, volume] : was.volumes) {
+    const auto kept = now.volumes.find(name);
+    if (kept != now.volumes.end())
+      check_size("the volume " + name, volume.bytes, kept->second.bytes);
+    if (new_disks || !was.stateful) continue;
+    if (kept == now.volumes.end()) {
+      errors.push_back(fmt::format(
+          "{}: the volume {} would be removed, and {} would lose its data. A volume cannot be "
+          "renamed. To move it to the retention area, add --new-disks",
+          vm, name, volume.mount));
+    } else if (kept->second.mount != volume.mount) {
+      errors.push_back(fmt::format(
+          "{}: the data of the volume {} would move from {} to {}, and hide what is there. To "
+          "accept that, add --new-disks",
+          vm, name, volume.mount, kept->second.mount));
+    }
+  }
+  // The host would refuse this start, because it cannot know of --new-disks.
+  const bool lacks_volumes =
+      was.volumes.empty() || std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
+        return seen.name == was.name && !seen.spec_digest.empty() &&
+               has_same_volumes(seen.spec_digest, "");
+      });
+  if (was.stateful && now.stateful && was.image != now.image && lacks_volumes &&
+      !now.volumes.empty()) {
+    errors.push_back(vm +
+                     ": its data is not on volumes yet. Add the volumes first, and change the "
+                     "image once the VM has restarted with them");
+  }
+}
+
+// Takes the space that the change needs for one instance. Returns why it is not there.
+std::string take_disk_space(const Instance* was, const Instance& now, const StateIndex& index,
+                            CapacityLedger& ledger) {
+  const std::uint64_t before = was ? declared_disk_bytes(*was) : 0;
+  const std::uint64_t after = declared_disk_bytes(now);
+  if (after <= before || !storage_traits(now.disk).copied_on_migration) return {};
+  const Copies copies = index.copies(now);
+  if (!copies.live.empty() || !copies.disks.empty()) {
+    FreeCapacity& home = *ledger.of((copies.live.empty() ? copies.disks : copies.live)[0]->host);
+    if (!disk_space_problem(home, after - before).empty()) {
+      return fmt::format("its disks would grow by {}, but {} has {} of free disk space",
+                         print_disk_space(after - before), home.host->name,
+                         print_disk_space(home.disk_free_bytes));
+    }
+    home.disk_free_bytes -= std::min(home.disk_free_bytes, after - before);
+    return {};
+  }
+  const FreeCapacity* best = nullptr;
+  for (const FreeCapacity& capacity : ledger.all()) {
+    const HostView& host = *capacity.host;
+    if (!pool_rank(now, host) || host.state == HostState::lost) continue;
+    if (!StateIndex::answers(host) || host.capacity.disk_total_bytes == 0) return {};
+    if (!best || capacity.disk_free_bytes > best->disk_free_bytes) best = &capacity;
+  }
+  if (!best) return {};
+  if (best->disk_free_bytes < after) {
+    return fmt::format("its disks need {}, but no host in its pool has more than {} left ({})",
+                       print_disk_space(after), print_disk_space(best->disk_free_bytes),
+                       best->host->name);
+  }
+  ledger.of(best->host->id)->disk_free_bytes -= after;
+  return {};
+}
+
+}  // namespace
+
+bool has_data_on_volumes(const Instance& before, const Instance& after,
+                         const ClusterState& cluster) {
+  const auto is_old = [&](const auto& volume) { return before.volumes.contains(volume.first); };
+  return !after.volumes.empty() && std::ranges::all_of(after.volumes, is_old) &&
+         !runs_without_volumes(before, cluster);
+}
+
+std::vector<std::string> find_unsafe_volume_changes(const DesiredResource& before,
+                                                    const DesiredResource& after,
+                                                    const ClusterState& cluster, bool new_disks) {
+  std::vector<std::string> errors;
+  if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent) {
+    return errors;
+  }
+  const auto check = [&](const Instance& was) {
+    const Instance* now = find_declared(after, was.name);
+    if (!now || now->spec_digest == was.spec_digest || !may_have_disk(was.name, cluster)) return;
+    check_volume_change(was, *now, cluster, new_disks, errors);
+  };
+  for (const Instance& instance : before.instances) check(instance);
+  for (const auto& [name, instance] : before.surplus) check(instance);
+  return errors;
+}
+
+std::vector<std::string> find_space_shortages(const std::vector<DesiredResource>& changed,
+                                              const ClusterState& cluster) {
+  std::vector<std::string> errors;
+  const StateIndex index(cluster);
+  CapacityLedger ledger(cluster, index);
+  for (const DesiredResource& after : changed) {
+    if (after.resource->ensure == Ensure::absent) continue;
+    const auto before = std::ranges::find_if(cluster.desired, [&](const DesiredResource& one) {
+      return one.resource->name == after.resource->name;
+    });
+    std::set<RoleName> reported;
+    for (const Instance& now : after.instances) {
+      if (declared_disk_bytes(now) == 0) continue;
+      const Instance* was =
+          before == cluster.desired.end() ? nullptr : find_declared(*before, now.name);
+      const std::string why = take_disk_space(was, now, index, ledger);
+      if (why.empty() || !reported.insert(now.roles.front()).second) continue;
+      errors.push_back(now.name.value + ": " + why +
+                       ". Declare smaller sizes, or free space; see: agentctl hosts");
+    }
+  }
+  return errors;
+}
+
+}  // namespace cierzo

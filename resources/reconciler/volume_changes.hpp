@@ -1,0 +1,31 @@
+// Decides whether a change of a manifest is safe for volumes and disk sizes. Pure.
+// (docs/design/STORAGE.md, "Volumes")
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+// True when the instance's data is on volumes that a new root disk would find again: it had them
+// before, gets no further one, and no VM of it still runs without them.
+[[nodiscard]] bool has_data_on_volumes(const Instance& before, const Instance& after,
+                                       const ClusterState& cluster);
+
+// One error for each disk that would shrink, and for each VM whose first volumes come together with
+// another image. Without `new_disks`, also one for each volume of a stateful VM that is removed or
+// mounted elsewhere. Instances that have no disk yet may change freely.
+[[nodiscard]] std::vector<std::string> find_unsafe_volume_changes(const DesiredResource& before,
+                                                                  const DesiredResource& after,
+                                                                  const ClusterState& cluster,
+                                                                  bool new_disks);
+
+// One error for each role whose declared sizes exceed the free space: of its host for a disk that
+// grows, and of every host in its pool for a new disk. A host that has not reported may have the
+// space. `changed` are the resources of one request, which compete for the space.
+[[nodiscard]] std::vector<std::string> find_space_shortages(
+    const std::vector<DesiredResource>& changed, const ClusterState& cluster);
+
+}  // namespace cierzo

@@ -1,0 +1,169 @@
+// Volumes and disk sizes: what a manifest declares, and which changes of it are refused.
+#include <gtest/gtest.h>
+
+#include <memory>
+
+#include "resources/desired/desired.hpp"
+#include "resources/domain_xml/domain.hpp"
+#include "resources/domain_xml/migration.hpp"
+#include "resources/reconciler/diff.hpp"
+#include "resources/reconciler/volume_changes.hpp"
+#include "tests/resources/read.hpp"
+
+namespace cierzo::test {
+namespace {
+
+constexpr std::uint64_t gibibyte = 1 << 30;
+
+DesiredResource desired_from(const std::string& text, const std::string& file = "db.yaml") {
+  const Read read = read_manifest(text, file);
+  EXPECT_TRUE(read.resource) << testing::PrintToString(read.messages);
+  return make_desired(std::make_shared<Resource>(read.resource.value()),
+                      std::make_shared<Type>(read.own_type.value()));
+}
+
+// One VM, db-node-1, with these further fields.
+DesiredResource one_vm(const std::string& fields, const std::string& image = "a") {
+  return desired_from("generic: {db: {ensure: running, node: {ip: 10.0.0.1, image: " + image +
+                      ", " + fields + "}}}");
+}
+
+std::string volume_field(const std::string& size, const std::string& name = "data",
+                         const std::string& mount = "/srv/data") {
+  return "volumes: {" + name + ": {size: " + size + ", mount: " + mount + "}}";
+}
+
+// A cluster whose only host runs the resource's VM, and has 10 GiB free.
+ClusterState cluster_running(const DesiredResource& desired) {
+  ClusterState cluster;
+  cluster.desired = {desired};
+  HostView& host = cluster.hosts.emplace_back();
+  host.id = HostId{1};
+  host.name = "node1";
+  host.state = HostState::online;
+  host.inventory_known = true;
+  host.capacity.disk_total_bytes = 100 * gibibyte;
+  host.capacity.disk_free_bytes = 10 * gibibyte;
+  Observed& vm = cluster.observed.emplace_back();
+  vm.name = desired.instances[0].name;
+  vm.host = host.id;
+  vm.presence = Presence::present;
+  vm.overlay = true;
+  vm.spec_digest = desired.instances[0].spec_digest;
+  vm.network_digest = "configured";
+  return cluster;
+}
+
+bool mentions(const std::string& text, const std::string& part) {
+  return text.find(part) != text.npos;
+}
+
+std::string lines_of(const std::vector<std::string>& errors) {
+  std::string text;
+  for (const std::string& error : errors) text += error + "\n";
+  return text;
+}
+
+std::string unsafe_change(const DesiredResource& before, const DesiredResource& after,
+                          bool new_disks = false) {
+  return lines_of(find_unsafe_volume_changes(before, after, cluster_running(before), new_disks));
+}
+
+TEST(DeclaredVolumes, ARoleReplacesThoseOfTheResourceAndRolesOfOneVmAddUp) {
+  const DesiredResource desired = desired_from(R"(generic { 'db':
+    ensure => running, disk_size => '4G',
+    volumes => { logs => { size => '1G', mount => '/srv/logs/' } },
+    plain => { ip => '10.0.0.1', image => a },
+    none => { ip => '10.0.0.2', image => a, volumes => {} },
+    cache => { ip => '10.0.0.3', image => a, stateful => false, disk_size => '8 GiB' },
+    one => { ip => '10.0.0.4', image => a, volumes => { a => { size => '2G', mount => '/a' } } },
+    two => { ip => '10.0.0.4', image => a, volumes => { b => { size => '3G', mount => '/b' } } },
+  })",
+                                               "db.pp");
+  const std::vector<Instance>& vms = desired.instances;
+  ASSERT_EQ(vms.size(), 4U);
+  EXPECT_EQ(vms[0].volumes, (Volumes{{"logs", {gibibyte, "/srv/logs"}}}));
+  EXPECT_TRUE(vms[0].stateful);
+  EXPECT_TRUE(vms[1].volumes.empty());
+  EXPECT_FALSE(vms[1].stateful);
+  EXPECT_FALSE(vms[2].stateful);
+  EXPECT_EQ(declared_disk_bytes(vms[2]), 9 * gibibyte);
+  EXPECT_EQ(vms[3].volumes, (Volumes{{"a", {2 * gibibyte, "/a"}}, {"b", {3 * gibibyte, "/b"}}}));
+}
+
+TEST(DeclaredVolumes, AreAttachedWithASerialNumberAndKeptInTheMetadata) {
+  DomainInput input;
+  input.instance = one_vm(volume_field("1G")).instances[0];
+  input.bridge = "br0";
+  input.seed_path = "/seed.img";
+  input.volumes = {{"data", "/disks/data.qcow2", "qcow2"}};
+  const std::string xml = domain_xml(input);
+  EXPECT_EQ(volume_target(xml, "data"), "vdb");
+  EXPECT_EQ(disk_target(xml, "/disks/data.qcow2"), "vdb");
+  EXPECT_EQ(disk_target(xml, "/seed.img"), "vdc");
+  VmMetadata metadata;
+  metadata.instance = input.instance.name;
+  metadata.volumes = input.instance.volumes;
+  EXPECT_EQ(read_metadata(metadata_xml(metadata)).value().volumes, input.instance.volumes);
+}
+
+TEST(VolumeChanges, AnImageMayChangeOnceTheDataIsOnVolumes) {
+  const DesiredResource before = one_vm(volume_field("1G")),
+                        after = one_vm(volume_field("2G"), "b");
+  ClusterState cluster = cluster_running(before);
+  EXPECT_EQ(lines_of(instances_losing_disks(before, after, cluster)), "");
+  EXPECT_EQ(unsafe_change(before, after), "");
+  cluster.observed[0].network_digest.clear();
+  EXPECT_EQ(lines_of(instances_losing_disks(before, after, cluster)), "db-node-1\n")
+      << "the guest may not have copied its data to the volume yet";
+  cluster.observed[0].new_disk = true;
+  EXPECT_EQ(lines_of(instances_losing_disks(before, after, cluster)), "")
+      << "an image that does not boot can be rolled back";
+}
+
+TEST(VolumeChanges, TheFirstVolumeMustPrecedeAnotherImage) {
+  const DesiredResource bare = one_vm("stateful: true"), with = one_vm(volume_field("1G"));
+  const DesiredResource upgraded = one_vm(volume_field("1G"), "b");
+  EXPECT_EQ(unsafe_change(bare, with), "");
+  EXPECT_PRED2(mentions, unsafe_change(bare, upgraded, true), "Add the volumes first");
+  EXPECT_PRED2(mentions,
+               lines_of(find_unsafe_volume_changes(with, upgraded, cluster_running(bare), false)),
+               "Add the volumes first");
+}
+
+TEST(VolumeChanges, NothingShrinksUnlessItDoesNotExistYet) {
+  const DesiredResource before = one_vm("disk_size: 8G, " + volume_field("2G"));
+  const DesiredResource after = one_vm("disk_size: 4G, " + volume_field("1G"));
+  EXPECT_EQ(
+      unsafe_change(before, after, true),
+      "db-node-1: the root disk cannot shrink from 8 GiB to 4 GiB; declare 8 GiB or more\n"
+      "db-node-1: the volume data cannot shrink from 2 GiB to 1 GiB; declare 2 GiB or more\n");
+  EXPECT_EQ(lines_of(find_unsafe_volume_changes(before, after, {}, false)), "");
+}
+
+TEST(VolumeChanges, RemovingRenamingOrMovingAVolumeNeedsConsent) {
+  const DesiredResource before = one_vm(volume_field("1G"));
+  for (const std::string& fields : {std::string("vm_ncpu: 1"), volume_field("1G", "other"),
+                                    volume_field("1G", "data", "/srv/other")}) {
+    EXPECT_PRED2(mentions, unsafe_change(before, one_vm(fields)), "--new-disks") << fields;
+    EXPECT_EQ(unsafe_change(before, one_vm(fields), true), "") << fields;
+  }
+}
+
+TEST(VolumeChanges, GrowthAndNewDisksNeedFreeSpace) {
+  ClusterState cluster = cluster_running(one_vm(volume_field("20G")));
+  const auto shortage = [&](const std::string& size) {
+    return lines_of(find_space_shortages({one_vm(volume_field(size))}, cluster));
+  };
+  EXPECT_EQ(shortage("30G"), "");
+  EXPECT_PRED2(mentions, shortage("31G"), "grow by 11 GiB, but node1 has 10 GiB");
+  cluster.desired.clear();
+  cluster.observed.clear();
+  EXPECT_EQ(shortage("10G"), "");
+  EXPECT_PRED2(mentions, shortage("11G"), "need 11 GiB, but no host");
+  cluster.hosts[0].capacity = {};
+  EXPECT_EQ(shortage("11G"), "") << "unknown space refuses nothing";
+}
+
+}  // namespace
+}  // namespace cierzo::test
