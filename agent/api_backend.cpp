@@ -173,7 +173,7 @@ std::size_t ApiBackend::catalog_bytes() const {
 
 std::string ApiBackend::metrics() const {
   return parts_.telemetry.render_metrics(active_leader(), parts_.router->waiting(),
-                                         parts_.guard.is_alive());
+                                         parts_.guard.is_alive(), parts_.worker.report().capacity);
 }
 
 std::int64_t ApiBackend::wall_seconds() const { return cierzo::wall_seconds(); }

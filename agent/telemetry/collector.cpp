@@ -42,7 +42,7 @@ void TelemetryCollector::sample_timer(Time due) {
 }
 
 std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t forwarded_requests,
-                                               bool guard_up) const {
+                                               bool guard_up, const HostCapacity& capacity) const {
   Exposition out;
   const double remaining = lease_seconds_left();
   const bool leads = leader != nullptr;
@@ -63,6 +63,10 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
             "Lowest remaining host lease in the last one to two minutes.",
             std::min(registry_.host_lease_remaining.value(), remaining));
   out.gauge("guard_up", "1 if the guard is running on this host, otherwise 0.", guard_up ? 1 : 0);
+  out.gauge("disk_size_bytes", "Size of the file system of this host's disks, or 0 if unknown.",
+            static_cast<double>(capacity.disk_total_bytes));
+  out.gauge("disk_free_bytes", "Its free space that is not promised to a disk size or a volume.",
+            static_cast<double>(capacity.disk_free_bytes));
   out.histogram("loop_delay_seconds", "Delay of timers in the agent's main loop.",
                 registry_.loop_delay);
   out.family("queue_length", "gauge",

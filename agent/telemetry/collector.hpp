@@ -26,7 +26,7 @@ class TelemetryCollector final : public LeaderObserver {
   // Returns the text of /metrics. Every agent reports on itself, but only the leader reports on the
   // cluster, so that nothing is counted twice. `leader` is null unless this host leads and may act.
   [[nodiscard]] std::string render_metrics(const Leader* leader, std::size_t forwarded_requests,
-                                           bool guard_up) const;
+                                           bool guard_up, const HostCapacity& capacity) const;
 
   // Measures the main loop's delay for a timer that was due at `due`, and the remaining host lease.
   void sample_timer(Time due);

@@ -170,6 +170,8 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   row.set_memory_total_kib(api::to_number(report->capacity.memory_total_kib));
   row.set_memory_free_kib(api::to_number(report->capacity.memory_free_kib));
   row.set_memory_reserved_kib(api::to_number(report->capacity.memory_reserved_kib));
+  row.set_disk_total_bytes(api::to_number(report->capacity.disk_total_bytes));
+  row.set_disk_free_bytes(api::to_number(report->capacity.disk_free_bytes));
   row.set_cpus_total(report->capacity.cpus_total);
   row.set_cpus_free(report->capacity.cpus_free);
   return row;

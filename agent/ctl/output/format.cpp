@@ -120,8 +120,8 @@ std::string show_hosts(const api::StatusView& view, bool color) {
   for (const api::HostRow& host : view.hosts()) {
     if (!host.version().empty()) versions.insert(host.version());
   }
-  Row headers = {{"ID"},      {"HOST"},        {"STATE"},    {"ROLE"},
-                 {"ADDRESS"}, {"MEMORY FREE"}, {"CPUS FREE"}};
+  Row headers = {{"ID"},      {"HOST"},        {"STATE"},     {"ROLE"},
+                 {"ADDRESS"}, {"MEMORY FREE"}, {"CPUS FREE"}, {"DISK FREE"}};
   if (versions.size() > 1) headers.push_back({"VERSION"});
   std::vector<Row> rows;
   for (const api::HostRow& host : view.hosts()) {
@@ -137,7 +137,10 @@ std::string show_hosts(const api::StatusView& view, bool color) {
                            : "-"},
          {host.address()},
          {known ? gib(host.memory_free_kib()) + " of " + gib(host.memory_total_kib()) : "-"},
-         {known ? fmt::format("{} of {}", host.cpus_free(), host.cpus_total()) : "-"}});
+         {known ? fmt::format("{} of {}", host.cpus_free(), host.cpus_total()) : "-"},
+         {host.disk_total_bytes() == 0 ? "-"
+                                       : gib(host.disk_free_bytes() / 1024) + " of " +
+                                             gib(host.disk_total_bytes() / 1024)}});
     if (versions.size() > 1) rows.back().push_back({host.version().empty() ? "-" : host.version()});
     if (!host.reason().empty()) rows.push_back({{host.reason()}});
   }

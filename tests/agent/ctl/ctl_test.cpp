@@ -118,12 +118,16 @@ TEST_F(Ctl, WithoutALeaderTheLocalViewIsShown) {
 }
 
 TEST_F(Ctl, HostsShowsRolesAndFreeCapacity) {
-  script("GET /v1/hosts", cluster("running", "running", "running"));
+  api::StatusView view = cluster("running", "running", "running");
+  view.mutable_hosts(0)->set_disk_total_bytes(100.0 * (1 << 30));
+  view.mutable_hosts(0)->set_disk_free_bytes(42.5 * (1 << 30));
+  script("GET /v1/hosts", view);
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_EQ(out_,
-            "ID  HOST   STATE   ROLE    ADDRESS     MEMORY FREE         CPUS FREE\n"
-            "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4\n"
-            "2   node2  lost    voter   10.77.0.12  -                   -\n"
+            "ID  HOST   STATE   ROLE    ADDRESS     MEMORY FREE         CPUS FREE  DISK FREE\n"
+            "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4     42.5 GiB of "
+            "100.0 GiB\n"
+            "2   node2  lost    voter   10.77.0.12  -                   -          -\n"
             "  no report for 12 s\n");
 }
 
@@ -137,9 +141,9 @@ TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
   script("GET /v1/hosts", view);
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_TRUE(out_.starts_with(
-      "ID  HOST   STATE   ROLE    ADDRESS     MEMORY FREE         CPUS FREE  VERSION\n"
-      "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4     0.2.0\n"
-      "2   node2  lost    voter   10.77.0.12  -                   -          0.1.0\n"))
+      "ID  HOST   STATE   ROLE    ADDRESS     MEMORY FREE         CPUS FREE  DISK FREE  VERSION\n"
+      "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4     -          0.2.0\n"
+      "2   node2  lost    voter   10.77.0.12  -                   -          -          0.1.0\n"))
       << out_;
 }
 
