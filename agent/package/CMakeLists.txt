@@ -62,6 +62,7 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, systemd | systemd-standalone-sysusers, \
 systemd | systemd-standalone-tmpfiles")
 # A witness runs no VMs and needs none of these. resources/images/build needs the last four.
+# qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
 cpio, e2fsprogs, kmod, lz4")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "fence-agents")

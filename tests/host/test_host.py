@@ -3,7 +3,9 @@
 The host is emulated and slow, so nothing here tests speed. The tests run in order.
 """
 
+import json
 import pathlib
+import re
 import subprocess
 
 import pytest
@@ -51,8 +53,9 @@ class DebianHost(EmulatedHost):
             raise RuntimeError(command) from error
 
     def log(self):
-        """Returns the last journal lines of the agent, the guard and libvirtd."""
-        return self.shell("journalctl --no-pager -n 60 -u agentd -u cierzo-guard -u libvirtd")[1]
+        """Returns the last journal lines of the daemons, and AppArmor's last denials."""
+        return self.shell("journalctl --no-pager -n 60 -u 'agentd*' -u cierzo-guard -u 'libvirtd*'\n"
+                          "dmesg | grep DENIED | tail")[1]
 
     def up(self):
         """Waits until the host has booted."""
@@ -87,3 +90,122 @@ def test_cluster_init_starts_the_units(host):
     wait_until(lambda: "leader: node1" in host.shell("agentctl status")[1], TIMEOUT,
                "node1 is the leader",
                host.log)
+
+
+# The replica needs a second host. It is a copy of the packaged unit with a libvirtd of its own, so
+# it has the restrictions of a real agent. It runs no VMs and therefore needs no guard.
+ADD_NODE2 = r"""
+set -e
+mkdir -p /run/libvirt2 /etc/cierzo2 /etc/systemd/system/agentd2.service.d
+install -d -m 711 /var/lib/cierzo2
+systemd-run --quiet --unit libvirtd2 -p Type=notify -p TimeoutSec=600 \
+  -p BindPaths=/run/libvirt2:/run/libvirt \
+  -p 'TemporaryFileSystem=/var/lib/libvirt /etc/libvirt/qemu' libvirtd --pid-file /run/libvirt/pid
+key=$(agentctl keygen /etc/cierzo2/secret.key)
+cat >/etc/cierzo2/agentd.yaml <<END
+host: {id: 2, name: node2}
+listen: 10.0.2.15:7402
+hosts:
+$(grep 'id: 1,.*key:' /etc/cierzo/agentd.yaml)
+  - {id: 2, name: node2, address: "10.0.2.15:7402", key: '$key', voter: false}
+secret_key_file: /etc/cierzo2/secret.key
+networks: [{name: guests, cidr: 192.168.122.0/24, bridge: virbr0}]
+state: /var/lib/cierzo2
+socket: /run/cierzo/agent2.sock
+http: {listen: "off"}
+guard: {require: false, shared_memory: /run/cierzo/guard2.shm}
+$(grep ^timing: /etc/cierzo/agentd.yaml)
+END
+sed 's|/usr/bin/agentd|& --config /etc/cierzo2/agentd.yaml|' /lib/systemd/system/agentd.service \
+  >/etc/systemd/system/agentd2.service
+printf '[Service]\nBindPaths=/run/libvirt2:/run/libvirt\n' \
+  >/etc/systemd/system/agentd2.service.d/libvirt.conf
+systemctl daemon-reload
+agentctl host add node2 --id 2 --address 10.0.2.15:7402 --key="$key"
+systemctl start agentd2
+"""
+
+# A guest inside an emulated host would boot for minutes, so the disk is blank. The tests write
+# through the VM's disk device with QEMU's monitor.
+VM = "safe-vm-1"
+APPLY = """
+set -e
+qemu-img create -q -f qcow2 /var/lib/cierzo/images/blank.qcow2 16M
+cat >/root/safe.yaml <<END
+generic:
+  safe:
+    ensure: running
+    vm_mem: 128 MiB
+    pool: [node1, node2]
+    vm: {ip: 192.168.122.10, image: blank.qcow2, network: image, stateful: true, disk: replicated}
+END
+agentctl apply --no-wait /root/safe.yaml
+"""
+QEMU_PID = f"cat /run/libvirt/qemu/{VM}.pid"
+REPLICA = f"/var/lib/cierzo2/disks/replicas/{VM}.*"
+SERVER_PID = f"cat {REPLICA}/server.pid"
+REPLICATION_SECONDS = 600
+
+
+def disk_device(host):
+    """Returns QEMU's description of the VM's disk device."""
+    reply = host.short(f"""virsh qemu-monitor-command {VM} '{{"execute": "query-block"}}'""")
+    return json.loads(reply)["return"][0]
+
+
+def wait_for_driver(host, driver):
+    """Waits until the VM's disk uses a block driver: `quorum` with a replica, `qcow2` without."""
+    wait_until(lambda: disk_device(host)["inserted"]["drv"] == driver, REPLICATION_SECONDS,
+               f"the disk of {VM} uses {driver}", host.log, poll=3)
+
+
+def write(host, pattern):
+    """Fills the first 4 KiB of the VM's disk with the byte `pattern`, and flushes them."""
+    device = disk_device(host)["qdev"]
+    for command in (f"write -P {pattern} 0 4k", "flush"):
+        host.type(f"""virsh qemu-monitor-command --hmp {VM} 'qemu-io -d {device} "{command}"'""")
+
+
+def assert_written(host, file, pattern):
+    """Checks that a disk file has the data from `write`."""
+    host.type(f"qemu-io -r -U -c 'read -P {pattern} 0 4k' {file}")
+
+
+def test_a_vm_that_apparmor_confines_writes_to_its_replica(host):
+    host.type(ADD_NODE2)
+    wait_until(lambda: re.search(r"node2 .*online", host.short("agentctl hosts")),
+               REPLICATION_SECONDS, "node2 is online", host.log, poll=3)
+    host.type(APPLY)
+    wait_for_driver(host, "quorum")
+    profile = host.type(f"cat /proc/$({QEMU_PID})/attr/current")
+    assert re.fullmatch(r"libvirt-\S+ \(enforce\)", profile)
+    assert host.type(f"ps -o user:20= -p $({QEMU_PID})") == "libvirt-qemu"
+    assert host.type("find /var/lib/libvirt -name keys.psk") == "", "the key must not stay there"
+    write(host, 1)
+    assert_written(host, f"{REPLICA}/disk.qcow2", 1)
+
+
+def test_the_replica_survives_a_restart_of_both_agents(host):
+    before = host.type(QEMU_PID), host.type(SERVER_PID)
+    host.type("systemctl restart agentd2 && systemctl restart agentd")
+    wait_until(lambda: host.short("agentctl hosts").count(" online ") == 2, REPLICATION_SECONDS,
+               "both hosts are online", host.log, poll=3)
+    write(host, 2)
+    assert_written(host, f"{REPLICA}/disk.qcow2", 2)
+    assert (host.type(QEMU_PID), host.type(SERVER_PID)) == before
+
+
+def test_the_vm_is_detached_from_a_dead_replica_and_gets_a_new_one(host):
+    """The VM writes nothing, so the agent sees the failure only in QEMU's sockets."""
+    qemu, server = host.type(QEMU_PID), host.type(SERVER_PID)
+    host.type(f"systemctl stop agentd2 && kill -KILL {server}")
+    wait_for_driver(host, "qcow2")
+    assert "the connection to the replica was lost" in host.type("agentctl events")
+    write(host, 3)
+    assert_written(host, f"/var/lib/cierzo/disks/{VM}.qcow2", 3)
+    host.type("systemctl start agentd2")
+    wait_for_driver(host, "quorum")
+    wait_until(lambda: len(host.short(f"ls -d {REPLICA}").split()) == 1, REPLICATION_SECONDS,
+               "the old replica is deleted", host.log, poll=3)
+    assert_written(host, f"{REPLICA}/disk.qcow2", 3)
+    assert host.type(QEMU_PID) == qemu
