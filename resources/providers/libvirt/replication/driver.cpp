@@ -1,5 +1,7 @@
 #include "resources/providers/libvirt/replication/driver.hpp"
 
+#include <algorithm>
+#include <cstdio>
 #include <utility>
 
 #include "resources/common/text.hpp"
@@ -209,6 +211,11 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
       poll.has_processes ? nbd_server_problem() : "libvirt's test driver does not support it";
   poll.replicates = poll.replication_problem.empty();
   const std::lock_guard lock(mutex_);
+  // A VM that has started since the poll began is only asked about again.
+  std::erase_if(known_, [&](const auto& entry) {
+    const auto is_it = [&](const PolledVm& vm) { return vm.metadata.instance == entry.first; };
+    return entry.second.paused_until < began && std::ranges::none_of(poll.vms, is_it);
+  });
   for (PolledVm& vm : poll.vms) {
     if (!storage_traits(vm.metadata.disk).replicated || !poll.has_processes) continue;
     const auto found = known_.find(vm.metadata.instance);
