@@ -66,6 +66,21 @@ TEST(DomainXml, FailsWithoutABridgeUnlessTheTemplateHasAnInterface) {
   EXPECT_NO_THROW((void)domain_xml(input)) << "the template has an interface";
 }
 
+TEST(DomainXml, AReplicatedDiskPausesOnErrorsAndKeepsItsFlushes) {
+  DomainInput input = plain();
+  input.instance.domain_template = R"(<domain><os><type>hvm</type></os><devices>
+    <disk device="disk"><driver cache="unsafe" iothread="1" error_policy="report"/>
+    <source file="/old.qcow2"/><target dev="vda"/></disk></devices></domain>)";
+  input.volumes = {{"data", "/data.qcow2", "qcow2"}};
+  EXPECT_NE(domain_xml(input).find("iothread="), std::string::npos);
+  input.instance.disk = Disk::replicated;
+  const std::string xml = domain_xml(input);
+  EXPECT_NE(xml.find(R"(error_policy="stop")"), xml.rfind(R"(error_policy="stop")")) << xml;
+  for (const char* gone : {"unsafe", "iothread=", "report"}) {
+    EXPECT_EQ(xml.find(gone), std::string::npos) << gone;
+  }
+}
+
 TEST(DomainXml, DirectKernel) {
   DomainInput input = plain();
   input.kernel = DirectKernel{"/boot/vmlinuz", "/boot/initrd", "console=ttyS0 root=/dev/vda"};
