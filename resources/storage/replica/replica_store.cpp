@@ -151,9 +151,12 @@ void ReplicaStore::create_disks(const InstanceName& name, const Replicate& step,
   check_replica_name(owner.id);
   owner.image = step.image;
   owner.stateful = true;
-  write_owner(directory + "/owner", name, owner);
   for (const auto& [volume, bytes] : step.layout.sizes) {
     check_replica_name(volume);
+    if (!volume.empty()) owner.volumes.insert(volume);
+  }
+  write_owner(directory + "/owner", name, owner);
+  for (const auto& [volume, bytes] : step.layout.sizes) {
     const std::string path = replica_file(directory, volume);
     std::vector<std::string> command{"qemu-img", "create", "-q", "-f", "qcow2"};
     if (volume.empty()) command.insert(command.end(), {"-F", image.format, "-b", image.path});
