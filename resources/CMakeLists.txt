@@ -11,7 +11,7 @@ cierzo_library(domain_xml domain_xml DEPENDS model LINKS pugixml::pugixml)
 cierzo_library(storage storage HOT DEPENDS model)
 cierzo_library(desired desired DEPENDS domain_xml)
 cierzo_library(schema schema DEPENDS desired)
-cierzo_library(scheduler scheduler HOT DEPENDS storage)
+cierzo_library(scheduler scheduler HOT DEPENDS desired storage)
 cierzo_library(reconciler reconciler reconciler/steps reconciler/replication HOT DEPENDS desired scheduler)
 
 if(CIERZO_PURE_ONLY)

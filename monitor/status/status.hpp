@@ -26,7 +26,8 @@ enum class InstanceState {
   unknown
 };
 
-// `failed`: something is wrong and no instance serves. `degraded`: the other instances serve.
+// `failed`: something is wrong and no instance serves. `degraded`: the other instances serve, or a
+// replicated disk cannot get a replica. A resource is `running` only while its disks are in sync.
 enum class ResourceState { running, converging, degraded, stopped, failed };
 
 // The enumerators' names in their order. They are also the words in JSON and in metrics.
@@ -56,7 +57,8 @@ struct InstanceStatus {
   std::optional<Incarnation> incarnation{};
   Reason reason{};     // Why it is not simply running, or a remark. It may be empty.
   std::string load{};  // The load that its roles report, as "node=5 web=0". It may be empty.
-  std::vector<CircuitBreaker> breakers{};  // The open ones, in the order of its roles.
+  std::vector<CircuitBreaker> breakers{};      // The open ones, in the order of its roles.
+  std::optional<DiskRedundancy> redundancy{};  // Set once it has a replicated disk.
 };
 
 // The size of a role that has several slots or does not use all of its slots.

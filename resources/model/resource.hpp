@@ -117,6 +117,9 @@ struct Resource : VmSettings {
   std::map<std::string, std::string> attributes;
   std::map<std::string, std::string>
       secrets;  // Never in logs, status, events, plans or process arguments.
+  // The manifest has no resource-wide `disk`. The leader chooses the kinds and clears this before
+  // it stores the resource (disk_defaults.hpp).
+  bool default_disk = false;
   bool operator==(const Resource&) const = default;
 };
 

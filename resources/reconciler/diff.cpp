@@ -181,7 +181,15 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
   for (const BuiltInAttribute& attribute : built_in_attributes()) {
     details.compare_built_in(attribute.name, before, after);
   }
-  details.compare_all(before.attributes, after.attributes, false);
+  // A role without a `disk` of its own has that of the resource.
+  auto old_attributes = before.attributes, new_attributes = after.attributes;
+  for (const RoleName& role : roles) {
+    const std::string key = role.value + ".disk";
+    if (!old_attributes.contains(key) && !new_attributes.contains(key)) continue;
+    if (before.slots.contains(role)) old_attributes.emplace(key, storage_traits(before.disk).name);
+    if (after.slots.contains(role)) new_attributes.emplace(key, storage_traits(after.disk).name);
+  }
+  details.compare_all(old_attributes, new_attributes, false);
   details.compare_all(before.secrets, after.secrets, true);
   if (before.type_digest != after.type_digest) {
     details.lines.push_back("type or scripts: changed");
@@ -258,6 +266,11 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
     to.effects.push_back("VMs that are already outdated will also be restarted, one at a time");
 }
 
+// Local and replicated disks are the same files on the VM's host.
+bool is_same_storage_kind(Disk a, Disk b) {
+  return a == b || (!storage_traits(a).survives_host_loss && !storage_traits(b).survives_host_loss);
+}
+
 // True when an instance that is declared again would get its old disk back, but not its old image.
 bool has_disk_of_other_image(const ClusterState& cluster, const Instance& instance,
                              const DiskRecord& record) {
@@ -311,7 +324,7 @@ std::vector<std::string> instances_losing_disks(const DesiredResource& before,
     }
     const auto runs = images.find(name.value);
     const bool same = runs == images.end() || runs->second == now->image;
-    const bool keeps_disk = was->second->disk == now->disk || !now->stateful;
+    const bool keeps_disk = is_same_storage_kind(was->second->disk, now->disk) || !now->stateful;
     if (same && keeps_disk && was->second->image == now->image) continue;
     if (keeps_disk && has_data_on_volumes(*was->second, *now, cluster)) continue;
     const bool may_have_disk = !all_known && !before.surplus.contains(name);

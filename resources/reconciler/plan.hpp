@@ -51,6 +51,7 @@ struct DiskRedundancy {
   HostId replica;                     // Zero while degraded.
   std::uint64_t bytes = 0, done = 0;  // The progress of a sync; zero while unknown.
   std::string reason;                 // What a degraded or syncing disk waits for; may be empty.
+  bool blocked = false;               // It stays degraded until the cluster changes.
 };
 
 struct Plan {

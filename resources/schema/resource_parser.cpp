@@ -69,6 +69,8 @@ class ResourceReader {
     if (!ensure || ensure->is_null()) {
       missing(declaration_.at, "ensure", "required (running, stopped or absent)");
     }
+    const Value* disk = manifests::find(declaration_.attributes, "disk");
+    resource_.default_disk = !disk || disk->is_null();
     fill_defaults();
     check_layout();
     const ResourceContext context{resource_, type_, role_at_, prefix_, diagnostics_};

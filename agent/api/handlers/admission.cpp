@@ -15,6 +15,7 @@
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/volume_changes.hpp"
+#include "resources/scheduler/disk_defaults.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/schema/conflicts.hpp"
 #include "resources/schema/type_parser.hpp"
@@ -169,6 +170,30 @@ void check_disks(const DesiredResource* before, const DesiredResource& after,
   }
 }
 
+// Adds the kinds of disk to the last change. A rollback or an import, which has a revision, is not
+// refused for them, because it has no manifest that the administrator could correct.
+void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* before,
+                  const Resource& requested, const Declarations& request,
+                  const ClusterState& cluster, Declared& made) {
+  const DesiredResource& after = made.resources.back();
+  if (after.resource->ensure == Ensure::absent) return;
+  for (const RoleDisk& disk : disks) {
+    api::RoleDiskRow& row = *made.changes.back().add_disks();
+    row.set_role(disk.role.value);
+    row.set_disk(std::string(storage_traits(disk.disk).name));
+    row.set_reason(disk.reason);
+  }
+  const auto places = request.places.find(after.resource->name.value);
+  for (ReplicationProblem& problem : find_replication_problems(disks, before, after, cluster)) {
+    if (problem.is_error && requested.revision == 0) {
+      const bool has_place = places != request.places.end() && !places->second.title.empty();
+      made.errors.push_back((has_place ? places->second.title + ": " : "") + problem.text);
+    } else {
+      made.warnings.push_back(std::move(problem.text));
+    }
+  }
+}
+
 void check_planned(const Declarations& request, const api::ChangeRow& row,
                    std::vector<std::string>& errors) {
   const auto planned = request.planned.find(row.name());
@@ -257,11 +282,13 @@ Declared declared(const Declarations& request, const Desired& desired,
                         std::back_inserter(made.warnings));
       carry_over_leaving_slots(*stored, merged, *type, taken);
     }
+    const DesiredResource* const was = stored ? &before->second : nullptr;
+    const std::vector<RoleDisk> disks = choose_disks(merged, *type, was, cluster);
     made.resources.push_back(make_desired(
         std::make_shared<const Resource>(merged), type,
         before == known.end() ? std::map<RoleKey, Outputs>{} : before->second.outputs));
-    const DesiredResource* const was = stored ? &before->second : nullptr;
     made.changes.push_back(change_of(was, made.resources.back()));
+    report_disks(disks, was, resource, request, cluster, made);
     check_planned(request, made.changes.back(), made.errors);
     if (was) {
       std::ranges::move(

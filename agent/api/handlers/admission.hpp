@@ -23,9 +23,9 @@ struct Declared {
   std::vector<std::string> errors, warnings;
 };
 
-// Merges the request with the stored resources, which keep their scaled counts, secrets, outputs
-// and pending scale-in. Missing hosts and images cause warnings. An outdated plan is an error, and
-// so is replacing a stateful disk without --new-disks.
+// Merges the request with the stored resources, which keep their scaled counts, secrets, outputs,
+// kinds of disk and pending scale-in. Missing hosts and images cause warnings. An outdated plan is
+// an error, and so is replacing a stateful disk without --new-disks.
 [[nodiscard]] Declared declared(const Declarations& request, const Desired& desired,
                                 const ClusterAddresses& cluster_addresses,
                                 const ClusterState& cluster,

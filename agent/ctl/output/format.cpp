@@ -27,8 +27,9 @@ std::string warning_lines(const google::protobuf::RepeatedPtrField<std::string>&
   return join(warnings, "", [](const std::string& text) { return "warning: " + text + "\n"; });
 }
 
-// Shows each resource with its changes and their effects on VMs.
-std::string show_rows(const Changes& changes) {
+// Shows each resource with its changes and their effects on VMs. Only a plan shows the disks of an
+// unchanged resource.
+std::string show_rows(const Changes& changes, bool is_plan) {
   std::string out;
   for (const api::ChangeRow& change : changes) {
     if (change.change() == api::ChangeKind::updated) {
@@ -40,6 +41,10 @@ std::string show_rows(const Changes& changes) {
     std::replace(kind.begin(), kind.end(), '_', ' ');
     out += change.name() + ": " + kind + "\n";
     for (const std::string& detail : change.details()) out += "  " + detail + "\n";
+    for (const api::RoleDiskRow& row : change.disks()) {
+      if (!is_plan && change.change() == api::ChangeKind::unchanged) break;
+      out += "  " + row.role() + " uses disk: " + row.disk() + " (" + row.reason() + ")\n";
+    }
     for (const std::string& effect : change.effects()) out += "  => " + effect + "\n";
   }
   return out;
@@ -148,7 +153,7 @@ std::string show_hosts(const api::StatusView& view, bool color) {
 }
 
 std::string show_plan(const api::PlanView& view) {
-  std::string out = warning_lines(view.warnings()) + show_rows(view.changes());
+  std::string out = warning_lines(view.warnings()) + show_rows(view.changes(), true);
   if (!view.changes().empty()) out += "\n";
   for (const api::ActionRow& action : view.actions()) out += action.text() + "\n";
   for (const api::BlockedRow& blocked : view.blocked()) {
@@ -204,7 +209,7 @@ std::string show_event(const api::EventRow& event) {
 }
 
 std::string show_changes(const api::ApplyAnswer& answer) {
-  return warning_lines(answer.warnings()) + show_rows(answer.changes());
+  return warning_lines(answer.warnings()) + show_rows(answer.changes(), false);
 }
 
 std::string show_disks(const api::DisksView& view) {

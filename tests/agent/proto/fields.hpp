@@ -179,7 +179,7 @@ inline constexpr int count<CloudInit> = 2;
 template <>
 inline constexpr int count<Ssh> = 2;
 template <>
-inline constexpr int count<Resource> = 17;  // The base class counts as one field.
+inline constexpr int count<Resource> = 18;  // The base class counts as one field.
 template <>
 inline constexpr int count<RoleRules> = 3;
 template <>
@@ -221,7 +221,7 @@ auto all(T& x) {
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, Resource>) {
     return std::tie(settings_of(x), x.name, x.type, x.type_digest, x.ensure, x.slots, x.count,
                     x.scaled, x.spared, x.leaving, x.first_mac, x.update, x.rules, x.priority,
-                    x.revision, x.attributes, x.secrets);
+                    x.revision, x.attributes, x.secrets, x.default_disk);
   // `repairs` is not sent.
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);

@@ -1,0 +1,254 @@
+#include "resources/scheduler/disk_defaults.hpp"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "resources/common/units.hpp"
+#include "resources/desired/expand.hpp"
+#include "resources/desired/role_overrides.hpp"
+#include "resources/model/state_index.hpp"
+#include "resources/scheduler/replica_placement.hpp"
+
+namespace cierzo {
+namespace {
+
+using RoleVms = std::vector<const Instance*>;
+
+struct ReplicationPool {
+  std::vector<const HostView*> hosts;  // Those that can replicate.
+  std::string shortage{};              // Why they are fewer than two; otherwise empty.
+};
+
+// A host whose abilities are unknown counts, unless all hosts that have reported cannot replicate.
+ReplicationPool find_replication_pool(const Instance& instance, const ClusterState& cluster) {
+  const auto is_unable = [](const HostView& host) {
+    return host.inventory_known && host.hypervisor_answers && !host.replicates;
+  };
+  const bool any_able = std::ranges::any_of(cluster.hosts, &HostView::replicates);
+  const bool unknown_count = any_able || std::ranges::none_of(cluster.hosts, is_unable);
+  ReplicationPool pool;
+  const HostView* unable = nullptr;
+  std::size_t members = 0;
+  for (const HostView& host : cluster.hosts) {
+    if (!pool_rank(instance, host)) continue;
+    ++members;
+    if (host.replicates || (!is_unable(host) && unknown_count)) {
+      pool.hosts.push_back(&host);
+    } else if (!unable || unable->replication_problem.empty()) {
+      unable = &host;
+    }
+  }
+  if (members < 2) {
+    pool.shortage = members == 0 ? "its pool has no host" : "its pool has only one host";
+  } else if (pool.hosts.size() < 2) {
+    pool.shortage = "its pool lacks two hosts that can replicate";
+    if (!unable->replication_problem.empty()) {
+      pool.shortage += "; " + unable->name + ": " + unable->replication_problem;
+    }
+  }
+  return pool;
+}
+
+RoleVms vms_of_role(const std::vector<Instance>& all, const std::vector<Slot>& slots) {
+  std::set<std::string_view> addresses;
+  for (const Slot& slot : slots) addresses.insert(slot.address);
+  RoleVms vms;
+  for (const Instance& instance : all) {
+    if (addresses.contains(instance.address)) vms.push_back(&instance);
+  }
+  return vms;
+}
+
+// Expands the unused slots too, because scaling starts their VMs without another choice.
+std::vector<Instance> expand_all_slots(Resource resource, const Type& type) {
+  resource.count.clear();
+  resource.scaled.clear();
+  return expand(resource, type);
+}
+
+// The kinds of the resource's existing disks. After a recovery, only the VMs may know them.
+std::map<InstanceName, Disk> existing_disk_kinds(const ResourceName& resource,
+                                                 const DesiredResource* before,
+                                                 const ClusterState& cluster) {
+  std::map<InstanceName, Disk> kinds;
+  if (before) {
+    for (const Instance& one : before->instances) kinds[one.name] = one.disk;
+    for (const auto& [name, one] : before->surplus) kinds[name] = one.disk;
+    return kinds;
+  }
+  for (const Observed& seen : cluster.observed) {
+    const bool has_vm = seen.resource == resource && seen.presence != Presence::absent;
+    if (has_vm && cluster.recovered) kinds[seen.name] = seen.disk;
+  }
+  return kinds;
+}
+
+// Returns the kind that the role keeps, or none if it gets new disks.
+std::optional<Disk> find_kept_kind(const RoleName& role, const RoleVms& vms,
+                                   const DesiredResource* before,
+                                   const std::map<InstanceName, Disk>& existing) {
+  const auto is_on_host = [](Disk disk) { return !storage_traits(disk).survives_host_loss; };
+  if (before && before->resource->slots.contains(role)) {
+    const Disk own = vm_settings_of({role}, *before->resource, *before->type).disk;
+    if (storage_traits(own).replicated) return own;
+  }
+  for (const Instance* vm : vms) {
+    const auto found = existing.find(vm->name);
+    if (found != existing.end() && is_on_host(found->second)) return found->second;
+  }
+  if (!before || !before->resource->slots.contains(role)) return std::nullopt;
+  const Disk own = vm_settings_of({role}, *before->resource, *before->type).disk;
+  return is_on_host(own) ? std::optional(own) : std::nullopt;
+}
+
+// The roles whose VMs are all stateful. A role that only shares the VMs of another is left out.
+std::vector<std::pair<RoleName, RoleVms>> find_stateful_roles(const Resource& resource,
+                                                              const Type& type,
+                                                              const std::vector<Instance>& all) {
+  std::vector<std::pair<RoleName, RoleVms>> candidates, roles;
+  for (const auto& [role, slots] : resource.slots) {
+    RoleVms vms = vms_of_role(all, slots);
+    const auto is_stateful_vm = [](const Instance* vm) { return vm->stateful; };
+    if (std::ranges::all_of(vms, is_stateful_vm)) candidates.emplace_back(role, std::move(vms));
+  }
+  std::ranges::stable_sort(candidates, std::greater{}, [&](const auto& one) {
+    const RoleType* role = type.role(one.first);
+    return std::pair(role && role->stateful, one.second.size());
+  });
+  std::set<const Instance*> covered;
+  for (auto& candidate : candidates) {
+    const std::size_t known = covered.size();
+    covered.insert(candidate.second.begin(), candidate.second.end());
+    if (covered.size() > known) roles.push_back(std::move(candidate));
+  }
+  return roles;
+}
+
+// Returns the kind that the manifest names for one of these VMs, possibly in another of its roles.
+std::optional<Disk> find_declared_kind(const Resource& resource, const Type& type,
+                                       const RoleVms& vms) {
+  if (!resource.default_disk) return vms.front()->disk;
+  for (const Instance* vm : vms) {
+    for (const RoleName& role : vm->roles) {
+      if (find_override(resource, type, role, *find_built_in("disk"))) return vm->disk;
+    }
+  }
+  return std::nullopt;
+}
+
+const Instance* find_earlier(const DesiredResource* before, const InstanceName& name) {
+  if (!before) return nullptr;
+  const auto found = std::ranges::find(before->instances, name, &Instance::name);
+  return found == before->instances.end() ? nullptr : &*found;
+}
+
+// Takes the space for the instance's replica from `free`, and for its disk if that is new. Returns
+// what is lacking. A lack of space for the disk itself is reported elsewhere.
+std::string take_replica_space(const Instance& instance, const ReplicationPool& pool,
+                               const ClusterState& cluster, std::map<HostId, std::uint64_t>& free) {
+  std::uint64_t bytes = declared_disk_bytes(instance);
+  std::optional<HostId> primary;
+  for (const Observed& seen : cluster.observed) {
+    if (seen.name != instance.name || (!seen.overlay && seen.presence == Presence::absent))
+      continue;
+    primary = seen.host;
+    bytes = std::max(bytes, seen.link.layout.used_bytes);
+  }
+  std::vector<const HostView*> hosts;
+  for (const HostView* host : pool.hosts) {
+    if (host->capacity.disk_total_bytes == 0) return {};
+    free.emplace(host->id, host->capacity.disk_free_bytes);
+    if (host->id != primary) hosts.push_back(host);
+  }
+  std::ranges::stable_sort(hosts, std::greater{},
+                           [&](const HostView* one) { return free[one->id]; });
+  for (std::size_t i = 0; i < (primary ? 1U : 2U); ++i) {
+    std::uint64_t& left = free[hosts[i]->id];
+    if (left < bytes && !primary && i == 0) return {};
+    if (left < bytes) {
+      return "the replica of " + instance.name.value + " needs " + print_disk_space(bytes) +
+             " on a second host, but " + hosts[i]->name + " has " + print_disk_space(left) +
+             " free. Free disk space";
+    }
+    left -= bytes;
+  }
+  return {};
+}
+
+std::string find_image_mismatch(const Instance& instance, const ReplicationPool& pool) {
+  const HostView* first = nullptr;
+  for (const HostView* host : pool.hosts) {
+    if (host->state == HostState::lost || !is_same_image(*host, *host, instance.image)) continue;
+    if (!first) first = host;
+    if (is_same_image(*first, *host, instance.image) == true) continue;
+    return instance.image + " differs between " + first->name + " and " + host->name +
+           ". Give all hosts the same image (agentctl images)";
+  }
+  return {};
+}
+
+}  // namespace
+
+std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
+                                   const DesiredResource* before, const ClusterState& cluster) {
+  const std::vector<Instance> all = expand_all_slots(resource, type);
+  const auto existing = existing_disk_kinds(resource.name, before, cluster);
+  std::vector<RoleDisk> disks;
+  for (const auto& [role, vms] : find_stateful_roles(resource, type, all)) {
+    if (const auto declared = find_declared_kind(resource, type, vms)) {
+      disks.push_back({role, *declared, true, "as declared"});
+      continue;
+    }
+    const ReplicationPool pool = find_replication_pool(*vms.front(), cluster);
+    const std::optional<Disk> kept = find_kept_kind(role, vms, before, existing);
+    const Disk usual = pool.shortage.empty() ? Disk::replicated : Disk::local;
+    RoleDisk& chosen = disks.emplace_back(RoleDisk{role, kept.value_or(usual), false, {}});
+    if (chosen.disk != usual) {
+      chosen.reason = "kept from its existing disks";
+      if (pool.shortage.empty()) chosen.reason += "; to replicate them, set disk: replicated";
+    } else if (pool.shortage.empty()) {
+      chosen.reason = "the default for a stateful role with two or more hosts";
+    } else {
+      chosen.reason = "not replicated, because " + pool.shortage;
+    }
+  }
+  for (const RoleDisk& chosen : disks) {
+    if (chosen.declared || !storage_traits(chosen.disk).replicated) continue;
+    resource.attributes[chosen.role.value + ".disk"] = storage_traits(chosen.disk).name;
+  }
+  resource.default_disk = false;
+  std::ranges::sort(disks, {}, &RoleDisk::role);
+  return disks;
+}
+
+std::vector<ReplicationProblem> find_replication_problems(const std::vector<RoleDisk>& disks,
+                                                          const DesiredResource* before,
+                                                          const DesiredResource& after,
+                                                          const ClusterState& cluster) {
+  const Resource& resource = *after.resource;
+  std::vector<ReplicationProblem> problems;
+  if (resource.ensure == Ensure::absent) return problems;
+  std::map<HostId, std::uint64_t> free;
+  for (const RoleDisk& role : disks) {
+    if (!storage_traits(role.disk).replicated) continue;
+    for (const Instance* vm : vms_of_role(after.instances, resource.slots.at(role.role))) {
+      const Instance* earlier = find_earlier(before, vm->name);
+      const bool is_new = !earlier || earlier->disk != vm->disk;
+      const ReplicationPool pool = find_replication_pool(*vm, cluster);
+      std::string why = pool.shortage.empty() ? find_image_mismatch(*vm, pool)
+                                              : pool.shortage + ". Add a host to the pool";
+      if (why.empty() && is_new) why = take_replica_space(*vm, pool, cluster, free);
+      if (why.empty()) continue;
+      const bool is_changed = is_new || earlier->pool != vm->pool || earlier->image != vm->image;
+      problems.push_back({resource.type + "." + resource.name.value + "." + role.role.value +
+                              ": its disks cannot be replicated: " + why + ", or set disk: local",
+                          role.declared && is_changed});
+      break;
+    }
+  }
+  return problems;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,41 @@
+// Chooses the kind of disk for the roles whose manifest names none, and checks that the cluster can
+// replicate the disks that are to be replicated. Pure.
+//
+// The choice is made once, when a manifest is applied, and is stored as the role's override. Later
+// changes of the hosts therefore never change the kind of an existing disk.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+struct RoleDisk {
+  RoleName role;
+  Disk disk = Disk::local;
+  bool declared = false;  // The manifest, the revision or the export names this kind.
+  std::string reason;     // "the default, because its pool has 3 hosts"
+};
+
+// Resolves Resource::default_disk, and returns the kind of each stateful role. A role keeps the
+// kind that its disks have in `before`, which is the stored resource or null. A new role is
+// replicated if its pool has two hosts that can replicate, whether they are online or not.
+[[nodiscard]] std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
+                                                 const DesiredResource* before,
+                                                 const ClusterState& cluster);
+
+struct ReplicationProblem {
+  std::string text;  // It begins with "type.resource.role" and ends with advice.
+  // The change itself asks for something that cannot work. Otherwise the problem is a warning,
+  // because a cluster that has lost a host must still accept its manifests.
+  bool is_error = false;
+};
+
+// Finds the replicated roles that cannot get replicas: their pool has one host, its hosts have
+// different images, or only one of them has the space.
+[[nodiscard]] std::vector<ReplicationProblem> find_replication_problems(
+    const std::vector<RoleDisk>& disks, const DesiredResource* before, const DesiredResource& after,
+    const ClusterState& cluster);
+
+}  // namespace cierzo

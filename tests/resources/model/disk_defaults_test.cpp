@@ -1,0 +1,197 @@
+// The kind of disk that a role gets when its manifest names none, and the checks of replication.
+#include "resources/scheduler/disk_defaults.hpp"
+
+#include <gtest/gtest.h>
+
+#include "resources/desired/desired.hpp"
+#include "resources/reconciler/diff.hpp"
+#include "tests/resources/read.hpp"
+
+namespace cierzo {
+namespace {
+
+class DiskDefaults : public ::testing::Test {
+ protected:
+  DiskDefaults() { set_hosts(3); }
+
+  void set_hosts(std::uint32_t count) {
+    cluster_.hosts.assign(count, {});
+    for (std::uint32_t i = 0; i < count; ++i) {
+      HostView& host = cluster_.hosts[i];
+      host.id = HostId{i + 1};
+      host.name = "node" + std::to_string(i + 1);
+      host.state = HostState::online;
+      host.inventory_known = host.replicates = true;
+    }
+  }
+
+  // Applies a web resource with further attributes for the resource and for its database.
+  void apply(const std::string& wide = "", const std::string& database = "") {
+    const test::Read read =
+        test::read_manifest("web:\n  shop:\n    ensure: running\n    " + wide +
+                                "\n    balancer: {ip: 10.0.0.10, image: a.qcow2}\n"
+                                "    server: {ip: 10.0.0.11, image: a.qcow2}\n"
+                                "    database: {ip: 10.0.0.20, image: a.qcow2" +
+                                database + "}\n",
+                            "shop.yaml");
+    ASSERT_TRUE(read.resource) << read.messages.at(0);
+    store(*read.resource);
+  }
+
+  void store(Resource resource) {
+    const auto type = std::make_shared<const Type>(test::built_in("web"));
+    before_ = stored_;
+    const DesiredResource* before = before_ ? &*before_ : nullptr;
+    disks_ = choose_disks(resource, *type, before, cluster_);
+    stored_ = make_desired(std::make_shared<const Resource>(resource), type);
+    problems_ = find_replication_problems(disks_, before, *stored_, cluster_);
+  }
+
+  [[nodiscard]] Disk disk_of(const std::string& role) const {
+    const InstanceName name{"shop-" + role + "-1"};
+    return std::ranges::find(stored_->instances, name, &Instance::name)->disk;
+  }
+  [[nodiscard]] bool is_unchanged() const { return *before_->resource == *stored_->resource; }
+
+  ClusterState cluster_;
+  std::optional<DesiredResource> before_, stored_;
+  std::vector<RoleDisk> disks_;
+  std::vector<ReplicationProblem> problems_;
+};
+
+TEST_F(DiskDefaults, OnlyStatefulRolesAreReplicated) {
+  apply();
+  EXPECT_EQ(disk_of("database"), Disk::replicated);
+  EXPECT_EQ(disk_of("server"), Disk::local);
+  ASSERT_EQ(disks_.size(), 1U);
+  EXPECT_EQ(disks_[0].reason, "the default for a stateful role with two or more hosts");
+  EXPECT_TRUE(problems_.empty());
+}
+
+TEST_F(DiskDefaults, TheManifestOptsOut) {
+  for (const auto& [wide, own] :
+       {std::pair{"disk: local", ""}, std::pair{"", ", disk: local"},
+        std::pair{"", ", stateful: false"}, std::pair{"pool: [node2]", ""}}) {
+    stored_.reset();
+    apply(wide, own);
+    EXPECT_EQ(disk_of("database"), Disk::local) << wide << own;
+  }
+}
+
+TEST_F(DiskDefaults, AnOfflineHostCountsButOneThatCannotReplicateDoesNot) {
+  set_hosts(2);
+  cluster_.hosts[1].replicates = false;
+  cluster_.hosts[1].replication_problem = "qemu-nbd is missing";
+  apply();
+  EXPECT_EQ(disk_of("database"), Disk::local);
+  EXPECT_EQ(disks_.at(0).reason,
+            "not replicated, because its pool lacks two hosts that can replicate; node2: qemu-nbd "
+            "is missing");
+  stored_.reset();
+  cluster_.hosts[1].inventory_known = false;
+  cluster_.hosts[1].state = HostState::lost;
+  apply();
+  EXPECT_EQ(disk_of("database"), Disk::replicated);
+}
+
+TEST_F(DiskDefaults, AddedHostsChangeNothing) {
+  set_hosts(1);
+  apply();
+  set_hosts(3);
+  apply();
+  EXPECT_TRUE(is_unchanged());
+  EXPECT_EQ(disks_.at(0).reason,
+            "kept from its existing disks; to replicate them, set disk: replicated");
+}
+
+TEST_F(DiskDefaults, RemovedHostsChangeNothingAndOnlyWarn) {
+  for (const char* own : {"", ", disk: replicated"}) {
+    stored_.reset();
+    set_hosts(3);
+    apply("", own);
+    set_hosts(1);
+    apply("", own);
+    EXPECT_TRUE(is_unchanged());
+    ASSERT_EQ(problems_.size(), 1U);
+    EXPECT_FALSE(problems_[0].is_error);
+  }
+}
+
+TEST_F(DiskDefaults, AStoredResourceIsNotResolvedAgain) {
+  set_hosts(1);
+  apply();
+  const Resource exported = *stored_->resource;
+  stored_.reset();
+  set_hosts(3);
+  store(exported);
+  EXPECT_EQ(*stored_->resource, exported);
+}
+
+TEST_F(DiskDefaults, VmsKeepTheirKindWhenARecoveryHasLostTheResource) {
+  cluster_.recovered.emplace();
+  Observed& vm = cluster_.observed.emplace_back();
+  vm.name = {"shop-database-1"};
+  vm.resource = {"shop"};
+  vm.presence = Presence::present;
+  apply();
+  EXPECT_EQ(disk_of("database"), Disk::local);
+}
+
+TEST_F(DiskDefaults, AChangeBetweenLocalAndReplicatedKeepsTheDisk) {
+  cluster_.disk_records[{"shop-database-1"}].host = HostId{1};
+  apply();
+  apply("disk: local");
+  const Difference changed = difference(&*before_, *stored_);
+  EXPECT_EQ(changed.details, std::vector<std::string>{"database.disk: replicated -> local"});
+  EXPECT_EQ(changed.effects, std::vector<std::string>{"VMs to restart on their current disks, one "
+                                                      "at a time: shop-database-1"});
+  EXPECT_TRUE(instances_losing_disks(*before_, *stored_, cluster_).empty());
+  apply("", ", disk: replicated");
+  EXPECT_TRUE(instances_losing_disks(*before_, *stored_, cluster_).empty());
+  apply("", ", disk: shared");
+  EXPECT_EQ(instances_losing_disks(*before_, *stored_, cluster_).size(), 1U);
+}
+
+TEST_F(DiskDefaults, ReplicationNeedsASecondHost) {
+  apply("pool: [node1]", ", disk: replicated");
+  ASSERT_EQ(problems_.size(), 1U);
+  EXPECT_TRUE(problems_[0].is_error);
+  EXPECT_EQ(problems_[0].text,
+            "web.shop.database: its disks cannot be replicated: its pool has only one host. Add a "
+            "host to the pool, or set disk: local");
+}
+
+TEST_F(DiskDefaults, DifferentImagesAreAnErrorOnlyIfReplicationIsDeclared) {
+  for (HostView& host : cluster_.hosts) {
+    host.contents["a.qcow2"].files.emplace_back().sha256 = host.name == "node3" ? "b" : "a";
+  }
+  apply();
+  ASSERT_EQ(problems_.size(), 1U);
+  EXPECT_FALSE(problems_[0].is_error);
+  EXPECT_NE(problems_[0].text.find("a.qcow2 differs between node1 and node3"), std::string::npos);
+  stored_.reset();
+  apply("", ", disk: replicated");
+  EXPECT_TRUE(problems_.at(0).is_error);
+  apply("pool: [node1, node2]", ", disk: replicated");
+  EXPECT_TRUE(problems_.empty());
+}
+
+TEST_F(DiskDefaults, TheReplicaNeedsSpaceOnASecondHost) {
+  for (HostView& host : cluster_.hosts) {
+    host.capacity.disk_total_bytes = 100ULL << 30;
+    host.capacity.disk_free_bytes = (host.name == "node2" ? 50ULL : 5ULL) << 30;
+  }
+  apply("", ", disk: replicated");
+  EXPECT_TRUE(problems_.empty());
+  Resource large = *stored_->resource;
+  large.disk_bytes = 20ULL << 30;
+  stored_.reset();
+  store(large);
+  ASSERT_EQ(problems_.size(), 1U);
+  EXPECT_TRUE(problems_[0].is_error);
+  EXPECT_NE(problems_[0].text.find("on a second host, but node1 has 5"), std::string::npos)
+      << problems_[0].text;
+}
+
+}  // namespace
+}  // namespace cierzo
