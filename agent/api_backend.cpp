@@ -93,7 +93,9 @@ std::vector<ResourceStatus> ApiBackend::local_status() const {
   cluster.recovered = desired.recovered();
   cluster.hosts = inventory.views(facts);
   cluster.observed = inventory.observed(facts);
-  return status(cluster, plan(cluster));
+  Plan local = plan(cluster);
+  local.redundancy.clear();  // Only the leader knows the state of a replica.
+  return status(cluster, local);
 }
 
 // The networks may differ between hosts, so those that the others report count too.

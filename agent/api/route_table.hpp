@@ -57,6 +57,7 @@ std::optional<InstanceHost> locate_vm_or_disk(const Call&, Leader&);
 void list_disks(const Call&, Leader&);
 void restore_retained_disk(const Call&, Leader&, const DiskRequest&);
 void abandon_missing_disk(const Call&, Leader&, const DiskRequest&);
+void promote_disk(const Call&, Leader&, const DiskRequest&);
 void purge_retained_disk(const Call&, const DiskRequest&);
 std::optional<InstanceHost> locate_retained_disk(const Call&, Leader&);
 
@@ -149,6 +150,8 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<restore_retained_disk>},
     {"POST", "/v1/disks/abandon", "Give up a missing stateful disk.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<abandon_missing_disk>},
+    {"POST", "/v1/disks/promote", "Make a replica the disk of its instance.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<promote_disk>},
     {"POST", "/v1/disks/purge", "Delete a retained disk.", Role::operating, ServedBy::instance_host,
      Mutates::yes, adapt<purge_retained_disk>, Query::none, locate_retained_disk},
     {"POST", "/v1/hosts/drain", "Drain or undrain a host.", Role::operating, ServedBy::leader,

@@ -61,12 +61,28 @@ void warn_of_retained_disks(const election::Member& member, const HostUsage& usa
                             "disks/retained directory until they expire");
 }
 
+// Refuses to lose the last current copy of a disk, unless `given_up`.
+void check_replicas(const election::Member& member, const HostUsage& usage, bool given_up,
+                    MemberChange& result) {
+  if (!usage.replicas.empty()) {
+    result.warnings.push_back(member.name + " has the replicas of " +
+                              manifests::join(usage.replicas, ", ") +
+                              ", which cannot fail over until another host has new ones");
+  }
+  if (usage.only_copies.empty()) return;
+  (given_up ? result.warnings : result.errors)
+      .push_back(member.name + " has the only current copy of the disks of " +
+                 manifests::join(usage.only_copies, ", "));
+  if (!given_up) result.next = "get these VMs running first; see: agentctl status";
+}
+
 // Checks that a host to remove or replace has no VMs, since they would be started again elsewhere.
 void check_no_vms(const election::Member& member, const HostUsage& usage, bool force,
                   MemberChange& result) {
   result.leaving = member.id;
   if (member.witness) return;
   warn_of_retained_disks(member, usage, result);
+  check_replicas(member, usage, usage.lost && force, result);
   if (!usage.reporting && !usage.lost) {
     result.errors.push_back(member.name + " is unreachable and may still run VMs");
     result.next =
@@ -102,6 +118,7 @@ void check_witness(const election::Member& member, const HostUsage& usage, bool 
                    MemberChange& result) {
   result.leaving = member.id;
   warn_of_retained_disks(member, usage, result);
+  check_replicas(member, usage, false, result);
   const std::string again = "agentctl host set " + member.name + " --witness";
   if (!usage.instances.empty()) {
     result.errors.push_back(member.name + " still has " + manifests::join(usage.instances, ", "));

@@ -30,6 +30,8 @@ struct HostUsage {
   // For a lost host, the stateful instances that wait for it because it may have their disks.
   std::vector<std::string> disks{};
   std::size_t retained = 0;  // The number of disks in its retention area.
+  // The instances whose in-sync replica it has, while their own disk is available or is not.
+  std::vector<std::string> replicas{}, only_copies{};
 };
 
 struct MemberChange {

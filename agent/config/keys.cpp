@@ -249,7 +249,8 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { keep(count(f, 0, failover_hosts_max), d.config.reserve); }},
       {"recovery.boot_grace_period", "1m",
        "How long the cluster waits for a host to boot after a full-cluster outage. After that its "
-       "stateless VMs restart elsewhere on empty disks, and its stateful VMs keep waiting.",
+       "stateless VMs restart elsewhere on empty disks, and its stateful VMs without a replica "
+       "keep waiting.",
        [](Draft& d, const Field& f) { keep(f.duration(), d.config.boot_grace_period); }},
       {"retention.period", "7d",
        "How long this host keeps a superseded disk before it deletes it, such as `30m`, `12h` or "

@@ -126,7 +126,7 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
   context.err
       << context.subcommand << " failed: "
       << (outcome == Outcome::failed
-              ? "a resource has been in the failed state for a minute"
+              ? progress.failure()
               : "not converged within " + std::to_string(options.timeout.count()) + " s")
       << "; the change is stored, and the cluster keeps retrying unless a circuit breaker is open\n"
       << "see: agentctl status\n";

@@ -14,7 +14,8 @@ namespace {
 bool is_routine(ReasonCode code) {
   return code == ReasonCode::none || code == ReasonCode::action_planned ||
          code == ReasonCode::action_in_progress || code == ReasonCode::guest_booting ||
-         code == ReasonCode::health_check_pending || code == ReasonCode::new_disk;
+         code == ReasonCode::health_check_pending || code == ReasonCode::new_disk ||
+         code == ReasonCode::replica_sync;
 }
 
 // Returns whether a change of state gets an event. `before` is empty if this leader sees the
@@ -191,7 +192,10 @@ void EventRecorder::record_transitions(const std::vector<ResourceStatus>& status
   std::size_t instances = 0;
   for (const ResourceStatus& resource : status) {
     instances += resource.instances.size();
-    for (const InstanceStatus& instance : resource.instances) record_instance(instance);
+    for (const InstanceStatus& instance : resource.instances) {
+      record_instance(instance);
+      record_disk(instance);
+    }
     const auto [entry, is_new] = resource_states_.try_emplace(resource.name);
     const bool changed = std::exchange(entry->second, resource.state) != resource.state;
     const bool steady =
@@ -223,6 +227,33 @@ void EventRecorder::record_instance(const InstanceStatus& instance) {
   deps_.events.add("instance", instance.name.value, text);
 }
 
+// A new disk has no replica yet, and a new leader repeats nothing but a blocked disk. A promotion
+// has the event of its action.
+void EventRecorder::record_disk(const InstanceStatus& instance) {
+  if (!instance.redundancy) {
+    if (!disk_states_.empty()) disk_states_.erase(instance.name);
+    return;
+  }
+  const DiskRedundancy& now = *instance.redundancy;
+  const auto [entry, is_new] = disk_states_.try_emplace(instance.name, now);
+  DiskRedundancy& before = entry->second;
+  const bool changed = before.state != now.state || before.replica != now.replica;
+  const bool newly_blocked = now.blocked && (is_new || !before.blocked);
+  if (!changed && !newly_blocked) return;
+  before = now;
+  if (now.state == ReplicationState::promoting) return;
+  const std::string primary = leader_.host_name(now.primary);
+  std::string text = "degraded: only " + primary + " has the current data";
+  if (now.state == ReplicationState::in_sync) {
+    text = "in sync on " + primary + " and " + leader_.host_name(now.replica);
+  } else if (now.state == ReplicationState::syncing) {
+    text = "syncing from " + primary + " to " + leader_.host_name(now.replica);
+  } else if (now.blocked) {
+    text += ", and no replica can be made: " + now.reason;
+  }
+  deps_.events.add("disk", instance.name.value, instance.name.value + ": disk is " + text);
+}
+
 void EventRecorder::forget_deleted(const std::vector<ResourceStatus>& status) {
   std::set<InstanceName> seen;
   std::set<ResourceName> resources;
@@ -231,6 +262,7 @@ void EventRecorder::forget_deleted(const std::vector<ResourceStatus>& status) {
     for (const InstanceStatus& instance : resource.instances) seen.insert(instance.name);
   }
   std::erase_if(instance_states_, [&](const auto& entry) { return !seen.contains(entry.first); });
+  std::erase_if(disk_states_, [&](const auto& entry) { return !seen.contains(entry.first); });
   std::erase_if(resource_states_,
                 [&](const auto& entry) { return !resources.contains(entry.first); });
 }

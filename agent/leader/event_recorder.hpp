@@ -51,6 +51,7 @@ class EventRecorder final : public Controller {
   void record_kept(const Plan& plan);
   void record_images(const ClusterState& cluster);
   void record_instance(const InstanceStatus& instance);
+  void record_disk(const InstanceStatus& instance);
   void forget_deleted(const std::vector<ResourceStatus>& status);
 
   const Leader& leader_;
@@ -67,6 +68,7 @@ class EventRecorder final : public Controller {
   std::set<Kept> kept_;
   std::set<std::string> image_differences_;
   std::map<InstanceName, EventState> instance_states_;
+  std::map<InstanceName, DiskRedundancy> disk_states_;
   std::map<ResourceName, ResourceState> resource_states_;
 };
 

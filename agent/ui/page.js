@@ -74,6 +74,18 @@ function classify_vm(vm, resource, local) {
   return resource.state === "converging" ? ["busy", "waiting"] : ["warn", "not running"];
 }
 
+// Describes a replicated disk in a few words, or with its hosts and its reason.
+function disk_word(disk) {
+  const percent = disk.bytes > 0 ? ` ${Math.floor(100 * disk.done_bytes / disk.bytes)} %` : "";
+  return disk.state === "syncing" ? "syncing" + percent : disk.state.replace("_", " ");
+}
+
+function describe_disk(disk) {
+  if (!disk) return "";
+  if (disk.state === "degraded") return disk.reason ? "degraded: " + disk.reason : "degraded";
+  return `${disk_word(disk)}, on ${disk.primary} with a replica on ${disk.replica}`;
+}
+
 function classify_host(host, local, self) {
   if (local && host.name !== self) return ["unseen", "unknown"];
   if (host.state === "online") return host.reason && !host.healthy ? ["warn", "needs attention"] : ["ok", "online"];
@@ -99,7 +111,9 @@ function summarize(status, self) {
   for (const resource of status.resources) {
     for (const vm of resource.instances) {
       ++vms;
-      const [tone, word] = classify_vm(vm, resource, local);
+      let [tone, word] = classify_vm(vm, resource, local);
+      const disk = vm.replication;
+      if (tone === "ok" && disk && disk.state !== "in_sync") [tone, word] = [disk.blocked ? "warn" : "busy", "disk " + disk_word(disk)];
       if (tone === "busy") ++busy;
       if (tone === "warn" || tone === "bad") {
         problems.push({key: vm.name, tone, title: `${vm.name}: ${word}`, text: vm.reason});
@@ -161,7 +175,12 @@ function draw_resource({resource}) {
       roles.set(role, [up + (vm.state === "running" ? 1 : 0), all + 1]);
     }
   }
-  const text = [...roles].map(([role, [up, all]]) => `${role} ${up} of ${all}`).join(" · ");
+  const disks = new Map();
+  for (const {replication} of resource.instances) {
+    if (replication) disks.set(replication.state, (disks.get(replication.state) || 0) + 1);
+  }
+  const text = [...[...roles].map(([role, [up, all]]) => `${role} ${up} of ${all}`),
+    ...[...disks].map(([word, number]) => `${count(number, "disk")} ${word.replace("_", " ")}`)].join(" · ");
   return make("article", {class: "resource"}, make("h3", {}, resource.name, make("span", {}, "  " + resource.type)),
     state(tones[resource.state] || "warn", resource.state), make("p", {}, text));
 }
@@ -291,7 +310,7 @@ function details_of(kind, name) {
     const vm = resource.instances.find((one) => one.name === name);
     if (vm) {
       return [["State", vm.state], ["Health", vm.health], ["Reason", vm.reason], ["Host", vm.host], ["Address", vm.address],
-        ["Roles", vm.roles.join(", ")], ["Load", vm.load], ["Resource", `${resource.name} (${resource.type})`]];
+        ["Replicated disk", describe_disk(vm.replication)], ["Roles", vm.roles.join(", ")], ["Load", vm.load], ["Resource", `${resource.name} (${resource.type})`]];
     }
   }
   return null;

@@ -60,6 +60,20 @@ groups:
         annotations:
           summary: "VMs of the role {{ $labels.role }} with a failing health check: {{ $value }}"
           description: "Cierzo restarts the service, then resets the VM, then replaces it. See: agentctl status"
+      - alert: CierzoDiskDegraded
+        expr: max by (vm) (cierzo_disk_replication{state="degraded"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.vm }} has no replica"
+          description: "The VM cannot fail over, and one host has its only current data. For the reason, see: agentctl disk list"
+      - alert: CierzoDiskNotInSync
+        expr: max by (vm) (cierzo_disk_replication{state="in_sync"}) == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.vm }} has not been in sync for an hour"
+          description: "Its sync is slow or keeps failing. See: agentctl describe {{ $labels.vm }}"
       - alert: CierzoNotConverged
         expr: max by (state) (cierzo_resources{state=~"converging|degraded|failed"}) > 0
         for: 15m

@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <fstream>
 #include <map>
 #include <sstream>
@@ -21,6 +22,31 @@ std::string escaped(std::string_view text) {
     }
   }
   return out;
+}
+
+void add_replicated_disks(Exposition& out, const std::vector<ResourceStatus>& status) {
+  std::vector<std::pair<std::string, const DiskRedundancy*>> disks;
+  for (const ResourceStatus& resource : status) {
+    for (const InstanceStatus& instance : resource.instances) {
+      if (instance.redundancy) disks.emplace_back(resource.name.value, &*instance.redundancy);
+    }
+  }
+  // Prometheus uses the label `instance` for the scraped agent.
+  out.family("disk_replication", "gauge", "1 for the state of a replicated disk, otherwise 0.");
+  for (const auto& [resource, disk] : disks) {
+    for (const ReplicationState state : {ReplicationState::in_sync, ReplicationState::syncing,
+                                         ReplicationState::degraded, ReplicationState::promoting}) {
+      out.sample(disk->state == state ? 1 : 0, {{"resource", resource},
+                                                {"vm", disk->instance.value},
+                                                {"state", std::string(to_string(state))}});
+    }
+  }
+  out.family("disk_sync_remaining_bytes", "gauge",
+             "Data that the sync of a replicated disk has yet to copy.");
+  for (const auto& [resource, disk] : disks) {
+    out.sample(static_cast<double>(disk->bytes - std::min(disk->done, disk->bytes)),
+               {{"resource", resource}, {"vm", disk->instance.value}});
+  }
 }
 
 }  // namespace
@@ -114,6 +140,7 @@ void add_resources(Exposition& out, const std::vector<ResourceStatus>& status) {
   for (const auto& [key, count] : unhealthy) {
     out.sample(count, {{"type", key.first}, {"role", key.second}});
   }
+  add_replicated_disks(out, status);
 }
 
 void add_leader(Exposition& out, const MetricsRegistry& registry) {

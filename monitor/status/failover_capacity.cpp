@@ -6,7 +6,9 @@
 #include "resources/common/text.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/scheduler/replica_placement.hpp"
 #include "resources/scheduler/reservations.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo {
 namespace {
@@ -22,6 +24,8 @@ struct Placed {
   std::size_t resource = 0;  // ClusterState::desired
   const Instance* instance = nullptr;
 };
+
+bool is_replicated(const Instance& instance) { return storage_traits(instance.disk).replicated; }
 
 class LossSimulation {
  public:
@@ -44,6 +48,8 @@ class LossSimulation {
   [[nodiscard]] bool has_choice(const Instance& instance) const;
   [[nodiscard]] bool can_fetch_image(const Instance& instance) const;
   Placement find(const Placed& placed);
+  void add_replicated(const Placed& placed, HostId primary, bool is_new);
+  Reason promote(const Instance& instance, std::map<HostId, FreeCapacity>& capacities);
   Reason lose(const std::vector<HostView*>& hosts);
   Reason describe_shortage(const std::vector<HostView*>& hosts, const std::vector<Placed>& unplaced,
                            const Reason& reason) const;
@@ -54,6 +60,8 @@ class LossSimulation {
   std::vector<std::map<RoleName, OnHosts>> siblings_;  // By resource.
   // The instances that would fail over, by priority.
   std::map<HostId, std::vector<Placed>> placed_;
+  // The only host on which a replicated instance can restart; null if none has the capacity.
+  std::map<const Instance*, const HostView*> replica_hosts_;
   std::size_t evaluations_ = 0;
 };
 
@@ -95,6 +103,43 @@ Placement LossSimulation::find(const Placed& placed) {
   return placement;
 }
 
+// A running instance without a replica does not count, because its own status reports that.
+void LossSimulation::add_replicated(const Placed& placed, HostId primary, bool is_new) {
+  const Instance& instance = *placed.instance;
+  const ReplicationRecord& record = ledger_.records().of(instance).replication;
+  const HostView* host = has_replica(record) ? index_.host(record.replica) : nullptr;
+  if (!host && is_new) {
+    evaluations_ += cluster_.hosts.size();
+    host = place_replica({&instance, index_.host(primary), instance.image}, ledger_).host;
+    const auto has_capacity = [&](const FreeCapacity& other) {
+      return other.host->id != primary && pool_rank(instance, *other.host) &&
+             cannot_take_with_image(other, instance).empty();
+    };
+    if (host) ledger_.reserve_for_promotion(host->id, instance);
+    if (!host && std::ranges::any_of(ledger_.all(), has_capacity)) return;
+  }
+  if (!host && !is_new) return;
+  replica_hosts_[&instance] = host;
+  placed_[primary].push_back(placed);
+}
+
+// Returns why the instance could not start on its replica. `capacities` has what earlier promotions
+// have left of the reserved memory.
+Reason LossSimulation::promote(const Instance& instance,
+                               std::map<HostId, FreeCapacity>& capacities) {
+  const HostView* host = replica_hosts_.at(&instance);
+  if (!host) return {ReasonCode::insufficient_capacity, "no host has capacity for its replica"};
+  if (host->state == HostState::lost) return {};  // No capacity helps if both copies are lost.
+  FreeCapacity& capacity =
+      capacities.try_emplace(host->id, for_return(*ledger_.of(host->id))).first->second;
+  const Reason why = cannot_take(capacity, instance);
+  if (why.code == ReasonCode::insufficient_capacity) {
+    return {why.code, "its replica is on " + host->name + ", which " + why.text};
+  }
+  capacity.take(instance.memory_kib, instance.vcpus);
+  return {};
+}
+
 void LossSimulation::see(std::size_t resource, const Instance& instance,
                          std::vector<Placed>& missing) {
   const DesiredResource& desired = cluster_.desired[resource];
@@ -116,6 +161,7 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
   if (!on) return;
   put(placed, *on, 1);
   if (fails_over(*placed.instance)) placed_[*on].push_back(placed);
+  if (is_replicated(instance)) add_replicated(placed, *on, false);
 }
 
 bool LossSimulation::settle() {
@@ -134,6 +180,7 @@ bool LossSimulation::settle() {
     ledger_.take(host->id, *placed.instance);
     put(placed, host->id, 1);
     if (fails_over(*placed.instance)) placed_[host->id].push_back(placed);
+    if (is_replicated(*placed.instance)) add_replicated(placed, host->id, true);
   }
   return true;
 }
@@ -172,10 +219,17 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
   };
   std::ranges::stable_sort(moving, std::greater{}, priority);
   std::vector<std::pair<Placed, HostId>> moved;
+  std::map<HostId, FreeCapacity> for_promotions;
   Reason reason;
   for (const Placed& placed : moving) {
     // The result is unknown until all hosts have reported on the image.
     if (!has_choice(*placed.instance) || !awaited(*placed.instance, ledger_).empty()) continue;
+    if (is_replicated(*placed.instance)) {
+      const Reason why = promote(*placed.instance, for_promotions);
+      if (!why.empty() && unplaced.empty()) reason = why;
+      if (!why.empty()) unplaced.push_back(placed);
+      continue;
+    }
     const Placement placement = find(placed);
     if (placement.host) {
       ledger_.take(placement.host->id, *placed.instance);

@@ -15,7 +15,8 @@ namespace cierzo {
 // is insufficient_capacity, or the placement failure if more than capacity is missing.
 //
 // Desired instances that do not run yet count as placed. Instances do not count if they would wait
-// for their host, or if their pool or affinity allows no other host.
+// for their host, or if their pool or affinity allows no other host. A replicated instance must fit
+// on the host of its replica.
 [[nodiscard]] Reason missing_failover_capacity(ClusterState cluster);
 
 }  // namespace cierzo

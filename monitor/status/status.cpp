@@ -28,6 +28,7 @@ class Reporter {
     for (const Blocked& blocked : plan.blocked) blocked_[blocked.instance.value] = &blocked;
     for (const Leaving& one : plan.leaving) leaving_[one.instance.value] = &one;
     for (const Action& action : plan.actions) planned_[action.instance.value] = &action;
+    for (const DiskRedundancy& disk : plan.redundancy) redundancy_[disk.instance.value] = &disk;
   }
 
   ResourceStatus report(std::size_t resource) {
@@ -183,7 +184,25 @@ class Reporter {
       append(status.reason,
              {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
+    if (storage_traits(instance.disk).replicated) add_redundancy(copy, status);
     return status;
+  }
+
+  void add_redundancy(const Observed* vm, InstanceStatus& status) {
+    const auto found = redundancy_.find(status.name.value);
+    if (found != redundancy_.end()) status.redundancy = *found->second;
+    const bool in_sync = status.redundancy && status.redundancy->state == ReplicationState::in_sync;
+    // A VM that has yet to be restarted with the new kind of disk is outdated instead.
+    if (in_sync || !vm || !storage_traits(vm->disk).replicated) return;
+    out_of_sync_.insert(vm->name.value);
+    if (status.state != InstanceState::running || status.reason.code != ReasonCode::none) return;
+    status.reason = {ReasonCode::replica_sync, "its disk is not in sync yet"};
+  }
+
+  // True when the instance's VM has a replicated disk that cannot get a replica.
+  [[nodiscard]] bool lacks_replica(const InstanceStatus& instance) const {
+    return instance.redundancy && instance.redundancy->blocked &&
+           out_of_sync_.contains(instance.name.value);
   }
 
   static InstanceState state_of_absent(const DesiredResource& desired, const Copies& copies) {
@@ -335,29 +354,32 @@ class Reporter {
       });
       return down ? ResourceState::stopped : ResourceState::converging;
     }
-    std::size_t serving = 0, wrong = 0, unknown = 0, outdated = 0;
+    std::size_t serving = 0, wrong = 0, unknown = 0, unfinished = 0, without_replica = 0;
     for (const InstanceStatus& instance : status.instances) {
+      if (lacks_replica(instance)) ++without_replica;
       if (instance.state == InstanceState::unknown) {
         ++unknown;
       } else if (is_faulty(instance)) {
         ++wrong;
       } else if (instance.state == InstanceState::running && !to_be_checked(type, instance)) {
         ++serving;
-        outdated += outdated_.count(instance.name.value);
+        unfinished +=
+            outdated_.count(instance.name.value) + out_of_sync_.count(instance.name.value);
       }
     }
-    if (serving == status.instances.size())
-      return outdated > 0 ? ResourceState::converging : ResourceState::running;
     if (wrong > 0 && serving == 0 && unknown == 0) return ResourceState::failed;
-    return wrong + unknown > 0 ? ResourceState::degraded : ResourceState::converging;
+    if (wrong + unknown + without_replica > 0) return ResourceState::degraded;
+    const bool done = serving == status.instances.size() && unfinished == 0;
+    return done ? ResourceState::running : ResourceState::converging;
   }
 
   // True when the instance has failed, is unhealthy, or lacks something that waiting does not
-  // bring.
+  // bring. An instance without a replica still serves.
   [[nodiscard]] bool is_faulty(const InstanceStatus& instance) const {
     const auto blocked = blocked_.find(instance.name.value);
     return instance.state == InstanceState::failed || is_unhealthy(instance.health) ||
-           (blocked != blocked_.end() && !blocked->second->waiting);
+           (blocked != blocked_.end() && !blocked->second->waiting &&
+            blocked->second->reason.code != ReasonCode::replica_missing);
   }
 
   [[nodiscard]] ReasonCode reason_code_of(const ResourceStatus& status) const {
@@ -368,6 +390,7 @@ class Reporter {
       const ReasonCode code = instance.reason.code;
       if (code == ReasonCode::none || code == ReasonCode::new_disk) continue;
       if (instance.state == InstanceState::unknown || is_faulty(instance)) return code;
+      if (lacks_replica(instance)) return ReasonCode::replica_missing;
       if (first == ReasonCode::none) first = code;
     }
     return first;
@@ -388,6 +411,8 @@ class Reporter {
   std::unordered_map<std::string_view, const Action*> planned_;
   std::unordered_map<std::string_view, const Leaving*> leaving_;
   std::unordered_set<std::string_view> outdated_;  // The instances that await a rolling update.
+  std::unordered_map<std::string_view, const DiskRedundancy*> redundancy_;
+  std::unordered_set<std::string_view> out_of_sync_;  // The VMs whose disk is not in sync.
 };
 
 }  // namespace

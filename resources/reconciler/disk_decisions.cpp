@@ -5,6 +5,7 @@
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/scheduler/placement.hpp"
+#include "resources/storage/promotion.hpp"
 #include "resources/storage/records.hpp"
 #include "resources/storage/same_storage.hpp"
 
@@ -60,7 +61,54 @@ std::string describe_fallback(const StateIndex& index, const DiskRecord& record,
     if (is_abandoned(record, *disk) || disk->disk_unused) continue;
     return "its older disk on " + index.host_name(disk->host);
   }
+  const bool awaits_older = !record.abandoned && record.host != HostId{};
+  if (awaits_older)
+    return "its older disk on " + index.host_name(record.host) + " once that is back";
   return "an empty disk";
+}
+
+// Returns the replica that has every acknowledged write, if its host answers.
+const HostedReplica* find_replica_in_sync(const StateIndex& index, const DiskRecord& record) {
+  if (record.replication.state != ReplicationState::in_sync) return nullptr;
+  const HostedReplica* current = find_current_replica(index, record);
+  return current && StateIndex::answers(*current->host) ? current : nullptr;
+}
+
+// Refuses to give up a missing disk whose data a replica has.
+std::optional<DiskDecision> protect_replica(const StateIndex& index, const DiskRecord& record,
+                                            bool disk_is_missing) {
+  const std::string& name = record.instance.value;
+  const HostView* host = index.host(record.replication.replica);
+  if (record.replication.state == ReplicationState::promoting && host &&
+      host->state != HostState::lost) {
+    return DiskDecision{Verdict::refused,
+                        "the replica of " + name + " is being promoted on " + host->name,
+                        "nothing was changed; see its state: agentctl describe " + name};
+  }
+  if (!disk_is_missing || !find_replica_in_sync(index, record)) return std::nullopt;
+  return DiskDecision{Verdict::refused,
+                      "the replica of " + name + " on " + host->name + " has all of its data",
+                      "to continue on it, run: agentctl disk promote " + name};
+}
+
+std::string describe_unused_replica(const StateIndex& index, const DiskRecord& record) {
+  const HostedReplica* old = find_complete_replica(index, record.instance);
+  if (!old || !record.abandoned) return {};
+  return "; its replica on " + old->host->name +
+         " is not used either (to keep that data: agentctl disk promote " + record.instance.value +
+         " --force)";
+}
+
+DiskDecision refuse_without_replica(const StateIndex& index, const InstanceName& name,
+                                    const ReplicationRecord& replication) {
+  if (replication.state == ReplicationState::in_sync) {
+    return {Verdict::refused,
+            "the replica of " + name.value + " on " + index.host_name(replication.replica) +
+                " is unavailable",
+            "bring that host back; see: agentctl hosts"};
+  }
+  return {Verdict::refused, "no online host has a complete replica of " + name.value,
+          "list its replicas: agentctl disk list " + name.value};
 }
 
 // If the disk's owner file does not name the image, only the image's file name is known.
@@ -91,6 +139,7 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
             "wait until its host is lost, or if the host is powered off, run: agentctl "
             "confirm-lost HOST"};
   }
+  if (auto refusal = protect_replica(index, record, awaited.has_value())) return *refusal;
   // A guard only pauses such a VM, which then still has its external disks open. (rule 14)
   if (const HostView* lost = awaited ? index.host(awaited->host) : nullptr;
       lost && lost->state == HostState::lost && lost->fencing_status != FencingStatus::proven &&
@@ -120,7 +169,64 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
   record.next_host = {};
   return {Verdict::changed,
           name.value + " abandons its disk on " + index.host_name(host) + " and continues with " +
-              describe_fallback(index, record, copies),
+              describe_fallback(index, record, copies) + describe_unused_replica(index, record),
+          {},
+          record};
+}
+
+DiskDecision request_promotion(const ClusterState& cluster, const InstanceName& name, bool force) {
+  const Found found = find_wanted(cluster, name);
+  if (!found.instance) return found.refusal;
+  const StateIndex index(cluster);
+  const Copies copies = index.copies(*found.instance);
+  DiskRecord record = DiskRecords(cluster, index).of(*found.instance);
+  if (record.replication.state == ReplicationState::promoting) {
+    return {Verdict::unchanged, "the replica of " + name.value + " is already being promoted on " +
+                                    index.host_name(record.replication.replica)};
+  }
+  if (!copies.live.empty() || !copies.arrivals.empty() || index.in_flight(name)) {
+    return {Verdict::refused, name.value + " is running or starting, so it keeps its disk",
+            "stop it first: agentctl stop " + found.instance->resource.value};
+  }
+  if (!copies.unknown.empty()) {
+    return {Verdict::refused, name.value + " may still be running: " + copies.unknown,
+            "wait until its host is lost, or if the host is powered off, run: agentctl "
+            "confirm-lost HOST"};
+  }
+  if (!record.restore.empty()) {
+    return {Verdict::refused, "disk " + record.restore + " of " + name.value + " is being restored",
+            "wait for that restore to finish; see: agentctl disk list " + name.value};
+  }
+  const HostedReplica* in_sync = find_replica_in_sync(index, record);
+  const HostedReplica* replica = in_sync ? in_sync : find_complete_replica(index, name);
+  if (!replica || !has_local_data(*found.instance)) {
+    return refuse_without_replica(index, name, record.replication);
+  }
+  const HostView& host = *replica->host;
+  const std::string subject = "the replica of " + name.value + " on " + host.name;
+  if (!in_sync && !force) {
+    return {Verdict::refused, subject + " is not in sync, so it may lack the latest writes",
+            "to give up those writes, run: agentctl disk promote " + name.value + " --force"};
+  }
+  if (host.maintenance || cluster.maintenance) {
+    return {Verdict::refused, subject + " cannot be promoted during maintenance",
+            "end the maintenance first: agentctl maintenance off"};
+  }
+  if (!pool_rank(*found.instance, host)) {
+    return {Verdict::refused, subject + " is outside the instance's pool",
+            "add the host to `pool` in the manifest first"};
+  }
+  const std::string former = record.host == HostId{}
+                                 ? ""
+                                 : "; its disk on " + index.host_name(record.host) + " is retained";
+  record.instance = name;
+  record.resource = found.instance->resource;
+  begin_promotion(cluster, index, record, *replica);
+  return {Verdict::changed,
+          name.value + " continues on its replica on " + host.name +
+              (in_sync ? ", which is in sync"
+                       : " and loses all writes since that replica was last in sync") +
+              former,
           {},
           record};
 }
@@ -203,12 +309,34 @@ std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId 
       const Copies copies = index.copies(instance);
       const auto awaited =
           find_awaited_disk(cluster, index, desired, instance, records.of(instance), copies);
-      if (awaited && awaited->host == lost && copies.live.empty()) {
+      const bool has_other_copy = find_replica_in_sync(index, records.of(instance)) != nullptr;
+      if (awaited && awaited->host == lost && copies.live.empty() && !has_other_copy) {
         names.push_back(instance.name.value);
       }
     }
   }
   return names;
+}
+
+HostedReplicas find_replicas_on(const ClusterState& cluster, HostId host) {
+  const StateIndex index(cluster);
+  HostedReplicas found;
+  for (const auto& [name, record] : cluster.disk_records) {
+    const ReplicationState state = record.replication.state;
+    const bool is_current =
+        state == ReplicationState::in_sync || state == ReplicationState::promoting;
+    if (!is_current || record.replication.replica != host) continue;
+    const HostView* primary = index.host(record.host);
+    const auto reports = index.observed(name);
+    const bool has_disk = primary && StateIndex::answers(*primary) &&
+                          std::ranges::any_of(reports, [&](const Observed* seen) {
+                            return seen->host == record.host &&
+                                   (seen->overlay || seen->presence == Presence::present);
+                          });
+    const bool is_spare = has_disk && state == ReplicationState::in_sync;
+    (is_spare ? found.spare : found.only_copy).push_back(name.value);
+  }
+  return found;
 }
 
 }  // namespace cierzo

@@ -1,4 +1,5 @@
-// Decides what `agentctl disk abandon` and `agentctl disk restore` change in the catalog. Pure.
+// Decides what `agentctl disk abandon`, `disk promote` and `disk restore` change in the catalog.
+// Pure.
 #pragma once
 #include <string>
 #include <vector>
@@ -17,8 +18,13 @@ struct DiskDecision {
 
 // Gives up what the instance waits for: its local disk if that is unavailable, otherwise external
 // storage that no usable host has, otherwise the local disk that it has. Refuses while the VM runs
-// or may run.
+// or may run, and while a replica has the data of the missing disk.
 [[nodiscard]] DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& instance);
+
+// Asks the planner to make a replica the instance's disk: the one that is in sync or, with `force`,
+// the newest complete one. Refuses while the VM runs or may run. (rule 25.3)
+[[nodiscard]] DiskDecision request_promotion(const ClusterState& cluster,
+                                             const InstanceName& instance, bool force);
 
 // Asks the planner to put the retained disk with this id back in use.
 [[nodiscard]] DiskDecision request_restore(const ClusterState& cluster,
@@ -26,5 +32,12 @@ struct DiskDecision {
 
 // The stateful instances that cannot start without this lost host.
 [[nodiscard]] std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId lost);
+
+// The instances whose replica on one host has all acknowledged writes.
+struct HostedReplicas {
+  std::vector<std::string> spare;      // Their own disk is available too.
+  std::vector<std::string> only_copy;  // Their own disk is unavailable, or is being replaced.
+};
+[[nodiscard]] HostedReplicas find_replicas_on(const ClusterState& cluster, HostId host);
 
 }  // namespace cierzo

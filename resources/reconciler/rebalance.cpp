@@ -108,7 +108,10 @@ class Balance {
       placed.copy = copy->incarnation;
       if (reconciler::can_migrate(host, instance, *copy)) placed.live_from = &host;
       placed.only_live = !free;
-      placed.stays = !healthy || (!free && !placed.live_from) || host.maintenance ||
+      // A move costs a replicated disk its replica, so it must not interrupt a sync.
+      const bool syncs =
+          ledger_.records().of(instance).replication.state == ReplicationState::syncing;
+      placed.stays = !healthy || syncs || (!free && !placed.live_from) || host.maintenance ||
                      host.drain != HostDrain::no;
     }
     placed_.push_back(placed);
@@ -233,6 +236,9 @@ class Balance {
       why += ", " + to.host->name + " runs " + std::to_string(siblings[there]);
     if (aim == Aim::fullness)
       why += ", " + to.host->name + " is " + percent(fullness(to)) + " full";
+    if (storage_traits(placed.instance->disk).replicated) {
+      why += "; its replica is synced again afterward";
+    }
     moves_.push_back({{placed.instance->name, placed.copy, placed.on, there},
                       std::move(why),
                       !storage_traits(placed.instance->disk).survives_host_loss && !runs_on,

@@ -39,6 +39,29 @@ tests:
             exp_annotations:
               summary: "The agent on node1 cannot be scraped"
               description: "On that host, check: systemctl status agentd"
+  - name: replicated disks
+    interval: 10s
+    input_series:
+      - {series: 'cierzo_disk_replication{instance="node1", vm="rebuilt", state="degraded"}', values: '1x3 0x400'}
+      - {series: 'cierzo_disk_replication{instance="node1", vm="rebuilt", state="in_sync"}', values: '0x60 1x340'}
+      - {series: 'cierzo_disk_replication{instance="node1", vm="alone", state="degraded"}', values: '1x400'}
+      - {series: 'cierzo_disk_replication{instance="node1", vm="slow", state="in_sync"}', values: '0x400'}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: CierzoDiskNotInSync}
+      - eval_time: 6m
+        alertname: CierzoDiskDegraded
+        exp_alerts:
+          - exp_labels: {severity: critical, vm: alone}
+            exp_annotations:
+              summary: "The disk of alone has no replica"
+              description: "The VM cannot fail over, and one host has its only current data. For the reason, see: agentctl disk list"
+      - eval_time: 62m
+        alertname: CierzoDiskNotInSync
+        exp_alerts:
+          - exp_labels: {severity: warning, vm: slow}
+            exp_annotations:
+              summary: "The disk of slow has not been in sync for an hour"
+              description: "Its sync is slow or keeps failing. See: agentctl describe slow"
   - name: all agents down
     interval: 10s
     input_series:

@@ -538,6 +538,7 @@ std::string Scenario::disk(const test::Command& command) {
   const auto view = std::get<api::DisksView>(api::from_json<api::DisksView>(listed->value().body));
   api::DiskRequest request;
   request.set_instance(command.words.at(2));
+  request.set_force(command.option("force") == "yes");
   for (const api::DiskRow& row : view.disks()) {
     if (row.instance() == request.instance() && request.id().empty()) request.set_id(row.id());
   }

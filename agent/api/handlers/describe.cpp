@@ -120,6 +120,11 @@ class Describer {
     }
   }
 
+  static std::string describe_replica(const ClusterState& cluster, const HostView& on,
+                                      const Replica& replica) {
+    return api::word(replica_state(cluster, on.id, replica)) + ", " + format_bytes(replica.bytes);
+  }
+
   void breakers(const std::function<bool(const InstanceName&)>& wanted, const ResourceName& of) {
     for (const auto& [key, breaker] : cluster_.breakers) {
       if (breaker.reset || breaker.reason.empty() || !wanted(key.first)) continue;
@@ -158,9 +163,7 @@ class Describer {
     fact("", "type", it.type + " (" + it.type_digest.substr(0, 12) + ")");
     fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " vCPU each");
     fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
-    fact("", "disks",
-         storage_traits(it.disk).survives_host_loss ? std::string(storage_traits(it.disk).name)
-                                                    : "local");
+    fact("", "disks", std::string(storage_traits(it.disk).name));
     if (it.on_isolation == OnIsolation::ignore) fact("", "on isolation", "keeps running");
     for (const auto& [name, value] : it.attributes) {
       fact("", name, value.find('\n') == value.npos ? value : brief(value));
@@ -189,6 +192,12 @@ class Describer {
       if (seen.name != it.name) continue;
       add_vm_facts(desired, it, seen);
       if (shown.insert(host_name(seen.host)).second) show_host(host_name(seen.host));
+    }
+    for (const HostView& on : cluster_.hosts) {
+      for (const Replica& replica : on.replicas) {
+        if (replica.instance != it.name) continue;
+        fact("on " + on.name, "replica", describe_replica(cluster_, on, replica));
+      }
     }
     breakers([&](const InstanceName& name) { return name == it.name; }, it.resource);
     commands([&](const Action& action) { return action.instance == it.name; });
@@ -282,6 +291,10 @@ class Describer {
       if (seen.host == it.id && disk_alone) disks.push_back(seen.name.value);
     }
     fact("", "disks without a VM", manifests::join(disks, ", "));
+    fact("", "replication", it.replicates ? "" : it.replication_problem);
+    fact("", "replicas", manifests::join(it.replicas, ", ", [&](const Replica& replica) {
+           return replica.instance.value + " (" + describe_replica(cluster_, it, replica) + ")";
+         }));
     commands([&](const Action& action) { return action.on == it.id; });
     return std::move(view_);
   }

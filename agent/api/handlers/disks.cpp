@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
@@ -25,6 +26,22 @@ ApiResponse purged(const DiskRequest& request) {
 bool is_restoring(const ClusterState& cluster, const RetainedDisk& disk) {
   const auto record = cluster.disk_records.find(disk.instance);
   return record != cluster.disk_records.end() && record->second.restore == disk.id;
+}
+
+void add_replicas(const ClusterState& cluster, const std::vector<HostFacts>& hosts,
+                  DisksView& view) {
+  for (const DiskRedundancy& disk : cierzo::plan(cluster).redundancy) {
+    *view.add_replicated() = replication_row(disk, hosts);
+  }
+  for (const HostView& host : cluster.hosts) {
+    for (const Replica& replica : host.replicas) {
+      ReplicaRow& row = *view.add_replicas();
+      row.set_instance(replica.instance.value);
+      row.set_host(host.name);
+      row.set_state(replica_state(cluster, host.id, replica));
+      row.set_bytes(to_number(replica.bytes));
+    }
+  }
 }
 
 // Stores the decision. `change` is its kind in the response.
@@ -79,6 +96,7 @@ void list_disks(const Call& call, Leader& leader) {
   }
   std::stable_sort(view.mutable_disks()->begin(), view.mutable_disks()->end(),
                    [](const auto& a, const auto& b) { return a.retained_at() > b.retained_at(); });
+  add_replicas(cluster, call.cluster.hosts(), view);
   call.reply(view);
 }
 
@@ -100,6 +118,12 @@ void restore_retained_disk(const Call& call, Leader& leader, const DiskRequest& 
 void abandon_missing_disk(const Call& call, Leader& leader, const DiskRequest& request) {
   record_decision(call, request, abandon_disk(leader.cluster(), {request.instance()}),
                   ChangeKind::abandoned);
+}
+
+void promote_disk(const Call& call, Leader& leader, const DiskRequest& request) {
+  record_decision(call, request,
+                  request_promotion(leader.cluster(), {request.instance()}, request.force()),
+                  ChangeKind::promoted);
 }
 
 std::optional<InstanceHost> locate_retained_disk(const Call& call, Leader& leader) {

@@ -63,8 +63,11 @@ void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& 
     return call.answer(refused("nothing was changed", std::move(confirmed.errors)));
   }
   Plan then = leader.plan_without(confirmed.all);
-  std::erase_if(then.actions,
-                [](const Action& action) { return !std::holds_alternative<StartVm>(action.work); });
+  std::erase_if(then.actions, [](const Action& action) {
+    const auto* step = std::get_if<Replicate>(&action.work);
+    return step ? step->step != Replicate::Step::promote
+                : !std::holds_alternative<StartVm>(action.work);
+  });
   *confirmed.view.mutable_actions() = plan_view(then, hosts).actions();
   std::string text = to_json(confirmed.view);
   if (request.dry_run() || confirmed.fresh.empty()) return call.answer({200, std::move(text)});

@@ -5,6 +5,7 @@
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/common/text.hpp"
+#include "resources/reconciler/disk_decisions.hpp"
 
 namespace cierzo {
 namespace {
@@ -60,6 +61,84 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
   return row;
 }
 
+// Adds what a drain must know about the replicated disks. It has no memory of where they were, so
+// it waits for every sync of a disk that may be on the drained host.
+class DrainedDisks {
+ public:
+  DrainedDisks(const ClusterState& cluster, HostId host)
+      : cluster_(cluster),
+        index_(cluster),
+        host_(*index_.host(host)),
+        only_copies_(find_replicas_on(cluster, host).only_copy) {}
+
+  void add(const DiskRedundancy& disk, api::DrainView& view) const {
+    auto& rows = *view.mutable_instances();
+    const auto listed = std::ranges::find_if(
+        rows, [&](const auto& row) { return row.instance() == disk.instance.value; });
+    api::EvacuationRow row = describe(disk);
+    if (row.state() == api::Evacuation::unknown) return;
+    row.set_instance(disk.instance.value);
+    if (listed == rows.end()) {
+      *view.add_instances() = std::move(row);
+    } else if (listed->state() == api::Evacuation::disk_only) {
+      *listed = std::move(row);
+    }
+  }
+
+ private:
+  static api::EvacuationRow make_row(api::Evacuation::Value state, const std::string& reason) {
+    api::EvacuationRow row;
+    row.set_state(state);
+    row.set_reason(reason);
+    return row;
+  }
+
+  // The state of the result is `unknown` if the disk does not concern the drain.
+  [[nodiscard]] api::EvacuationRow describe(const DiskRedundancy& disk) const {
+    const DesiredResource& desired = *resource_of(cluster_, disk.instance);
+    const bool stopped = desired.resource->ensure == Ensure::stopped;
+    if (disk.state == ReplicationState::promoting && disk.replica == host_.id) {
+      return make_row(api::Evacuation::in_progress, "its replica is being promoted on this host");
+    }
+    if (std::ranges::count(only_copies_, disk.instance.value) > 0) {
+      return make_row(api::Evacuation::blocked,
+                      "its replica on this host is the only current copy, because its disk on " +
+                          index_.host_name(disk.primary) + " is unavailable");
+    }
+    if (disk.primary == host_.id) return stopped ? describe_stopped(disk) : api::EvacuationRow{};
+    if (disk.replica == host_.id) {
+      return make_row(api::Evacuation::replica_only,
+                      stopped ? "its resource is stopped" : "no other host can take it");
+    }
+    const Observed* vm = index_.may_run(disk.instance);
+    const Instance& instance =
+        *std::ranges::find(desired.instances, disk.instance, &Instance::name);
+    if (disk.state == ReplicationState::in_sync || stopped || !pool_rank(instance, host_) || !vm ||
+        vm->presence != Presence::present) {
+      return {};
+    }
+    return make_row(disk.blocked ? api::Evacuation::degraded : api::Evacuation::syncing,
+                    disk.reason.empty() ? "preparing a replica" : disk.reason);
+  }
+
+  [[nodiscard]] api::EvacuationRow describe_stopped(const DiskRedundancy& disk) const {
+    const HostView* other = index_.host(disk.replica);
+    if (disk.state == ReplicationState::degraded || !other || !StateIndex::answers(*other)) {
+      return make_row(
+          api::Evacuation::blocked,
+          "this host has the only current copy of its disk, and its resource is stopped");
+    }
+    return make_row(api::Evacuation::disk_only,
+                    "its resource is stopped, so its disk stays on this host; its replica on " +
+                        other->name + " is in sync");
+  }
+
+  const ClusterState& cluster_;
+  const StateIndex index_;
+  const HostView& host_;
+  const std::vector<std::string> only_copies_;
+};
+
 }  // namespace
 
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left) {
@@ -110,12 +189,16 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   }
   for (const InFlight& sent : cluster.in_flight) {
     const std::string& name = sent.action.instance.value;
+    if (std::holds_alternative<Replicate>(sent.action.work)) continue;
     if (sent.action.on != host || !listed.insert(name).second) continue;
     api::EvacuationRow& row = *view.add_instances();
     row.set_instance(name);
     row.set_state(api::Evacuation::in_progress);
     row.set_reason("an action is in progress");
   }
+  if (plan.redundancy.empty() || view.drain() == api::DrainMode::no) return view;
+  const DrainedDisks disks(cluster, host);
+  for (const DiskRedundancy& disk : plan.redundancy) disks.add(disk, view);
   return view;
 }
 
@@ -155,6 +238,9 @@ std::map<std::string, std::string> disks_on_drained_hosts(const ClusterState& cl
     const bool stopped = desired && desired->resource->name == resource &&
                          desired->resource->ensure == Ensure::stopped;
     if (!stopped || seen.presence != Presence::absent || !seen.overlay) continue;
+    // A replicated instance starts on its disk or on its replica.
+    const auto instance = std::ranges::find(desired->instances, seen.name, &Instance::name);
+    if (storage_traits(instance->disk).replicated) continue;
     for (const HostView& host : cluster.hosts) {
       if (host.id == seen.host && host.drain == HostDrain::all) left[host.name] = seen.name.value;
     }

@@ -43,6 +43,9 @@ std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& l
 HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, HostId host) {
   const ClusterState cluster = leader.cluster();
   HostUsage ties;
+  HostedReplicas replicas = find_replicas_on(cluster, host);
+  ties.replicas = std::move(replicas.spare);
+  ties.only_copies = std::move(replicas.only_copy);
   // A witness is not in the ClusterState, so the defaults come from its report.
   const Report* report = leader.report_of(host);
   ties.reachable = std::any_of(hosts.begin(), hosts.end(), [&](const HostFacts& one) {

@@ -193,6 +193,33 @@ std::string describe_kept_vms(HostId host, const std::set<Kept>& all) {
          "); see: agentctl plan";
 }
 
+api::ReplicationRow replication_row(const DiskRedundancy& disk,
+                                    const std::vector<HostFacts>& hosts) {
+  api::ReplicationRow row;
+  row.set_instance(disk.instance.value);
+  row.set_state(from_word(api::SyncState::Value_Parse, std::string(to_string(disk.state))));
+  row.set_primary(name_of(disk.primary, hosts));
+  if (disk.replica != HostId{}) row.set_replica(name_of(disk.replica, hosts));
+  row.set_bytes(api::to_number(disk.bytes));
+  row.set_done_bytes(api::to_number(disk.done));
+  row.set_reason(disk.reason);
+  row.set_blocked(disk.blocked);
+  return row;
+}
+
+api::ReplicaState::Value replica_state(const ClusterState& cluster, HostId host,
+                                       const Replica& replica) {
+  if (const auto found = cluster.disk_records.find(replica.instance);
+      found != cluster.disk_records.end()) {
+    const ReplicationRecord& record = found->second.replication;
+    const bool promotes = record.state == ReplicationState::promoting;
+    const bool is_named = record.state != ReplicationState::degraded && record.replica == host &&
+                          replica.generation == (promotes ? record.promoted : record.generation);
+    if (is_named) return api::ReplicaState::current;
+  }
+  return replica.complete ? api::ReplicaState::outdated : api::ReplicaState::incomplete;
+}
+
 std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& status,
                                             const std::vector<HostFacts>& hosts) {
   std::vector<api::ResourceRow> rows;
@@ -215,6 +242,9 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       made.set_reason_code(to_string(instance.reason.code));
       made.set_reason_has_advice(includes_advice(instance.reason.code));
       made.set_load(instance.load);
+      if (instance.redundancy) {
+        *made.mutable_replication() = replication_row(*instance.redundancy, hosts);
+      }
       for (const CircuitBreaker& open : instance.breakers) {
         api::CircuitBreakerRow& breaker = *made.add_circuit_breakers();
         breaker.set_role(open.role.value);

@@ -34,6 +34,12 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error);
 [[nodiscard]] std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& status,
                                                           const std::vector<HostFacts>& hosts);
 
+[[nodiscard]] api::ReplicationRow replication_row(const DiskRedundancy& disk,
+                                                  const std::vector<HostFacts>& hosts);
+// Compares a replica that the host has reported with the catalog's record.
+[[nodiscard]] api::ReplicaState::Value replica_state(const ClusterState& cluster, HostId host,
+                                                     const Replica& replica);
+
 [[nodiscard]] api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts);
 
 [[nodiscard]] std::string to_string(const Incarnation& incarnation);  // "counter.owner.sequence"

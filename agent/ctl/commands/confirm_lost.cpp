@@ -63,7 +63,9 @@ const Registration confirm_lost_subcommand({.name = "confirm-lost",
                                             .summary = "Confirm that hosts are powered off",
                                             .description = R"(
 Fails over VMs that wait for fencing or for mass-failure protection. Stateful
-VMs still wait for their local disks. Check the power first: if a host still
+VMs need a replica that is in sync, or they still wait for their disks.
+
+Check the power first: if a host still
 runs, its VMs run twice and can corrupt data. Needs confirmation.
 )",
                                             .examples = {"agentctl confirm-lost node2 node3"}},

@@ -44,6 +44,9 @@ std::string show_instance(const api::InstanceRow& instance, const Style& style) 
            colorize(state_cell(instance.state()), style.color) + prefixed(": ", instance.reason()),
            style);
   out += line("health", colorize(health_cell(instance), style.color), style);
+  if (instance.has_replication()) {
+    out += line("disk", describe_replication(instance.replication()), style);
+  }
   out += line("roles", join(instance.roles(), ", "), style);
   out += line("address", instance.address(), style);
   return out + line("host", instance.host().empty() ? "none" : instance.host(), style);
@@ -57,6 +60,9 @@ std::string show_instances(const api::ResourceRow& resource, const Style& style)
                     {one.host().empty() ? "-" : one.host()},
                     state_cell(one.state()),
                     health_cell(one)});
+    if (one.has_replication()) {
+      rows.push_back({{"its disk is " + describe_replication(one.replication())}});
+    }
   }
   if (rows.empty()) return {};
   return "\n" + resource.type() + " " + resource.name() + "\n" +

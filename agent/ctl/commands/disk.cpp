@@ -1,5 +1,5 @@
-// agentctl disk list, restore, purge and abandon. The last three show their effects and ask for
-// confirmation. Without a terminal they refuse unless --yes is given.
+// agentctl disk list, restore, purge, abandon and promote. The last four show their effects and ask
+// for confirmation. Without a terminal they refuse unless --yes is given.
 #include <algorithm>
 
 #include "agent/ctl/output/format.hpp"
@@ -12,7 +12,7 @@ namespace {
 
 struct DiskOptions : WaitOptions {
   std::string instance, id;
-  bool all = false, yes = false, dry_run = false;
+  bool all = false, yes = false, dry_run = false, force = false;
 };
 
 // Returns the retained disks that the command line selects, newest first.
@@ -22,6 +22,11 @@ api::DisksView select_disks(const Context& context, const DiskOptions& options) 
     return (!options.instance.empty() && disk.instance() != options.instance) ||
            (!options.id.empty() && disk.id() != options.id);
   });
+  const auto is_other = [&](const auto& row) {
+    return !options.instance.empty() && row.instance() != options.instance;
+  };
+  erase_rows(*view.mutable_replicated(), is_other);
+  erase_rows(*view.mutable_replicas(), is_other);
   return view;
 }
 
@@ -60,11 +65,12 @@ api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& out
 }
 
 api::ApplyAnswer post(const Context& context, const std::string& what, const std::string& instance,
-                      const std::string& id, bool dry_run) {
+                      const std::string& id, bool dry_run, bool force = false) {
   api::DiskRequest request;
   request.set_instance(instance);
   request.set_id(id);
   request.set_dry_run(dry_run);
+  request.set_force(force);
   return api_post(context, "/v1/disks/" + what, request);
 }
 
@@ -96,14 +102,14 @@ void confirm(Context& context, const DiskOptions& options, const api::ApplyAnswe
   require_confirmation(context, question);
 }
 
-// Previews, confirms and stores a restore or an abandon. With --dry-run it returns the preview.
+// Previews, confirms and stores a decision. With --dry-run it returns the preview.
 api::ApplyAnswer change(Context& context, const DiskOptions& options, const std::string& what,
                         const std::string& instance, const std::string& id,
                         const std::string& question) {
-  const api::ApplyAnswer preview = post(context, what, instance, id, true);
+  const api::ApplyAnswer preview = post(context, what, instance, id, true, options.force);
   if (options.dry_run || changes_nothing(preview.changes())) return preview;
   confirm(context, options, preview, question);
-  return post(context, what, instance, id, false);
+  return post(context, what, instance, id, false, options.force);
 }
 
 // Waits until the disk has left the retention area. Throws Refusal if it does not.
@@ -148,7 +154,8 @@ std::string running_resource_of(const Context& context, const std::string& insta
 int run_disk_list(Context& context, const DiskOptions& options) {
   const api::DisksView view = select_disks(context, options);
   print_warnings(context, view.warnings());
-  print(context, view, view.disks().empty() ? nothing_found(options) : show_disks(view));
+  const bool none = view.disks().empty() && view.replicated().empty() && view.replicas().empty();
+  print(context, view, none ? nothing_found(options) : show_disks(view));
   return exit_done;
 }
 
@@ -228,7 +235,19 @@ int run_disk_abandon(Context& context, const DiskOptions& options) {
   return print_effects(context, options, result);
 }
 
-const Registration disk_group({.name = "disk", .summary = "Manage retained and unavailable disks"});
+int run_disk_promote(Context& context, const DiskOptions& options) {
+  api::ApplyAnswer accepted =
+      change(context, options, "promote", options.instance, {}, "Promote the replica?");
+  const bool waits = !options.no_wait && !options.dry_run;
+  const std::string resource = waits ? running_resource_of(context, options.instance) : "";
+  if (resource.empty() || context.output == Output::table)
+    print_effects(context, options, accepted);
+  if (resource.empty()) return exit_done;
+  return finish_change(context, options, std::move(accepted), {{resource, Ensure::running}}, true);
+}
+
+const Registration disk_group({.name = "disk",
+                               .summary = "Manage replicated, retained and unavailable disks"});
 
 std::vector<Option> declare_disk_list(DiskOptions& options) {
   return {Option("INSTANCE", &options.instance, "List only the disks of this instance")};
@@ -237,10 +256,10 @@ std::vector<Option> declare_disk_list(DiskOptions& options) {
 const Registration disk_list_subcommand({.name = "disk list",
                                          .category = Category::recovery,
                                          .position = 10,
-                                         .summary = "List retained disks",
+                                         .summary = "List replicated and retained disks",
                                          .description = R"(
-A disk is retained for a limited time after its VM gets a new disk or is scaled
-in.
+A replicated disk is in sync, syncing or degraded. A disk is retained for a
+limited time after its VM gets a new disk or is scaled in.
 )",
                                          .examples = {"agentctl disk list myweb-database-1"}},
                                         declare_disk_list, run_disk_list);
@@ -283,6 +302,29 @@ Needs confirmation.
      .examples = {"agentctl disk purge myweb-database-1 --id 3fa9c1d2"}},
     declare_disk_purge, run_disk_purge);
 
+std::vector<Option> declare_disk_promote(DiskOptions& options) {
+  return {instance_argument(options.instance),
+          Option("--force", &options.force,
+                 "Accept a replica that is not in sync, and lose the writes that it lacks"),
+          yes_option(options.yes),
+          dry_run_option(options.dry_run),
+          no_wait_option(options),
+          timeout_option(options)};
+}
+
+const Registration disk_promote_subcommand(
+    {.name = "disk promote",
+     .category = Category::recovery,
+     .position = 35,
+     .summary = "Continue a VM on the replica of its disk",
+     .description = R"(
+A replica that is in sync is promoted automatically when the VM's host is lost.
+Use this command if only an outdated replica is left. It refuses while the VM
+runs or may run. The former disk is retained. Needs confirmation.
+)",
+     .examples = {"agentctl disk promote myweb-database-1 --force"}},
+    declare_disk_promote, run_disk_promote);
+
 std::vector<Option> declare_disk_abandon(DiskOptions& options) {
   return {instance_argument(options.instance), yes_option(options.yes),
           dry_run_option(options.dry_run)};
@@ -294,7 +336,8 @@ const Registration disk_abandon_subcommand({.name = "disk abandon",
                                             .summary = "Give up an unavailable disk",
                                             .description = R"(
 A stateful VM that waits for this disk starts without its data. If the disk
-returns, it is retained. Needs confirmation.
+returns, it is retained. It refuses while a replica that is in sync could take
+over. Needs confirmation.
 )",
                                             .examples = {"agentctl disk abandon myweb-database-1"}},
                                            declare_disk_abandon, run_disk_abandon);

@@ -18,6 +18,7 @@ struct DrainOptions : WaitOptions {
 
 // How long to wait for free capacity when none of the remaining VMs can be evacuated.
 constexpr Duration stuck_timeout = std::chrono::seconds(5);
+constexpr Duration sync_report_interval = std::chrono::seconds(10);
 
 std::string body_of(const DrainOptions& options, bool dry_run) {
   api::DrainRequest request;
@@ -37,6 +38,12 @@ bool will_lose_disk(const api::EvacuationRow& row) {
 }
 bool is_blocked(const api::EvacuationRow& row) { return row.state() == api::Evacuation::blocked; }
 
+bool is_syncing(const api::EvacuationRow& row) { return row.state() == api::Evacuation::syncing; }
+
+bool is_in_progress(const api::EvacuationRow& row) {
+  return (is_on_host(row) && !is_blocked(row)) || is_syncing(row);
+}
+
 Refusal needs_yes(const Context& context, const DrainOptions& options, const api::DrainView& view) {
   const std::string command = command_hint(context, "drain " + quote_argument(options.host));
   std::vector<std::string> details;
@@ -53,30 +60,37 @@ Refusal needs_yes(const Context& context, const DrainOptions& options, const api
 }
 
 // Prints the changes since the last poll. `known` holds the last state of each instance.
-void report_changes(Waiting& waiting, const api::DrainView& view,
+// `with_syncs` also prints the progress of each sync.
+void report_changes(Waiting& waiting, const api::DrainView& view, bool with_syncs,
                     std::map<std::string, api::Evacuation::Value>& known) {
   std::map<std::string, api::Evacuation::Value> now;
   for (const api::EvacuationRow& row : view.instances()) {
     now[row.instance()] = row.state();
-    if (known[row.instance()] != row.state())
+    // The result lists the disks without redundancy.
+    const bool in_result =
+        row.state() == api::Evacuation::degraded || row.state() == api::Evacuation::replica_only;
+    if (!in_result && (known[row.instance()] != row.state() || (with_syncs && is_syncing(row))))
       waiting.print_line(row.instance() + " " + describe_evacuation(row));
   }
   for (const auto& [name, way] : known) {
-    if (!now.contains(name)) waiting.print_line(name + " has left " + view.host());
+    if (now.contains(name)) continue;
+    waiting.print_line(
+        name + (way == api::Evacuation::syncing ? " is in sync" : " has left " + view.host()));
   }
   known = std::move(now);
 }
 
 int report_incomplete_drain(Context& context, const api::DrainView& view, const std::string& why) {
   for (const api::EvacuationRow& row : view.instances()) {
-    if (is_on_host(row)) context.err << row.instance() << " " << describe_evacuation(row) << "\n";
+    if (!is_on_host(row) && !is_syncing(row)) continue;
+    context.err << row.instance() << " " << describe_evacuation(row) << "\n";
   }
-  const bool stuck = std::ranges::all_of(
-      view.instances(), [](const auto& row) { return is_blocked(row) || !is_on_host(row); });
+  const bool stuck = std::ranges::none_of(view.instances(), is_in_progress);
   context.err << "drain failed: " << why << "; " << view.host()
               << " stays drained and accepts no new VMs\n"
               << (stuck ? "free capacity on other hosts, or stop the resources of these VMs before "
-                          "you shut down the host; their disks stay on it\n"
+                          "you shut down the host; their disks stay on it. A replicated disk gets "
+                          "a second copy only while its VM runs\n"
                         : "the evacuation continues; to see the progress, run: agentctl drain " +
                               view.host() + " --dry-run\n");
   print(context, view, {});
@@ -86,7 +100,8 @@ int report_incomplete_drain(Context& context, const api::DrainView& view, const 
 int wait_until_empty(Context& context, const DrainOptions& options, api::DrainView view) {
   Waiting waiting(context, options.timeout);
   std::map<std::string, api::Evacuation::Value> known;
-  Duration moved{};  // The last time at which an evacuation was possible.
+  Duration moved{};     // The last time at which an evacuation was possible.
+  Duration reported{};  // The last time at which the syncs were printed.
   do {
     auto answer = waiting.ask<api::DrainView>("POST", "/v1/hosts/drain", body_of(options, true));
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
@@ -96,19 +111,26 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
     }
     waiting.report_problem({});
     view = std::move(std::get<api::DrainView>(answer));
-    report_changes(waiting, view, known);
+    const bool with_syncs = waiting.elapsed() - reported >= sync_report_interval;
+    if (with_syncs) reported = waiting.elapsed();
+    report_changes(waiting, view, with_syncs, known);
     const auto& rows = view.instances();
-    if (std::ranges::none_of(rows, is_on_host)) return print_answer(context, view, show_drain);
-    const auto leaves = [](const auto& row) { return is_on_host(row) && !is_blocked(row); };
-    if (std::ranges::any_of(rows, leaves)) moved = waiting.elapsed();
+    if (std::ranges::any_of(rows, is_in_progress)) {
+      moved = waiting.elapsed();
+    } else if (std::ranges::none_of(rows, is_blocked)) {
+      return print_answer(context, view, show_drain);
+    }
     if (waiting.elapsed() - moved >= stuck_timeout) {
       return report_incomplete_drain(context, view,
                                      "some VMs cannot be evacuated from " + view.host());
     }
   } while (waiting.again());
+  const bool empty = std::ranges::none_of(view.instances(), is_on_host) &&
+                     std::ranges::any_of(view.instances(), is_syncing);
   return report_incomplete_drain(
       context, view,
-      "the host is not empty after " + std::to_string(options.timeout.count()) + " s");
+      (empty ? "disks are still syncing after " : "the host is not empty after ") +
+          std::to_string(options.timeout.count()) + " s");
 }
 
 int run_drain(Context& context, const DrainOptions& given) {
@@ -162,6 +184,10 @@ until `agentctl undrain`.
 A VM that cannot be live-migrated is restarted on another host. A stateless VM
 with a local disk then gets an empty disk, and its old disk is retained; this
 needs confirmation. A stateful VM with a local disk stays, and the drain fails.
+
+Replicas move to other hosts too, and the drain waits until the disks are in
+sync. It fails while the host has the only current copy of a replicated disk,
+and it names each disk that is left without redundancy.
 )",
                                      .examples = {"agentctl drain node2"}},
                                     declare_drain, run_drain);

@@ -42,7 +42,8 @@ Option host_name_argument(HostOptions& options) {
 
 Option force_removal_option(HostOptions& options) {
   return {"--force", &options.force,
-          "Confirm that the lost host is permanently off; stateful VMs still wait for `agentctl "
+          "Confirm that the lost host is permanently off; stateful VMs without a replica still "
+          "wait for `agentctl "
           "disk abandon`"};
 }
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <iomanip>
+#include <map>
 #include <set>
 #include <sstream>
 #include <utility>
@@ -99,6 +100,32 @@ Cell state_cell(api::InstanceHealth::Value health) {
   return {api::word(health), health == Health::passing ? Paint::good
                              : bad                     ? Paint::bad
                                                        : Paint::busy};
+}
+
+Cell replication_cell(const api::ReplicationRow& disk) {
+  if (disk.state() == api::SyncState::in_sync) return {"in sync", Paint::good};
+  if (disk.state() == api::SyncState::degraded) return {"degraded", Paint::bad};
+  const std::string percent = disk.bytes() == 0
+                                  ? ""
+                                  : fmt::format(" {} %", api::to_integer(disk.done_bytes()) * 100 /
+                                                             api::to_integer(disk.bytes()));
+  return {api::word(disk.state()) + percent, Paint::busy};
+}
+
+std::string describe_replication(const api::ReplicationRow& disk) {
+  switch (disk.state()) {
+    case api::SyncState::in_sync:
+      return "in sync on " + disk.primary() + " and " + disk.replica();
+    case api::SyncState::syncing:
+      return "syncing from " + disk.primary() + " to " + disk.replica() +
+             (disk.bytes() == 0 ? ""
+                                : ", " + progress(api::to_integer(disk.done_bytes()),
+                                                  api::to_integer(disk.bytes())));
+    case api::SyncState::promoting:
+      return "being promoted on " + disk.replica();
+    default:
+      return api::word(disk.state()) + prefixed(": ", disk.reason());
+  }
 }
 
 std::string notable_reason(const api::InstanceRow& instance) {
@@ -212,8 +239,42 @@ std::string show_changes(const api::ApplyAnswer& answer) {
   return warning_lines(answer.warnings()) + show_rows(answer.changes(), false);
 }
 
+namespace {
+
+// Lists the replicated disks, each followed by its reason and by its replicas that are not current.
+std::string show_replicated(const api::DisksView& view) {
+  std::map<std::string, std::vector<Row>> by_instance;
+  for (const api::ReplicationRow& disk : view.replicated()) {
+    auto& rows = by_instance[disk.instance()];
+    rows.push_back({{disk.instance()},
+                    {disk.primary()},
+                    {disk.replica().empty() ? "-" : disk.replica()},
+                    replication_cell(disk)});
+    if (disk.state() == api::SyncState::degraded && !disk.reason().empty()) {
+      rows.push_back({{disk.reason()}});
+    }
+  }
+  for (const api::ReplicaRow& replica : view.replicas()) {
+    auto& rows = by_instance[replica.instance()];
+    if (rows.empty()) {
+      rows.push_back({{replica.instance()}, {"-"}, {replica.host()}, {"not in use"}});
+    } else if (replica.state() == api::ReplicaState::current) {
+      continue;
+    }
+    rows.push_back({{api::word(replica.state()) + " replica on " + replica.host() + " (" +
+                     format_bytes(api::to_integer(replica.bytes())) + ")"}});
+  }
+  std::vector<Row> rows;
+  for (const auto& [name, own] : by_instance) rows.insert(rows.end(), own.begin(), own.end());
+  if (rows.empty()) return {};
+  return table({{"INSTANCE"}, {"PRIMARY"}, {"REPLICA"}, {"STATE"}}, rows, false) + "\n";
+}
+
+}  // namespace
+
 std::string show_disks(const api::DisksView& view) {
-  if (view.disks().empty()) return "no disks are retained\n";
+  const std::string replicated = show_replicated(view);
+  if (view.disks().empty()) return replicated + "no disks are retained\n";
   std::vector<Row> rows;
   for (const api::DiskRow& disk : view.disks()) {
     rows.push_back({{disk.instance()},
@@ -225,15 +286,28 @@ std::string show_disks(const api::DisksView& view) {
                     {disk.expires_at()}});
     rows.push_back({{(disk.restoring() ? "being restored; " : "") + disk.reason()}});
   }
-  return table({{"INSTANCE"}, {"ID"}, {"HOST"}, {"SIZE"}, {"STATEFUL"}, {"RETAINED"}, {"EXPIRES"}},
+  return replicated +
+         table({{"INSTANCE"}, {"ID"}, {"HOST"}, {"SIZE"}, {"STATEFUL"}, {"RETAINED"}, {"EXPIRES"}},
                rows, false);
 }
 
-bool is_on_host(const api::EvacuationRow& row) { return row.state() != api::Evacuation::disk_only; }
+bool is_on_host(const api::EvacuationRow& row) {
+  using State = api::Evacuation;
+  return row.state() != State::disk_only && row.state() != State::replica_only &&
+         row.state() != State::syncing && row.state() != State::degraded;
+}
 
 std::string describe_evacuation(const api::EvacuationRow& row) {
   if (row.state() == api::Evacuation::blocked) return "cannot be evacuated: " + row.reason();
   if (row.state() == api::Evacuation::disk_only) return row.reason();
+  if (row.state() == api::Evacuation::syncing) return "is not in sync yet: " + row.reason();
+  if (row.state() == api::Evacuation::degraded) {
+    return "is left without a replica and cannot fail over: " + row.reason();
+  }
+  if (row.state() == api::Evacuation::replica_only) {
+    return "keeps its replica on this host, because " + row.reason() +
+           "; it cannot fail over while this host is down";
+  }
   const std::string how = row.loses_disk() ? " (restarts on an empty disk)" : "";
   return (row.state() == api::Evacuation::waiting ? "is waiting to move" : "is moving") + how +
          prefixed(": ", row.reason());
@@ -248,7 +322,9 @@ std::string show_drain(const api::DrainView& view) {
     (is_on_host(row) ? out : disks) +=
         "  " + row.instance() + " " + describe_evacuation(row) + "\n";
   }
-  if (!out.empty()) return view.host() + ":\n" + out + disks;
+  const bool syncs = std::ranges::any_of(
+      view.instances(), [](const auto& row) { return row.state() == api::Evacuation::syncing; });
+  if (!out.empty() || syncs) return view.host() + ":\n" + out + disks;
   return view.host() + " runs no VMs and can be shut down\n" + disks;
 }
 

@@ -36,6 +36,10 @@ struct Style {
 [[nodiscard]] Cell state_cell(api::ResourceState::Value state);
 [[nodiscard]] Cell state_cell(api::InstanceState::Value state);
 [[nodiscard]] Cell state_cell(api::InstanceHealth::Value health);
+// Returns "in sync", "syncing 42 %" or "degraded".
+[[nodiscard]] Cell replication_cell(const api::ReplicationRow& disk);
+// The same with the hosts or the reason, as the end of a sentence: "in sync on node1 and node2".
+[[nodiscard]] std::string describe_replication(const api::ReplicationRow& disk);
 // Returns the instance's health, or "-" if it is stopped.
 [[nodiscard]] Cell health_cell(const api::InstanceRow& instance);
 // True when the instance is known to have no VM.
@@ -50,7 +54,7 @@ struct Style {
 using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
 [[nodiscard]] bool changes_nothing(const Changes& changes);
 
-// Returns false for an instance that has only its disk on the drained host.
+// Returns false for an instance that does not keep the drained host from being shut down.
 [[nodiscard]] bool is_on_host(const api::EvacuationRow& row);
 // Returns how an instance leaves a drained host, as a phrase without a newline: "will leave: ...".
 [[nodiscard]] std::string describe_evacuation(const api::EvacuationRow& row);

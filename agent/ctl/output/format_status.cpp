@@ -10,6 +10,7 @@
 #include "agent/ctl/output/table.hpp"
 #include "agent/ctl/output/wrap.hpp"
 #include "agent/proto/json.hpp"
+#include "resources/model/reason.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -50,7 +51,8 @@ std::string show_problems(const std::vector<Problem>& found, const Style& style)
 
 bool is_healthy(const api::InstanceRow& instance) {
   return instance.state() == api::InstanceState::running && !is_unhealthy(instance) &&
-         instance.reason().empty();
+         instance.reason().empty() &&
+         (!instance.has_replication() || instance.replication().state() == api::SyncState::in_sync);
 }
 
 std::string scaling_lines(const api::ResourceRow& resource) {
@@ -67,8 +69,9 @@ std::string scaling_lines(const api::ResourceRow& resource) {
 }
 
 // Drops the columns ROLES and ADDRESS if the terminal is too narrow.
-std::string fitted_table(const std::vector<Row>& rows, const Style& style) {
+std::string fitted_table(const std::vector<Row>& rows, bool with_disks, const Style& style) {
   Row headers = {{"INSTANCE"}, {"ROLES"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}};
+  if (with_disks) headers.push_back({"DISK"});
   std::vector<Row> left = rows;
   for (int dropped = 0; dropped < 2; ++dropped) {
     if (style.columns == 0 || table_width(headers, left) <= style.columns) break;
@@ -94,6 +97,8 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
   }
   out += "\n" + scaling_lines(resource);
   std::vector<Row> rows;
+  const bool with_disks =
+      std::ranges::any_of(resource.instances(), &api::InstanceRow::has_replication);
   std::size_t skipped = 0;
   for (const api::InstanceRow& instance : resource.instances()) {
     if (!list_all && is_healthy(instance)) {
@@ -106,8 +111,14 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
                     {instance.host().empty() ? "-" : instance.host()},
                     state_cell(instance.state()),
                     health_cell(instance)});
+    if (with_disks) {
+      rows.back().push_back(instance.has_replication() ? replication_cell(instance.replication())
+                                                       : Cell{"-", Paint::faint});
+    }
     // The reason of a problem is already shown above.
-    if (instance.reason().empty() || has_problem(instance, resource)) continue;
+    const bool lacks_replica =
+        parse_reason_code(instance.reason_code()) == ReasonCode::replica_missing;
+    if (instance.reason().empty() || has_problem(instance, resource) || lacks_replica) continue;
     std::string remark =
         wrap_text("", instance.reason(), style.columns > 4 ? style.columns - 2 : 0);
     remark.pop_back();
@@ -116,7 +127,7 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
     }
     rows.push_back({{remark}});
   }
-  if (!rows.empty()) out += fitted_table(rows, style);
+  if (!rows.empty()) out += fitted_table(rows, with_disks, style);
   if (skipped > 0 && !rows.empty()) {
     out += fmt::format("{} healthy instances are not shown; see: agentctl status {}\n", skipped,
                        resource.name());

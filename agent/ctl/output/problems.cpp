@@ -119,6 +119,23 @@ Problem instance_problem(const std::string& resource,
   return problem;
 }
 
+// Instances whose disks lack a replica for the same reason form one problem.
+void add_degraded_disks(const api::StatusView& view, std::vector<Problem>& found) {
+  std::map<std::string, std::vector<std::string>> by_reason;
+  for (const api::ResourceRow& resource : view.resources()) {
+    for (const api::InstanceRow& instance : resource.instances()) {
+      const api::ReplicationRow& disk = instance.replication();
+      if (disk.blocked()) by_reason[disk.reason()].push_back(instance.name());
+    }
+  }
+  for (const auto& [reason, names] : by_reason) {
+    found.push_back({abbreviated_list(names) + (names.size() == 1 ? " has" : " have") +
+                         " no replica and cannot fail over: " + reason,
+                     "a replica is made as soon as that is resolved; to do without one, set disk: "
+                     "local in the manifest"});
+  }
+}
+
 // More memory helps only if nothing else prevents the placement.
 std::string failover_capacity_advice(const std::string& reason_code) {
   const std::string how_to_disable =
@@ -162,6 +179,7 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
       found.push_back(instance_problem(resource.name(), groups[key]));
     }
   }
+  add_degraded_disks(view, found);
   if (!view.failover_capacity().empty()) {
     found.push_back(
         {view.failover_capacity(), failover_capacity_advice(view.failover_capacity_code())});

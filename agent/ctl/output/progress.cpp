@@ -1,5 +1,7 @@
 #include "agent/ctl/output/progress.hpp"
 
+#include <algorithm>
+
 #include "agent/ctl/output/format.hpp"
 #include "agent/proto/json.hpp"
 
@@ -14,11 +16,37 @@ bool has_reached(const api::ResourceRow& resource, Ensure goal) {
          resource.ensure() == api::DesiredState::stopped;
 }
 
+bool is_serving(const api::InstanceRow& instance) {
+  return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
+}
+
+// True when nothing is left to wait for but replicas that cannot be made.
+bool lacks_only_replicas(const api::ResourceRow& resource) {
+  const auto is_blocked = [](const api::InstanceRow& one) { return one.replication().blocked(); };
+  const auto syncs = [](const api::InstanceRow& one) {
+    return one.replication().state() == api::SyncState::syncing;
+  };
+  const auto& all = resource.instances();
+  return std::ranges::any_of(all, is_blocked) && std::ranges::all_of(all, is_serving) &&
+         std::ranges::none_of(all, syncs);
+}
+
+// Names the step of a disk's replication that gets a line: its state, or a quarter of its sync. The
+// result is empty for a disk that is about to get a replica.
+std::string replication_step(const api::ReplicationRow& disk) {
+  if (disk.state() == api::SyncState::degraded) return disk.blocked() ? "blocked" : "";
+  if (disk.state() != api::SyncState::syncing) return api::word(disk.state());
+  const int quarter =
+      disk.bytes() == 0 ? 0 : static_cast<int>(4 * disk.done_bytes() / disk.bytes());
+  return disk.replica() + " " + std::to_string(std::min(quarter, 3));
+}
+
 bool is_at_goal(const api::InstanceRow& instance, Ensure goal) {
   // A deleted instance may still wait for a host to report that its disk is gone.
   if (goal == Ensure::absent && !instance.reason().empty()) return false;
   if (goal != Ensure::running) return is_down(instance);
-  return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
+  return is_serving(instance) &&
+         (!instance.has_replication() || instance.replication().state() == api::SyncState::in_sync);
 }
 
 // Returns "myweb-server-1: booting on node2". For an instance without a VM, the reason replaces the
@@ -32,6 +60,20 @@ std::string progress_line(const api::InstanceRow& instance, const std::string& r
 
 }  // namespace
 
+void Progress::update_disk(const api::InstanceRow& instance, std::vector<std::string>& lines) {
+  if (!instance.has_replication()) return;
+  const api::ReplicationRow& disk = instance.replication();
+  const std::string step = replication_step(disk);
+  const auto [last, first] = disk_steps_.try_emplace(instance.name());
+  // A sync that has no size has not begun, or has just caught up.
+  const bool repeats = disk.bytes() == 0 && disk.state() == api::SyncState::syncing &&
+                       last->second.starts_with(disk.replica() + " ");
+  if (step.empty() || step == last->second || repeats) return;
+  last->second = step;
+  if (first && disk.state() == api::SyncState::in_sync) return;
+  lines.push_back(instance.name() + ": disk is " + describe_replication(disk));
+}
+
 void Progress::update_resource(const api::ResourceRow& resource, Duration elapsed,
                                std::vector<std::string>& lines) {
   const Ensure goal = goals_.at(resource.name());
@@ -44,18 +86,22 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     if (last != api::word(instance.state()) && !(last.empty() && unremarkable))
       lines.push_back(progress_line(instance, reason));
     last = api::word(instance.state());
+    if (goal == Ensure::running) update_disk(instance, lines);
     ++total_;
     done_ += is_at_goal(instance, goal) ? 1 : 0;
   }
   // The resource's state decides, because it also covers health checks, drains and stray VMs.
   if (has_reached(resource, goal)) return;
   open_[resource.name()] = {api::word(resource.state()), resource.instances()};
-  if (resource.state() != api::ResourceState::failed) {
+  const bool has_failed = resource.state() == api::ResourceState::failed;
+  if (!has_failed && !lacks_only_replicas(resource)) {
     failed_since_.erase(resource.name());
     return;
   }
   const auto [since, first] = failed_since_.emplace(resource.name(), elapsed);
-  if (elapsed - since->second >= failure_timeout) failed_ = true;
+  if (elapsed - since->second < failure_timeout) return;
+  failure_ = has_failed ? "a resource has been in the failed state for a minute"
+                        : "the VMs are running, but a disk has had no replica for a minute";
 }
 
 std::vector<std::string> Progress::update(const api::StatusView& status, Duration elapsed) {

@@ -27,8 +27,9 @@ class Progress {
   [[nodiscard]] std::vector<std::string> update(const api::StatusView& status, Duration elapsed);
 
   [[nodiscard]] bool reached() const { return open_.empty(); }
-  // Returns true if a resource has been failed for failure_timeout.
-  [[nodiscard]] bool failed() const { return failed_; }
+  // Returns true if a resource has been failed, or without a replica, for failure_timeout.
+  [[nodiscard]] bool failed() const { return !failure_.empty(); }
+  [[nodiscard]] const std::string& failure() const { return failure_; }  // Which of the two.
   // Returns the progress in one line: "3 of 4 done; myweb-server-2: booting".
   [[nodiscard]] std::string summary() const;
   // Returns one line for each instance or resource that has not reached its goal.
@@ -40,15 +41,17 @@ class Progress {
     google::protobuf::RepeatedPtrField<api::InstanceRow> instances{};
   };
 
+  void update_disk(const api::InstanceRow& instance, std::vector<std::string>& lines);
   void update_resource(const api::ResourceRow& resource, Duration elapsed,
                        std::vector<std::string>& lines);
 
   Goals goals_;
   std::map<std::string, std::string> states_;  // The last state of each instance.
   std::map<std::string, Pending> open_;        // The resources that have not reached their goal.
+  std::map<std::string, std::string> disk_steps_;  // The last step of each replicated disk.
   std::map<std::string, Duration> failed_since_;
   std::size_t done_ = 0, total_ = 0;  // Counts of instances.
-  bool failed_ = false;
+  std::string failure_;
 };
 
 }  // namespace cierzo::ctl

@@ -50,6 +50,48 @@ const Failure* find_repeated_failure(const Context& ctx, const Subject& s, HostI
   return nullptr;
 }
 
+// Returns why the replica of an `in_sync` record cannot be relied on; empty when it can. The record
+// of a disk without a VM does not change when its replica is lost.
+std::string why_replica_is_gone(const Context& ctx, const DiskRecord& record) {
+  const HostView* host = ctx.index.host(record.replication.replica);
+  if (!host) return "the host of its replica was removed from the cluster";
+  if (host->state == HostState::lost) return "its replica is on " + host->name + ", which is lost";
+  const bool missing = StateIndex::answers(*host) && !find_current_replica(ctx.index, record);
+  return missing ? "its replica is missing on " + host->name : "";
+}
+
+DiskRedundancy describe_redundancy(const Context& ctx, const Subject& s, const DiskRecord& record,
+                                   const Reason& pending) {
+  DiskRedundancy entry{s.name, record.replication.state, record.host, {}, 0, 0, pending.text};
+  entry.blocked = pending.code == ReasonCode::replica_missing;
+  if (entry.state == ReplicationState::none) entry.state = ReplicationState::degraded;
+  if (entry.state == ReplicationState::in_sync) {
+    // Only a stored record allows a promotion.
+    const auto stored = ctx.cluster.disk_records.find(s.name);
+    if (stored == ctx.cluster.disk_records.end() ||
+        stored->second.replication != record.replication) {
+      entry.state = ReplicationState::syncing;
+    } else if (entry.reason = why_replica_is_gone(ctx, record); !entry.reason.empty()) {
+      entry.state = ReplicationState::degraded;
+    }
+  }
+  if (entry.state != ReplicationState::degraded) entry.replica = record.replication.replica;
+  if (s.vm && entry.state == ReplicationState::syncing) {
+    entry.bytes = s.vm->link.bytes;
+    entry.done = s.vm->link.done;
+  }
+  if (s.vm && !wants_replica(s)) {
+    entry.reason = "replication begins when the VM is restarted";
+    entry.blocked = s.desired.resource->update == Update::manual;
+  } else if (!s.vm && entry.reason.empty() && entry.state != ReplicationState::in_sync &&
+             entry.state != ReplicationState::promoting) {
+    entry.state = ReplicationState::degraded;
+    entry.replica = {};
+    entry.reason = "a replica is made only while the VM runs";
+  }
+  return entry;
+}
+
 }  // namespace
 
 Redundancy::Redundancy(Context& ctx, ImageDistribution& images) : ctx_(ctx), images_(images) {
@@ -280,6 +322,7 @@ Decision Redundancy::report(const Subject& s) {
 }
 
 void Redundancy::finish(const Subject& s) {
+  const Reason pending = std::exchange(pending_, {});
   if (!storage_traits(s.instance.disk).replicated) return;
   if (s.desired.resource->ensure == Ensure::absent) return;
   const DiskRecord& record = ctx_.ledger().records().of(s.instance);
@@ -287,16 +330,7 @@ void Redundancy::finish(const Subject& s) {
   const bool has_host =
       has_replica(replication) || replication.state == ReplicationState::promoting;
   if (record.host != HostId{}) {
-    DiskRedundancy& entry = ctx_.plan.redundancy.emplace_back();
-    entry.instance = s.name;
-    entry.state = has_host ? replication.state : ReplicationState::degraded;
-    entry.primary = record.host;
-    if (has_host) entry.replica = replication.replica;
-    if (s.vm && entry.state == ReplicationState::syncing) {
-      entry.bytes = s.vm->link.bytes;
-      entry.done = s.vm->link.done;
-    }
-    entry.reason = pending_.text;
+    ctx_.plan.redundancy.push_back(describe_redundancy(ctx_, s, record, pending));
   }
   // Instances that are planned later must leave capacity for this one's replica.
   const HostId primary = record.next_host == HostId{} ? record.host : record.next_host;

@@ -186,6 +186,27 @@ TEST(ProgressTest, LinesDoNotRepeatTheState) {
   EXPECT_TRUE(progress.update(view, {}).empty());
 }
 
+TEST(ProgressTest, ASyncIsShownInQuartersAndAMissingReplicaEndsTheWait) {
+  using Lines = std::vector<std::string>;
+  Progress progress({{"mine", Ensure::running}});
+  api::StatusView view = cluster("converging", "running", "running", "");
+  api::ReplicationRow& disk =
+      *view.mutable_resources(0)->mutable_instances(0)->mutable_replication();
+  merge(disk, "state: syncing primary: 'node1' replica: 'node2'");
+  EXPECT_EQ(progress.update(view, {}).back(), "mine-one-1: disk is syncing from node1 to node2");
+  merge(disk, "bytes: 1000 done_bytes: 100");
+  EXPECT_EQ(progress.update(view, {}), Lines{});
+  disk.set_done_bytes(600);
+  EXPECT_NE(progress.update(view, {}).at(0).find("60 % of"), std::string::npos);
+  EXPECT_EQ(progress.update(view, failure_timeout), Lines{});
+  merge(disk, "state: degraded blocked: true reason: 'node2 is lost'");
+  EXPECT_EQ(progress.update(view, failure_timeout),
+            Lines{"mine-one-1: disk is degraded: node2 is lost"});
+  EXPECT_FALSE(progress.failed());
+  EXPECT_EQ(progress.update(view, 2 * failure_timeout), Lines{});
+  EXPECT_TRUE(progress.failed());
+}
+
 TEST_F(Ctl, NoWaitReportsWhetherAnythingChanged) {
   script("POST /v1/resources/mine/stop",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: changed }

@@ -38,6 +38,33 @@ TEST_F(Ctl, DiskListShowsOneInstanceAndWarnsOfOfflineHosts) {
   EXPECT_EQ(err_, "warning: node3 is offline\n");
 }
 
+TEST_F(Ctl, DiskPromoteNeedsConfirmationAndForcesOnlyOnRequest) {
+  script("POST /v1/disks/promote",
+         message<api::ApplyAnswer>("changes { name: 'db-1' change: promoted effects: 'it does' }"));
+  const auto sent = [this] {
+    return std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(last_request().body));
+  };
+  EXPECT_EQ(run({"disk", "promote", "db-1", "--force"}), exit_failed);
+  EXPECT_TRUE(sent().dry_run());
+  EXPECT_EQ(run({"disk", "promote", "db-1", "--yes", "--no-wait"}), exit_done);
+  EXPECT_FALSE(sent().dry_run() || sent().force());
+  EXPECT_EQ(run({"disk", "promote", "db-1", "--yes", "--no-wait", "--force"}), exit_done);
+  EXPECT_TRUE(sent().force());
+}
+
+TEST_F(Ctl, DiskListShowsTheReplicasOfOneInstance) {
+  script("GET /v1/disks",
+         message<api::DisksView>(
+             "replicated { instance: 'db-1' state: syncing primary: 'node1' replica: 'node3' "
+             "bytes: 200 done_bytes: 50 } replicated { instance: 'db-2' state: degraded } "
+             "replicas { instance: 'db-1' host: 'node3' state: current } "
+             "replicas { instance: 'db-1' host: 'node2' state: outdated bytes: 1048576 }"));
+  EXPECT_EQ(run({"disk", "list", "db-1"}), exit_done);
+  EXPECT_NE(out_.find("db-1      node1    node3    syncing 25 %"), std::string::npos) << out_;
+  EXPECT_NE(out_.find("outdated replica on node2"), std::string::npos) << out_;
+  EXPECT_EQ(out_.find("db-2"), std::string::npos) << out_;
+}
+
 TEST_F(Ctl, DiskAbandonNeedsConfirmation) {
   script("POST /v1/disks/abandon", message<api::ApplyAnswer>(R"pb(changes {
                                                                     name: "db-data-1"

@@ -129,6 +129,23 @@ TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
             "   0 s  web-2 has left node2\nnode2 runs no VMs and can be shut down\n");
 }
 
+TEST_F(Ctl, DrainWaitsForASyncAndNamesTheDisksWithoutRedundancy) {
+  const auto row = [](const std::string& text) { return message<api::EvacuationRow>(text); };
+  const auto alone = row("instance: 'db-2' state: degraded reason: 'node2 is drained'");
+  const ApiResponse syncing{
+      200, api::to_json(draining({row("instance: 'db-1' state: syncing reason: '40 %'"), alone}))};
+  script("POST /v1/hosts/drain",
+         {syncing, syncing, syncing, syncing, {200, api::to_json(draining({alone}))}});
+  EXPECT_EQ(run({"drain", "node2"}), exit_done) << err_;
+  EXPECT_EQ(out_,
+            "   0 s  db-1 is not in sync yet: 40 %\n   0 s  db-1 is in sync\n"
+            "node2 runs no VMs and can be shut down\n"
+            "  db-2 is left without a replica and cannot fail over: node2 is drained\n");
+  script("POST /v1/hosts/drain", {syncing});
+  EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
+  EXPECT_NE(err_.find("disks are still syncing after 1 s"), std::string::npos) << err_;
+}
+
 TEST_F(Ctl, DrainReportsATimeout) {
   const ApiResponse first{
       200, api::to_json(draining({message<api::EvacuationRow>(R"pb(instance: "web-1"

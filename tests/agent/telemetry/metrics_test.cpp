@@ -26,6 +26,20 @@ bool has(const std::string& text, const std::string& line) {
   return ("\n" + text).find("\n" + line + "\n") != std::string::npos;
 }
 
+TEST(Metrics, EachReplicatedDiskHasItsState) {
+  ResourceStatus resource;
+  resource.name = {"shop"};
+  resource.instances.resize(2);
+  resource.instances[0].redundancy =
+      DiskRedundancy{{"shop-db-1"}, ReplicationState::syncing, HostId{1}, HostId{2}, 500, 200, ""};
+  Exposition out;
+  add_resources(out, {resource});
+  const std::string labels = R"({resource="shop",vm="shop-db-1")";
+  EXPECT_TRUE(has(out.text(), "cierzo_disk_replication" + labels + R"(,state="syncing"} 1)"));
+  EXPECT_TRUE(has(out.text(), "cierzo_disk_replication" + labels + R"(,state="in_sync"} 0)"));
+  EXPECT_TRUE(has(out.text(), "cierzo_disk_sync_remaining_bytes" + labels + "} 300"));
+}
+
 TEST(Metrics, UseThePrometheusTextFormat) {
   Exposition out;
   out.gauge("term", "Term.", 7);

@@ -1,0 +1,4 @@
+plain:
+  notes:
+    ensure: running
+    node: {ip: 10.6.0.20, image: mini.qcow2, stateful: true}
