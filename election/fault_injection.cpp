@@ -36,7 +36,24 @@ constexpr std::array<const char*, static_cast<std::size_t>(Mutation::count)> nam
     "23-both-quorums",
     "23-one-at-a-time",
     "23-committed-first",
-    "23-newest-seen"};
+    "23-newest-seen",
+    "25-1",
+    "25-2",
+    "25-3",
+    "25-4",
+    "25-5",
+    "25-6",
+    "25-7",
+    "25-8",
+    "25-9"};
+}
+
+int disabled_clause(const Mutations& mutations) {
+  const auto first = static_cast<std::size_t>(Mutation::rule_25_1);
+  for (auto i = first; i <= static_cast<std::size_t>(Mutation::rule_25_9); ++i) {
+    if (mutations.test(i)) return static_cast<int>(i - first) + 1;
+  }
+  return 0;
 }
 
 std::string to_string(Mutation mutation) { return names.at(static_cast<std::size_t>(mutation)); }

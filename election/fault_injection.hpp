@@ -41,6 +41,15 @@ enum class Mutation {
   rule_23_one_at_a_time,    // a change begins before the previous one is committed
   rule_23_committed_first,  // a new leader finishes a change before its first commit
   rule_23_newest_seen,      // a candidate ignores newer memberships
+  rule_25_1,                // a replica counts as in sync while it is being copied
+  rule_25_2,                // a new VM starts while the record is in sync
+  rule_25_3,                // a replica is promoted while the record is syncing
+  rule_25_4,  // a replica's server outlives the promotion, and is restarted if it dies
+  rule_25_5,  // a new replica reuses the files of the last one
+  rule_25_6,  // a recovered catalog is trusted
+  rule_25_7,  // an attach omits the flush and the volumes
+  rule_25_8,  // a VM is detached onto a failing disk
+  rule_25_9,  // a live migration or a restore keeps the generation
   count
 };
 
@@ -49,6 +58,9 @@ using Mutations = std::bitset<static_cast<std::size_t>(Mutation::count)>;
 inline bool has(const Mutations& mutations, Mutation mutation) {
   return mutations.test(static_cast<std::size_t>(mutation));
 }
+
+// Returns the clause of rule 25 that is disabled, or 0. The planner and the fake driver take that.
+int disabled_clause(const Mutations& mutations);
 
 // Convert between a mutation and its name, such as "4-own".
 std::string to_string(Mutation mutation);

@@ -35,6 +35,7 @@ struct LeaderConfig {
   double mass_failure_share = 0.5;
   int starts_max = 0;
   std::optional<int> failover_hosts{};
+  int disabled_clause = 0;  // For tests only; see ClusterState.
 };
 
 class Leader {

@@ -7,17 +7,19 @@
 namespace cierzo {
 
 Leadership::Leadership(const LeaderDependencies& dependencies, ControllerContext context,
-                       FenceRun run_fence_agent)
+                       FenceRun run_fence_agent, int disabled_clause)
     : deps_(dependencies),
       context_(std::move(context)),
-      run_fence_agent_(std::move(run_fence_agent)) {}
+      run_fence_agent_(std::move(run_fence_agent)),
+      disabled_clause_(disabled_clause) {}
 
 void Leadership::begin(Term term) {
   const Config& config = context_.config;
-  leader_ = std::make_unique<Leader>(term,
-                                     LeaderConfig{config.resync_interval, config.mass_failure_share,
-                                                  config.starts_max, config.reserve},
-                                     deps_);
+  leader_ =
+      std::make_unique<Leader>(term,
+                               LeaderConfig{config.resync_interval, config.mass_failure_share,
+                                            config.starts_max, config.reserve, disabled_clause_},
+                               deps_);
   // The controllers run in this order, after those that the Leader adds itself.
   leader_->add(make_stopped_hosts_controller(context_));
   fencing_ =

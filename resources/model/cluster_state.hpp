@@ -300,6 +300,7 @@ struct ClusterState {
   std::optional<FullOutage> outage;
   bool maintenance = false;  // The whole cluster is in maintenance.
   Time now{};                // The leader's clock.
+  int disabled_clause = 0;   // For tests only: the planner breaks this clause of rule 25.
 };
 
 }  // namespace cierzo

@@ -6,7 +6,8 @@ namespace cierzo {
 
 // A recovered cluster's terms are above those of its past, and no disk has 2^32 generations.
 std::uint64_t first_trusted_generation(const ClusterState& cluster) {
-  return cluster.recovered ? cluster.recovered->first_term.counter << 32 : 0;
+  if (!cluster.recovered || ignores_clause(cluster, 6)) return 0;
+  return cluster.recovered->first_term.counter << 32;
 }
 
 void change_replication(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,

@@ -16,6 +16,11 @@ namespace cierzo {
   return record.state == ReplicationState::syncing || record.state == ReplicationState::in_sync;
 }
 
+// True when a test has disabled this clause of rule 25, to show that the simulator notices.
+[[nodiscard]] inline bool ignores_clause(const ClusterState& cluster, int clause) {
+  return cluster.disabled_clause == clause;
+}
+
 // The lowest generation that this cluster has assigned itself. A recovered catalog may be older
 // than the disks, so what it says about a lower generation is not trusted. (rule 25.6)
 [[nodiscard]] std::uint64_t first_trusted_generation(const ClusterState& cluster);

@@ -111,7 +111,8 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
   record.resource = instance.resource;
   ReplicationRecord& replication = record.replication;
   const bool untrusted = replication.generation < first_trusted_generation(cluster_);
-  const bool replaced = record.abandoned || !record.restore.empty();  // rule 25.9
+  const bool replaced =
+      (record.abandoned || !record.restore.empty()) && !ignores_clause(cluster_, 9);
   const bool promotes = replication.state == ReplicationState::promoting;
   if ((has_replica(replication) && (untrusted || replaced)) ||
       (promotes && (untrusted || record.next_host != replication.replica))) {
@@ -245,7 +246,7 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
 
 void DiskRecords::note_start(const Instance& instance, const HostView& host, bool is_new) {
   // A new VM writes to its own disk alone. (rules 25.2, 25.5)
-  if (is_new && has_replica(of(instance).replication)) {
+  if (is_new && has_replica(of(instance).replication) && !ignores_clause(cluster_, 2)) {
     change_replication(instance, ReplicationState::degraded);
   }
   if (!needs_record(instance)) return;

@@ -11,6 +11,7 @@
 #include "agent/ctl/output/format.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
+#include "resources/providers/fake/replication.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -89,6 +90,8 @@ ClusterOptions options_of(const test::Command& command) {
     };
   }
   options.migrates = command.option("migrates") == "yes";
+  options.replicates = command.option("replicates") == "yes";
+  options.hypervisor.replica_sync = parse_duration(command.option("sync", "2s"));
   options.hypervisor.memory_total_kib = number(command, "memory", "16") * 1024ULL * 1024;
   return options;
 }
@@ -111,6 +114,7 @@ std::string Scenario::do_command(const test::Command& command) {
   if (command.keyword == "settle") {
     return settle(command.words.empty() ? settle_limit : parse_duration(command.words.at(0)));
   }
+  if (command.keyword == "run-until") return run_until(command);
   if (command.keyword == "agentctl") return agentctl(command);
   if (command.keyword == "show-vms") return take_log() + show_vms();
   if (command.keyword == "script") return script(command);
@@ -217,6 +221,17 @@ std::string Scenario::settle(Duration limit) {
                            : "not settled after " + took + ": " + cluster_->open_plan() + "\n");
 }
 
+std::string Scenario::run_until(const test::Command& command) {
+  std::string text;
+  for (const std::string& word : command.words) text += (text.empty() ? "" : " ") + word;
+  const Time give_up = cluster_->now() + settle_limit;
+  while (log_.find(text) == log_.npos) {
+    if (cluster_->now() >= give_up) return take_log() + "no event contains: " + text + "\n";
+    cluster_->run_for(1ms);
+  }
+  return take_log();
+}
+
 // Logs an event. Every host reports a new leader, but only the leader's own event is printed.
 void Scenario::log_event(Time now, const Event& event) {
   all_output_ += event.message + "\n";
@@ -288,6 +303,32 @@ std::string Scenario::inject_fault(const test::Command& command) {
        [&] {
          return fault::SlowDisk{on(), parse_duration(command.option("write"))};
        }},
+      {"kill-replica-servers", [&] { return fault::KillReplicaServers{on()}; }},
+      {"break-links", [&] { return fault::BreakLinks{on()}; }},
+      {"hang-links",
+       [&] {
+         return fault::HangLinks{on(), true};
+       }},
+      {"heal-links",
+       [&] {
+         return fault::HangLinks{on(), false};
+       }},
+      {"fill-replicas",
+       [&] {
+         return fault::FillReplicas{on(), true};
+       }},
+      {"free-replicas",
+       [&] {
+         return fault::FillReplicas{on(), false};
+       }},
+      {"fail-primary-disk",
+       [&] {
+         return fault::FailDisk{instance(), true};
+       }},
+      {"interrupt-replication",
+       [&] {
+         return fault::InterruptReplication{on(), parse_duration(command.option("after", "5ms"))};
+       }},
       {"crash", [&] { return fault::CrashGuest{instance()}; }},
       {"reboot-guest", [&] { return fault::RebootGuest{instance()}; }},
       {"silence-guest-agent",
@@ -328,6 +369,15 @@ std::string Scenario::script(const test::Command& command) {
   return take_log();
 }
 
+std::string Scenario::describe_replica(HostId on, const Replica& replica) const {
+  const auto data = cluster_->hypervisor(on).replication().flushed_data(replica);
+  const bool lacks_writes = cluster_->data().missing(replica.instance, data) > 0;
+  return std::string(!replica.complete ? "incomplete"
+                     : lacks_writes    ? "outdated"
+                                       : "current") +
+         " replica " + std::to_string(replica.generation) + " of " + replica.instance.value;
+}
+
 std::string Scenario::show_vms() const {
   std::string text;
   for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
@@ -335,10 +385,13 @@ std::string Scenario::show_vms() const {
     if (!cluster_->is_up(HostId{id})) line += " powered off;";
     auto disks = cluster_->hypervisor(HostId{id}).overlays();
     for (const auto& [name, vm] : cluster_->hypervisor(HostId{id}).vms()) {
-      line += " " + name.value + (vm.runs ? "" : " (paused)");
+      line += " " + name.value + (!vm.runs ? " (paused)" : vm.stalled ? " (stalled)" : "");
       disks.erase(name);
     }
     for (const auto& [name, disk] : disks) line += " disk of " + name.value + ";";
+    for (const Replica& replica : cluster_->hypervisor(HostId{id}).replication().replicas()) {
+      line += " " + describe_replica(HostId{id}, replica) + ";";
+    }
     if (line.back() == ':') line += " nothing";
     if (line.back() == ';') line.pop_back();
     text += line + "\n";

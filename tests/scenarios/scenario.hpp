@@ -26,7 +26,9 @@ class Scenario {
   std::string settle(Duration limit);
   std::string inject_fault(const test::Command& command);
   std::string script(const test::Command& command);
+  std::string run_until(const test::Command& command);
   std::string show_vms() const;
+  std::string describe_replica(HostId on, const Replica& replica) const;
   std::string never_prints(const std::string& text) const;
 
   [[nodiscard]] std::map<InstanceName, std::string> declared_specs() const;

@@ -55,6 +55,8 @@ Outcome FakeDisks::prepare(const StartVm& start) {
   } else {
     if (full) return {FailureKind::other, "no space is left for the disk"};
     next.number = ++made;
+    next.id = instance.name.value + "-" + std::to_string(start.incarnation.term.counter) + "." +
+              std::to_string(start.incarnation.sequence);
   }
   if (image_changed && !found->second.use.unused) next.use = found->second.use;
   set_aside(instance.name, instance.stateful,

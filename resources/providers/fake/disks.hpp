@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "resources/storage/driver.hpp"
@@ -23,6 +24,15 @@ struct FakeDisks {
     DiskUse use{};
     bool stateful = false;
     std::vector<std::uint64_t> data{};
+    std::size_t unflushed = 0;  // A power cut loses this many writes at the end of `data`.
+    std::string id{};           // It stays the same in a migration and in a replica.
+    bool was_replica = false;
+
+    void write(std::uint64_t write, bool flush) {
+      data.push_back(write);
+      unflushed = flush ? 0 : unflushed + 1;
+    }
+    void lose_unflushed() { data.resize(data.size() - std::exchange(unflushed, 0)); }
   };
   struct Retained {
     RetainedDisk listed;

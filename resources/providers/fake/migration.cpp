@@ -121,9 +121,9 @@ void FakeMigration::advance() {
 void FakeMigration::hand_over(const InstanceName& name, Transfer& migration,
                               FakeMigration& destination) {
   const auto disk = host_.disks_.overlays.find(name);
-  const Outcome arrived = destination.end_arrival(
-      name, host_.vms_.at(name), host_.now_(),
-      disk == host_.disks_.overlays.end() ? std::vector<std::uint64_t>{} : disk->second.data);
+  const Outcome arrived =
+      destination.end_arrival(name, host_.vms_.at(name), host_.now_(),
+                              disk == host_.disks_.overlays.end() ? nullptr : &disk->second);
   if (arrived.kind == FailureKind::timeout) return;  // Try again later.
   if (!arrived.ok()) return fail(migration, arrived);
   if (auto& injected = host_.failures_["hand_over"]; !injected.empty()) {
@@ -165,7 +165,7 @@ Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
 }
 
 Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time source_now,
-                                   std::vector<std::uint64_t> data) {
+                                   const FakeDisks::Overlay* disk) {
   const Call call(host_);
   Vm* const here = host_.find(name);
   if (here == nullptr || here->arrival != Arrival::coming) {
@@ -179,7 +179,11 @@ Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time 
   here->guest.booted += shift;
   for (auto& [pid, command] : here->guest.commands) command.ends += shift;
   here->arrival = Arrival::whole;
-  if (host_.disks_.overlays.contains(name)) host_.disks_.overlays.at(name).data = std::move(data);
+  if (const auto copy = host_.disks_.overlays.find(name);
+      disk != nullptr && copy != host_.disks_.overlays.end()) {
+    copy->second.data = disk->data;
+    copy->second.id = disk->id;
+  }
   host_.queue_event(What::paused, name);
   return {};
 }

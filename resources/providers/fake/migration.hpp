@@ -3,7 +3,6 @@
 #include <map>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "resources/providers/fake/provider.hpp"
 #include "resources/providers/migration.hpp"
@@ -42,7 +41,7 @@ class FakeMigration : public Migration {
                                       const std::shared_ptr<bool>& active);
   void note_source_kept_running(const InstanceName& name);
   [[nodiscard]] Outcome end_arrival(const InstanceName& name, const Vm& vm, Time source_now,
-                                    std::vector<std::uint64_t> data);
+                                    const FakeDisks::Overlay* disk);
 
   FakeProvider& host_;
   std::map<InstanceName, Transfer> migrations_;

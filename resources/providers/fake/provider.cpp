@@ -7,6 +7,7 @@
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/providers/fake/call.hpp"
 #include "resources/providers/fake/migration.hpp"
+#include "resources/providers/fake/replication.hpp"
 
 namespace cierzo {
 
@@ -16,22 +17,31 @@ FakeProvider::FakeProvider(FakeConfig config, std::function<Time()> now)
     : config_(std::move(config)),
       now_(std::move(now)),
       images_(config_.images, config_.image_bytes),
-      migration_(std::make_unique<FakeMigration>(*this)) {}
+      migration_(std::make_unique<FakeMigration>(*this)),
+      replication_(std::make_unique<FakeReplication>(*this)) {}
 
 FakeProvider::~FakeProvider() = default;
 
 HostDrivers FakeProvider::drivers() {
-  return {*this, *this, images_, *this, migration_.get(), this};
+  return {*this,
+          *this,
+          images_,
+          *this,
+          migration_.get(),
+          this,
+          config_.reach_replica ? replication_.get() : nullptr};
 }
 
 // ---- Time
 
 void FakeProvider::advance() {
   migration_->advance();
+  if (config_.reach_replica) replication_->advance();
   const Time now = now_();
   for (auto at = vms_.begin(); at != vms_.end();) {
     auto& [name, vm] = *at;
-    if (vm.stopped) {
+    // Scripts and shutdowns hang on a stalled disk.
+    if (vm.stopped || (vm.link.holds_writes && vm.link.waiting_since)) {
       ++at;
       continue;
     }
@@ -170,10 +180,11 @@ HostPoll FakeProvider::poll() {
     const auto faults = faults_.find(name);
     const bool disk_fails = faults != faults_.end() && faults->second.disk_fails;
     poll.vms.push_back({vm.metadata, run, vm.memory_kib, vm.vcpus, vm.process, vm.arrival,
-                        vm.paused && disk_fails});
+                        vm.paused && (disk_fails || vm.write_failed)});
     poll.memory_used_kib += vm.memory_kib;
     poll.cpus_used += vm.vcpus;
   }
+  replication_->fill(poll);
   poll.capacity.memory_returning_kib =
       poll.capacity.memory_total_kib -
       std::min(poll.capacity.memory_total_kib, poll.memory_used_kib);
@@ -212,6 +223,8 @@ Outcome FakeProvider::create(const StartVm& start) {
                  instance.disk,
                  fresh,
                  fails_over_with_external_disks(instance)};
+  vm.metadata.disk_bytes = instance.disk_bytes;
+  vm.metadata.volumes = instance.volumes;
   vm.memory_kib = instance.memory_kib;
   vm.vcpus = instance.vcpus;
   vm.process.pid = next_process_++;
@@ -238,6 +251,7 @@ Outcome FakeProvider::run(const InstanceName& name, const Incarnation& incarnati
     disks_.note_use(name, incarnation);
     if (!vm->answers_from) boot(*vm);
     if (std::exchange(vm->paused, false)) queue_event(What::resumed, name);
+    vm->write_failed = false;
     vm->paused = faults_[name].disk_fails;
     if (vm->paused) queue_event(What::paused, name);
     if (vm->stopped) outcome = {FailureKind::timeout, "the VM's process does not respond"};
@@ -345,13 +359,18 @@ void FakeProvider::set_storage(const std::string& source, const std::string& ide
   disks_.identities[source] = identity;
 }
 
-bool FakeProvider::write_data(const InstanceName& name, std::uint64_t write) {
-  const std::lock_guard lock(mutex_);
+bool FakeProvider::write_data(const InstanceName& name, std::uint64_t write, bool flush) {
+  std::unique_lock lock(mutex_);
   const Vm* const vm = find(name);
   const auto disk = disks_.overlays.find(name);
   if (vm == nullptr || vm->paused || vm->stopped || disk == disks_.overlays.end()) return false;
-  disk->second.data.push_back(write);
-  return true;
+  if (replication_->write(name, write, flush)) {
+    disk->second.write(write, flush);
+    return true;
+  }
+  lock.unlock();
+  tick();  // The write may have paused the VM.
+  return false;
 }
 
 std::vector<std::uint64_t> FakeProvider::data(const InstanceName& name) const {
@@ -494,6 +513,7 @@ void FakeProvider::lose_disks() {
   const Call call(*this);
   disks_.overlays.clear();
   disks_.retained.clear();
+  replication_->lose_disks();
   disks_.expected.clear();
   ++changes_;
 }
@@ -503,6 +523,8 @@ void FakeProvider::lose_power() {
   ++changes_;
   vms_.clear();
   migration_->lose_power();
+  replication_->lose_power();
+  for (auto& [name, overlay] : disks_.overlays) overlay.lose_unflushed();
   faults_.clear();
   foreign_memory_kib_ = 0;
   foreign_vcpus_ = 0;
@@ -593,7 +615,8 @@ std::map<InstanceName, FakeProvider::VmSnapshot> FakeProvider::vms() const {
   const Time now = now_();
   std::map<InstanceName, VmSnapshot> copies;
   for (const auto& [name, vm] : vms_) {
-    if (vm.gone_at && *vm.gone_at <= now && !vm.stopped) continue;
+    const bool stalled = vm.link.holds_writes && vm.link.waiting_since;
+    if (vm.gone_at && *vm.gone_at <= now && !vm.stopped && !stalled) continue;
     const auto overlay = disks_.overlays.find(name);
     copies[name] = {vm.metadata.incarnation,
                     vm.process,
@@ -601,7 +624,10 @@ std::map<InstanceName, FakeProvider::VmSnapshot> FakeProvider::vms() const {
                     vm.metadata.new_disk,
                     overlay == disks_.overlays.end() ? 0 : overlay->second.number,
                     vm.arrival,
-                    vm.source_kept_running};
+                    vm.source_kept_running,
+                    overlay != disks_.overlays.end() && overlay->second.was_replica,
+                    stalled,
+                    vm.link.state == ReplicaLink::State::attached ? vm.link.generation : 0};
   }
   return copies;
 }

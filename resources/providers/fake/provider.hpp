@@ -30,6 +30,7 @@ struct ScriptResult {
 
 class FakeMigration;
 class FakeProvider;
+class FakeReplication;
 
 struct FakeConfig {
   std::map<std::string, std::string> images = {{"mini.qcow2", "1"}};  // Name or path -> digest.
@@ -43,6 +44,11 @@ struct FakeConfig {
   // If empty, there is no live migration. If set, use one thread only, because hosts call each
   // other.
   std::function<FakeProvider*(const std::string& tunnel)> reach{};
+  Duration replica_sync = std::chrono::seconds(2);  // The time that a copy to a replica takes.
+  // Resolves the address of a replica's host, or returns null if no packet gets through. If empty,
+  // the host does not replicate. If set, use one thread only.
+  std::function<FakeProvider*(const std::string& address)> reach_replica{};
+  int disabled_clause = 0;  // A mutation: the driver breaks this clause of rule 25 (4, 5 or 7).
 };
 
 class FakeProvider : public ComputeDriver,
@@ -55,6 +61,7 @@ class FakeProvider : public ComputeDriver,
 
   [[nodiscard]] HostDrivers drivers();
   [[nodiscard]] FakeImageStore& image_store() { return images_; }
+  [[nodiscard]] FakeReplication& replication() const { return *replication_; }
 
   // ---- The drivers. Each call first advances the host to the current time.
   [[nodiscard]] HostPoll poll() override;
@@ -135,13 +142,18 @@ class FakeProvider : public ComputeDriver,
     std::uint64_t disk = 0;  // The number of its disk; 0 for a shared disk.
     Arrival arrival = Arrival::no;
     bool source_kept_running = false;  // It was migrated here, but also ran on at the source.
+    bool on_replica = false;           // Its disk is a promoted replica.
+    bool stalled = false;              // A write waits for its replica.
+    std::uint64_t attached = 0;        // The generation of its replica, if it is attached.
   };
   [[nodiscard]] std::map<InstanceName, VmSnapshot> vms() const;
   // The number of each instance's disk, without the disks of incomplete migrations.
   [[nodiscard]] std::map<InstanceName, std::uint64_t> overlays() const;
   // The application's data on an instance's disk, as a list of writes. A write goes to the disk of
   // a VM whose CPUs run, and returns false if there is none. Data moves with a live migration.
-  bool write_data(const InstanceName& name, std::uint64_t write);
+  // It also returns false if it hangs or fails on the replica. A write survives a power cut once it
+  // or a later write has been flushed.
+  bool write_data(const InstanceName& name, std::uint64_t write, bool flush = true);
   [[nodiscard]] std::vector<std::uint64_t> data(const InstanceName& name) const;
   // Increases when a VM or disk appears or disappears, or a VM is paused or resumed. A VM that
   // powers off counts only at the next call.
@@ -166,6 +178,15 @@ class FakeProvider : public ComputeDriver,
     std::map<std::tuple<RoleName, InstanceName, RoleName>, std::string> joined;
     std::map<std::int64_t, Command> commands;
   };
+  struct Link {  // A VM's connection to its replica, as the hypervisor has it.
+    ReplicaLink::State state = ReplicaLink::State::none;
+    std::uint64_t generation = 0;
+    std::string address{}, key{};
+    Time began{};
+    bool connected = false;
+    bool holds_writes = false;            // A write fails unless it reaches the replica.
+    std::optional<Time> waiting_since{};  // The guest's disk hangs.
+  };
   struct Vm {
     VmMetadata metadata;
     std::uint64_t memory_kib = 0;
@@ -180,12 +201,16 @@ class FakeProvider : public ComputeDriver,
     Arrival arrival = Arrival::no;
     bool source_kept_running = false;
     std::shared_ptr<bool> active;  // For an incoming VM: the source is still sending.
+    Link link;
+    std::optional<ReplicaLink> known_link;  // What the agent has last read.
+    bool write_failed = false;              // It is paused because of its replica.
   };
   struct Faults {
     bool silent = false, ignores_shutdown = false, disk_fails = false;
   };
   class Call;
   friend class FakeMigration;
+  friend class FakeReplication;
 
   // True for its own images, and for any file below /shared/, which all hosts have mounted.
   [[nodiscard]] bool has(const std::string& image) const;
@@ -215,6 +240,7 @@ class FakeProvider : public ComputeDriver,
   FakeImageStore images_;
   std::map<InstanceName, Vm> vms_;
   const std::unique_ptr<FakeMigration> migration_;
+  const std::unique_ptr<FakeReplication> replication_;
   std::map<InstanceName, Faults> faults_;
   std::map<ScriptKey, ScriptResult> scripts_;
   std::set<InstanceName> names_taken_, consoles_;

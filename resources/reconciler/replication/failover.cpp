@@ -5,10 +5,15 @@
 namespace cierzo::reconciler {
 namespace {
 
+bool is_in_sync(const Context& ctx, const ReplicationRecord& record) {
+  return record.state == ReplicationState::in_sync ||
+         (has_replica(record) && ignores_clause(ctx.cluster, 3));
+}
+
 // Returns the replica that has every acknowledged write, if its host answers. (rule 25.3)
 const HostedReplica* find_promotable(const Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
-  if (record.replication.state != ReplicationState::in_sync) return nullptr;
+  if (!is_in_sync(ctx, record.replication)) return nullptr;
   const HostedReplica* current = find_current_replica(ctx.index, record);
   return current && StateIndex::answers(*current->host) ? current : nullptr;
 }
@@ -79,7 +84,7 @@ Decision promote_replica(Context& ctx, const Subject& s) {
   const ReplicationRecord replication = records.of(s.instance).replication;
   if (s.desired.resource->ensure == Ensure::absent) return Decision::pass();
   if (replication.state == ReplicationState::promoting) return continue_promotion(ctx, s);
-  if (replication.state != ReplicationState::in_sync) return Decision::pass();
+  if (!is_in_sync(ctx, replication)) return Decision::pass();
   const std::string why = promotion_reason(ctx, s);
   if (why.empty()) return Decision::pass();
   if (ctx.mass_failure.on && s.copies.lost_unconfirmed) {

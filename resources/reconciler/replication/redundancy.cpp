@@ -163,7 +163,10 @@ void Redundancy::update_record(const Subject& s) {
   if (!s.vm || replication.state == ReplicationState::promoting) return;
   const ReplicaLink& link = s.vm->link;
   // The replica has all acknowledged writes, which a failing disk may not have. (rule 25.8)
-  if (link.own_disk_fails && replication.state == ReplicationState::in_sync) return;
+  const bool fails = link.own_disk_fails && !ignores_clause(ctx_.cluster, 8);
+  if (fails && replication.state == ReplicationState::in_sync) return;
+  const bool attached =
+      link.state == Link::attached || (is_linked(link) && ignores_clause(ctx_.cluster, 1));
   // Only a lost catalog can leave the record behind a link.
   const bool is_ahead = is_linked(link) && link.generation >= replication.generation &&
                         !(has_replica(replication) && link.generation == replication.generation);
@@ -171,7 +174,7 @@ void Redundancy::update_record(const Subject& s) {
   if (is_ahead || (has_replica(replication) && (is_other || !why_replica_is_lost(s).empty())) ||
       (replication.state == ReplicationState::none && wants_replica(s))) {
     records.change_replication(s.instance, ReplicationState::degraded);
-  } else if (replication.state == ReplicationState::syncing && link.state == Link::attached) {
+  } else if (replication.state == ReplicationState::syncing && attached) {
     records.edit(s.instance).replication.state = ReplicationState::in_sync;  // rule 25.1
   } else if (replication.state == ReplicationState::degraded && link.state == Link::none &&
              !storage_traits(s.instance.disk).replicated) {
@@ -343,6 +346,7 @@ void Redundancy::finish(const Subject& s) {
 }
 
 bool release_replica(Context& ctx, const Subject& s) {
+  if (ignores_clause(ctx.cluster, 9)) return true;
   DiskRecords& records = ctx.ledger().records();
   if (has_replica(records.of(s.instance).replication)) {
     records.change_replication(s.instance, ReplicationState::degraded);

@@ -12,6 +12,7 @@
 #include "resources/model/instance.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
+#include "resources/storage/records.hpp"
 #include "tests/support/api_messages.hpp"
 
 namespace cierzo::simulation {
@@ -44,7 +45,7 @@ Applied read(const std::string& manifest) {
     const Type& own = read.own_type ? *read.own_type : type;
     for (const Instance& instance : expand(*read.resource, own)) {
       names.insert(instance.name);
-      if (instance.stateful && instance.disk == Disk::local) made.stateful.insert(instance.name);
+      if (has_local_data(instance)) made.stateful.insert(instance.name);
     }
     request.types[own.digest] = own.files;
     request.resources.push_back(std::move(*read.resource));

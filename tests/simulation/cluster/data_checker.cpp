@@ -26,23 +26,51 @@ void DataChecker::check(HostIndex host, FakeProvider& hypervisor) {
     const auto found = applications_.find(name);
     if (!vm.runs || found == applications_.end()) continue;
     Application& application = found->second;
-    // A superseded VM may run for a moment after its host thaws. S2 judges that.
-    if (vm.incarnation < application.vm) continue;
-    if (vm.incarnation != application.vm || host != application.host) {
-      std::vector<std::uint64_t> on_disk = hypervisor.data(name), missing;
-      std::set_difference(application.writes.begin(), application.writes.end(), on_disk.begin(),
-                          on_disk.end(), std::back_inserter(missing));
-      const bool is_new = application.scaled_in && application.destroyed;
-      if (!missing.empty() && !is_new && !std::exchange(application.excused, false)) {
-        fail_("data: " + name.value + " runs on host " + std::to_string(host + 1) + " without " +
-              std::to_string(missing.size()) + " of its " +
-              std::to_string(application.writes.size()) + " writes");
+    // A superseded VM may run for a moment after its host thaws, but must not complete a write.
+    if (vm.incarnation < application.vm) {
+      if (vm.incarnation > application.given_up && hypervisor.write_data(name, ++last_write_)) {
+        fail_("data: " + name.value + " acknowledges a write on host " + std::to_string(host + 1) +
+              " after another VM has taken over");
       }
-      application = {std::move(on_disk),  vm.incarnation, host,
-                     application.excused, false,          application.scaled_in};
+      continue;
     }
-    if (hypervisor.write_data(name, last_write_ + 1)) application.writes.push_back(++last_write_);
+    if (vm.incarnation != application.vm || host != application.host) {
+      read_back(name, application, hypervisor.data(name), host);
+      application.vm = vm.incarnation;
+      application.host = host;
+    }
+    if (!hypervisor.write_data(name, ++last_write_)) continue;
+    if (application.unflushed) application.writes.push_back(*application.unflushed);
+    application.writes.push_back(last_write_);
+    const bool written = hypervisor.write_data(name, ++last_write_, false);
+    application.unflushed = written ? std::optional(last_write_) : std::nullopt;
   }
+}
+
+void DataChecker::read_back(const InstanceName& name, Application& application,
+                            std::vector<std::uint64_t> on_disk, HostIndex host) {
+  const std::size_t lost = missing(name, on_disk);
+  const bool is_new = application.scaled_in && application.destroyed;
+  if (application.excused || application.scaled_in || lost > 0) {
+    application.given_up = application.vm;
+  }
+  if (lost > 0 && !is_new && !std::exchange(application.excused, false)) {
+    fail_("data: " + name.value + " runs on host " + std::to_string(host + 1) + " without " +
+          std::to_string(lost) + " of its " + std::to_string(application.writes.size()) +
+          " writes");
+  }
+  if (lost > 0) application.writes = std::move(on_disk);
+  application.unflushed.reset();
+  application.destroyed = false;
+}
+
+std::size_t DataChecker::missing(const InstanceName& name,
+                                 const std::vector<std::uint64_t>& on_disk) const {
+  const auto found = applications_.find(name);
+  if (found == applications_.end()) return 0;
+  std::vector<std::uint64_t> lost;
+  std::ranges::set_difference(found->second.writes, on_disk, std::back_inserter(lost));
+  return lost.size();
 }
 
 std::vector<InstanceName> DataChecker::destroy_disks(HostIndex host) {

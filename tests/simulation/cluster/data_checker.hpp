@@ -1,13 +1,16 @@
 // Checks application data: a stateful instance either runs on a disk that has all its earlier
 // writes, or does not run.
 //
-// The checker plays the application. It writes to the disk of every running stateful VM, and reads
-// the disk back when another VM of that instance starts. It ignores what agents report. Only an
-// administrator's decision about that instance excuses a missing write.
+// The checker plays the application. It writes numbered records to the disk of every running
+// stateful VM, and reads the disk back when another VM of that instance starts. A record counts as
+// acknowledged once a flush has succeeded after it, and one is always left unflushed. The checker
+// ignores what agents report. Only an administrator's decision about that instance excuses a
+// missing write.
 #pragma once
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -35,6 +38,9 @@ class DataChecker {
   [[nodiscard]] bool is_destroyed(const InstanceName& name) const;
   // Returns the number of acknowledged writes, for tests of the checker itself.
   [[nodiscard]] std::size_t writes(const InstanceName& name) const;
+  // Returns the number of acknowledged writes that are not among these, which must be ascending.
+  [[nodiscard]] std::size_t missing(const InstanceName& name,
+                                    const std::vector<std::uint64_t>& on_disk) const;
 
  private:
   struct Application {
@@ -42,7 +48,12 @@ class DataChecker {
     Incarnation vm;                     // The newest VM that has run.
     HostIndex host = 0;                 // That VM's host.
     bool excused = false, destroyed = false, scaled_in = false;
+    std::optional<std::uint64_t> unflushed{};  // That VM's last write.
+    Incarnation given_up{};                    // The writes of VMs up to this one are excused.
   };
+
+  void read_back(const InstanceName& name, Application& application,
+                 std::vector<std::uint64_t> on_disk, HostIndex host);
 
   const std::function<void(const std::string&)> fail_;
   std::map<InstanceName, Application> applications_;

@@ -92,6 +92,24 @@ struct Describe {
   std::string operator()(const fault::SilenceGuest& it) const {
     return "the guest agent of " + it.instance.value + (it.silent ? " hangs" : " answers again");
   }
+  std::string operator()(const fault::KillReplicaServers& it) const {
+    return "replica servers killed on " + who(it.host);
+  }
+  std::string operator()(const fault::BreakLinks& it) const {
+    return "the links from " + who(it.host) + " to its replicas are reset";
+  }
+  std::string operator()(const fault::HangLinks& it) const {
+    return "the replication traffic of " + who(it.host) + (it.is ? " is dropped" : " flows again");
+  }
+  std::string operator()(const fault::FillReplicas& it) const {
+    return "the replicas on " + who(it.host) + (it.is ? " have no space" : " have space again");
+  }
+  std::string operator()(const fault::FailDisk& it) const {
+    return "the disk of " + it.instance.value + (it.is ? " fails" : " works again");
+  }
+  std::string operator()(const fault::InterruptReplication& it) const {
+    return "the agent of " + who(it.host) + " will be killed in its next step of replication";
+  }
 };
 
 }  // namespace

@@ -107,6 +107,28 @@ struct SilenceGuest {  // The guest agent hangs, or recovers if `silent` is fals
   InstanceName instance;
   bool silent = true;
 };
+struct KillReplicaServers {  // SIGKILL. The host's replicas lose their unflushed writes.
+  HostId host;
+};
+struct BreakLinks {  // Resets the connections from the host's VMs to their replicas.
+  HostId host;
+};
+struct HangLinks {  // Drops the replication traffic of the host, until `is` is false.
+  HostId host;
+  bool is = true;
+};
+struct FillReplicas {  // The host's replicas cannot be written, until `is` is false.
+  HostId host;
+  bool is = true;
+};
+struct FailDisk {  // The VM's current host cannot write to its disk, until `is` is false.
+  InstanceName instance;
+  bool is = true;
+};
+struct InterruptReplication {  // Kills the agent in the middle of its next step of replication.
+  HostId host;
+  Duration restart_after{};
+};
 
 }  // namespace fault
 
@@ -117,7 +139,9 @@ using Fault =
                  fault::Switch, fault::Heal, fault::Lose, fault::KillGuard, fault::StartGuard,
                  fault::HangHypervisor, fault::StopHypervisor, fault::StartHypervisor,
                  fault::FailStarts, fault::FailMigrations, fault::FillDisk, fault::FreeDisk,
-                 fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest>;
+                 fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
+                 fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks,
+                 fault::FillReplicas, fault::FailDisk, fault::InterruptReplication>;
 
 struct PlannedFault {
   Duration after{};  // Relative to the call of plan_fault().

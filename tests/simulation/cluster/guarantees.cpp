@@ -93,7 +93,8 @@ void Promises::check(Time now, HostIndex host, const FakeProvider& hypervisor) {
     if (copy.arrival != Arrival::no && copy.disk != 0) hosts_[host].coming[name] = copy.disk;
     // A migrated disk counts as the instance's own, unless the source has written to it since.
     const bool moved = copy.arrival == Arrival::whole && !copy.source_kept_running;
-    if (copy.new_disk || moved) new_disks_[name].emplace(host, copy.disk);
+    // The data checker judges a promoted replica.
+    if (copy.new_disk || moved || copy.on_replica) new_disks_[name].emplace(host, copy.disk);
     if (copy.disk != 0) has(now, name, copy, host);
     if (copy.disk == 0 && copy.runs && copy.source_kept_running) {
       fail_("disks: " + name.value + " resumes on " + name_of(host) +

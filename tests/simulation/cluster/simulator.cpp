@@ -81,8 +81,13 @@ Simulator::Simulator(ClusterOptions options)
     host->name = "node" + std::to_string(id);
     host->machine.sync = options_.sync;
     if (options_.skewed_clocks) host->machine.clock.ppm = random.chance(0.5) ? 4950 : -4950;
+    FakeConfig hypervisor = options_.hypervisor;
+    hypervisor.disabled_clause = election::disabled_clause(options_.mutations);
+    if (options_.replicates) {
+      hypervisor.reach_replica = std::bind_front(&Simulator::reach_replica, this, std::cref(*host));
+    }
     host->hypervisor = std::make_unique<FakeProvider>(
-        options_.hypervisor,
+        std::move(hypervisor),
         [this, &machine = host->machine] { return machine.vm_time(timeline_.now()); });
     // The guard's delay is bounded on the host's own clock. (rule 14)
     const Duration latest = options_.guard.max > Duration::zero()
@@ -191,14 +196,29 @@ void Simulator::check_reasons(const Leader& leader) {
   without_reason_ = std::move(found);
 }
 
-// True when every catalog that may become the leader's has the instance's data on that host.
-bool Simulator::is_recorded(const InstanceName& name, HostId host) const {
+std::optional<DiskRecord> Simulator::disk_record(const InstanceName& name) const {
   const auto leads = leader();
   const Leader* leading = leads ? agent(*leads)->leader() : nullptr;
-  if (leading == nullptr) return false;
+  if (leading == nullptr) return std::nullopt;
   const auto& records = leading->desired().disk_records();
   const auto record = records.find(name);
-  return record != records.end() && record->second.host == host && !record->second.abandoned;
+  return record == records.end() ? std::nullopt : std::optional(record->second);
+}
+
+// True when every catalog that may become the leader's has the instance's data on that host.
+bool Simulator::is_recorded(const InstanceName& name, HostId host) const {
+  const auto record = disk_record(name);
+  return record && record->host == host && !record->abandoned;
+}
+
+std::optional<HostId> Simulator::host_of_vm(const InstanceName& name) const {
+  std::optional<HostId> found;
+  for (const auto& host : hosts_) {
+    const auto vms = host->hypervisor->vms();
+    const auto vm = vms.find(name);
+    if (vm != vms.end() && (!found || vm->second.runs)) found = host->id;
+  }
+  return found;
 }
 
 void Simulator::forward_events(Host& host) {
@@ -227,6 +247,14 @@ bool Simulator::run_until(const std::function<bool()>& condition, Duration limit
 }
 
 // ---- Network
+
+// The link is a connection between two hypervisors, so it needs no agent.
+FakeProvider* Simulator::reach_replica(const Host& from, const std::string& address) {
+  const Host& to = host_of(HostId{static_cast<std::uint32_t>(std::stoul(address.substr(4)))});
+  const bool cut = cut_.contains({from.id, to.id}) || cut_.contains({to.id, from.id}) ||
+                   from.drops_replication || to.drops_replication;
+  return cut || !to.up || to.machine.frozen ? nullptr : to.hypervisor.get();
+}
 
 bool Simulator::send(Host& from, HostId to, const PeerMessage& message) {
   if (to.value == 0 || to.value > hosts_.size()) return false;
@@ -304,7 +332,8 @@ Simulator::Reply Simulator::request(HostId at, const std::string& method, const 
     }
     declare(target.substr(resources.size()), {});
   }
-  if (target == "/v1/disks/abandon" || target == "/v1/disks/restore") {
+  if (target == "/v1/disks/abandon" || target == "/v1/disks/restore" ||
+      target == "/v1/disks/promote") {
     const InstanceName name{
         std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(body)).instance()};
     data_.excuse(name);

@@ -68,6 +68,7 @@ struct ClusterOptions {
   double mass_failure_share = 0.5;
   bool migrates = false;      // Enables live migration.
   bool arrivals_wait = true;  // False disables rule 24, so migrated VMs resume at once.
+  bool replicates = false;    // Enables replicated disks.
 };
 
 class Simulator {
@@ -130,6 +131,10 @@ class Simulator {
                                        const std::set<InstanceName>& stopped) const;
   // Describes the leader's pending actions and blocked instances, or returns an empty string.
   [[nodiscard]] std::string open_plan() const;
+  // Returns the record in the leader's catalog, or none.
+  [[nodiscard]] std::optional<DiskRecord> disk_record(const InstanceName& name) const;
+  // Returns the host that has the instance's VM, preferably a running one, or none.
+  [[nodiscard]] std::optional<HostId> host_of_vm(const InstanceName& name) const;
 
   Random random;
 
@@ -159,6 +164,7 @@ class Simulator {
     HostIndex index = 0;
     std::string name;
     bool up = false, scrapped = false;
+    bool drops_replication = false;  // No packet of a replica's link gets in or out.
     unsigned boots = 0, thaws = 0;
     unsigned machines = 1;                    // How many machines have had this ID.
     std::vector<unsigned> accepted_machines;  // By host: the machine that this agent accepts, or 0.
@@ -187,6 +193,7 @@ class Simulator {
   void check(Host& host);
   void check_reasons(const Leader& leader);
   [[nodiscard]] bool is_recorded(const InstanceName& name, HostId host) const;
+  [[nodiscard]] FakeProvider* reach_replica(const Host& from, const std::string& address);
   bool send(Host& from, HostId to, const PeerMessage& message);
   void deliver(HostId from, HostId to, const PeerMessage& message, Duration delay);
   [[nodiscard]] Config config(const Host& host) const;
@@ -225,7 +232,7 @@ class Simulator {
 
   std::map<std::string, std::set<InstanceName>> declared_;  // By resource, as last requested.
   std::map<std::string, std::set<InstanceName>> ever_declared_;
-  std::set<InstanceName> silenced_;
+  std::set<InstanceName> silenced_, failing_disks_;
   std::uint64_t ids_ = 0;
 };
 

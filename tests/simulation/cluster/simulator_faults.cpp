@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "agent/runtime/log.hpp"
+#include "resources/providers/fake/replication.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
 
 namespace cierzo::simulation {
@@ -113,6 +114,7 @@ void Simulator::kill_agent(Host& host) {
   host.process->alive = false;
   host.process->ended = now();
   host.hypervisor->listen({});
+  host.hypervisor->replication().forget_links();
   host.agent.reset();
   host.tunnel.reset();
   ways_.lose(host.id);
@@ -311,6 +313,32 @@ void Simulator::inject(const Fault& ordered) {
       for (const auto& host : cluster.hosts_)
         host->hypervisor->set_guest_silent(it.instance, it.silent);
     }
+    void operator()(const fault::KillReplicaServers& it) const {
+      cluster.provider(it.host).replication().kill_servers();
+    }
+    void operator()(const fault::BreakLinks& it) const {
+      cluster.provider(it.host).replication().break_links();
+    }
+    void operator()(const fault::HangLinks& it) const {
+      cluster.host_of(it.host).drops_replication = it.is;
+    }
+    void operator()(const fault::FillReplicas& it) const {
+      cluster.provider(it.host).replication().set_full(it.is);
+    }
+    void operator()(const fault::FailDisk& it) const {
+      const auto on = cluster.host_of_vm(it.instance);
+      if (it.is) cluster.failing_disks_.insert(it.instance);
+      for (const auto& host : cluster.hosts_) {
+        if (it.is && host->id != on) continue;
+        host->hypervisor->set_disk_fails(it.instance, it.is);
+        cluster.check(*host);
+      }
+    }
+    void operator()(const fault::InterruptReplication& it) const {
+      cluster.provider(it.host).replication().interrupt_next_step([&cluster = cluster, it] {
+        cluster.plan_fault({{}, fault::RestartAgent{it.host, it.restart_after}});
+      });
+    }
   };
   std::visit(Happen{*this}, fault);
   if (const HostId* const named = host_in(fault)) check(host_of(*named));
@@ -323,7 +351,13 @@ void Simulator::heal() {
   for (const InstanceName& name : std::exchange(silenced_, {})) {
     inject(fault::SilenceGuest{name, false});
   }
+  for (const InstanceName& name : std::exchange(failing_disks_, {})) {
+    inject(fault::FailDisk{name, false});
+  }
   for (const auto& host : hosts_) {
+    host->drops_replication = false;
+    host->hypervisor->replication().set_full(false);
+    host->hypervisor->replication().interrupt_next_step({});
     for (const Fault& healed : std::vector<Fault>{
              fault::ThawHost{host->id}, fault::FreeDisk{host->id}, fault::SlowDisk{host->id, {}},
              fault::StartHypervisor{host->id}, fault::HangHypervisor{host->id, {}}}) {

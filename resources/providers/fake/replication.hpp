@@ -1,0 +1,87 @@
+// Replicated disks between fake hosts, modeled on LibvirtReplication and ReplicaStore (rule 25).
+//
+// A link has a true state, as QEMU's block graph has, and the state that the agent last read. A
+// replica's server keeps unflushed writes in memory, and loses them when it is killed.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "resources/providers/fake/provider.hpp"
+#include "resources/providers/replication.hpp"
+
+namespace cierzo {
+
+class FakeReplication : public Replication {
+ public:
+  explicit FakeReplication(FakeProvider& host) : host_(host) {}
+
+  // Each step counts as a call that is named like its action, such as "attach-replica".
+  Outcome perform(const InstanceName& name, const Replicate& step) override;
+  void disconnect(const InstanceName& name, std::uint64_t generation) override;
+  void refresh(const InstanceName& name) override;
+
+  // ---- Fault injection
+
+  void kill_servers();     // SIGKILL for the server of every replica on this host.
+  void break_links();      // Resets the connections of this host's VMs.
+  void set_full(bool is);  // No replica on this host can be created or written.
+  void forget_links();     // The agent has ended, so the next one must ask the hypervisor.
+  // The next step stops halfway and calls `kill_agent`. An empty function cancels that.
+  void interrupt_next_step(std::function<void()> kill_agent);
+
+  // ---- The true state, for checkers
+
+  [[nodiscard]] std::vector<Replica> replicas() const;
+  // The writes that the replica would still have after a power cut.
+  [[nodiscard]] std::vector<std::uint64_t> flushed_data(const Replica& replica) const;
+
+  // ---- The host calls these with its mutex held.
+
+  void advance();
+  void fill(HostPoll& poll);
+  // Sends a write of the VM to its replica. Returns false if the write hangs or pauses the VM.
+  [[nodiscard]] bool write(const InstanceName& name, std::uint64_t write, bool flush);
+  void lose_power();
+  void lose_disks() { replicas_.clear(); }
+
+ private:
+  using Call = FakeProvider::Call;
+  using Vm = FakeProvider::Vm;
+  using Link = FakeProvider::Link;
+  struct Stored {
+    Replica listed;
+    FakeDisks::Overlay disk;
+  };
+  // The far end of a link.
+  struct Peer {
+    bool hangs = false;         // No packet gets through.
+    Stored* replica = nullptr;  // Null if it hangs, or if no server accepts the link's key.
+    bool full = false;
+  };
+
+  [[nodiscard]] Peer reach(const Link& link) const;
+  [[nodiscard]] bool ignores(int clause) const { return host_.config_.disabled_clause == clause; }
+  [[nodiscard]] Outcome change_link(const InstanceName& name, const Replicate& step, bool halfway);
+  [[nodiscard]] Outcome copy(Vm& vm, const Replicate& step);
+  [[nodiscard]] Outcome attach(const InstanceName& name, Vm& vm);
+  void resume_after_step(const InstanceName& name, Vm& vm);
+  void pause_on_error(const InstanceName& name, Vm& vm);
+  void remember(const InstanceName& name, Vm& vm);
+  void check_link(const InstanceName& name, Vm& vm, bool disk_error);
+  [[nodiscard]] Outcome change_replica(const InstanceName& name, const Replicate& step,
+                                       bool halfway);
+  [[nodiscard]] Outcome serve(const InstanceName& name, const Replicate& step);
+
+  FakeProvider& host_;
+  std::map<std::pair<InstanceName, std::uint64_t>, Stored> replicas_;  // By generation.
+  std::function<void()> interrupt_;
+  std::uint64_t keys_ = 0;
+  bool full_ = false;
+};
+
+}  // namespace cierzo
