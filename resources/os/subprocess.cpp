@@ -24,8 +24,6 @@ extern char** environ;
 namespace cierzo {
 namespace {
 
-constexpr std::size_t output_max = 4096;
-
 Time now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
 bool is_canceled(int cancel_fd) {
@@ -35,10 +33,11 @@ bool is_canceled(int cancel_fd) {
 
 // Collects the output until the program has ended and the pipe is empty. Returns false on a timeout
 // or cancellation. It does not wait for children that still hold the pipe.
-bool collect_output(int process, int output_end, Time until, int cancel_fd, std::string& output) {
+bool collect_output(int process, int output_end, Time until, const ProgramOptions& options,
+                    std::string& output) {
   std::array<char, 1024> buffer{};
   std::array<pollfd, 3> waiting{
-      {{output_end, POLLIN, 0}, {process, POLLIN, 0}, {cancel_fd, POLLIN, 0}}};
+      {{output_end, POLLIN, 0}, {process, POLLIN, 0}, {options.cancel_fd, POLLIN, 0}}};
   for (;;) {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - now()).count();
     if (left <= 0) return false;
@@ -48,7 +47,7 @@ bool collect_output(int process, int output_end, Time until, int cancel_fd, std:
     const auto got = read(output_end, buffer.data(), buffer.size());
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) waiting[0].fd = -1;  // The program may run on with its output closed.
-    const auto remaining = output_max - std::min(output_max, output.size());
+    const auto remaining = options.output_max - std::min(options.output_max, output.size());
     output.append(buffer.data(),
                   std::min(remaining, static_cast<std::size_t>(std::max<ssize_t>(got, 0))));
   }
@@ -122,7 +121,7 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
   if (options.low_priority) lower_priority(pid);
   ProgramResult end;
   const UniqueFd process(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
-  if (!collect_output(process.get(), output.get(), now() + limit, options.cancel_fd, end.output)) {
+  if (!collect_output(process.get(), output.get(), now() + limit, options, end.output)) {
     end.timed_out = true;
     end.output =
         is_canceled(options.cancel_fd) ? "killed because the agent is stopping" : "timed out";

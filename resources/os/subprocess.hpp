@@ -11,7 +11,7 @@ struct ProgramResult {
   bool ok = false;  // It exited with 0.
   bool timed_out = false;
   int status = -1;     // The exit status; -1 if it did not exit normally.
-  std::string output;  // The first 4 KiB of both streams, or why it did not run.
+  std::string output;  // The start of both streams, or why it did not run.
 };
 
 struct ProgramOptions {
@@ -20,6 +20,7 @@ struct ProgramOptions {
   bool low_priority = false;
   // Once this descriptor is readable, the program is killed or not started. -1 means none.
   int cancel_fd = -1;
+  std::size_t output_max = 4096;  // Further output is dropped.
 };
 
 // `words` are the program, searched in PATH, and its arguments. `input` is its standard input. It
