@@ -131,6 +131,7 @@ void Agent::tick() {
     leader->want_report(config_.self, reports_.digest());
     leader->tick();
   }
+  deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
   // The local catalog may be outdated. The leader checks each invitation again.
   std::set<std::string> open = invitations(node_.local_view(), wall_seconds()).open;
   if (open != invited_) {

@@ -57,6 +57,7 @@ LibvirtConfig provider_config(const Config& config) {
   made.replication = config.replication;
   const std::string listens_on = host_of(endpoint_of(config.listen).value_or(""));
   if (listens_on != "*") made.replication.address = listens_on;
+  made.ceph = config.ceph;
   return made;
 }
 

@@ -25,8 +25,9 @@ cierzo_library(os os DEPENDS common)
 cierzo_library(ssh guest/ssh DEPENDS guest os LINKS PkgConfig::LIBSSH)
 cierzo_library(local_storage storage/local DEPENDS guest os storage)
 cierzo_library(replica_storage storage/replica DEPENDS local_storage)
+cierzo_library(rbd_storage storage/rbd DEPENDS local_storage LINKS nlohmann_json::nlohmann_json Threads::Threads)
 cierzo_library(libvirt providers/libvirt providers/libvirt/replication
-  DEPENDS domain_xml replica_storage ssh
+  DEPENDS domain_xml rbd_storage replica_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
 if(CIERZO_TESTS)
   cierzo_library(fake_provider providers/fake DEPENDS guest storage)

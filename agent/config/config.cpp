@@ -130,6 +130,7 @@ class Checks {
     timing();
     http();
     capacity();
+    ceph();
     if (draft_.config.socket.size() > socket_path_max) {
       refuse("socket", "must have at most " + std::to_string(socket_path_max) + " characters");
     }
@@ -316,6 +317,23 @@ class Checks {
              http.address + " is reachable from other hosts: set http.certificate, http.key and " +
                  "http.tokens (docs/guides/security.md), or listen on 127.0.0.1");
     }
+  }
+
+  void ceph() {
+    if (!given("ceph")) return;
+    CephConfig& ceph = draft_.config.ceph;
+    if (ceph.monitors.empty()) refuse("ceph.monitors", "must list at least one monitor");
+    for (std::string& monitor : ceph.monitors) {
+      if (!endpoint_of(monitor) || monitor.find_first_of("*/") != std::string::npos) {
+        refuse(
+            "ceph.monitors",
+            "must be ADDRESS[:PORT], such as 10.77.0.5 or [fd00::5]:6789, got '" + monitor + "'");
+      } else if (!monitor.starts_with('[') && std::ranges::count(monitor, ':') > 1) {
+        monitor = "[" + monitor + "]";
+      }
+    }
+    if (ceph.user.starts_with("client.")) refuse("ceph.user", "must not start with 'client.'");
+    if (ceph.keyring.empty()) ceph.keyring = "/etc/ceph/ceph.client." + ceph.user + ".keyring";
   }
 
   void capacity() {

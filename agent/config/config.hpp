@@ -18,6 +18,7 @@
 #include "resources/model/capacity.hpp"
 #include "resources/model/network.hpp"
 #include "resources/model/replication.hpp"
+#include "resources/storage/ceph_config.hpp"
 #include "resources/storage/retention.hpp"
 
 namespace cierzo {
@@ -83,6 +84,7 @@ struct Config {
   HttpConfig http;
   std::string hooks;  // The directory of the event hooks (event_hooks.hpp).
   LogLevel log_level = LogLevel::info;
+  CephConfig ceph{};
 };
 
 struct ConfigRead {

@@ -281,6 +281,22 @@ const std::vector<Key>& keys() {
        "A device, file or directory, or a list of them, that is the same storage on every host. "
        "Set it where Cierzo cannot detect this, for example for DRBD.",
        [](Draft& d, const Field& f) { d.config.shared_storage = f.texts(); }},
+      {"ceph.monitors", "",
+       "The addresses of the Ceph monitors, each with an optional port. Omit `ceph` on a host that "
+       "runs no VMs with `disk: rbd`.",
+       [](Draft& d, const Field& f) { d.config.ceph.monitors = f.texts(); }},
+      {"ceph.pool", "", "The Ceph pool of the RBD disks. Set the same pool on every host.",
+       [](Draft& d, const Field& f) { keep(f.name(), d.config.ceph.pool); }},
+      {"ceph.user", "cierzo", "The Ceph user, without `client.`.",
+       [](Draft& d, const Field& f) { keep(f.name(), d.config.ceph.user); }},
+      {"ceph.keyring", "/etc/ceph/ceph.client.USER.keyring",
+       "The keyring with the key of the Ceph user, as `ceph auth get` writes it. Only root needs "
+       "to read it.",
+       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.ceph.keyring); }},
+      {"ceph.prefix", "cierzo",
+       "The start of the names of this cluster's RBD images. Set the same prefix on every host, "
+       "and different ones for clusters that share a pool.",
+       [](Draft& d, const Field& f) { keep(f.name(), d.config.ceph.prefix); }},
       {"types", "none",
        "A directory of custom resource types, or a list of them. The built-in types and "
        "`/etc/cierzo/types` are always searched.",

@@ -27,12 +27,14 @@ wire::Disk put(Disk value) {
       return wire::DISK_SHARED;
     case Disk::replicated:
       return wire::DISK_REPLICATED;
+    case Disk::rbd:
+      return wire::DISK_RBD;
   }
   std::abort();
 }
 
 Disk get(wire::Disk from, Checker& check) {
-  return get_enum(from, put, Disk::replicated, check, "disk: unknown value");
+  return get_enum(from, put, Disk::rbd, check, "disk: unknown value");
 }
 
 wire::NetworkBy put(NetworkBy value) {
@@ -202,6 +204,7 @@ StopVm get(const wire::StopVm& from, Checker& check) {
 void put(const RemoveDisk& from, wire::Action& to) {
   to.mutable_remove_disk()->set_disposal(put(from.disposal));
   to.mutable_remove_disk()->set_switched(from.switched);
+  to.mutable_remove_disk()->set_pooled(from.pooled);
 }
 
 void put(const RestoreDisk& from, wire::Action& to) {
@@ -349,7 +352,8 @@ ActionSpec work_of(const wire::Action& from, Checker& check) {
     case Case::kStopVm:
       return get(from.stop_vm(), check);
     case Case::kRemoveDisk:
-      return RemoveDisk{get(from.remove_disk().disposal()), from.remove_disk().switched()};
+      return RemoveDisk{get(from.remove_disk().disposal()), from.remove_disk().switched(),
+                        from.remove_disk().pooled()};
     case Case::kResetVm:
       return get(from.reset_vm(), check);
     case Case::kResume:

@@ -18,6 +18,7 @@ wire::RetainedDisk put(const RetainedDisk& from) {
   to.set_retained_at(from.retained_at);
   to.set_expires_at(from.expires_at);
   to.set_switched(from.switched);
+  to.set_pooled(from.pooled);
   to.set_reason(from.reason);
   return to;
 }
@@ -37,7 +38,8 @@ RetainedDisk get(const wire::RetainedDisk& from, Checker& check) {
           time(from.retained_at()),
           time(from.expires_at()),
           from.reason(),
-          from.switched()};
+          from.switched(),
+          from.pooled()};
 }
 
 }  // namespace codec

@@ -349,6 +349,8 @@ void put(const Report& report, wire::Envelope& envelope) {
   to.set_replicates(report.replicates);
   to.set_replication_problem(report.replication_problem);
   for (const Replica& replica : report.replicas) *to.add_replicas() = put(replica);
+  for (const InstanceName& name : report.pool.disks) to.add_pool_disks(name.value);
+  if (report.pool.free_bytes) to.set_pool_free_bytes(*report.pool.free_bytes);
   to.set_software(report.software);
 }
 
@@ -403,6 +405,9 @@ Report get(const wire::Report& from, Checker& check) {
   to.replicates = from.replicates();
   to.replication_problem = from.replication_problem();
   for (const wire::Replica& replica : from.replicas()) to.replicas.push_back(get(replica, check));
+  for (const std::string& name : from.pool_disks())
+    to.pool.disks.push_back({check.name(name, "report: name of an instance too long")});
+  if (from.has_pool_free_bytes()) to.pool.free_bytes = from.pool_free_bytes();
   to.software = check.name(from.software(), "report: version too long");
   return to;
 }

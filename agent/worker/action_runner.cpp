@@ -237,7 +237,9 @@ void ActionRunner::remove_disk(const RemoveDisk& remove) {
   if (!context_.may_begin()) return refuse();
   call(
       "removing the disk", call_deadline,
-      [compute = context_.compute, name = action_.instance, remove, reason = action_.reason] {
+      [compute = context_.compute, storage = context_.storage, name = action_.instance, remove,
+       reason = action_.reason] {
+        if (remove.pooled) return storage->remove_pooled(name, remove.disposal, {reason});
         return compute->remove_disk(name, remove.disposal, {reason, remove.switched});
       },
       finisher());

@@ -27,6 +27,7 @@ struct ActionResult {
 struct ActionContext {
   Executor* executor = nullptr;
   ComputeDriver* compute = nullptr;
+  HostStorage* storage = nullptr;
   GuestChannel* guests = nullptr;
   Guard* guard = nullptr;
   std::vector<NetworkConfig> networks;

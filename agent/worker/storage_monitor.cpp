@@ -17,6 +17,7 @@ constexpr Duration purge_retry = 10min;
 // A mount that hangs holds up its strand, so sources are grouped by where they are likely to be
 // mounted: /mnt/nfs/vm/a.raw by /mnt/nfs, and /srv/a.raw by /srv.
 std::string strand_of(const std::string& source) {
+  if (source == pool_source) return "storage " + source;
   if (!source.starts_with('/')) return "storage ";
   const std::string directory = source.substr(0, source.rfind('/') + 1);
   const std::size_t first = directory.find('/', 1);
@@ -100,7 +101,8 @@ void StorageMonitor::update(const DiskInventory& disks) {
     }
     disk.expires_at =
         disk.retained_at + std::chrono::duration_cast<std::chrono::seconds>(policy_.period).count();
-    if (listed_ && !known.contains(disk.id)) {
+    // Every host lists a disk in the pool, and would repeat the event.
+    if (listed_ && !disk.pooled && !known.contains(disk.id)) {
       events_.add("disk", disk.instance.value,
                   describe(disk) + " is retained until " + format_wall_time(disk.expires_at) +
                       " (" + disk.reason + "); see: agentctl disk list " + disk.instance.value);
@@ -120,7 +122,8 @@ void StorageMonitor::evict(const DiskInventory& disks) {
   const auto next = next_eviction(candidates, policy_, disks.space, disks.wall_time);
   const std::string free = "only " + format_bytes(disks.space.free) + " are free";
   if (!next) {
-    const bool is_short = !retained_.empty() && is_short_of_space(policy_, disks.space);
+    const bool is_short = std::ranges::count(retained_, false, &RetainedDisk::pooled) > 0 &&
+                          is_short_of_space(policy_, disks.space);
     if (!std::exchange(shortage_reported_, is_short) && is_short) {
       events_.add("disk", {},
                   "warning: " + free + " for disks on " + host_name_ +
@@ -145,6 +148,8 @@ void StorageMonitor::purge(const InstanceName& instance, const std::string& id,
   RetainedDisk disk;
   disk.instance = instance;
   disk.id = id;
+  const auto listed = std::ranges::find(retained_, id, &RetainedDisk::id);
+  disk.pooled = listed != retained_.end() && listed->pooled;
   remove(disk, "an administrator purged it", std::move(done));
 }
 
@@ -171,7 +176,8 @@ void StorageMonitor::remove(const RetainedDisk& disk, const std::string& why,
 }
 
 std::string StorageMonitor::describe(const RetainedDisk& disk) const {
-  return "disk " + disk.id + " of " + disk.instance.value + " on " + host_name_;
+  return "disk " + disk.id + " of " + disk.instance.value +
+         (disk.pooled ? " in Ceph" : " on " + host_name_);
 }
 
 }  // namespace cierzo

@@ -198,6 +198,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   ActionContext action_context;
   action_context.executor = &deps_.executor;
   action_context.compute = &deps_.drivers.compute;
+  action_context.storage = &deps_.drivers.storage;
   action_context.guests = &deps_.drivers.guests;
   action_context.guard = &deps_.guard;
   action_context.networks = config_.networks;
@@ -396,7 +397,8 @@ void Worker::take_vms(const HostPoll& poll) {
         overlay == poll.disks.overlays.end() ? std::nullopt : std::optional(overlay->second);
     if (here) {
       const VmMetadata& metadata = found->second->metadata;
-      local.shared = storage_traits(metadata.disk).managed ? Incarnation{} : metadata.incarnation;
+      const bool is_shared = storage_traits(metadata.disk).survives_host_loss;
+      local.shared = is_shared ? metadata.incarnation : Incarnation{};
       local.shared_disk = metadata.disk;
     } else if (now - local.since > shared_disk_report_time) {
       local.shared = {};
@@ -419,7 +421,7 @@ void Worker::take_vms(const HostPoll& poll) {
 // Warns if the disk file of a running VM was deleted; the data lasts only as long as the process.
 // It takes two polls, because one may have seen a VM that was being removed.
 void Worker::note_disk(const InstanceName& name, Local& local) {
-  const bool has_own = local.vm && storage_traits(local.vm->metadata.disk).managed &&
+  const bool has_own = local.vm && !storage_traits(local.vm->metadata.disk).survives_host_loss &&
                        local.vm->arrival == Arrival::no;
   local.diskless = has_own && !local.overlay && !local.unarrived ? local.diskless + 1 : 0;
   if (local.diskless != 2) return;
@@ -552,6 +554,7 @@ Report Worker::report() const {
   }
   report.storage = storage_.identities();
   report.retained = storage_.retained();
+  report.pool = poll.disks.pool;
   report.software = CIERZO_VERSION;
   return report;
 }

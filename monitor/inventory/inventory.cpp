@@ -1,5 +1,6 @@
 #include "monitor/inventory/inventory.hpp"
 
+#include <functional>
 #include <utility>
 
 namespace cierzo {
@@ -117,6 +118,10 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
       view.replicates = report->replicates;
       view.replication_problem = report->replication_problem;
       view.replicas = report->replicas;
+      view.pool = report->pool;
+      // The other hosts have a current view of the pool.
+      if (view.state != HostState::online)
+        std::erase_if(view.retained, std::mem_fn(&RetainedDisk::pooled));
     }
   }
   return views;

@@ -70,6 +70,7 @@ struct Report {
   std::string replication_problem;     // Optionally, why it does not.
   std::vector<Replica> replicas;       // By instance and generation.
   std::string software;                // The version of the agent, for display: "0.1.0".
+  PoolContents pool{};
 
   [[nodiscard]] PollError poll_error() const { return {hypervisor_error, disks_unreadable}; }
 };

@@ -114,6 +114,7 @@ std::vector<ExternalDisk> find_external_disks(const Instance& instance) {
   std::vector<ExternalDisk> disks;
   const bool shared = !storage_traits(instance.disk).managed;
   if (shared) disks.push_back({instance.image, false});
+  if (storage_traits(instance.disk).pooled) disks.push_back({pool_source, true});
   if (instance.domain_template.empty()) return disks;
   // Only the host knows the UUID and the path of a local disk. Both differ for each VM.
   const std::string& name = instance.name.value;

@@ -5,6 +5,7 @@
 #include <stdexcept>
 
 #include "resources/common/digest.hpp"
+#include "resources/domain_xml/ceph.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/domain_xml/sanitize.hpp"
 #include "resources/domain_xml/template.hpp"
@@ -35,13 +36,9 @@ constexpr const char* built_in_template = R"(<domain>
 // and a guest can prove its identity with it.
 std::string uuid_of(const DomainInput& input) {
   const Incarnation& i = input.incarnation;
-  std::string hex = sha256_of({"cierzo domain" + input.secret, input.instance.name.value,
-                               std::to_string(i.term.counter), std::to_string(i.term.owner.value),
-                               std::to_string(i.sequence)});
-  hex[12] = '5';
-  hex[16] = "89ab"[(hex[16] <= '9' ? hex[16] - '0' : hex[16] - 'a' + 10) & 3];
-  return hex.substr(0, 8) + "-" + hex.substr(8, 4) + "-" + hex.substr(12, 4) + "-" +
-         hex.substr(16, 4) + "-" + hex.substr(20, 12);
+  return uuid_from_digest(sha256_of(
+      {"cierzo domain" + input.secret, input.instance.name.value, std::to_string(i.term.counter),
+       std::to_string(i.term.owner.value), std::to_string(i.sequence)}));
 }
 
 // Only the leader starts VMs (rule 13). A VM that powers off or crashes must disappear, or a stop
@@ -79,6 +76,7 @@ void set_disk(xml_node devices, const DomainInput& input) {
   xml_node driver = child(disk, "driver");
   set_attribute(driver, "name", "qemu");
   set_attribute(driver, "type", input.disk_format);
+  if (input.ceph) convert_to_rbd(disk, *input.ceph);
   if (!disk.child("target")) {
     set_attribute(disk.append_child("target"), "dev", "vda");
     set_attribute(disk.child("target"), "bus", "virtio");
@@ -100,7 +98,7 @@ std::string next_target(xml_node devices, const std::string& prefix, const std::
 
 // Attaches a volume. It is a virtio disk whatever the boot disk's bus is, because the guest can
 // then read its serial number without udev.
-void add_volume(xml_node devices, const VolumeDisk& volume) {
+void add_volume(xml_node devices, const VolumeDisk& volume, const DomainInput& input) {
   const std::string target = next_target(devices, "vd", "the volume " + volume.name);
   xml_node disk = devices.append_child("disk");
   set_attribute(disk, "type", "file");
@@ -111,6 +109,7 @@ void add_volume(xml_node devices, const VolumeDisk& volume) {
   set_attribute(disk.append_child("target"), "dev", target);
   set_attribute(disk.child("target"), "bus", "virtio");
   set_text(disk, "serial", volume_serial(volume.name));
+  if (input.ceph) convert_to_rbd(disk, *input.ceph);
 }
 
 // Attaches the cloud-init seed on the boot disk's bus, because cloud kernels often support no
@@ -291,7 +290,7 @@ std::string domain_xml(const DomainInput& input) {
   set_nvram(domain, input.nvram_path);
   xml_node devices = child(domain, "devices");
   set_disk(devices, input);
-  for (const VolumeDisk& volume : input.volumes) add_volume(devices, volume);
+  for (const VolumeDisk& volume : input.volumes) add_volume(devices, volume, input);
   if (storage_traits(input.instance.disk).replicated) prepare_for_replica(devices, input);
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
   set_interfaces(devices, input);

@@ -26,6 +26,7 @@ struct DomainInput {
   std::string console_log;  // The serial console's log file; empty keeps the template's console.
   std::optional<DirectKernel> kernel;
   std::vector<VolumeDisk> volumes{};
+  std::optional<CephLogin> ceph{};  // With it, the paths of the disks are "POOL/IMAGE".
 };
 
 // Cierzo's element in a domain's metadata. Domains without it are never touched.

@@ -50,4 +50,11 @@ pugi::xml_node own_disk(pugi::xml_node devices) {
   return own;
 }
 
+std::string uuid_from_digest(std::string hex) {
+  hex[12] = '5';
+  hex[16] = "89ab"[(hex[16] <= '9' ? hex[16] - '0' : hex[16] - 'a' + 10) & 3];
+  return hex.substr(0, 8) + "-" + hex.substr(8, 4) + "-" + hex.substr(12, 4) + "-" +
+         hex.substr(16, 4) + "-" + hex.substr(20, 12);
+}
+
 }  // namespace cierzo

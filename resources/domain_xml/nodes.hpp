@@ -22,4 +22,7 @@ std::string printed(pugi::xml_node node);
 // the first that is no CD-ROM or floppy. A null node when there is none.
 pugi::xml_node own_disk(pugi::xml_node devices);
 
+// Makes a version 5 UUID from the hexadecimal digits of a SHA-256 digest.
+std::string uuid_from_digest(std::string hex);
+
 }  // namespace cierzo

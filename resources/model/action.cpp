@@ -59,7 +59,8 @@ struct ActionTraits<RemoveDisk> : WithoutKey {
   static std::string label(const RemoveDisk& remove, const std::string& vm,
                            const std::string& host) {
     const bool erases = remove.disposal == Disposal::erase;
-    return (erases ? "delete the disk of " : "retain the disk of ") + vm + " on " + host;
+    return (erases ? "delete the " : "retain the ") +
+           std::string(remove.pooled ? "RBD disk of " : "disk of ") + vm + " on " + host;
   }
 };
 

@@ -38,6 +38,8 @@ struct StopVm {
 struct RemoveDisk {
   Disposal disposal = Disposal::retain;
   bool switched = false;  // Becomes RetainedDisk::switched.
+  bool pooled =
+      false;  // It removes the disk in the Ceph pool instead. No host may have a VM on it.
 };
 
 // Makes a retained disk the instance's disk on that host, and retains the one that it replaces.

@@ -159,7 +159,7 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "pool", .summary = "Allowed hosts, in order of preference",
        .vm = any_list([](auto& vm) -> auto& { return vm.pool; }),
        .reserved = true, .shown_as = ShownAs::list, .if_empty = "all hosts"},
-      {.name = "disk", .summary = "`local`, `replicated` or `shared`",
+      {.name = "disk", .summary = "`local`, `replicated`, `rbd` or `shared`",
        .default_note = "`replicated` if stateful, else `local`",
        .vm = choice_of(&VmSettings::disk, disk_words()),
        .reserved = true, .restart_key = "disk"},

@@ -205,6 +205,7 @@ struct HostView : HostFacts {
   bool replicates = false;
   std::string replication_problem;
   std::vector<Replica> replicas;  // By instance and generation.
+  PoolContents pool{};
 };
 
 // A command that was sent and is not known to have finished. It counts as executed. (rule 17)

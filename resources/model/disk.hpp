@@ -3,7 +3,9 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "resources/common/ids.hpp"
 #include "resources/model/replication.hpp"
@@ -16,6 +18,7 @@ namespace cierzo {
 //   /dev/vg/data, /srv/data.raw   a block device, file or directory of the host
 //   data.qcow2                    a file in the host's images directory
 //   network:rbd://mon1/pool/data  a network disk, which is the same storage on every host
+//   ceph:                         pool_source
 //   volume:default/data           anything else; it is local to its host, and contains a slash
 struct ExternalDisk {
   std::string source;
@@ -30,6 +33,23 @@ using StorageIdentities = std::map<std::string, std::string>;
 inline constexpr const char* local_identity = "local:";
 // Prefix of the identity of a source that `storage.shared` declares to be the same on all hosts.
 inline constexpr const char* declared_identity = "declared:";
+// Every instance with `disk: rbd` has this source. Its identity is that of the pool's index, so the
+// instance runs only on hosts that reach the pool with its data.
+inline constexpr const char* pool_source = "ceph:";
+// Prefix of the identity of pool_source on a host that cannot use Ceph. The reason follows.
+inline constexpr const char* unavailable_identity = "unavailable:";
+
+// How a hypervisor reaches the Ceph pool, except for the key.
+struct CephLogin {
+  std::vector<std::string> monitors;  // See CephConfig.
+  std::string user;
+};
+
+// A host's last view of the Ceph pool. It is empty on a host without Ceph.
+struct PoolContents {
+  std::vector<InstanceName> disks;          // The instances with a disk that is not retained.
+  std::optional<std::uint64_t> free_bytes;  // None if it is unknown.
+};
 
 // A volume as a storage driver provides it to the hypervisor.
 struct VolumeDisk {
@@ -64,6 +84,7 @@ struct RetainedDisk {
   // It made way for an existing disk, usually through `disk restore`. That command never chooses
   // such a disk by itself, because a retry would undo the restore.
   bool switched = false;
+  bool pooled = false;  // It is in the Ceph pool, and every host with Ceph lists it.
   bool operator==(const RetainedDisk&) const = default;
 };
 

@@ -29,6 +29,7 @@ struct Instance : VmSettings {
 // then fenced like a VM on a shared disk: pausing it does not release them. (rule 14)
 [[nodiscard]] inline bool fails_over_with_external_disks(const Instance& instance) {
   const StorageTraits storage = storage_traits(instance.disk);
+  if (storage.pooled) return instance.external_disks.size() > 1;  // Ceph fences pool_source.
   return storage.managed && (!instance.stateful || storage.replicated) &&
          !instance.external_disks.empty();
 }

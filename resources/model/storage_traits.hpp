@@ -6,8 +6,8 @@
 
 namespace cierzo {
 
-enum class Disk { local, shared, replicated };
-inline constexpr Disk disk_kinds[] = {Disk::local, Disk::shared, Disk::replicated};
+enum class Disk { local, shared, replicated, rbd };
+inline constexpr Disk disk_kinds[] = {Disk::local, Disk::shared, Disk::replicated, Disk::rbd};
 
 struct StorageTraits {
   std::string_view name;  // As in manifests and in a domain's metadata.
@@ -21,6 +21,8 @@ struct StorageTraits {
   bool copied_on_migration;
   // A second host keeps a replica, which can be promoted to become the disk there. (rule 25)
   bool replicated = false;
+  // The disk is in the Ceph pool and belongs to no host. A start fences the earlier VMs there.
+  bool pooled = false;
 };
 
 [[nodiscard]] constexpr StorageTraits storage_traits(Disk disk) {
@@ -38,6 +40,13 @@ struct StorageTraits {
               .needs_fencing = false,
               .copied_on_migration = true,
               .replicated = true};
+    case Disk::rbd:
+      return {.name = "rbd",
+              .managed = true,
+              .survives_host_loss = true,
+              .needs_fencing = false,
+              .copied_on_migration = false,
+              .pooled = true};
     case Disk::shared:
       break;
   }

@@ -48,6 +48,16 @@ class StorageDrivers : public HostStorage {
     }
     return {};
   }
+  void set_owner(const StorageOwner& owner) override {
+    for (StorageDriver* driver : all_) driver->set_owner(owner);
+  }
+  Outcome remove_pooled(const InstanceName& name, Disposal disposal,
+                        const RetentionReason& reason) override {
+    for (StorageDriver* driver : all_) {
+      if (Outcome done = driver->remove_pooled(name, disposal, reason); !done.ok()) return done;
+    }
+    return {};
+  }
 
  private:
   template <class Call>

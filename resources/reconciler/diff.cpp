@@ -312,7 +312,7 @@ std::vector<std::string> instances_losing_disks(const DesiredResource& before,
   for (const auto& [name, surplus] : before.surplus) old.emplace(name, &surplus);
   for (const auto& [name, surplus] : after.surplus) all.emplace(name, &surplus);
   for (const auto& [name, now] : all) {
-    if (may_be_replaced(*now)) continue;
+    if (storage_traits(now->disk).managed && !now->stateful) continue;
     const auto record = cluster.disk_records.find(name);
     const bool recorded = record != cluster.disk_records.end() && !record->second.abandoned;
     const auto was = old.find(name);
@@ -343,7 +343,8 @@ std::vector<std::string> find_renamed_stateful(const DesiredResource& before,
   std::map<std::string, InstanceName> with_data;  // By address.
   for (const Instance& old : before.instances) {
     const bool has_run = cluster.disk_records.contains(old.name);
-    if (has_local_data(old) && has_run) with_data.emplace(old.address, old.name);
+    const bool has_data = old.stateful && storage_traits(old.disk).managed;
+    if (has_data && has_run) with_data.emplace(old.address, old.name);
   }
   for (const Instance& now : after.instances) {
     const auto old = with_data.find(now.address);

@@ -116,6 +116,24 @@ bool is_based_on(const RetainedDisk& disk, const std::string& image) {
   return image == disk.image || image.ends_with("/" + disk.image);
 }
 
+// Returns a host that lists the retained disk, or nullptr. All hosts list a disk in the Ceph pool,
+// so the VM's own host is preferred, and then any that may run the instance.
+const HostView* find_restore_host(const ClusterState& cluster, const Instance& instance,
+                                  const std::string& id, const Observed* vm) {
+  const auto suitability = [&](const HostView& host) {
+    return std::pair(StateIndex::answers(host) && host.drain == HostDrain::no &&
+                         !host.maintenance && pool_rank(instance, host),
+                     vm && vm->host == host.id);
+  };
+  const HostView* best = nullptr;
+  for (const HostView& host : cluster.hosts) {
+    const RetainedDisk* disk = find_retained(&host, id);
+    if (disk == nullptr || disk->instance != instance.name) continue;
+    if (!best || suitability(host) > suitability(*best)) best = &host;
+  }
+  return best;
+}
+
 }  // namespace
 
 DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name) {
@@ -160,6 +178,14 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
                 sources,
             {},
             record};
+  }
+  if (storage_traits(instance.disk).pooled && record.host != HostId{} && !record.abandoned) {
+    record.abandoned = true;
+    return {
+        Verdict::changed,
+        name.value + " abandons its RBD disk, which is retained, and continues with an empty disk",
+        {},
+        record};
   }
   const bool has_data = has_local_data(instance) && record.local && !record.abandoned;
   if (!awaited && !has_data) return {Verdict::unchanged, name.value + " is not waiting for a disk"};
@@ -236,15 +262,14 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   const Found found = find_wanted(cluster, name);
   if (!found.instance) return found.refusal;
   const Instance& instance = *found.instance;
-  const auto host = std::ranges::find_if(cluster.hosts, [&](const HostView& one) {
-    const RetainedDisk* disk = find_retained(&one, id);
-    return disk != nullptr && disk->instance == name;
-  });
-  if (host == cluster.hosts.end()) {
+  const StateIndex index(cluster);
+  const Observed* vm = index.copies(instance).right();
+  const HostView* host = find_restore_host(cluster, instance, id, vm);
+  if (host == nullptr) {
     return {Verdict::unknown_name, name.value + " has no retained disk " + id,
             "list its disks: agentctl disk list " + name.value};
   }
-  const RetainedDisk& disk = *find_retained(&*host, id);
+  const RetainedDisk& disk = *find_retained(host, id);
   const std::string subject = "disk " + id + " of " + name.value;
   const std::string on_host = subject + " is on " + host->name + ", which ";
   if (!StateIndex::answers(*host)) {
@@ -262,17 +287,17 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
     return {Verdict::refused, on_host + "is not in the instance's pool",
             "add the host to `pool` in the manifest first"};
   }
-  const bool managed = storage_traits(instance.disk).managed;
-  if (!managed || !is_based_on(disk, instance.image)) {
+  const StorageTraits storage = storage_traits(instance.disk);
+  const bool same_kind = storage.managed && storage.pooled == disk.pooled;
+  if (!same_kind || !is_based_on(disk, instance.image)) {
     return {Verdict::refused,
-            subject + " is a local disk based on " + disk.image + ", but the manifest now " +
-                (managed ? "names " + instance.image : "says disk: shared"),
+            subject + (disk.pooled ? " is an RBD" : " is a local") + " disk based on " +
+                disk.image + ", but the manifest now " +
+                (same_kind ? "names " + instance.image : "says disk: " + std::string(storage.name)),
             "go back to that image: agentctl rollback " + instance.resource.value};
   }
-  const StateIndex index(cluster);
   CapacityLedger ledger(cluster, index);
   // The VM must not be shut down if it could not start again.
-  const Observed* vm = index.copies(instance).right();
   const bool needs_capacity =
       found.desired->resource->ensure == Ensure::running && (!vm || vm->host != host->id);
   Reason problem = ledger.storage_problem(instance, *host);

@@ -17,6 +17,7 @@
 #include "resources/reconciler/steps/live_migration.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/outputs.hpp"
+#include "resources/reconciler/steps/pooled_disks.hpp"
 #include "resources/reconciler/steps/provision.hpp"
 #include "resources/reconciler/steps/remediation.hpp"
 #include "resources/reconciler/steps/resume.hpp"
@@ -180,6 +181,7 @@ Plan make_plan(const ClusterState& cluster) {
     plan_resource(steps, resource);
   }
   collect_replicas(ctx);
+  remove_pooled_disks(ctx);
   ctx.plan.move_over = is_move_over(ctx);
   ctx.plan.disk_records = ctx.ledger().records().changes();
   return std::move(ctx.plan);

@@ -117,6 +117,7 @@ std::vector<std::string> find_disk_conflicts(const std::vector<DiskClaimant>& cl
   for (const DiskClaimant& claimant : claimants) {
     for_each_instance(*claimant.desired, [&](const Instance& instance) {
       for (const ExternalDisk& disk : instance.external_disks) {
+        if (disk.source == pool_source) continue;
         finder.add({&instance, claimant.places, disk.source, true, disk.shareable}, hosts);
         any_writer = true;
       }
@@ -143,7 +144,7 @@ std::vector<std::string> sources_to_identify(const std::vector<const DesiredReso
       }
     });
   }
-  if (with_images && !sources.empty()) sources.merge(images);
+  if (with_images && sources.size() > sources.count(pool_source)) sources.merge(images);
   return {sources.begin(), sources.end()};
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,7 @@ struct DiskInventory {
   std::int64_t wall_time = 0;  // Seconds since 1970, on the clock of RetainedDisk::retained_at.
   // The part of `space.free` that disks of a declared size may still allocate. Drivers add to it.
   std::uint64_t promised_bytes = 0;
+  PoolContents pool{};
 };
 
 // The details that a hypervisor needs to attach a VM's root disk and its volumes.
@@ -33,7 +35,19 @@ struct RootDisk {
   std::string nvram_path;             // The UEFI variables, which belong to the disk.
   bool fresh = false;                 // The disk was created in place of another one.
   std::vector<VolumeDisk> volumes{};  // One for each of the instance's volumes, ordered by name.
+  std::optional<CephLogin> ceph{};    // With it, the paths are "POOL/IMAGE".
+  std::string ceph_key{};             // Never log it.
 };
+
+// Identifies a host in storage that several clusters may share.
+struct StorageOwner {
+  std::string cluster;  // The cluster ID; empty until the host has joined a cluster.
+  std::string host;     // The state ID.
+  bool operator==(const StorageOwner&) const = default;
+};
+
+// How a VM came to be paused when it claims its disks.
+enum class Claim { created, arrived, paused };
 
 // The storage operations that the agent calls directly, because they concern no VM. None throws.
 class HostStorage {
@@ -50,6 +64,14 @@ class HostStorage {
   // such disk. A local or unmarked identity lacks the host's id, which the caller adds. Only with
   // `mark` may the call create a marker file. It hangs as long as the storage does.
   [[nodiscard]] virtual std::string identify(const std::string& source, bool mark) = 0;
+
+  // The next two concern the Ceph pool. This one does not block.
+  virtual void set_owner(const StorageOwner& /*owner*/) {}
+  // Fences the instance's VMs, and retains or deletes its disk. Succeeds when there is none.
+  [[nodiscard]] virtual Outcome remove_pooled(const InstanceName& /*name*/, Disposal /*disposal*/,
+                                              const RetentionReason& /*reason*/) {
+    return {};
+  }
 };
 
 // A storage driver provides the root disks of one or more kinds (storage_traits.hpp) to a compute
@@ -71,6 +93,12 @@ class StorageDriver : public HostStorage {
   // Writes these files to a new NoCloud disk for cloud-init, and returns its path.
   [[nodiscard]] virtual std::string make_seed(const InstanceName& name,
                                               const std::map<std::string, std::string>& files) = 0;
+  // Called for a paused VM that has opened its disks, before each start or resume of its CPUs. It
+  // makes sure that a later VM can fence this one. Returns false if this one must never run again.
+  [[nodiscard]] virtual bool claim(const InstanceName& /*name*/, const Incarnation& /*incarnation*/,
+                                   Claim /*claim*/) {
+    return true;
+  }
   // Records durably that this incarnation is about to write to the disk.
   virtual void note_use(const InstanceName& name, const Incarnation& incarnation) = 0;
 

@@ -314,7 +314,7 @@ std::string DiskRecords::find_other_writer(const Instance& instance, const HostV
   }
   for (const ExternalDisk& disk : instance.external_disks) {
     const std::string* identity = identity_on(host, disk.source);
-    if (identity == nullptr) continue;
+    if (identity == nullptr || disk.source == pool_source) continue;
     for (auto [at, end] = writers_->equal_range(*identity); at != end; ++at) {
       const Writer& other = at->second;
       if (other.instance->name == instance.name || (other.shareable && disk.shareable)) continue;

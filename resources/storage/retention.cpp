@@ -16,6 +16,7 @@ std::optional<Eviction> next_eviction(const std::vector<RetainedDisk>& disks,
   const RetainedDisk* oldest = nullptr;
   for (const RetainedDisk& disk : disks) {
     if (disk.expires_at <= now) return Eviction{disk, true};
+    if (disk.pooled) continue;  // It takes no space on this host.
     if (!disk.stateful && (!oldest || disk.retained_at < oldest->retained_at)) oldest = &disk;
   }
   if (!oldest || !is_short_of_space(policy, space)) return std::nullopt;

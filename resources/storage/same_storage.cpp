@@ -20,6 +20,11 @@ bool is_same_volume(const std::string& a, const std::string& b) {
 
 bool is_network_source(const std::string& source) { return source.starts_with("network:"); }
 
+std::string why_unavailable(const std::string& identity) {
+  const std::string_view prefix = unavailable_identity;
+  return identity.starts_with(prefix) ? identity.substr(prefix.size()) : "";
+}
+
 const std::string* identity_on(const HostView& host, const std::string& source) {
   if (is_network_source(source)) return &source;
   const auto found = host.storage.find(source);
@@ -37,7 +42,7 @@ void update_identities(const Instance& instance, const HostView& host, bool in_u
       entry = recorded.emplace(disk.source, local_to(host) + disk.source).first;
     }
     const std::string* now = identity_on(host, disk.source);
-    if (now != nullptr && !now->empty() &&
+    if (now != nullptr && !now->empty() && why_unavailable(*now).empty() &&
         (entry->second.starts_with(local_to(host)) ||
          entry->second.starts_with(declared_identity) || now->starts_with(declared_identity) ||
          is_same_volume(entry->second, *now))) {
@@ -60,11 +65,17 @@ Reason storage_problem(const Instance& instance, const DiskRecord& record, const
               "has not reported its storage at " + disk.source + " yet"};
     }
     if (on_host->empty()) return {ReasonCode::no_eligible_host, "has no disk " + disk.source};
+    if (const std::string why = why_unavailable(*on_host); !why.empty())
+      return {ReasonCode::no_eligible_host, "cannot use Ceph: " + why};
     // A declaration covers only the hosts that make it.
     const bool declared = is_bound && recorded->second.starts_with(declared_identity) &&
                           on_host->starts_with(declared_identity);
     if (declared || is_home) continue;
     if (is_bound ? recorded->second == *on_host : !live) continue;
+    if (disk.source == pool_source) {
+      return {ReasonCode::storage_mismatch,
+              "uses another Ceph pool or prefix than the VM has written to"};
+    }
     return {ReasonCode::storage_mismatch,
             "has other storage at " + disk.source + " than the VM has written to"};
   }

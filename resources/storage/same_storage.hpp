@@ -30,4 +30,7 @@ void update_identities(const Instance& instance, const HostView& host, bool in_u
 // The first external disk of the instance that the host is yet to report on, or nullptr.
 [[nodiscard]] const ExternalDisk* find_unreported(const Instance& instance, const HostView& host);
 
+// The reason in an unavailable_identity; empty for any other identity.
+[[nodiscard]] std::string why_unavailable(const std::string& identity);
+
 }  // namespace cierzo

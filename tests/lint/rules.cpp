@@ -36,6 +36,7 @@ const std::vector<Library>& libraries() {
       {"resources/providers"},
       {"resources/guest/ssh"},
       {"resources/storage/local"},
+      {"resources/storage/rbd"},
       {"resources/storage/replica"},
       {"resources/providers/libvirt", false, {"replication"}},
       {"resources/providers/fake"},
@@ -110,7 +111,8 @@ constexpr Gate gate_table[] = {
     {"pugixml\\.hpp", "resources/domain_xml/.*\\.cpp"},
     {"openssl/.*", "resources/common/(base64|digest)\\.cpp"},
     {"nlohmann/.*",
-     "resources/(guest/qemu_agent_protocol|providers/libvirt/replication/block_graph)\\.cpp"},
+     "resources/(guest/qemu_agent_protocol|providers/libvirt/replication/block_graph)\\.cpp|"
+     "resources/storage/rbd/.*\\.cpp"},
     {"libvirt/.*", "resources/providers/libvirt/.*|tests/resources/providers/.*"},
     {"libssh/.*", "resources/guest/ssh/session\\.cpp"},
     {"spdlog/.*", "(agent|monitor/metrics)/.*\\.cpp"},

@@ -20,6 +20,7 @@
 #include "resources/schema/conflicts.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "resources/storage/conflicts.hpp"
+#include "resources/storage/pool_admission.hpp"
 
 namespace cierzo {
 namespace {
@@ -209,7 +210,7 @@ bool may_have_external_disks(const Resource& resource) {
   const auto names_disk = [](const auto& attribute) {
     return attribute.first.ends_with(".vm_domain") || attribute.first.ends_with(".disk");
   };
-  return !storage_traits(resource.disk).managed || !resource.domain_template.empty() ||
+  return storage_traits(resource.disk).survives_host_loss || !resource.domain_template.empty() ||
          std::any_of(resource.attributes.begin(), resource.attributes.end(), names_disk);
 }
 
@@ -295,6 +296,8 @@ Declared declared(const Declarations& request, const Desired& desired,
           find_unsafe_volume_changes(*was, made.resources.back(), cluster, request.new_disks),
           std::back_inserter(made.errors));
     }
+    std::ranges::move(find_pool_problems(was, made.resources.back(), cluster.hosts),
+                      std::back_inserter(made.errors));
     if (request.new_disks) continue;
     check_disks(was, made.resources.back(), cluster, made.errors);
     if (desired.unreadable().contains(resource.name)) {

@@ -221,10 +221,10 @@ class Describer {
       fact(on, "VM", "none");
     }
     fact(on, "disk",
-         !storage_traits(seen.disk).managed ? std::string(storage_traits(seen.disk).name)
-         : !seen.overlay                    ? ""
-         : seen.new_disk                    ? "present (created empty for this VM)"
-                                            : "present");
+         storage_traits(seen.disk).survives_host_loss ? std::string(storage_traits(seen.disk).name)
+         : !seen.overlay                              ? ""
+         : seen.new_disk                              ? "present (created empty for this VM)"
+                                                      : "present");
     if (there) {
       fact(on, "incarnation", to_string(seen.incarnation));
       fact(on, desired.resource->ssh.user.empty() ? "guest agent" : "ssh",

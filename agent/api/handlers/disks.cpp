@@ -1,5 +1,6 @@
 // The requests of `agentctl disk`.
 #include <algorithm>
+#include <set>
 
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/status_view.hpp"
@@ -74,16 +75,18 @@ void record_decision(const Call& call, const DiskRequest& request, const DiskDec
 void list_disks(const Call& call, Leader& leader) {
   const ClusterState cluster = leader.cluster();
   DisksView view;
+  std::set<std::string> pooled;
   for (const HostView& host : cluster.hosts) {
     if (!StateIndex::answers(host)) {
       view.add_warnings(host.name + " is offline, so its retained disks may not be listed");
       view.add_offline_hosts(host.name);
     }
     for (auto disk = host.retained.rbegin(); disk != host.retained.rend(); ++disk) {
+      if (disk->pooled && !pooled.insert(disk->id).second) continue;
       DiskRow& row = *view.add_disks();
       row.set_id(disk->id);
       row.set_instance(disk->instance.value);
-      row.set_host(host.name);
+      row.set_host(disk->pooled ? "Ceph" : host.name);
       row.set_image(disk->image);
       row.set_stateful(disk->stateful);
       row.set_bytes(to_number(disk->bytes));

@@ -56,7 +56,8 @@ HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, Ho
   std::set<std::string> names;
   for (const HostView& view : cluster.hosts) {
     if (view.id != host) continue;
-    ties.retained = view.retained.size();
+    ties.retained =
+        static_cast<std::size_t>(std::ranges::count(view.retained, false, &RetainedDisk::pooled));
     ties.lost = view.state == cierzo::HostState::lost;
     ties.known = ties.reachable && view.inventory_known;
     ties.reporting = ties.known && view.hypervisor_answers;

@@ -32,6 +32,10 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
     }
   }
   for (const InFlight& flight : cluster.in_flight) instances_left.insert(flight.action.instance);
+  for (const HostView& host : cluster.hosts) {
+    if (host.state == HostState::online)
+      instances_left.insert(host.pool.disks.begin(), host.pool.disks.end());
+  }
   std::vector<election::CatalogChange> changes;
   for (const DesiredResource& desired : cluster.desired) {
     if (!is_going(desired)) continue;

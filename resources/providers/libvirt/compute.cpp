@@ -125,6 +125,8 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.disk_path = disk.path;
   input.disk_format = disk.format;
   input.volumes = disk.volumes;
+  input.ceph = disk.ceph;
+  if (disk.ceph) hypervisor_.define_ceph_secret(*disk.ceph, disk.ceph_key);
   const auto* network = network_of(config_.networks, start.instance.address);
   if (network) input.bridge = network->bridge;
   if (start.instance.network == NetworkBy::cloud_init) {
@@ -193,6 +195,15 @@ void LibvirtCompute::create_domain(const Connection& connection, const StartVm& 
   }
 }
 
+// Destroys a VM that has lost its disks, so that the leader starts a new one.
+void LibvirtCompute::claim_disks(const DomainFound& domain, const Incarnation& incarnation,
+                                 Claim claim) {
+  const VmMetadata& vm = *domain.metadata;
+  if (storage_.of(vm.disk).claim(vm.instance, incarnation, claim)) return;
+  if (Outcome gone = destroy(vm.instance, vm.incarnation); !gone.ok()) throw Refused{gone};
+  refuse(FailureKind::not_found, "the VM no longer had access to its disks, and was destroyed");
+}
+
 Outcome LibvirtCompute::create(const StartVm& start) {
   return guarded([&] {
     const auto& name = start.instance.name;
@@ -206,6 +217,7 @@ Outcome LibvirtCompute::create(const StartVm& start) {
     create_domain(connection, start, prepare_domain(start, image), until);
     const auto made = hypervisor_.must_find(connection, name, start.incarnation);
     hypervisor_.processes.follow(made.name, start.incarnation);
+    claim_disks(made, start.incarnation, Claim::created);
   });
 }
 
@@ -250,6 +262,8 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
     const auto found =
         hypervisor_.must_find(connection, name, renewed ? resume.incarnation : resume.paused);
     StorageDriver& storage = storage_.of(found.metadata->disk);
+    claim_disks(found, resume.incarnation,
+                storage.is_expected(name) ? Claim::arrived : Claim::paused);
     storage.note_use(name, resume.incarnation);  // Before the guard resumes the VM.
     if (storage.is_expected(name)) storage.arrived(name, id_of_arrived_disk(found));
     if (renewed) return;

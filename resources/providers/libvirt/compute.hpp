@@ -40,6 +40,7 @@ class LibvirtCompute : public ComputeDriver {
   [[nodiscard]] std::string prepare_domain(const StartVm& start, const Image& image);
 
  private:
+  void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
   void require_no_domain(const InstanceName& name);
   void resume_cpus(const Connection& connection, const DomainFound& domain);
   [[nodiscard]] bool name_is_dying(const DomainFound& domain);

@@ -7,6 +7,8 @@
 #include "resources/providers/libvirt/compute.hpp"
 #include "resources/storage/local/file_image_store.hpp"
 #include "resources/storage/local/local_storage.hpp"
+#include "resources/storage/rbd/ceph_tools.hpp"
+#include "resources/storage/rbd/rbd_storage.hpp"
 
 namespace cierzo::libvirt {
 
@@ -24,8 +26,16 @@ struct Host {
   const Disks disks{config.images_directory, config.state_directory};
   FileImageStore images{disks, config.images_directory, config.state_directory};
   LocalStorage files{disks, {config.images_directory, config.shared_storage}};
-  StorageDrivers storage{
-      {{Disk::local, &files}, {Disk::shared, &files}, {Disk::replicated, &files}}};
+  rbd::RbdStorage ceph{
+      config.ceph,
+      config.ceph.pool.empty()
+          ? nullptr
+          : rbd::make_ceph_tools(config.ceph, config.state_directory + "/ceph.conf"),
+      files};
+  StorageDrivers storage{{{Disk::local, &files},
+                          {Disk::shared, &files},
+                          {Disk::replicated, &files},
+                          {Disk::rbd, &ceph}}};
   SshGuests ssh{config.state_directory + "/ssh"};
   Hypervisor hypervisor{config};
   LibvirtConsole console{hypervisor, std::bind_front(&Disks::console_path, &disks)};

@@ -9,6 +9,7 @@
 #include "resources/model/capacity.hpp"
 #include "resources/model/network.hpp"
 #include "resources/providers/drivers.hpp"
+#include "resources/storage/ceph_config.hpp"
 
 namespace cierzo {
 
@@ -26,6 +27,7 @@ struct LibvirtConfig {
   std::string migration_directory = "/run/libvirt/cierzo";
   std::vector<std::string> shared_storage;  // `storage.shared` of agentd.yaml.
   ReplicationConfig replication{};
+  CephConfig ceph{};
 };
 
 // The drivers live as long as the pointer. This does not wait for libvirtd: while it is down, calls

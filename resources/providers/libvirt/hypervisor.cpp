@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "resources/domain_xml/ceph.hpp"
+
 namespace cierzo::libvirt {
 
 Hypervisor::Hypervisor(const LibvirtConfig& config)
@@ -45,6 +47,15 @@ std::optional<DomainFound> Hypervisor::find_guest(const Connection& connection,
   // A call to a dead domain would block until libvirt has cleaned it up.
   if (processes.state(found->name) == ProcessState::dead) return std::nullopt;
   return found;
+}
+
+void Hypervisor::define_ceph_secret(const CephLogin& login, const std::string& key) {
+  const auto connection = link.get();
+  const std::unique_ptr<virSecret, decltype(&virSecretFree)> secret(
+      virSecretDefineXML(connection.get(), ceph_secret_xml(login).c_str(), 0), &virSecretFree);
+  const auto* bytes = reinterpret_cast<const unsigned char*>(key.data());
+  if (!secret || virSecretSetValue(secret.get(), bytes, key.size(), 0) != 0)
+    refuse_last(connection, "storing the Ceph key in libvirt");
 }
 
 void Hypervisor::refuse_last(const Connection& connection, const std::string& what) {

@@ -36,6 +36,9 @@ struct Hypervisor {
   // Returns our live domain of this name. It uses the last poll, so frequent calls are cheap.
   [[nodiscard]] std::optional<DomainFound> find_guest(const Connection& connection,
                                                       const InstanceName& name);
+  // Gives libvirt the decoded key, which it passes to QEMU encrypted. The secret is ephemeral, so
+  // each start and each arriving live migration defines it again.
+  void define_ceph_secret(const CephLogin& login, const std::string& key);
   // Throws this thread's last libvirt error as Refused.
   [[noreturn]] void refuse_last(const Connection& connection, const std::string& what);
 

@@ -30,11 +30,14 @@ std::string replica_advice(const Context& ctx, const Subject& s) {
 
 }  // namespace
 
-std::string storage_advice(const InstanceName& instance, const Reason& refusal) {
+std::string storage_advice(const Instance& instance, const Reason& refusal) {
   if (refusal.code != ReasonCode::storage_mismatch) return {};
-  return ". If it is the same storage, list it under storage.shared on all hosts. To continue on "
-         "other storage: " +
-         abandon_command(instance);
+  const bool only_pool =
+      storage_traits(instance.disk).pooled && instance.external_disks.size() == 1;
+  return std::string(
+             only_pool ? ". Give all hosts the same ceph.pool and ceph.prefix"
+                       : ". If it is the same storage, list it under storage.shared on all hosts") +
+         ". To continue on other storage: " + abandon_command(instance.name);
 }
 
 Decision await_disk(Context& ctx, const Subject& s) {

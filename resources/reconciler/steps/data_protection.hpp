@@ -26,6 +26,6 @@ Decision run_vm(Context& ctx, const Subject& s, HostId on, ActionSpec work, std:
 Decision remove_stale_disk(Context& ctx, const Subject& s);
 
 // Returns the remedies for a storage mismatch, as sentences to append; empty for other refusals.
-[[nodiscard]] std::string storage_advice(const InstanceName& instance, const Reason& refusal);
+[[nodiscard]] std::string storage_advice(const Instance& instance, const Reason& refusal);
 
 }  // namespace cierzo::reconciler

@@ -167,7 +167,7 @@ Decision ImageDistribution::spread(const Subject& s) {
     replicated_.insert(image);
     return Decision::pass();
   }
-  if (!may_copy_image(s.instance) || !may_be_replaced(s.instance) || !has_source(image))
+  if (!may_copy_image(s.instance) || !fails_over(s.instance) || !has_source(image))
     return Decision::pass();
   const HostView* best = nullptr;
   int best_failures = 0;

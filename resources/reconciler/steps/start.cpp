@@ -120,7 +120,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   if (!why.empty()) {
     return ctx.block(s.name, why.code,
                      "its disk is on " + host + ", which " + why.text +
-                         ctx.reservations.describe() + storage_advice(s.name, why));
+                         ctx.reservations.describe() + storage_advice(s.instance, why));
   }
   if (const Decision decision = ctx.back_off(s.name, "start on " + host, disk.start))
     return decision;
@@ -198,7 +198,7 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   }
   if (!placement.host) {
     Reason& why = placement.reason;
-    why.text += ctx.reservations.describe() + storage_advice(s.name, why);
+    why.text += ctx.reservations.describe() + storage_advice(s.instance, why);
     if (const Decision decision = images.fetch_for_start(s, request, why)) return decision;
     return ctx.block(s.name, why.code, std::move(why.text));
   }
@@ -211,7 +211,9 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   std::string reason = replacement_reason(ctx, s, old_disk);
   const bool replaces = !reason.empty();
   if (!replaces) reason = first_start_reason(ctx, s, failure);
-  const bool new_disk = replaces && !storage_traits(s.instance.disk).survives_host_loss;
+  const StorageTraits storage = storage_traits(s.instance.disk);
+  const bool new_disk = storage.pooled ? ctx.ledger().records().of(s.instance).abandoned
+                                       : replaces && !storage.survives_host_loss;
   return run_vm(ctx, s, host.id, StartVm{s.instance, {}, new_disk, replaces}, std::move(reason));
 }
 
@@ -221,7 +223,8 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (ctx.mass_failure.on && s.copies.lost_unconfirmed) {
     return ctx.block(s.name, ReasonCode::mass_failure, ctx.mass_failure.reason);
   }
-  if (s.copies.disks.empty()) {
+  // A local disk of an instance in the pool is left from an earlier `disk` setting.
+  if (s.copies.disks.empty() || storage_traits(s.instance.disk).pooled) {
     const HostView* late = find_booting_host(ctx, s);
     if (!late) return place_and_start(ctx, images, s, nullptr);
     const Time until = ctx.cluster.outage->until;

@@ -21,6 +21,7 @@ class LocalStorage : public StorageDriver {
     return guarded([&] { disks_.retention().purge(instance, id); });
   }
   std::string identify(const std::string& source, bool mark) override {
+    if (source == pool_source) return {};
     IdentityConfig config = config_;
     config.mark = mark;
     return identify_storage(source, config);

@@ -65,6 +65,16 @@ TEST(Config, replication_settings_are_read) {
   }
 }
 
+TEST(Config, the_ceph_section_is_read_and_checked) {
+  const ConfigRead good = read(cluster() + "ceph: {monitors: [mon1:3300, 'fd00::5'], pool: vms}\n");
+  ASSERT_TRUE(good.config) << errors_of(good);
+  EXPECT_EQ(good.config->ceph.monitors, (std::vector<std::string>{"mon1:3300", "[fd00::5]"}));
+  EXPECT_EQ(good.config->ceph.keyring, "/etc/ceph/ceph.client.cierzo.keyring");
+  const auto why = [](const std::string& section) { return errors_of(cluster() + section); };
+  EXPECT_NE(why("ceph: {monitors: mon1}\n").find("ceph.pool: required"), std::string::npos);
+  EXPECT_NE(why("ceph: {monitors: 'a b', pool: vms}\n").find("got 'a b'"), std::string::npos);
+}
+
 TEST(Config, control_socket_groups_are_read) {
   const ConfigRead least = read(cluster());
   ASSERT_TRUE(least.config) << errors_of(least);

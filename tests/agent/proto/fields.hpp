@@ -75,7 +75,9 @@ inline constexpr int count<Instance> = 11;  // The base class counts as one fiel
 template <>
 inline constexpr int count<ExternalDisk> = 2;
 template <>
-inline constexpr int count<RetainedDisk> = 10;
+inline constexpr int count<PoolContents> = 2;
+template <>
+inline constexpr int count<RetainedDisk> = 11;
 template <>
 inline constexpr int count<DiskRecord> = 11;
 template <>
@@ -89,7 +91,7 @@ inline constexpr int count<Replica> = 8;
 template <>
 inline constexpr int count<Replicate> = 10;
 template <>
-inline constexpr int count<RemoveDisk> = 2;
+inline constexpr int count<RemoveDisk> = 3;
 template <>
 inline constexpr int count<RestoreDisk> = 2;
 template <>
@@ -153,7 +155,7 @@ inline constexpr int count<Unfinished> = 2;
 template <>
 inline constexpr int count<HostCapacity> = 8;
 template <>
-inline constexpr int count<Report> = 29;
+inline constexpr int count<Report> = 30;
 template <>
 inline constexpr int count<Hello> = 4;
 template <>

@@ -210,6 +210,9 @@ ClusterState FakeCluster::cluster() const {
   }
   cluster.disk_records = disk_records;
   for (HostView& host : cluster.hosts) {
+    if (host.storage.contains(pool_source)) host.pool.disks.assign(pooled_.begin(), pooled_.end());
+  }
+  for (HostView& host : cluster.hosts) {
     const std::uint64_t used = memory_used(host.id);
     const std::uint64_t physical =
         host.capacity.memory_free_kib + host.capacity.memory_reserved_kib;
@@ -321,7 +324,8 @@ void FakeCluster::start(const StartVm& work, HostId on) {
   started.new_disk = started.new_disk || work.new_disk || other_image;
   started.resource = work.instance.resource;
   started.presence = Presence::present;
-  started.overlay = true;
+  started.overlay = !storage_traits(work.instance.disk).pooled;
+  if (!started.overlay) pooled_.insert(copy.name);
   started.incarnation = {{term, HostId{1}}, ++sequence};
   started.spec_digest = work.instance.spec_digest;
   started.on_isolation = work.instance.on_isolation;
@@ -474,8 +478,11 @@ void FakeCluster::perform(const Action& action) {
       to.images[copy_image->image] = "1";
       to.contents[copy_image->image] = copy_image->content;
     }
-  } else if (std::get_if<RemoveDisk>(&action.work)) {
-    if (!copy) copies_.erase({name.value, action.on.value});
+  } else if (const auto* remove = std::get_if<RemoveDisk>(&action.work)) {
+    if (remove->pooled)
+      pooled_.erase(name);
+    else if (!copy)
+      copies_.erase({name.value, action.on.value});
   } else if (!copy) {
     return;
   } else if (std::get_if<ResetVm>(&action.work)) {

@@ -88,6 +88,7 @@ class FakeCluster {
   std::map<std::string, DesiredResource> desired_;
   std::map<std::pair<std::string, std::uint32_t>, Observed> copies_;
   std::map<std::string, std::uint64_t> memory_;  // By instance, in KiB.
+  std::set<InstanceName> pooled_;                // The instances with a disk in the Ceph pool.
 };
 
 }  // namespace cierzo::test

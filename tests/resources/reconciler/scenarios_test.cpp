@@ -372,6 +372,9 @@ class Scenario {
         host.capacity.disk_free_bytes = std::stoull(value) << 30;
       else if (name == "reserved")
         host.capacity.memory_reserved_kib = std::stoull(value) * 1024;
+      else if (name == "ceph")
+        host.storage[pool_source] =
+            value == "down" ? unavailable_identity + std::string("it is down") : value;
       else if (name == "inventory")
         host.inventory_known = value == "yes";
       else if (name == "asked")

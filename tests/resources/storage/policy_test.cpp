@@ -8,6 +8,7 @@
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
 #include "resources/storage/conflicts.hpp"
+#include "resources/storage/pool_admission.hpp"
 #include "resources/storage/retention.hpp"
 #include "resources/storage/same_storage.hpp"
 
@@ -249,6 +250,40 @@ TEST(Backoff, the_delay_doubles_up_to_its_limit) {
   EXPECT_EQ(delay(2), 500ms);
   EXPECT_EQ(delay(4), 2s);
   EXPECT_EQ(delay(100000), 30s);
+}
+
+TEST(CephPool, OnlyChangesThatNeedThePoolAreRefused) {
+  const auto declare = [](const std::string& more) {
+    return read("generic: {r: {ensure: running, disk: rbd, vm: {ips: 10.0.0.1, image: a.qcow2}" +
+                more + "}}")
+        .resources.at(0);
+  };
+  std::vector<HostView> hosts(1);
+  HostView& host = hosts.front();
+  host.name = "node1";
+  host.state = HostState::online;
+  host.inventory_known = true;
+  host.storage[pool_source] = unavailable_identity + std::string("wrong key");
+  const DesiredResource stored = declare("");
+  EXPECT_EQ(find_pool_problems(nullptr, stored, hosts),
+            Lines{"generic.r.disk: no eligible host can use Ceph. node1: wrong key"});
+  EXPECT_EQ(find_pool_problems(&stored, declare(", vm_ncpu: 2"), hosts), Lines{});
+
+  host.storage[pool_source] = "rbd:1";
+  host.pool.free_bytes = 1 << 30;
+  DesiredResource larger = stored;
+  larger.instances.front().disk_bytes = 1 << 30;
+  EXPECT_EQ(find_pool_problems(&stored, larger, hosts), Lines{});
+  larger.instances.front().disk_bytes *= 2;
+  EXPECT_EQ(find_pool_problems(&stored, larger, hosts).size(), 1U);
+}
+
+TEST(CephPool, AFullHostEvictsNothingFromThePool) {
+  RetainedDisk disk;
+  disk.expires_at = 100;
+  disk.pooled = true;
+  EXPECT_FALSE(next_eviction({disk}, {}, {1000, 0}, 99));
+  EXPECT_TRUE(next_eviction({disk}, {}, {1000, 0}, 100));
 }
 
 }  // namespace

@@ -1,0 +1,12 @@
+// Retains or deletes the disks in the Ceph pool that no instance needs. They belong to no host, so
+// the steps that remove a host's VMs and disks leave them alone.
+#pragma once
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// It comes after all other steps, and skips the instances that they have decided on. A disk whose
+// instance the catalog does not know is left alone: the catalog may be the outdated part.
+void remove_pooled_disks(Context& ctx);
+
+}  // namespace cierzo::reconciler

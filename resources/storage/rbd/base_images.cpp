@@ -1,0 +1,75 @@
+#include "resources/storage/rbd/base_images.hpp"
+
+#include <filesystem>
+#include <fstream>
+#include <vector>
+
+#include "resources/common/digest.hpp"
+#include "resources/os/error.hpp"
+#include "resources/storage/local/qcow2.hpp"
+
+namespace cierzo::rbd {
+namespace {
+
+// The file and its backing files, which are all part of its content.
+std::vector<std::string> chain_of(const Image& file) {
+  constexpr std::size_t chain_max = 32;
+  std::vector<std::string> chain{file.path};
+  for (std::string next; !(next = backing_file(chain.back())).empty();) {
+    if (chain.size() == chain_max) refuse(file.path + " has too many backing files");
+    chain.push_back((std::filesystem::path(chain.back()).parent_path() / next).string());
+  }
+  return chain;
+}
+
+std::string identity_of(const Image& file) {
+  std::string identity;
+  for (const std::string& path : chain_of(file)) identity += path + "=" + file_identity(path) + " ";
+  return identity;
+}
+
+std::string hash_content(const Image& file) {
+  Sha256 hash;
+  std::string block(1 << 20, '\0');
+  for (const std::string& path : chain_of(file)) {
+    std::ifstream in(path, std::ios::binary);
+    while (in.read(block.data(), static_cast<std::streamsize>(block.size())).gcount() > 0)
+      hash.add(std::string_view(block).substr(0, static_cast<std::size_t>(in.gcount())));
+    if (!in.eof()) refuse("cannot read " + path);
+  }
+  return hash.end().substr(0, 32);
+}
+
+}  // namespace
+
+Device BaseImages::import(const Image& file, const std::string& host) {
+  const std::lock_guard lock(importing_);
+  const std::string identity = identity_of(file);
+  std::string& digest = digests_[identity];
+  if (digest.empty()) digest = hash_content(file);
+  const std::string base = prefix_ + ".base." + digest;
+  if (const auto found = pool_.info(base)) return {base, found->bytes};
+  pool_.import(file, prefix_ + ".import." + host, base, [&] {
+    if (identity_of(file) != identity) refuse(file.path + " changed while it was imported");
+  });
+  return {base, pool_.info(base).value().bytes};
+}
+
+Device BaseImages::find_or_import(const Image& file, const std::string& host, Duration wait) {
+  const std::string identity = identity_of(file);
+  std::unique_lock lock(mutex_);
+  std::shared_future<Device>& entry = running_[identity];
+  if (!entry.valid())
+    entry = std::async(std::launch::async, [this, file, host] { return import(file, host); });
+  const std::shared_future<Device> result = entry;
+  lock.unlock();
+  if (result.wait_for(wait) != std::future_status::ready)
+    refuse(FailureKind::unreachable, file.path + " is still being imported into Ceph");
+  lock.lock();
+  const auto known = running_.find(identity);
+  if (known != running_.end() && known->second.wait_for(Duration{}) == std::future_status::ready)
+    running_.erase(known);
+  return result.get();
+}
+
+}  // namespace cierzo::rbd

@@ -1,0 +1,35 @@
+// Imports image files into the pool, once for each content. Thread-safe.
+#pragma once
+#include <future>
+#include <map>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "resources/common/ids.hpp"
+#include "resources/storage/rbd/index.hpp"
+
+namespace cierzo::rbd {
+
+class BaseImages {
+ public:
+  // The pool must outlive this object, and be canceled before this object ends.
+  BaseImages(Pool& pool, std::string prefix) : pool_(pool), prefix_(std::move(prefix)) {}
+
+  // Returns the base image PREFIX.base.DIGEST that has the file's content. An import that takes
+  // longer than `wait` continues, and the call refuses with `unreachable` so that it is repeated.
+  // `host` distinguishes this host's unfinished import from those of other hosts.
+  [[nodiscard]] Device find_or_import(const Image& file, const std::string& host, Duration wait);
+
+ private:
+  [[nodiscard]] Device import(const Image& file, const std::string& host);
+
+  Pool& pool_;
+  const std::string prefix_;
+  std::mutex importing_;                        // The host has one scratch image.
+  std::map<std::string, std::string> digests_;  // By the identity of the files. Under importing_.
+  std::mutex mutex_;
+  std::map<std::string, std::shared_future<Device>> running_;  // By the identity of the files.
+};
+
+}  // namespace cierzo::rbd

@@ -1,0 +1,97 @@
+#include "resources/storage/rbd/index.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include "resources/os/error.hpp"
+
+namespace cierzo::rbd {
+
+NLOHMANN_JSON_SERIALIZE_ENUM(Retained::Cause, {{Retained::Cause::replaced, "replaced"},
+                                               {Retained::Cause::image_changed, "image_changed"},
+                                               {Retained::Cause::switched, "switched"},
+                                               {Retained::Cause::unused, "unused"}})
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Device, name, bytes)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(DiskSet, id, image, root, volumes, fresh)
+
+namespace {
+
+using nlohmann::json;
+
+std::string dump(const json& value) {
+  return value.dump(-1, ' ', false, json::error_handler_t::replace);
+}
+
+Retained read_retained(const json& from) {
+  return {{from.at("instance").get<std::string>()}, from.at("disks").get<DiskSet>(),
+          from.at("cause").get<Retained::Cause>(),  from.at("stateful").get<bool>(),
+          from.at("at").get<std::int64_t>(),        from.at("reason").get<std::string>()};
+}
+
+Writer read_writer(const json& from) {
+  const Term term{from.at("term").get<std::uint64_t>(), {from.at("owner").get<std::uint32_t>()}};
+  return {{from.at("instance").get<std::string>()},
+          from.at("cluster").get<std::string>(),
+          from.at("host").get<std::string>(),
+          {term, from.at("sequence").get<std::uint64_t>()},
+          from.at("clients").get<Clients>()};
+}
+
+void read_entry(const std::string& key, const std::string& value, Index& index) {
+  const std::string name = key.substr(key.find('/') + 1);
+  if (key.starts_with(cluster_key)) index.clusters[name] = value;
+  if (key.starts_with(disks_key)) index.disks[{name}] = json::parse(value).get<DiskSet>();
+  if (key.starts_with(retained_key)) index.retained[name] = read_retained(json::parse(value));
+  if (key.starts_with(writer_key)) index.writers[name] = read_writer(json::parse(value));
+  if (key.starts_with(trash_key)) index.trash.insert(name);
+}
+
+}  // namespace
+
+Index read_index(const Metadata& metadata) {
+  Index index;
+  for (const auto& [key, value] : metadata) {
+    try {
+      read_entry(key, value, index);
+    } catch (const json::exception&) {
+      refuse("the entry " + key + " of the index is damaged; repair it with: rbd image-meta set");
+    }
+  }
+  // A change writes the new entry before it removes the old one, and may be interrupted.
+  for (const auto& [instance, disks] : index.disks) {
+    index.retained.erase(disks.id);
+    for (const std::string& image : images_of(disks)) index.trash.erase(image);
+  }
+  for (const auto& [id, retained] : index.retained) {
+    for (const std::string& image : images_of(retained.disks)) index.trash.erase(image);
+  }
+  return index;
+}
+
+std::string encode(const DiskSet& disks) { return dump(disks); }
+
+std::string encode(const Retained& retained) {
+  return dump({{"instance", retained.instance.value},
+               {"disks", retained.disks},
+               {"cause", retained.cause},
+               {"stateful", retained.stateful},
+               {"at", retained.at},
+               {"reason", retained.reason}});
+}
+
+std::string encode(const Writer& writer) {
+  return dump({{"instance", writer.instance.value},
+               {"cluster", writer.cluster},
+               {"host", writer.host},
+               {"term", writer.incarnation.term.counter},
+               {"owner", writer.incarnation.term.owner.value},
+               {"sequence", writer.incarnation.sequence},
+               {"clients", writer.clients}});
+}
+
+std::set<std::string> images_of(const DiskSet& disks) {
+  std::set<std::string> images{disks.root.name};
+  for (const auto& [name, volume] : disks.volumes) images.insert(volume.name);
+  return images;
+}
+
+}  // namespace cierzo::rbd

@@ -1,0 +1,80 @@
+// The index: what a cluster stores about its disks in the pool itself, as the metadata of the empty
+// image PREFIX.index. Pure. (docs/design/STORAGE.md, "Ceph RBD")
+//
+//   cluster/ID        the cluster that owns the prefix; the value identifies the index
+//   disks/INSTANCE    the instance's current DiskSet
+//   retained/ID       a Retained disk set
+//   writer/ID         the Writer of a VM that may exist
+//   trash/IMAGE       an image that is deleted once no disk set has it
+//
+// The keys and their JSON values are a stored format.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+
+#include "resources/common/ids.hpp"
+#include "resources/storage/rbd/pool.hpp"
+
+namespace cierzo::rbd {
+
+struct Device {
+  std::string name;  // Of the RBD image. It never changes.
+  std::uint64_t bytes = 0;
+  bool operator==(const Device&) const = default;
+};
+
+// The disks of one instance.
+struct DiskSet {
+  std::string id;     // Identifies the root disk: eight random hexadecimal digits.
+  std::string image;  // The root disk's base image, as the manifest named it.
+  Device root;
+  std::map<std::string, Device> volumes;  // Also those that are no longer declared.
+  bool fresh = false;                     // RootDisk::fresh
+  bool operator==(const DiskSet&) const = default;
+};
+
+struct Retained {
+  enum class Cause { replaced, image_changed, switched, unused };
+  InstanceName instance;
+  DiskSet disks;
+  Cause cause = Cause::replaced;  // `unused`: its instance was scaled in or left the pool.
+  bool stateful = false;
+  std::int64_t at = 0;  // Seconds since 1970.
+  std::string reason;
+};
+
+// The Ceph clients of one QEMU process.
+struct Writer {
+  InstanceName instance;
+  std::string cluster, host;  // The cluster ID and the host's state ID.
+  Incarnation incarnation;
+  Clients clients;
+};
+
+inline constexpr const char* cluster_key = "cluster/";
+inline constexpr const char* disks_key = "disks/";
+inline constexpr const char* retained_key = "retained/";
+inline constexpr const char* writer_key = "writer/";
+inline constexpr const char* trash_key = "trash/";
+
+// The maps are ordered by the part of the key after the slash.
+struct Index {
+  std::map<std::string, std::string> clusters;
+  std::map<InstanceName, DiskSet> disks;
+  std::map<std::string, Retained> retained;  // Without entries that are also current.
+  std::map<std::string, Writer> writers;
+  std::set<std::string> trash;  // Without the images of any disk set.
+};
+
+// Throws Refused for an entry that cannot be read, because an omitted disk would be replaced.
+[[nodiscard]] Index read_index(const Metadata& metadata);
+
+[[nodiscard]] std::string encode(const DiskSet& disks);
+[[nodiscard]] std::string encode(const Retained& retained);
+[[nodiscard]] std::string encode(const Writer& writer);
+
+[[nodiscard]] std::set<std::string> images_of(const DiskSet& disks);
+
+}  // namespace cierzo::rbd

@@ -1,0 +1,371 @@
+#include "resources/storage/rbd/rbd_storage.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <future>
+#include <utility>
+#include <vector>
+
+#include "resources/os/error.hpp"
+#include "resources/storage/local/owner_file.hpp"
+#include "resources/storage/local/retention_area.hpp"
+#include "resources/storage/reasons.hpp"
+
+namespace cierzo::rbd {
+namespace {
+
+using Cause = Retained::Cause;
+
+// A start occupies a thread that other VMs need, so it does not wait for a long import.
+constexpr Duration import_wait = std::chrono::seconds(10);
+constexpr const char* not_configured = "its agentd.yaml has no `ceph` section";
+
+// The instance's newest retained disks that `matches` accepts, or nullptr.
+template <class Predicate>
+const Retained* find_newest(const Index& index, const InstanceName& name, Predicate matches) {
+  const Retained* newest = nullptr;
+  for (const auto& [id, one] : index.retained) {
+    if (one.instance == name && matches(one) && (!newest || one.at > newest->at)) newest = &one;
+  }
+  return newest;
+}
+
+// The disks that a start uses, and those that they supersede.
+struct Choice {
+  DiskSet disks;  // The root's name is empty if a new root disk is needed.
+  std::optional<Retained> superseded{};
+};
+
+Choice choose_disks(const Index& index, const StartVm& start) {
+  const Instance& instance = start.instance;
+  Choice choice;
+  if (const auto current = index.disks.find(instance.name); current != index.disks.end()) {
+    choice.disks = current->second;
+  } else if (instance.stateful) {
+    const auto is_unused = [](const Retained& one) { return one.cause == Cause::unused; };
+    if (const Retained* found = find_newest(index, instance.name, is_unused))
+      choice.disks = found->disks;
+  }
+  const DiskSet old = choice.disks;
+  if (old.id.empty() || (!start.new_disk && old.image == instance.image)) return choice;
+  choice.disks = {};
+  choice.disks.fresh = true;
+  if (start.new_disk) {
+    choice.superseded = {instance.name,     old, Cause::replaced,
+                         instance.stateful, 0,   "the VM was restarted on a new disk"};
+    return choice;
+  }
+  // A rollback of the image returns to the root disk that it had. The volumes stay in either case.
+  const Retained* earlier = find_newest(index, instance.name, [&](const Retained& one) {
+    return one.cause == Cause::image_changed && one.disks.image == instance.image;
+  });
+  if (earlier) choice.disks = earlier->disks;
+  choice.disks.volumes = old.volumes;
+  choice.superseded = {instance.name,     old, Cause::image_changed,
+                       instance.stateful, 0,   "the image was changed to " + instance.image};
+  choice.superseded->disks.volumes.clear();
+  return choice;
+}
+
+}  // namespace
+
+RbdStorage::RbdStorage(CephConfig config, std::unique_ptr<Pool> pool, StorageDriver& files)
+    : config_(std::move(config)), pool_(std::move(pool)), files_(files) {
+  if (!pool_) return;
+  bases_.emplace(*pool_, config_.prefix);
+  monitor_.emplace(config_, *pool_);
+}
+
+void RbdStorage::set_owner(const StorageOwner& owner) {
+  if (monitor_) monitor_->set_owner(owner);
+}
+
+std::string RbdStorage::identify(const std::string& source, bool mark) {
+  if (source != pool_source) return {};
+  return monitor_ ? monitor_->identify(mark) : std::string(unavailable_identity) + not_configured;
+}
+
+void RbdStorage::list(DiskInventory& disks) const {
+  if (monitor_) monitor_->list(disks);
+}
+
+Index RbdStorage::read_index() {
+  if (!monitor_) refuse(std::string("this host cannot use Ceph: ") + not_configured);
+  return monitor_->read();
+}
+
+void RbdStorage::set(const std::string& key, const std::string& value) {
+  pool_->set(monitor_->index_image(), key, value);
+}
+
+void RbdStorage::unset(const std::string& key) { pool_->unset(monitor_->index_image(), key); }
+
+// ---- Fencing
+
+bool RbdStorage::is_local(const Writer& writer) const {
+  return StorageOwner{writer.cluster, writer.host} == monitor_->owner();
+}
+
+// True when a later VM has opened the disks. A command can be that late on a host that was lost.
+bool RbdStorage::is_superseded(const Index& index, const InstanceName& name,
+                               const Incarnation& incarnation) const {
+  return std::ranges::any_of(index.writers, [&](const auto& entry) {
+    const Writer& writer = entry.second;
+    return writer.instance == name && writer.cluster == monitor_->owner().cluster &&
+           writer.incarnation > incarnation;
+  });
+}
+
+// Excludes all recorded VMs of the instance, and returns their clients. The caller knows that this
+// host has no such VM, so its own earlier clients need no blocklist entry.
+Clients RbdStorage::fence(const Index& index, const InstanceName& name) {
+  Clients fenced;
+  for (const auto& [id, writer] : index.writers) {
+    if (writer.instance != name) continue;
+    // The monitors commit about once a second, so the requests are made together.
+    std::vector<std::future<void>> requests;
+    for (const std::string& client : writer.clients) {
+      fenced.insert(client);
+      if (is_local(writer)) continue;
+      requests.push_back(
+          std::async(std::launch::async, [this, client] { pool_->blocklist(client); }));
+    }
+    for (auto& request : requests) request.get();
+    unset(writer_key + id);
+  }
+  return fenced;
+}
+
+bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation, Claim claim) {
+  const Index index = read_index();
+  if (is_superseded(index, name, incarnation)) return false;
+  for (const auto& [id, writer] : index.writers) {
+    if (writer.instance != name || !is_local(writer)) continue;
+    const Clients blocklisted = pool_->blocklisted();
+    return std::ranges::none_of(writer.clients,
+                                [&](const std::string& one) { return blocklisted.contains(one); });
+  }
+  const auto disks = prepared(name);
+  if (claim == Claim::paused || !disks) return false;
+
+  const StorageOwner owner = monitor_->owner();
+  Writer writer{name, owner.cluster, owner.host, incarnation, {}};
+  for (const std::string& image : disks->opened) {
+    Clients clients = pool_->watchers(image);
+    std::erase_if(clients, [&](const std::string& one) { return disks->former.contains(one); });
+    if (clients.empty()) return false;  // A VM that cannot be fenced must not run.
+    writer.clients.merge(clients);
+  }
+  set(writer_key + random_hex(16), encode(writer));
+  // The source of a live migration has confirmed that its VM is gone. (rule 24)
+  for (const auto& [id, source] : index.writers) {
+    if (claim == Claim::arrived && source.instance == name) unset(writer_key + id);
+  }
+  return true;
+}
+
+// ---- Start
+
+void RbdStorage::require_space(const Instance& instance, const DiskSet& disks) const {
+  const auto growth = [](std::uint64_t wanted, std::uint64_t has) {
+    return wanted - std::min(wanted, has);
+  };
+  std::uint64_t needed = growth(instance.disk_bytes, disks.root.bytes);
+  for (const auto& [name, volume] : instance.volumes) {
+    const auto has = disks.volumes.find(name);
+    needed += growth(volume.bytes, has == disks.volumes.end() ? 0 : has->second.bytes);
+  }
+  const auto available = monitor_->free_bytes();
+  if (!available || needed <= *available) return;
+  refuse(FailureKind::no_capacity,
+         fmt::format("the Ceph pool {} has {} free, but the disks need another {}; free space in "
+                     "the pool, or declare smaller disks",
+                     config_.pool, format_bytes(*available), format_bytes(needed)));
+}
+
+// Creates and grows images. New ones have random names, so no attempt touches another's image.
+void RbdStorage::provide_devices(const Instance& instance, const std::optional<Device>& base,
+                                 DiskSet& disks) {
+  const std::string stem = config_.prefix + "." + instance.name.value + ".";
+  const auto grow = [&](Device& device, std::uint64_t bytes) {
+    if (bytes <= device.bytes) return;
+    pool_->grow(device.name, bytes);
+    device.bytes = bytes;
+  };
+  if (base) {
+    disks.id = random_hex(8);
+    disks.image = instance.image;
+    disks.root = {stem + disks.id, base->bytes};
+    pool_->clone(base->name, disks.root.name);
+  }
+  grow(disks.root, instance.disk_bytes);
+  for (const auto& [name, volume] : instance.volumes) {
+    const auto [entry, is_new] =
+        disks.volumes.try_emplace(name, Device{stem + name + "." + random_hex(8), volume.bytes});
+    if (is_new) pool_->create(entry->second.name, volume.bytes);
+    grow(entry->second, volume.bytes);
+  }
+}
+
+void RbdStorage::prepare(const StartVm& start, const Image& image) {
+  const Instance& instance = start.instance;
+  Index index = read_index();
+  Choice choice = choose_disks(index, start);
+  require_space(instance, choice.disks);
+  std::optional<Device> base;
+  if (choice.disks.id.empty()) {
+    base = bases_->find_or_import(image, monitor_->owner().host, import_wait);
+    index = read_index();  // Another host may have started the instance meanwhile.
+    choice = choose_disks(index, start);
+    if (!choice.disks.id.empty()) base.reset();
+  }
+  if (is_superseded(index, instance.name, start.incarnation))
+    refuse("a newer VM of " + instance.name.value + " has its disks");
+  Clients former = fence(index, instance.name);
+
+  DiskSet& disks = choice.disks;
+  provide_devices(instance, base, disks);
+  const auto current = index.disks.find(instance.name);
+  if (current == index.disks.end() || current->second != disks) {
+    if (choice.superseded) retain(*choice.superseded);
+    set(disks_key + instance.name.value, encode(disks));  // The commit point.
+    if (index.retained.contains(disks.id)) unset(retained_key + disks.id);
+    monitor_->changed();
+  }
+  remember(instance, disks, std::move(former));
+
+  // A local disk from before the change to `disk: rbd` is superseded now.
+  if (files_.copied_size(instance.name) > 0 || files_.is_expected(instance.name)) {
+    files_.remove(instance.name, instance.stateful ? Disposal::retain_stateful : Disposal::retain,
+                  {"the VM was restarted with disk: rbd"});
+  }
+}
+
+void RbdStorage::remember(const Instance& instance, DiskSet disks, Clients former) {
+  std::set<std::string> opened{disks.root.name};
+  for (const auto& [name, volume] : instance.volumes) opened.insert(disks.volumes.at(name).name);
+  const std::lock_guard lock(mutex_);
+  prepared_[instance.name] = {std::move(disks), std::move(opened), std::move(former)};
+}
+
+std::optional<RbdStorage::Prepared> RbdStorage::prepared(const InstanceName& name) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = prepared_.find(name);
+  return found == prepared_.end() ? std::nullopt : std::optional(found->second);
+}
+
+RootDisk RbdStorage::root_disk(const StartVm& start, const Image& image) const {
+  const DiskSet disks = prepared(start.instance.name).value().disks;
+  RootDisk disk{config_.pool + "/" + disks.root.name, "raw",
+                files_.root_disk(start, image).nvram_path, disks.fresh};
+  for (const auto& [name, volume] : start.instance.volumes)
+    disk.volumes.push_back({name, config_.pool + "/" + disks.volumes.at(name).name, "raw"});
+  disk.ceph = CephLogin{config_.monitors, config_.user};
+  disk.ceph_key = pool_->key();
+  return disk;
+}
+
+std::string RbdStorage::disk_id(const InstanceName& name) const {
+  const auto found = prepared(name);
+  return found ? name.value + "-" + found->disks.id : name.value;
+}
+
+// ---- Live migration
+
+void RbdStorage::expect(const Instance& instance, const Image& image, std::uint64_t /*bytes*/) {
+  const Index index = read_index();
+  const auto current = index.disks.find(instance.name);
+  if (current == index.disks.end())
+    refuse(FailureKind::not_found, "the Ceph pool has no disk of " + instance.name.value);
+  Clients former;
+  for (const auto& [id, writer] : index.writers) {
+    if (writer.instance != instance.name) continue;
+    former.insert(writer.clients.begin(), writer.clients.end());
+    if (is_local(writer)) unset(writer_key + id);
+  }
+  remember(instance, current->second, std::move(former));
+  files_.expect(instance, image, 0);
+}
+
+// The seed already has the id of the disk, which is the same on every host.
+void RbdStorage::arrived(const InstanceName& name, const std::string& /*disk_id*/) {
+  files_.arrived(name, files_.disk_id(name));
+}
+
+// ---- Retention
+
+void RbdStorage::retain(Retained retained) {
+  retained.at = retention_clock();
+  set(retained_key + retained.disks.id, encode(retained));
+}
+
+// Removes the entry that has these disks. Their images are deleted in the background.
+void RbdStorage::discard(const DiskSet& disks, const std::string& key) {
+  for (const std::string& image : images_of(disks)) set(trash_key + image, "yes");
+  unset(key);
+}
+
+void RbdStorage::remove(const InstanceName& name, Disposal /*disposal*/,
+                        const RetentionReason& /*reason*/) {
+  const std::lock_guard lock(mutex_);
+  prepared_.erase(name);
+}
+
+Outcome RbdStorage::remove_pooled(const InstanceName& name, Disposal disposal,
+                                  const RetentionReason& reason) {
+  return guarded([&] {
+    const Index index = read_index();
+    const auto current = index.disks.find(name);
+    if (current == index.disks.end()) return;
+    fence(index, name);
+    if (disposal == Disposal::erase) {
+      unset(retained_key + current->second.id);  // An interrupted change may have left it.
+      discard(current->second, disks_key + name.value);
+    } else {
+      retain({name, current->second, Cause::unused, disposal == Disposal::retain_stateful, 0,
+              reason.text});
+      unset(disks_key + name.value);
+    }
+    monitor_->changed();
+  });
+}
+
+// Reads `index`. Ceph is not asked about an id that belongs to another driver.
+Retained RbdStorage::find_retained(const InstanceName& name, const std::string& id, Index& index) {
+  DiskInventory known;
+  list(known);
+  if (std::ranges::count(known.retained, id, &RetainedDisk::id) > 0) index = read_index();
+  const auto found = index.retained.find(id);
+  if (found != index.retained.end() && found->second.instance == name) return found->second;
+  refuse(FailureKind::not_found, name.value + " has no retained disk " + id);
+}
+
+void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
+  Index index;
+  const Retained wanted = find_retained(name, restore.id, index);
+  if (is_superseded(index, name, restore.incarnation))
+    refuse("a newer VM of " + name.value + " has its disks");
+  fence(index, name);
+  DiskSet disks = wanted.disks;
+  disks.fresh = false;
+  if (const auto current = index.disks.find(name); current != index.disks.end()) {
+    // The current volumes stay, except for those that the retained disk brings along.
+    DiskSet replaced = current->second;
+    disks.volumes.merge(replaced.volumes);
+    retain({name, replaced, Cause::switched, wanted.stateful, 0, switched_to_disk(restore.id)});
+  }
+  set(disks_key + name.value, encode(disks));
+  unset(retained_key + restore.id);
+  monitor_->changed();
+}
+
+Outcome RbdStorage::purge(const InstanceName& instance, const std::string& id) {
+  return guarded([&] {
+    Index index;
+    discard(find_retained(instance, id, index).disks, retained_key + id);
+    monitor_->changed();
+  });
+}
+
+}  // namespace cierzo::rbd

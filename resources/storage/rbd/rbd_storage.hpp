@@ -1,0 +1,85 @@
+// The storage driver for `disk: rbd`. Root disks are clones of imported images, and volumes are
+// empty images. Before a VM starts, Ceph blocklists every earlier VM of the instance that may still
+// exist. docs/design/STORAGE.md, "Ceph RBD", has the rules.
+#pragma once
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "resources/storage/driver.hpp"
+#include "resources/storage/rbd/base_images.hpp"
+#include "resources/storage/rbd/pool_monitor.hpp"
+
+namespace cierzo::rbd {
+
+class RbdStorage : public StorageDriver {
+ public:
+  // `files` keeps what stays on the host: seeds, UEFI variables and the marks of live migrations.
+  // It must outlive this object. Without a `pool`, the driver starts no thread and no program.
+  RbdStorage(CephConfig config, std::unique_ptr<Pool> pool, StorageDriver& files);
+
+  void set_owner(const StorageOwner& owner) override;
+  std::string identify(const std::string& source, bool mark) override;
+  void list(DiskInventory& disks) const override;
+
+  Image find_image(const std::string& name) const override { return files_.find_image(name); }
+  void prepare(const StartVm& start, const Image& image) override;
+  RootDisk root_disk(const StartVm& start, const Image& image) const override;
+  bool claim(const InstanceName& name, const Incarnation& incarnation, Claim claim) override;
+  std::string disk_id(const InstanceName& name) const override;
+  std::string make_seed(const InstanceName& name,
+                        const std::map<std::string, std::string>& files) override {
+    return files_.make_seed(name, files);
+  }
+  void note_use(const InstanceName& /*name*/, const Incarnation& /*incarnation*/) override {}
+
+  // The disks are not this host's, so only remove_pooled() removes them.
+  void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override;
+  Outcome remove_pooled(const InstanceName& name, Disposal disposal,
+                        const RetentionReason& reason) override;
+  void restore(const InstanceName& name, const RestoreDisk& restore) override;
+  Outcome purge(const InstanceName& instance, const std::string& id) override;
+
+  std::uint64_t copied_size(const InstanceName& /*name*/) const override { return 0; }
+  std::string copied_path(const InstanceName& /*name*/) const override { return {}; }
+  void expect(const Instance& instance, const Image& image, std::uint64_t bytes) override;
+  bool is_expected(const InstanceName& name) const override { return files_.is_expected(name); }
+  std::vector<InstanceName> expected() const override { return {}; }  // `files` lists them.
+  void arrived(const InstanceName& name, const std::string& disk_id) override;
+
+ private:
+  // The disks that a VM is about to open, and the clients that cannot be that VM's.
+  struct Prepared {
+    DiskSet disks;
+    std::set<std::string> opened;  // Image names.
+    Clients former;
+  };
+
+  [[nodiscard]] Index read_index();
+  [[nodiscard]] Retained find_retained(const InstanceName& name, const std::string& id,
+                                       Index& index);
+  [[nodiscard]] bool is_superseded(const Index& index, const InstanceName& name,
+                                   const Incarnation& incarnation) const;
+  [[nodiscard]] bool is_local(const Writer& writer) const;
+  Clients fence(const Index& index, const InstanceName& name);
+  void require_space(const Instance& instance, const DiskSet& disks) const;
+  void provide_devices(const Instance& instance, const std::optional<Device>& base, DiskSet& disks);
+  void retain(Retained retained);
+  void discard(const DiskSet& disks, const std::string& key);
+  void remember(const Instance& instance, DiskSet disks, Clients former);
+  [[nodiscard]] std::optional<Prepared> prepared(const InstanceName& name) const;
+  void set(const std::string& key, const std::string& value);
+  void unset(const std::string& key);
+
+  const CephConfig config_;
+  const std::unique_ptr<Pool> pool_;
+  StorageDriver& files_;
+  mutable std::mutex mutex_;
+  std::map<InstanceName, Prepared> prepared_;
+  std::optional<BaseImages> bases_;
+  std::optional<PoolMonitor> monitor_;  // It ends first, and cancels a running import.
+};
+
+}  // namespace cierzo::rbd

@@ -1,0 +1,344 @@
+// The RBD driver of several hosts on a pool in memory. tests/system/storage/test_rbd.py runs the
+// same driver on a real Ceph.
+#include "resources/storage/rbd/rbd_storage.hpp"
+
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+#include <thread>
+
+#include "resources/storage/local/local_storage.hpp"
+#include "resources/storage/local/owner_file.hpp"
+#include "resources/storage/rbd/ceph_tools.hpp"
+
+namespace cierzo::rbd {
+namespace {
+
+constexpr std::uint64_t base_bytes = 64 << 20, one_gib = 1 << 30;
+
+struct FakeCeph {
+  std::recursive_mutex mutex;
+  std::map<std::string, std::uint64_t> images;
+  std::map<std::string, Metadata> metadata;
+  std::map<std::string, Clients> watchers;
+  Clients blocklist;
+  int imports = 0;
+  bool blocklist_fails = false;
+  int writes_left = -1;  // The write after so many fails. Negative: none does.
+};
+
+class FakePool : public Pool {
+ public:
+  explicit FakePool(FakeCeph& ceph) : ceph_(ceph) {}
+  void cancel() override {}
+  void check_host() override {}
+  std::string key() override { return "key"; }
+  std::optional<std::uint64_t> free_bytes() override { return 10 * one_gib; }
+  std::optional<Metadata> metadata(const std::string& image) override {
+    const std::lock_guard lock(ceph_.mutex);
+    return ceph_.images.contains(image) ? std::optional(ceph_.metadata[image]) : std::nullopt;
+  }
+  void set(const std::string& image, const std::string& name, const std::string& value) override {
+    write([&] { ceph_.metadata[image][name] = value; });
+  }
+  void unset(const std::string& image, const std::string& name) override {
+    write([&] { ceph_.metadata[image].erase(name); });
+  }
+  std::optional<Info> info(const std::string& image) override {
+    const std::lock_guard lock(ceph_.mutex);
+    if (!ceph_.images.contains(image)) return std::nullopt;
+    return Info{"id-of-" + image, ceph_.images[image]};
+  }
+  void create(const std::string& image, std::uint64_t bytes) override {
+    write([&] { ceph_.images.emplace(image, bytes); });
+  }
+  void import(const Image&, const std::string&, const std::string& base,
+              const std::function<void()>& verify) override {
+    verify();
+    create(base, base_bytes);
+    ++ceph_.imports;
+  }
+  void clone(const std::string& base, const std::string& image) override {
+    create(image, info(base).value().bytes);
+  }
+  void grow(const std::string& image, std::uint64_t bytes) override {
+    write([&] { ceph_.images.at(image) = bytes; });
+  }
+  void remove(const std::string& image) override {
+    write([&] { ceph_.images.erase(image); });
+  }
+  Clients watchers(const std::string& image) override { return ceph_.watchers[image]; }
+  void blocklist(const std::string& client) override {
+    if (ceph_.blocklist_fails) refuse(FailureKind::unreachable, "no monitor");
+    write([&] { ceph_.blocklist.insert(client); });
+  }
+  Clients blocklisted() override { return ceph_.blocklist; }
+
+ private:
+  void write(const std::function<void()>& change) {
+    const std::lock_guard lock(ceph_.mutex);
+    if (ceph_.writes_left-- == 0) refuse(FailureKind::unreachable, "interrupted");
+    change();
+  }
+  FakeCeph& ceph_;
+};
+
+struct RbdHost {
+  RbdHost(FakeCeph& ceph, const std::string& directory, const StorageOwner& owner,
+          const std::string& prefix = "cierzo")
+      : disks(directory, directory + "/" + owner.host),
+        files(disks, {directory, {}}),
+        driver({{"10.0.0.1"}, "vms", "cierzo", "/keyring", prefix},
+               std::make_unique<FakePool>(ceph), files) {
+    driver.set_owner(owner);
+    identity = driver.identify(pool_source, true);
+  }
+  Disks disks;
+  LocalStorage files;
+  RbdStorage driver;
+  std::string identity;
+};
+
+class Rbd : public ::testing::Test {
+ protected:
+  Rbd() {
+    std::ofstream(directory + "/v1.raw") << "one";
+    std::ofstream(directory + "/copy.raw") << "one";
+    std::ofstream(directory + "/v2.raw") << "two";
+    db.name = {"db-1"};
+    db.disk = Disk::rbd;
+    db.image = "v1.raw";
+    db.stateful = true;
+    db.volumes["data"] = {one_gib, "/data"};
+  }
+  ~Rbd() override { std::filesystem::remove_all(directory); }
+
+  static std::string make_directory() {
+    const std::string path = ::testing::TempDir() + "rbd-" + random_hex(8);
+    std::filesystem::create_directories(path);
+    return path;
+  }
+  Incarnation next() { return {{1, {1}}, ++sequence}; }
+
+  // Opens the disks as QEMU would, and returns their images.
+  std::vector<std::string> open(RbdHost& host, const StartVm& like) {
+    const RootDisk disk = host.driver.root_disk(like, host.driver.find_image(db.image));
+    std::vector<std::string> images{disk.path.substr(4)};
+    for (const VolumeDisk& volume : disk.volumes) images.push_back(volume.path.substr(4));
+    last_clients.clear();
+    for (const std::string& image : images) {
+      const std::string client = "10.0.0.2:0/" + std::to_string(++nonce);
+      ceph.watchers[image].insert(client);
+      last_clients.insert(client);
+    }
+    return images;
+  }
+  std::vector<std::string> start(RbdHost& host, bool new_disk = false) {
+    const StartVm work{db, next(), new_disk};
+    host.driver.prepare(work, host.driver.find_image(db.image));
+    auto images = open(host, work);
+    EXPECT_TRUE(host.driver.claim(db.name, work.incarnation, Claim::created));
+    return images;
+  }
+  static std::vector<RetainedDisk> retained(const RbdHost& host) {
+    DiskInventory disks;
+    host.driver.list(disks);
+    return disks.retained;
+  }
+  bool exists(const std::string& image) {
+    const std::lock_guard lock(ceph.mutex);
+    return ceph.images.contains(image);
+  }
+  bool disappears(const std::string& image) {
+    for (int i = 0; i < 2000 && exists(image); ++i)
+      std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    return !exists(image);
+  }
+
+  const std::string directory = make_directory();
+  FakeCeph ceph;
+  RbdHost a{ceph, directory, {"cluster", "a"}}, b{ceph, directory, {"cluster", "b"}};
+  Instance db;
+  std::uint64_t sequence = 0, nonce = 0;
+  Clients last_clients;
+};
+
+TEST_F(Rbd, EqualContentIsImportedOnce) {
+  const auto first = start(a);
+  db.name = {"db-2"};
+  db.image = "copy.raw";
+  EXPECT_NE(start(b), first);
+  EXPECT_EQ(ceph.imports, 1);
+}
+
+TEST_F(Rbd, FailoverBlocklistsClientsThatCephNoLongerLists) {
+  const auto images = start(a);
+  const Clients old = last_clients;
+  ceph.watchers.clear();
+  EXPECT_EQ(start(b), images);
+  EXPECT_EQ(ceph.blocklist, old);
+  EXPECT_FALSE(a.driver.claim(db.name, next(), Claim::paused));
+  EXPECT_TRUE(b.driver.claim(db.name, next(), Claim::paused));
+}
+
+TEST_F(Rbd, NoVmStartsUntilTheOldOneIsBlocklisted) {
+  start(a);
+  const Clients old = last_clients;
+  ceph.blocklist_fails = true;
+  EXPECT_THROW(start(b), Refused);
+  ceph.blocklist_fails = false;
+  start(b);
+  EXPECT_EQ(ceph.blocklist, old);
+}
+
+TEST_F(Rbd, RestartOnTheSameHostBlocklistsNothing) {
+  EXPECT_EQ(start(a), start(a));
+  EXPECT_TRUE(ceph.blocklist.empty());
+}
+
+TEST_F(Rbd, BlocklistedVmIsNotResumed) {
+  start(a);
+  ceph.blocklist = last_clients;
+  EXPECT_FALSE(a.driver.claim(db.name, next(), Claim::paused));
+}
+
+TEST_F(Rbd, VmThatCannotBeFencedDoesNotRun) {
+  const StartVm work{db, next()};
+  a.driver.prepare(work, a.driver.find_image(db.image));
+  EXPECT_FALSE(a.driver.claim(db.name, work.incarnation, Claim::created));
+}
+
+TEST_F(Rbd, LateStartDoesNotFenceANewerVm) {
+  const StartVm late{db, next()};
+  start(b);
+  EXPECT_THROW(a.driver.prepare(late, a.driver.find_image(db.image)), Refused);
+  EXPECT_TRUE(ceph.blocklist.empty());
+}
+
+TEST_F(Rbd, MigratedVmIsFencedOnItsNewHost) {
+  const auto images = start(a);
+  b.driver.expect(db, b.driver.find_image(db.image), 0);
+  EXPECT_EQ(open(b, {db, next()}), images);
+  EXPECT_EQ(a.driver.disk_id(db.name), b.driver.disk_id(db.name));
+  const Clients migrated = last_clients;
+  EXPECT_TRUE(b.driver.claim(db.name, next(), Claim::arrived));
+  a.driver.remove(db.name, Disposal::erase, {});
+  EXPECT_EQ(start(a), images);
+  EXPECT_EQ(ceph.blocklist, migrated);
+}
+
+TEST_F(Rbd, ChangeOfImageKeepsVolumesAndCanBeRolledBack) {
+  const auto first = start(a);
+  db.image = "v2.raw";
+  const auto second = start(a);
+  EXPECT_NE(second[0], first[0]);
+  EXPECT_EQ(second[1], first[1]);
+  db.image = "v1.raw";
+  EXPECT_EQ(start(b), first);
+  ASSERT_EQ(retained(b).size(), 1U);
+  EXPECT_TRUE(b.driver.purge(db.name, retained(b)[0].id).ok());
+  EXPECT_TRUE(disappears(second[0]));
+  EXPECT_TRUE(exists(first[0]) && exists(first[1]));
+}
+
+TEST_F(Rbd, InterruptedChangeOfImageLosesNothing) {
+  for (int writes = 0; writes < 7; ++writes) {
+    db.name = {"db-" + std::to_string(writes)};
+    db.image = "v1.raw";
+    const auto first = start(a);
+    db.image = "v2.raw";
+    ceph.writes_left = writes;
+    (void)guarded([&] { start(a); });
+    ceph.writes_left = -1;
+    EXPECT_EQ(start(b)[1], first[1]) << writes;
+    db.image = "v1.raw";
+    EXPECT_EQ(start(b), first) << writes;
+  }
+}
+
+TEST_F(Rbd, DisksGrowButNeverShrink) {
+  const auto images = start(a);
+  db.disk_bytes = db.volumes["data"].bytes = 2 * one_gib;
+  start(a);
+  db.disk_bytes = db.volumes["data"].bytes = one_gib;
+  EXPECT_EQ(start(a), images);
+  for (const std::string& image : images) EXPECT_EQ(ceph.images[image], 2 * one_gib);
+}
+
+TEST_F(Rbd, TooLittleSpaceChangesNothing) {
+  db.disk_bytes = 20 * one_gib;
+  const auto before = ceph.images;
+  EXPECT_EQ(guarded([&] { start(a); }).kind, FailureKind::no_capacity);
+  EXPECT_EQ(ceph.images, before);
+}
+
+TEST_F(Rbd, ScaledInInstanceGetsItsDataBack) {
+  const auto images = start(a);
+  EXPECT_TRUE(b.driver.remove_pooled(db.name, Disposal::retain_stateful, {"scaled in"}).ok());
+  EXPECT_EQ(retained(b).size(), 1U);
+  EXPECT_EQ(start(b), images);
+  EXPECT_TRUE(retained(b).empty());
+}
+
+TEST_F(Rbd, AbandonedDiskCanBeRestored) {
+  const auto old = start(a), fresh = start(a, true);
+  EXPECT_NE(fresh[1], old[1]);
+  a.driver.restore(db.name, {retained(a).at(0).id, next()});
+  EXPECT_EQ(start(a), old);
+  a.driver.restore(db.name, {retained(a).at(0).id, next()});
+  EXPECT_EQ(start(a), fresh);
+}
+
+TEST_F(Rbd, DeletionRemovesAllImagesOfTheInstance) {
+  const auto images = start(a);
+  EXPECT_TRUE(b.driver.remove_pooled(db.name, Disposal::erase, {}).ok());
+  for (const std::string& image : images) EXPECT_TRUE(disappears(image));
+}
+
+TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
+  const auto images = start(a);
+  start(a, true);
+  RbdHost rival(ceph, directory, {"other", "c"}), neighbor(ceph, directory, {"other", "d"}, "lab");
+  EXPECT_NE(rival.identity.find("belongs to another cluster"), std::string::npos);
+  EXPECT_THROW(start(rival), Refused);
+  EXPECT_FALSE(rival.driver.remove_pooled(db.name, Disposal::erase, {}).ok());
+  EXPECT_TRUE(retained(rival).empty());
+  EXPECT_NE(start(neighbor), images);
+  EXPECT_NE(neighbor.identity, a.identity);
+  EXPECT_TRUE(ceph.blocklist.empty());
+}
+
+TEST_F(Rbd, RecoveredClusterTakesOverTheDisks) {
+  const auto images = start(a);
+  const Clients old = last_clients;
+  FakePool(ceph).unset("cierzo.index", "cluster/cluster");
+  RbdHost recovered(ceph, directory, {"recovered", "c"});
+  sequence = 0;
+  EXPECT_EQ(recovered.identity, a.identity);
+  EXPECT_EQ(start(recovered), images);
+  EXPECT_EQ(ceph.blocklist, old);
+}
+
+TEST_F(Rbd, DamagedIndexEntryDoesNotCountAsNoDisk) {
+  start(a);
+  FakePool(ceph).set("cierzo.index", "disks/db-1", "{");
+  EXPECT_THROW(start(a), Refused);
+}
+
+TEST(CephTools, FindsOnlyTheUsersKey) {
+  const std::string keyring = "[client.admin]\n\tkey = YQ==\n[client.cierzo]\n\tkey = Yg==\n";
+  EXPECT_EQ(find_key(keyring, "cierzo"), "b");
+  EXPECT_EQ(find_key(keyring, "other"), std::nullopt);
+}
+
+TEST(CephTools, FreeSpaceIsLimitedByThePoolAndItsQuota) {
+  const std::string usage = R"({"pools":[{"name":"vms","stats":{"stored":30,"max_avail":100}}]})";
+  EXPECT_EQ(read_free_bytes("vms", "a warning\n" + usage, "[]"), 100U);
+  EXPECT_EQ(read_free_bytes("vms", usage, R"([{"pool_name":"vms","quota_max_bytes":50}])"), 20U);
+  EXPECT_EQ(read_free_bytes("vms", usage, R"([{"pool_name":"vms","flags_names":"a,full"}])"), 0U);
+  EXPECT_EQ(read_free_bytes("vms", R"({"pools":[]})", "[]"), std::nullopt);
+}
+
+}  // namespace
+}  // namespace cierzo::rbd
