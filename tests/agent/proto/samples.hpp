@@ -75,7 +75,8 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(CopyImage{});
   add_work(MigrateVm{});
   add_work(RestoreDisk{});
-  static_assert(std::variant_size_v<ActionSpec> == 12, "a new kind of action: add it above");
+  add_work(Replicate{});
+  static_assert(std::variant_size_v<ActionSpec> == 13, "a new kind of action: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});
