@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/common/units.hpp"
 #include "resources/os/error.hpp"
 #include "resources/storage/local/owner_file.hpp"
 #include "resources/storage/local/retention_area.hpp"
@@ -55,6 +56,10 @@ Choice choose_disks(const Index& index, const StartVm& start) {
     choice.superseded = {instance.name,     old, Cause::replaced,
                          instance.stateful, 0,   "the VM was restarted on a new disk"};
     return choice;
+  }
+  if (instance.stateful && old.volumes.empty() && !instance.volumes.empty()) {
+    refuse("the data is not on volumes yet; start the VM once with its volumes and the image " +
+           old.image + ", or give up the data with: agentctl disk abandon " + instance.name.value);
   }
   // A rollback of the image returns to the root disk that it had. The volumes stay in either case.
   const Retained* earlier = find_newest(index, instance.name, [&](const Retained& one) {
@@ -216,6 +221,10 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
   std::optional<Device> base;
   if (choice.disks.id.empty()) {
     base = bases_->find_or_import(image, monitor_->owner().host, import_wait);
+    if (!choice.disks.fresh && instance.disk_bytes != 0 && instance.disk_bytes < base->bytes) {
+      refuse("disk_size is " + print_disk_size(instance.disk_bytes) + ", but the image " +
+             instance.image + " needs " + print_disk_space(base->bytes) + "; raise disk_size");
+    }
     index = read_index();  // Another host may have started the instance meanwhile.
     choice = choose_disks(index, start);
     if (!choice.disks.id.empty()) base.reset();

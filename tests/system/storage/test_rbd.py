@@ -247,7 +247,7 @@ def test_a_change_of_image_keeps_the_volume_and_retains_the_root_disk(cluster):
     process = vms.qemu_pids()[DB]
     path = manifest(cluster, image="next.qcow2", disk_size="128M",
                     volumes={"store": {"size": "64M", "mount": "/store"}})
-    cluster.wait_until(lambda: agentctl(cluster, "apply", "--new-disks", path), 90, "it is applied")
+    cluster.wait_until(lambda: agentctl(cluster, "apply", path), 90, "it is applied")
     cluster.wait_until(lambda: vms.qemu_pids()[DB] != process, 90, "the VM is restarted")
     guest = find_guest(cluster)
     assert_has_lines(guest, "/store/cut", 5)

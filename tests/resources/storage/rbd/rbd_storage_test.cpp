@@ -242,6 +242,14 @@ TEST_F(Rbd, ChangeOfImageKeepsVolumesAndCanBeRolledBack) {
   EXPECT_TRUE(exists(first[0]) && exists(first[1]));
 }
 
+TEST_F(Rbd, FirstVolumeDoesNotComeWithAnotherImage) {
+  const Volumes volumes = std::exchange(db.volumes, {});
+  start(a);
+  db.volumes = volumes;
+  db.image = "v2.raw";
+  EXPECT_THROW(start(a), Refused);
+}
+
 TEST_F(Rbd, InterruptedChangeOfImageLosesNothing) {
   for (int writes = 0; writes < 7; ++writes) {
     db.name = {"db-" + std::to_string(writes)};
