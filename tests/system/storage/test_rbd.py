@@ -255,7 +255,7 @@ def test_a_change_of_image_keeps_the_volume_and_retains_the_root_disk(cluster):
     assert shell(guest, "cat /sys/block/vd[ab]/size").split() == [str(128 << 11), str(64 << 11)]
     [disk] = cluster.wait_until(lambda: samples.retained_disks(cluster, DB), 30, "it is listed")
     assert f"cierzo.{DB}.{disk['id']}" in cluster.ceph.images()
-    agentctl(cluster, "disk", "purge", DB, disk["id"], "--yes")
+    agentctl(cluster, "disk", "purge", DB, "--id", disk["id"], "--yes")
     cluster.wait_until(lambda: f"cierzo.{DB}.{disk['id']}" not in cluster.ceph.images(), 60,
                        "the retained disk is deleted")
 
