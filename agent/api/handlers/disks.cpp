@@ -8,6 +8,7 @@
 #include "agent/worker/storage_monitor.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/storage/records.hpp"
+#include "resources/storage/same_storage.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -43,6 +44,18 @@ void add_replicas(const ClusterState& cluster, const std::vector<HostFacts>& hos
       row.set_bytes(to_number(replica.bytes));
     }
   }
+}
+
+// True when another host with the same Ceph pool does not list the disk. Hosts read the pool at
+// different times, and a disk that was just restored or purged must not be shown again.
+bool is_disputed(const ClusterState& cluster, const HostView& lister, const RetainedDisk& disk) {
+  const std::string* pool = identity_on(lister, pool_source);
+  return pool && std::ranges::any_of(cluster.hosts, [&](const HostView& other) {
+           const std::string* own = identity_on(other, pool_source);
+           const bool is_fresher = own && (*own == *pool || !why_unavailable(*pool).empty()) &&
+                                   own->starts_with("rbd:");
+           return StateIndex::answers(other) && is_fresher && !find_retained(&other, disk.id);
+         });
 }
 
 // Stores the decision. `change` is its kind in the response.
@@ -82,7 +95,8 @@ void list_disks(const Call& call, Leader& leader) {
       view.add_offline_hosts(host.name);
     }
     for (auto disk = host.retained.rbegin(); disk != host.retained.rend(); ++disk) {
-      if (disk->pooled && !pooled.insert(disk->id).second) continue;
+      if (disk->pooled && (is_disputed(cluster, host, *disk) || !pooled.insert(disk->id).second))
+        continue;
       DiskRow& row = *view.add_disks();
       row.set_id(disk->id);
       row.set_instance(disk->instance.value);
