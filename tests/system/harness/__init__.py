@@ -12,6 +12,8 @@ inside an enclosure, an outer set of namespaces that the kernel removes however 
     vms             QEMU processes as the kernel reports them, and the duplicate VM check
     samples         small manifests, and helpers that wait for their state
     image           copies of the mini image with additional programs
+    writers         clients that write numbered records; recorder.c is their server in a guest
+    replication     an instance with a replicated disk, and faults of its storage
     thesis          the environment that the thesis' manifests expect
     virtualization  detects whether KVM works on the test machine
     waiting         polls a condition with a timeout

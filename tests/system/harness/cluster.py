@@ -57,11 +57,13 @@ class Cluster:
     fences      maps a host's number to its `fence` setting, in YAML
     outside     the numbers of hosts that the other hosts' configurations omit
     witnesses   the numbers of the witnesses
+    disk_space  gives each host's VM disks a tmpfs of this size, such as "512M"
     """
 
     def __init__(self, hosts=3, programs=BUILD / "bin", images=IMAGES, types=(),
                  network=Network(), memory="2 GiB", own=None, timing="profile: default",
-                 voters=None, settings="", fences=None, outside=(), witnesses=()):
+                 voters=None, settings="", fences=None, outside=(), witnesses=(),
+                 disk_space=None):
         self.programs = programs
         self.types = [REPOSITORY / "resources" / "types", *types]
         self.network = network
@@ -82,8 +84,14 @@ class Cluster:
                       for number in range(1, hosts + 1)]
         self._keys = {}
         self.previous = set()  # The names of hosts that run the old build in PREVIOUS.
+        self._mounts = []
         try:
             for host in self.hosts:
+                if disk_space:
+                    disks = host.directory / "cierzo" / "state" / "disks"
+                    disks.mkdir(parents=True)
+                    run("mount", "-t", "tmpfs", "-o", f"size={disk_space}", "tmpfs", str(disks))
+                    self._mounts.append(disks)
                 host.power_on()
                 host.share_capabilities(CACHE / "capabilities")
                 host.start_libvirtd()
@@ -103,6 +111,8 @@ class Cluster:
             if host.powered:
                 host.power_cut()
         self.switch.close()
+        while self._mounts:
+            run("umount", "--lazy", str(self._mounts.pop()))
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def host(self, which):
@@ -239,6 +249,20 @@ types: [{", ".join(str(directory) for directory in types)}]
             leader = self.status().get("leader") or {}
             return leader.get("name") and self.host(leader["name"])
         return self.wait_until(named, 30, "a leader is elected")
+
+    def make_leader(self, host):
+        """Hands the leadership over to a host, unless it has it."""
+        if (leader := self.leader()) is not host:
+            self.agentctl(leader, "leader", "handover", host.name)
+        self.wait_until(lambda: self.leader() is host, 30, f"{host.name} is the leader")
+
+    def wait_until_online(self):
+        """Waits until a leader reports every host as online."""
+        def online():
+            status = self.status()
+            return not status["local_view"] and all(row["state"] == "online"
+                                                    for row in status["hosts"])
+        self.wait_until(online, 60, "all hosts are online")
 
     def events(self, host):
         """`agentctl events` as a list of objects, oldest first."""

@@ -155,11 +155,12 @@ class VmWatcher(threading.Thread):
 
 
 def state_files(host):
-    """The entries of a host's disk and console directories, without the retention area."""
+    """The entries of a host's directories of disks, replicas and consoles, without retained disks.
+    """
     state = host.directory / "cierzo" / "state"
-    return [file for directory in ("disks", "console")
+    return [file for directory in ("disks", "disks/replicas", "console")
             for file in sorted((state / directory).glob("*"))
-            if file != state / "disks" / "retained"]
+            if file not in (state / "disks" / "retained", state / "disks" / "replicas")]
 
 
 def retained_files(host, instance="*"):
@@ -192,7 +193,7 @@ def leaks(cluster, prefix, disks):
             found.append(f"{host.name}: {len(taps)} taps for {len(live)} QEMU processes")
         for file in state_files(host):
             name, _, suffix = file.name.partition(".")
-            whole = suffix in ("qcow2", "owner", "log")
+            whole = suffix in ("qcow2", "owner", "log") or (file / "replica").exists()
             if name.startswith(prefix) and (name not in disks or not whole):
                 found.append(f"{host.name}: {file.parent.name}/{file.name}")
     return found

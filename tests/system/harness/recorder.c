@@ -1,0 +1,76 @@
+// A minimal database for the guests of storage tests: record N is sector N of a file, and holds N.
+// It answers each line on TCP port 7000 with one line, and closes the connection after an error.
+//
+//     write FILE N   writes record N, and answers N once fdatasync has returned
+//     list FILE 0    answers the numbers of all records in the file
+//     time FILE N    writes and flushes one 4 KiB block N times, and answers the microseconds
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { port = 7000, sector = 512, page = 4096 };
+
+static _Alignas(page) long buffer[128 * sector / sizeof(long)];
+
+static long microseconds(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return now.tv_sec * 1000000 + now.tv_nsec / 1000;
+}
+
+static int store(int file, long size, long offset) {
+  return pwrite(file, buffer, size, offset) == size && fdatasync(file) == 0;
+}
+
+static int answer(FILE* out, const char* command, int file, long number) {
+  if (strcmp(command, "write") == 0) {
+    buffer[0] = number;
+    if (!store(file, sector, number * sector)) return 0;
+    fprintf(out, "%ld", number);
+  } else if (strcmp(command, "list") == 0) {
+    for (long size, at = 0; (size = read(file, buffer, sizeof buffer)) > 0;) {
+      for (long offset = 0; offset < size; offset += sector, ++at) {
+        if (at > 0 && buffer[offset / sizeof(long)] == at) fprintf(out, "%ld ", at);
+      }
+    }
+  } else {
+    const long began = microseconds();
+    while (number-- > 0) {
+      if (!store(file, page, 0)) return 0;
+    }
+    fprintf(out, "%ld", microseconds() - began);
+  }
+  return fputc('\n', out) != EOF && fflush(out) == 0;
+}
+
+static void serve(int connection) {
+  FILE *in = fdopen(connection, "r"), *out = fdopen(connection, "w");
+  char command[16], path[256];
+  long number;
+  while (fscanf(in, "%15s %255s %ld", command, path, &number) == 3) {
+    const int file = open(path, O_RDWR | O_CREAT | O_DIRECT, 0600);
+    if (file < 0 || !answer(out, command, file, number)) return;
+    close(file);
+  }
+}
+
+int main(void) {
+  const struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port)};
+  const int listener = socket(AF_INET, SOCK_STREAM, 0);
+  if (bind(listener, (const struct sockaddr*)&address, sizeof address) != 0) return 1;
+  listen(listener, 64);
+  signal(SIGCHLD, SIG_IGN);
+  for (;;) {
+    const int connection = accept(listener, NULL, NULL);
+    if (fork() == 0) {
+      serve(connection);
+      return 0;
+    }
+    close(connection);
+  }
+}

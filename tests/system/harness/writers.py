@@ -1,0 +1,142 @@
+"""Clients that write numbered records to a VM and remember which ones were acknowledged.
+
+They run outside all hosts, so no fault of a host can make them forget an acknowledgment.
+"""
+
+import contextlib
+import json
+import pathlib
+import shutil
+import socket
+import threading
+import time
+
+from . import enclosure, image
+from .cluster import IMAGES
+from .network import run
+
+RECORDER_IMAGE, RECORDER_PORT = "recorder.qcow2", 7000
+RECORDS = "/data/records"
+CONNECT_SECONDS = 0.25  # Short, so that a restarted VM is found without TCP's backoff.
+REPLY_SECONDS = 2  # A host without power never closes the connection.
+PAUSE = 0.03  # Seconds between two writes.
+
+
+class Writer(threading.Thread):
+    """Writes records 1, 2, 3 and so on while it is used as a context manager.
+
+    `acknowledged` maps the number of each acknowledged record to the monotonic time of the reply.
+    A record without a reply is not written again. Subclasses define `connect`, `write` and
+    `stored`, which raise one of `ERRORS` on failure.
+    """
+
+    ERRORS = (OSError,)
+
+    def __init__(self, cluster):
+        super().__init__(daemon=True)
+        self.acknowledged = {}
+        self._cluster = cluster
+        self._done = threading.Event()
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self._done.set()
+        self.join()
+
+    def run(self):
+        number = 0
+        while not self._done.wait(PAUSE):
+            with contextlib.suppress(*self.ERRORS), self.connect() as connection:
+                while not self._done.is_set():
+                    number += 1
+                    self.write(connection, number)
+                    self.acknowledged[number] = time.monotonic()
+                    time.sleep(PAUSE)
+
+    def wait_for_writes(self, seconds=120):
+        """Waits until several further records have been acknowledged."""
+        count = len(self.acknowledged) + 5
+        self._cluster.wait_until(lambda: len(self.acknowledged) >= count, seconds,
+                                 "the VM acknowledges writes")
+
+    def longest_stall(self, since):
+        """Returns the longest gap between two acknowledgments that ended after `since`."""
+        times = list(self.acknowledged.values())
+        return max(later - earlier for earlier, later in zip(times, times[1:]) if later > since)
+
+    def missing(self):
+        """Waits until the VM takes writes, and returns the acknowledged records that it lacks."""
+        self.wait_for_writes()
+        acknowledged = set(self.acknowledged.copy())
+        return sorted(acknowledged - self.stored())
+
+
+class RecorderConnection:
+    """A connection to the program recorder.c in a guest."""
+
+    def __init__(self, address, connect_seconds=10, reply_seconds=60):
+        self._socket = socket.create_connection((address, RECORDER_PORT), connect_seconds)
+        self._socket.settimeout(reply_seconds)
+        self._lines = self._socket.makefile("r", encoding="ascii")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self._lines.close()
+        self._socket.close()
+
+    def ask(self, command, file, number=0):
+        """Sends a command, and returns the numbers in the reply."""
+        self._socket.sendall(f"{command} {file} {number}\n".encode())
+        line = self._lines.readline()
+        if not line.endswith("\n"):
+            raise ConnectionError(f"the recorder failed to {command} {file}")
+        return [int(word) for word in line.split()]
+
+
+class RecordWriter(Writer):
+    """Writes to a file in a guest that has booted RECORDER_IMAGE."""
+
+    def __init__(self, cluster, address, file=RECORDS):
+        super().__init__(cluster)
+        self._address, self._file = address, file
+
+    def connect(self):
+        return RecorderConnection(self._address, CONNECT_SECONDS, REPLY_SECONDS)
+
+    def write(self, connection, number):
+        connection.ask("write", self._file, number)
+
+    def stored(self):
+        with RecorderConnection(self._address) as connection:
+            return set(connection.ask("list", self._file))
+
+
+def recorder_images():
+    """Creates an image directory for a cluster, with a mini image that runs recorder.c.
+
+    Only an image in that directory allows a live migration.
+    """
+    images = enclosure.scratch() / "recorder-images"
+    (images / "boot").mkdir(parents=True)
+    for name in ("mini.qcow2", "mini.qcow2.yaml", "boot/vmlinux", "boot/mini.cpio"):
+        shutil.copy(IMAGES / name, images / name)
+    program = enclosure.scratch() / "recorder"
+    run("cc", "-static", "-O2", "-s", "-o", str(program),
+        str(pathlib.Path(__file__).with_name("recorder.c")))
+    image.add_to_mini(images, images / RECORDER_IMAGE, {"/sbin/recorder": program},
+                      "::respawn:/sbin/recorder\n")
+    sidecar = images / f"{RECORDER_IMAGE}.yaml"
+    sidecar.write_text(sidecar.read_text("utf-8").replace(f"{images}/", ""), "utf-8")
+    return images
+
+
+def recorder_manifest(name, address, **role):
+    """Returns the manifest of a resource whose only instance, NAME-vm-1, runs the recorder."""
+    return json.dumps({"generic": {name: {
+        "ensure": "running", "vm_mem": "128 MiB",
+        "vm": {"ip": address, "image": RECORDER_IMAGE, **role}}}})
