@@ -128,6 +128,18 @@ def pauses(result):
                   "elections per hour"], rows)
 
 
+def storage(result):
+    """Formats the cost of replicated disks and of RBD."""
+    rows = [("flush_ratio", "4 KiB write and flush in the guest, over a local disk", "times", 2),
+            ("failover_ratio", "power cut until writes succeed, over a stateless VM", "times", 2),
+            ("stall_s", "longest write stall when the replica's or another host dies", "s", 1),
+            ("lost_writes", "acknowledged writes that were lost", "writes", 0),
+            ("resync_mib_per_s", "resync without a rate limit", "MiB/s", 0)]
+    return table(["", "`disk: replicated`", "`disk: rbd`"],
+                 [[what, *(unit(kind[key], name, digits) for kind in (result, result["rbd"]))]
+                  for key, what, name, digits in rows])
+
+
 def guard_delay(result):
     """Formats the self-fencing delay."""
     words = {"idle": "idle", "busy": "two busy loops per core",
