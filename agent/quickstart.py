@@ -30,6 +30,7 @@ DATABASE = "myweb-database-1"
 PAGE = "http://10.77.1.10/"  # The balancer's address in the manifest.
 UP_SECONDS = 180  # Enough to boot and configure four emulated VMs on two slow cores.
 RECOVERY_SECONDS = 180
+VISITS_BEFORE = 5  # Visits just before the power cut, which the database must not forget.
 ROUTINE_REASONS = ("action_planned", "action_in_progress", "guest_booting")  # These repeat the state.
 
 
@@ -183,28 +184,28 @@ class Demo:
         self.reporter.show(page)
         self._status_table()
 
-    def move_leadership_off_the_database_host(self):
-        """Makes sure that the leader runs at least one VM, but not the database."""
-        rows = instances(self.cluster.status())
-        database_host = rows[DATABASE]["host"]
-        candidates = {row["host"] for row in rows.values()} - {database_host}
-        self.result["database_host"] = database_host
-        self.reporter.heading("Choosing a host to fail: one that does not run the database")
-        self.reporter.info(f"The database is stateful, and its only disk is on {database_host}.")
-        self.reporter.info(f"If {database_host} failed, the database would wait for it instead of "
-                           "starting on an empty disk.")
-        if not candidates:
-            raise RuntimeError(f"all VMs run on {database_host}, so no failover can be shown")
+    def move_leadership_to_the_database_host(self):
+        """Makes sure that the leader runs the database, and that its replica is in sync."""
+        def in_sync():
+            disk = instances(self.cluster.status())[DATABASE]["replication"]
+            return disk and disk["state"] == "in_sync" and disk
+        disk = self.cluster.wait_until(in_sync, 60, "the database's replica is in sync")
+        self.result["database_host"], self.result["replica_host"] = disk["primary"], disk["replica"]
+        self.reporter.heading("Choosing the worst host to fail: the leader, with the database")
+        self.reporter.info(f"The database is stateful, so its disk on {disk['primary']} is "
+                           f"replicated to {disk['replica']}.")
+        self.reporter.info("A write is acknowledged only when both hosts have stored it.")
         leader = self.cluster.leader()
-        if leader.name not in candidates:
-            self.reporter.info(f"$ agentctl leader handover {min(candidates)}")
-            self.reporter.show(self.cluster.agentctl(leader, "leader", "handover", min(candidates)))
+        if leader.name != disk["primary"]:
+            self.reporter.info(f"$ agentctl leader handover {disk['primary']}")
+            self.reporter.show(self.cluster.agentctl(leader, "leader", "handover", disk["primary"]))
         self.cluster.wait_until(lambda: resource_state(self.cluster.status()) == "running", 30,
                                 f"the leader reports {RESOURCE} as running")
 
     def power_off_leader(self):
         """Powers off the leader's host and measures the failover."""
-        visits = [visit_count(self.cluster.wait_until(served, 30, "the page is served", poll=0.2))]
+        visits = [visit_count(self.cluster.wait_until(served, 30, "the page is served", poll=0.2))
+                  for _ in range(VISITS_BEFORE)]
         before = self.cluster.status()
         leader = self.cluster.host(before["leader"]["name"])
         lost = sorted(name for name, instance in instances(before).items()
@@ -246,6 +247,7 @@ class Demo:
         self._measure(cut_time, lost, first_success - cut_at)
         self.reporter.show(page)
         self._check_visits(visits)
+        self.result["database_host_after"] = instances(self.cluster.status())[DATABASE]["host"]
         self._status_table()
         self.reporter.info(f"leader elected after {self.result['leaderless_ms']} ms; "
                            f"failover started after {self.result['replace_issued_ms']} ms; "
@@ -253,11 +255,12 @@ class Demo:
 
     def _check_visits(self, visits):
         """Fails unless the visit counter rose with every page, from before the power cut until now."""
-        self.result["visits_before"], self.result["visits_after"] = visits[0], visits[-1]
+        before = visits[VISITS_BEFORE - 1]
+        self.result["visits_before"], self.result["visits_after"] = before, visits[-1]
         for earlier, later in zip(visits, visits[1:]):
             if later <= earlier:
                 raise RuntimeError(f"the visit counter went back from {earlier} to {later}")
-        self.reporter.success(f"no data was lost: the visit counter rose from {visits[0]} to {visits[-1]}")
+        self.reporter.success(f"no data was lost: the visit counter rose from {before} to {visits[-1]}")
 
     def _measure(self, cut_time, lost, served_again):
         """Computes the timings from the event log, which is more exact than polling."""
@@ -378,7 +381,7 @@ def run_demo(options, reporter):
             try:
                 demo.bring_up()
                 demo.apply()
-                demo.move_leadership_off_the_database_host()
+                demo.move_leadership_to_the_database_host()
                 demo.power_off_leader()
             except Exception:
                 cluster.save_logs(BUILD / "logs" / "quickstart")

@@ -47,11 +47,12 @@ def test_the_vms_of_the_powered_off_host_fail_over(run):
     assert result["leaderless_ms"] < result["replace_issued_ms"] < 15000, narration
 
 
-def test_the_database_host_is_spared_and_the_output_explains_why(run):
+def test_the_database_was_on_the_leader_and_restarts_on_its_replica(run):
     _, result, narration = run
-    assert result["leader_before"] != result["database_host"], narration
-    assert "myweb-database-1" not in result["replaced"], narration
-    assert "The database is stateful" in narration and "would wait" in narration
+    assert result["leader_before"] == result["database_host"], narration
+    assert "myweb-database-1" in result["replaced"], narration
+    assert result["database_host_after"] == result["replica_host"] != result["database_host"]
+    assert f"replicated to {result['replica_host']}" in narration
 
 
 def test_the_visit_counter_does_not_go_back(run):
