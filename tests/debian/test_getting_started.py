@@ -34,11 +34,11 @@ TIMEOUT = 300
 DONE_BEFORE = ("apt ", "/usr/share/cierzo/images/build ")
 
 # A fake systemctl that starts the guard and the agent. It limits the hosts' capacity, so that the
-# VMs are placed as in the document.
+# VMs are placed as in the document. node2 and node3 also have capacity for the replica.
 SYSTEMCTL = """#!/bin/sh
 grep -q ^virtualization /etc/cierzo/agentd.yaml ||
   echo 'virtualization: {kind}
-capacity: {{cpus: 2}}' >>/etc/cierzo/agentd.yaml
+capacity: {{cpus: {cpus}}}' >>/etc/cierzo/agentd.yaml
 for program in cierzo-guard agentd; do
   setsid $program </dev/null >>/var/log/libvirt/$program.log 2>&1 &
 done
@@ -57,7 +57,7 @@ class Hosts:
             host = clean_host(number, enclosure.scratch(), self.switch, IMAGES)
             self.hosts[host.name] = host
             host.run("sh", "-c", 'printf %s "$1" >"$0" && chmod 755 "$0"', "/usr/bin/systemctl",
-                     SYSTEMCTL.format(kind=kind))
+                     SYSTEMCTL.format(kind=kind, cpus=2 if number == 1 else 3))
             self.booted(host)
         self.token = ""
 

@@ -9,9 +9,8 @@ The scenarios have the thesis' numbers, and run on one cluster in this order:
     3     the leader's host loses power
           the guest agent is killed together with the daemons
 
-Scenario 3 differs from the thesis in one step. The leader's host also runs the stateful instance,
-which waits for its disk. The test gives that disk up with `agentctl disk abandon` as soon as
-`status` names the command, and the measured time includes this step.
+In scenario 3 the leader's host also runs the stateful instance, which must restart on its replica
+with its data.
 
 The thesis supervised each daemon with god, and killed god. Here health checks through the guest
 agent supervise the daemons. The daemons' restart proves that supervision has recovered.
@@ -25,6 +24,7 @@ import time
 from harness import thesis, samples
 from harness.guest import Vm
 from harness.cluster import BUILD
+from harness.replication import Instance
 from harness.waiting import Timeout
 
 SECONDS = 240  # A generous timeout for emulated guests on two busy cores.
@@ -226,12 +226,12 @@ class CommonScenarios:
         leader = before[deployment.stateful][0]
         deployment.hand_leadership_to(leader)
         lost = [name for name, (host, _) in before.items() if host is leader]
+        stateful = Instance(cluster, deployment.stateful)
+        stateful.wait_until_in_sync()
+        stateful.shell("mkdir -p /data && echo before >/data/mark && sync")
         since = leader.power_cut()
-        samples.wait_until_blocked_on_disk(cluster, deployment.stateful, leader)
-        assert deployment.stateful not in deployment.vms()
-        cluster.agentctl(cluster.leader(), "disk", "abandon", deployment.stateful, "--yes",
-                         seconds=SECONDS)
-        deployment.recovers("3 leader powered off, disk abandoned", before, lost, since, "leader")
+        deployment.recovers("3 leader powered off", before, lost, since, "leader")
+        assert stateful.shell("cat /data/mark") == "before"
         assert cluster.leader() is not leader
 
     def test_daemons_killed_together_with_the_guest_agent_are_restarted(self, deployment):

@@ -26,10 +26,13 @@ HOSTS = 5
 TYPES = REPOSITORY / "tests" / "system" / "types"
 CONVERGED_WITHIN = 60  # Seconds after the last fault of a round is healed (docs/safety.md).
 
-# The workload: stateless VMs that fail over, and stateful VMs that wait for their host.
-LOAD = {"moving": ("bare", "node", "10.77.9.1-10.77.9.5"),
-        "waiting": ("vault", "store", "10.77.9.11-10.77.9.13")}
-NAMES = {f"moving-node-{i}" for i in range(1, 6)} | {f"waiting-store-{i}" for i in range(1, 4)}
+# The workload: stateless VMs that fail over, stateful VMs that wait for their host, and a stateful
+# VM that fails over to its replica.
+LOAD = {"moving": ("bare", "node", "10.77.9.1-10.77.9.5", "local"),
+        "waiting": ("vault", "store", "10.77.9.11-10.77.9.13", "local"),
+        "copied": ("vault", "store", "10.77.9.21", "replicated")}
+NAMES = {*(f"moving-node-{i}" for i in range(1, 6)), *(f"waiting-store-{i}" for i in range(1, 4)),
+         "copied-store-1"}
 
 LEADS = re.compile(r"(\S+) leads in term (\d+)")
 
@@ -95,13 +98,16 @@ class Run:
         """Starts the agents and the workload."""
         self.cluster.start_agents()
         leader = self.cluster.leader()
-        text = "\n".join(samples.manifest(kind, name, {role: addresses})
-                         for name, (kind, role, addresses) in LOAD.items())
+        text = "\n".join(samples.manifest(kind, name, {role: addresses}, disk=disk)
+                         for name, (kind, role, addresses, disk) in LOAD.items())
         samples.apply(self.cluster, leader, text, "--no-wait", name="load.yaml")
         self.cluster.wait_until(self.converged, 120, "the workload is running")
 
     def converged(self):
-        """True if every VM is running exactly once, on the host that `agentctl status` reports."""
+        """True if every VM is running exactly once, on the host that `agentctl status` reports.
+
+        Every replicated disk must be in sync.
+        """
         self._injector.restart_ended()
         status = self.cluster.status()
         if status["local_view"] or any(row["state"] != "online" for row in status["hosts"]):
@@ -109,6 +115,8 @@ class Run:
         rows = [row for resource in status["resources"] if resource["name"] in LOAD
                 for row in resource["instances"]]
         if len(rows) != len(NAMES) or any(row["state"] != "running" for row in rows):
+            return False
+        if any(row["replication"] and row["replication"]["state"] != "in_sync" for row in rows):
             return False
         live = [(name, self._host_of(pid), watch.state_of(pid)) for pid, name in
                 ((pid, domain_of(pid)) for pid in processes()) if name]

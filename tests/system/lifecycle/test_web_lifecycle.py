@@ -116,7 +116,7 @@ def test_a_killed_libvirtd_affects_no_vm(web):
 
 
 def test_a_host_that_lost_power_rejoins_and_retains_its_old_disk(web):
-    """The host must not run the database, which is stateful and would wait for its host."""
+    """The host must not run the database, because the test is about a stateless VM's disk."""
     rows = instances(web)
     server = next(name for name in ("myweb-server-2", "myweb-server-1")
                   if rows[name]["host"] != rows["myweb-database-1"]["host"])

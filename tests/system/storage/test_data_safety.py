@@ -50,21 +50,13 @@ def cluster():
     """The cluster. The README's manifest uses the default of 1 GiB of memory for each VM."""
     with Cluster(hosts=3, memory="6 GiB", own={"/srv": "srv"}) as created:
         created.start_agents()
-        created.leader()
+        created.wait_until_online()
         yield created
 
 
 def agentctl(cluster, *words):
     """Runs agentctl on the leader and returns its output."""
     return cluster.agentctl(cluster.leader(), *words, seconds=samples.BOOT_SECONDS)
-
-
-def wait_for_all_hosts(cluster):
-    """Waits until the leader reports every host as online."""
-    def online():
-        status = cluster.status()
-        return not status["local_view"] and {row["state"] for row in status["hosts"]} == {"online"}
-    cluster.wait_until(online, 60, "all hosts are online")
 
 
 class Visitor(threading.Thread):
@@ -98,7 +90,7 @@ def counter_never_goes_back(cluster):
     with Visitor() as visitor:
         cluster.wait_until(lambda: len(visitor.counts) >= 5, 60, "pages are served")
         yield
-        wait_for_all_hosts(cluster)
+        cluster.wait_until_online()
         samples.wait_for_state(cluster, "myweb", "running", WEB_SECONDS)
         served = len(visitor.counts)
         cluster.wait_until(lambda: len(visitor.counts) >= served + 3, 60, "pages are served again")
@@ -107,16 +99,31 @@ def counter_never_goes_back(cluster):
     assert not steps_back, f"the visit counter went back: {steps_back}"
 
 
+def readme_manifest():
+    """The manifest exactly as the README prints it."""
+    readme = (REPOSITORY / "README.md").read_text(encoding="utf-8")
+    block = re.search(r"^web:\n(?:  .*\n)+", readme, re.MULTILINE)
+    assert block, "README.md has no web manifest"
+    return block[0]
+
+
+def cut_network(cluster, host, seconds):
+    """Takes a host's link down for a while."""
+    cluster.switch.link(host.number, up=False)
+    time.sleep(seconds)  # The duration of the fault.
+    cluster.switch.link(host.number, up=True)
+
+
 class TestReadmeWebSite:
-    """The database of the README's web site keeps every acknowledged write."""
+    """The database of the README's web site keeps every acknowledged write.
+
+    Its disk is replicated at first, which is the default, and then local.
+    """
 
     @pytest.fixture(scope="class", autouse=True)
     def web_site(self, cluster):
-        """Applies the manifest exactly as the README prints it."""
-        readme = (REPOSITORY / "README.md").read_text(encoding="utf-8")
-        block = re.search(r"^web:\n(?:  .*\n)+", readme, re.MULTILINE)
-        assert block, "README.md has no web manifest"
-        samples.apply(cluster, cluster.leader(), block[0], seconds=WEB_SECONDS)
+        """Deploys the web site."""
+        samples.apply(cluster, cluster.leader(), readme_manifest(), seconds=WEB_SECONDS)
         yield
         agentctl(cluster, "delete", "--yes", "--no-wait", "myweb")
 
@@ -125,13 +132,22 @@ class TestReadmeWebSite:
         """The host of the database."""
         return cluster.host(samples.instances(cluster, "myweb")[DATABASE]["host"])
 
+    def test_a_network_cut_fails_the_database_over_and_loses_no_visit(self, cluster, host):
+        with counter_never_goes_back(cluster):
+            cut_network(cluster, host, 4)
+        assert DATABASE not in qemu_pids_on(host)
+
+    def test_a_change_to_a_local_disk_loses_no_visit(self, cluster):
+        with counter_never_goes_back(cluster):
+            samples.apply(cluster, cluster.leader(), readme_manifest() + "    disk: local\n",
+                          seconds=WEB_SECONDS)
+        assert samples.instances(cluster, "myweb")[DATABASE]["replication"] is None
+
     @pytest.mark.parametrize("seconds", [1, 4])
     def test_a_network_cut_loses_no_visit(self, cluster, host, seconds):
         process = qemu_pids()[DATABASE]
         with counter_never_goes_back(cluster):
-            cluster.switch.link(host.number, up=False)
-            time.sleep(seconds)  # The duration of the fault.
-            cluster.switch.link(host.number, up=True)
+            cut_network(cluster, host, seconds)
         assert qemu_pids()[DATABASE] == process, "the VM must resume, not restart"
 
     def test_a_reboot_loses_no_visit_and_status_explains_the_wait(self, cluster, host):
@@ -262,7 +278,8 @@ def drain_and_undrain(cluster):
 
 def test_a_vm_with_a_volume_that_both_hosts_share_is_live_migrated(cluster):
     files = dict.fromkeys((SOURCE, TARGET), cluster.directory / "san.raw")
-    with vm_with_volume(cluster, "san", {"ip": "10.77.2.21", "stateful": True}, files) as instance:
+    role = {"ip": "10.77.2.21", "stateful": True, "disk": "local"}
+    with vm_with_volume(cluster, "san", role, files) as instance:
         write_note(cluster, instance, "local")
         write_volume(cluster, instance, "shared")
         boot = shell(cluster, instance, "cat /proc/sys/kernel/random/boot_id")
@@ -309,7 +326,7 @@ class TestHostFailure:
         """Writes to the disks, cuts the power and waits for the failover of the stateless VM."""
         samples.apply(cluster, cluster.leader(), manifest("cache", {"ip": "10.77.2.31"}))
         samples.apply(cluster, cluster.leader(),
-                      manifest("ledger", {"ip": "10.77.2.32", "stateful": True}))
+                      manifest("ledger", {"ip": "10.77.2.32", "stateful": True, "disk": "local"}))
         for instance in (self.STATELESS, self.STATEFUL):
             write_note(cluster, instance, "before")
         assert {self.STATELESS, self.STATEFUL, pinned} <= set(qemu_pids_on(cluster.host(SOURCE)))
@@ -337,7 +354,7 @@ class TestHostFailure:
 
     def test_the_returning_host_retains_both_superseded_disks(self, cluster):
         cluster.boot(cluster.host(SOURCE))
-        wait_for_all_hosts(cluster)
+        cluster.wait_until_online()
         for instance, stateful in ((self.STATELESS, False), (self.STATEFUL, True)):
             rows = cluster.wait_until(lambda name=instance: samples.retained_disks(cluster, name),
                                       60,

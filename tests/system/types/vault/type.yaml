@@ -1,4 +1,4 @@
-# Stateful VMs, which wait for their host instead of failing over.
+# Stateful VMs. On a local disk they wait for their host instead of failing over.
 type: vault
 summary: Stateful VMs without services
 roles:
