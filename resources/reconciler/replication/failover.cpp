@@ -1,9 +1,13 @@
 #include "resources/reconciler/replication/failover.hpp"
 
+#include <algorithm>
+
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
 namespace {
+
+constexpr int promotions_max = 3;  // Failed attempts, after which a promotion may be canceled.
 
 bool is_in_sync(const Context& ctx, const ReplicationRecord& record) {
   return record.state == ReplicationState::in_sync ||
@@ -30,7 +34,9 @@ std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& hos
 std::string promotion_reason(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
   const std::string name = ctx.index.host_name(record.host);
-  if (s.vm) return s.vm->link.own_disk_fails ? "its disk on " + name + " is failing" : "";
+  if (s.vm && !has_superseded_vm(ctx, s)) {
+    return s.vm->link.own_disk_fails ? "its disk on " + name + " is failing" : "";
+  }
   if (!s.copies.unknown.empty() || s.desired.resource->ensure != Ensure::running) return {};
   const HostView* primary = ctx.index.host(record.host);
   if (!primary || primary->state == HostState::lost) return "host " + name + " is lost";
@@ -46,6 +52,26 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   return why.empty() ? why : name + " " + why;
 }
 
+// True when the promotion cannot end, and the former disk is the better choice. That disk has every
+// acknowledged write, because no VM runs while the record is `promoting`.
+bool must_cancel_promotion(const Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const HostView* host = ctx.index.host(record.next_host);
+  if (!host) return true;
+  const auto on_primary = [&](const Observed* seen) { return seen->host == record.host; };
+  const bool can_return = std::ranges::any_of(s.copies.live, on_primary) ||
+                          std::ranges::any_of(s.copies.disks, on_primary);
+  if (host->state == HostState::lost) return can_return;
+  const auto failure = ctx.cluster.action_failures.find(
+      action_key(s.name, host->id, Replicate{Replicate::Step::promote}));
+  if (failure == ctx.cluster.action_failures.end() || failure->second.count < promotions_max) {
+    return false;
+  }
+  return can_return || std::ranges::none_of(host->replicas, [&](const Replica& replica) {
+           return replica.instance == s.name && replica.generation == record.replication.promoted;
+         });
+}
+
 Decision continue_promotion(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
   if (!s.copies.live.empty()) {
@@ -57,21 +83,30 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
     return ctx.wait(s.name, ReasonCode::host_unreachable, s.copies.unknown);
   }
   const HostView* host = ctx.index.host(record.next_host);
-  if (!host || host->state == HostState::lost) {
+  if (host->state == HostState::lost) {
     return ctx.block(s.name, ReasonCode::disk_unavailable,
-                     "its replica was being promoted on " + ctx.index.host_name(record.next_host) +
-                         ", which is lost. Bring it back, or give up that copy: agentctl disk "
-                         "abandon " +
-                         s.name.value);
+                     "its replica was being promoted on " + host->name +
+                         ", which is lost. Bring back that host or " +
+                         ctx.index.host_name(record.host) +
+                         ", or give up that copy: agentctl disk abandon " + s.name.value);
   }
   const HostView* primary = ctx.index.host(record.host);
-  const bool lost = primary && primary->state == HostState::lost;
+  std::string reason = "it takes over from the disk on " + ctx.index.host_name(record.host);
+  if (primary && primary->drain != HostDrain::no) reason = "host " + primary->name + " is drained";
+  if (primary && primary->state == HostState::lost) reason = "host " + primary->name + " lost";
+  if (record.host == HostId{}) reason = "no host has its disk";
   return ctx.emit(s.name, host->id,
                   Replicate{Replicate::Step::promote, record.replication.promoted},
-                  lost ? "host " + primary->name + " lost" : "its disk cannot be used");
+                  std::move(reason));
 }
 
 }  // namespace
+
+bool has_superseded_vm(const Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  return s.vm && record.host != HostId{} && s.vm->host != record.host &&
+         s.vm->host != record.next_host;
+}
 
 bool can_restart_on_replica(Context& ctx, const Subject& s) {
   const HostedReplica* replica = find_promotable(ctx, s);
@@ -83,7 +118,14 @@ Decision promote_replica(Context& ctx, const Subject& s) {
   DiskRecords& records = ctx.ledger().records();
   const ReplicationRecord replication = records.of(s.instance).replication;
   if (s.desired.resource->ensure == Ensure::absent) return Decision::pass();
-  if (replication.state == ReplicationState::promoting) return continue_promotion(ctx, s);
+  if (replication.state == ReplicationState::promoting) {
+    if (!must_cancel_promotion(ctx, s)) return continue_promotion(ctx, s);
+    records.change_replication(s.instance, ReplicationState::degraded);
+    records.edit(s.instance).next_host = {};
+    return ctx.wait(
+        s.name, ReasonCode::action_in_progress,
+        "canceling the promotion of its replica on " + ctx.index.host_name(replication.replica));
+  }
   if (!is_in_sync(ctx, replication)) return Decision::pass();
   const std::string why = promotion_reason(ctx, s);
   if (why.empty()) return Decision::pass();

@@ -10,6 +10,10 @@
 
 namespace cierzo::reconciler {
 
+// True when the only known VM is on a former primary, which has returned after a promotion. Its
+// link says nothing about the current replica.
+[[nodiscard]] bool has_superseded_vm(const Context& ctx, const Subject& s);
+
 // True when the instance's replica is in sync, and the VM could be restarted on its host now.
 [[nodiscard]] bool can_restart_on_replica(Context& ctx, const Subject& s);
 

@@ -5,6 +5,7 @@
 
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
+#include "resources/reconciler/replication/failover.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -247,6 +248,7 @@ Decision Redundancy::maintain(const Subject& s) {
     return Decision::pass();
   }
   if (s.desired.resource->ensure == Ensure::absent) return erase_replicas(ctx_, s.name);
+  if (has_superseded_vm(ctx_, s)) return Decision::pass();
   update_record(s);
   const ReplicationRecord& replication = records.of(s.instance).replication;
   if (s.vm && replication.state != ReplicationState::promoting) {

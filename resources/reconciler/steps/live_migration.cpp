@@ -5,6 +5,7 @@
 
 #include "resources/model/spec.hpp"
 #include "resources/model/unreachable_hosts.hpp"
+#include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/replication/redundancy.hpp"
 #include "resources/reconciler/steps/data_protection.hpp"
 #include "resources/reconciler/steps/evacuation.hpp"
@@ -20,7 +21,7 @@ constexpr Duration arrival_timeout = std::chrono::seconds(10);
 constexpr int migrations_max = 3;
 
 // Returns why the VM cannot be live-migrated to any host, or none. The text may be empty.
-std::optional<std::string> migration_obstacle(const Context& ctx, const Subject& s) {
+std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   const HostView& home = *ctx.index.host(vm.host);
   if (!home.migrates && home.migration_problem.empty()) return "";
@@ -31,7 +32,8 @@ std::optional<std::string> migration_obstacle(const Context& ctx, const Subject&
   if (s.instance.ssh != Ssh{}) return "the VM uses channel: ssh, which ties it to its host";
   // A VM that has no other way to leave is retried forever, with a growing backoff.
   const Failure& failure = vm.leave.failure;
-  if (failure.count >= migrations_max && why_disk_binds(ctx, s, vm).empty()) {
+  if (failure.count >= migrations_max &&
+      (why_disk_binds(ctx, s, vm).empty() || can_restart_on_replica(ctx, s))) {
     return "it failed " + times(failure.count) + ": " + brief(failure.error);
   }
   return std::nullopt;
@@ -131,7 +133,11 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   }
   // Without confirmation the source may have let the VM run on, so the arrival may be older than a
   // shared disk or the source's disk. If no such disk exists, the arrival is the newest state.
-  if (!whole || !disk_is_copy || !copies.disks.empty())
+  // A replica is such a disk too, because it can only have been made after the migration.
+  const ReplicationState state = ctx.ledger().records().of(s.instance).replication.state;
+  const bool replicated =
+      state == ReplicationState::in_sync || state == ReplicationState::promoting;
+  if (!whole || !disk_is_copy || !copies.disks.empty() || replicated)
     return discard("the live migration was not confirmed as complete");
   if (ctx.mass_failure.on && copies.lost_unconfirmed) {
     return ctx.block(s.name, ReasonCode::mass_failure, ctx.mass_failure.reason);
