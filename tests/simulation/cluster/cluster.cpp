@@ -7,6 +7,7 @@
 
 #include "tests/simulation/cluster/cluster_faults.hpp"
 #include "tests/simulation/cluster/operator.hpp"
+#include "tests/simulation/cluster/replica_checker.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -14,7 +15,9 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration store_limit = 120s;  // Per change; there may be no quorum for a while.
-constexpr unsigned first_note = 100;    // The first number of resources that are only stored.
+// A link that a fault has broken just before the end may be noticed late, and cost one sync.
+constexpr std::uint64_t late_generations_max = 4;
+constexpr unsigned first_note = 100;  // The first number of resources that are only stored.
 
 class RandomRunner {
  public:
@@ -36,6 +39,7 @@ class RandomRunner {
     options.on_event = [this](Time, const Event& event) {
       if (event.kind == "mass-failure" && event.message.find("has ended") == std::string::npos)
         ++end_.mass_failures;
+      if (event.message.starts_with("promote the replica")) ++end_.promotions;
       if (event.kind == "members") ++end_.members_changed;
       if (event.message.ends_with("is drained")) ++end_.drained;
       if (event.message.find("confirmed as down") != std::string::npos) ++end_.confirmed;
@@ -97,6 +101,8 @@ class RandomRunner {
         if (known == wanted_.end()) return;
         wanted_.erase(known);
         return remove(change.resource);
+      case Change::What::restore:
+        return operator_.restore_a_disk(replicated_instances_of(change.resource));
       case Change::What::confirm:
         return operator_.confirm_lost();
       case Change::What::vote:
@@ -170,11 +176,11 @@ class RandomRunner {
     }
     return cluster_.difference(running, stopped);
   }
-  [[nodiscard]] bool as_declared() const {
-    return cluster_.leader() && difference().empty() && cluster_.open_plan().empty();
+  [[nodiscard]] bool as_declared() {
+    return cluster_.leader() && difference().empty() && cluster_.open_work().empty();
   }
   void not_as_declared() {
-    fail("not converged: " + difference() + "plan: " + cluster_.open_plan());
+    fail("not converged: " + difference() + "plan: " + cluster_.open_work());
   }
 
   void heal_and_check() {
@@ -199,8 +205,12 @@ class RandomRunner {
     }
     end_.healed_after = cluster_.now() - healed;
     // The state must be stable, apart from configuring guests that have just booted.
+    const std::uint64_t generations = count_generations(cluster_);
     cluster_.run_for(3s);
     if (!cluster_.run_until([this] { return as_declared(); }, lead_limit)) return not_as_declared();
+    if (count_generations(cluster_) > generations + late_generations_max) {
+      fail("replicas keep changing without a fault");
+    }
     const std::string left = operator_.could_leave();
     if (!left.empty()) fail("still on a drained host: " + left);
     const std::string repeated = cluster_.checker().started_too_often();
@@ -396,6 +406,33 @@ void draw_migrations(Random& random, RandomRun& random_run) {
   }
 }
 
+// Replicates the disks of the resources that are not shared, and adds the faults of replication.
+void draw_replication(Random& random, RandomRun& random_run) {
+  using Replicated = Declared::Replicated;
+  std::set<InstanceName> names;
+  for (Declared& resource : random_run.resources) {
+    if (resource.shared) continue;
+    const bool all = resource.instances <= 8 && random.chance(0.25);
+    resource.replicated = all ? Replicated::all : Replicated::one;
+    names.merge(replicated_instances_of(resource));
+    for (Change& change : random_run.changes) {
+      if (change.resource.number != resource.number) continue;
+      change.resource.replicated = resource.replicated;
+      if (change.what == Change::What::note && random.chance(0.2)) {
+        change.what = Change::What::restore;
+      }
+    }
+  }
+  if (names.empty()) return;
+  ClusterOptions& cluster = random_run.cluster;
+  cluster.replicates = true;
+  cluster.hypervisor.replica_sync = random.between(200ms, 5s);
+  cluster.hypervisor.memory_total_kib *= 2;  // Each replica reserves the memory of its VM.
+  for (PlannedFault& fault : draw_replication_faults(random, cluster.hosts, names, fault_period)) {
+    random_run.faults.push_back(std::move(fault));
+  }
+}
+
 }  // namespace
 
 RandomRun cluster_of(std::uint64_t seed) {
@@ -412,6 +449,8 @@ RandomRun cluster_of(std::uint64_t seed) {
   if (random_run.cluster.hosts > 2 && random.chance(0.6)) draw_migrations(random, random_run);
   Random settings(seed * 2 + 0x7e57);  // Separate, so that it does not affect the other choices.
   draw_settings(settings, random_run);
+  const bool can_replicate = random_run.cluster.hosts > 1 && size_of(seed) == Size::small;
+  if (can_replicate && settings.chance(0.5)) draw_replication(settings, random_run);
   return random_run;
 }
 
@@ -426,6 +465,9 @@ std::string to_string(const RandomRun& random_run) {
   for (const Declared& resource : random_run.resources) {
     text += ", " + name_of(resource) + " of " + std::to_string(resource.instances);
     if (resource.shared) text += " on shared disks";
+    if (resource.replicated != Declared::Replicated::none) {
+      text += " with " + std::to_string(replicated_instances_of(resource).size()) + " replicated";
+    }
   }
   if (random_run.cluster.migrates) text += ", with live migration";
   std::vector<PlannedFault> faults = random_run.faults;
@@ -434,9 +476,9 @@ std::string to_string(const RandomRun& random_run) {
   for (const PlannedFault& planned : faults) {
     text += "\n  " + ms(planned.after) + "  " + to_string(planned.fault);
   }
-  constexpr const char* names[] = {"note",    "resize",  "stop",    "start",   "remove",
-                                   "confirm", "promote", "demote",  "add",     "replace",
-                                   "scrap",   "drain",   "undrain", "witness", "timing"};
+  constexpr const char* names[] = {"note",    "resize",  "stop",    "start", "remove",  "restore",
+                                   "confirm", "promote", "demote",  "add",   "replace", "scrap",
+                                   "drain",   "undrain", "witness", "timing"};
   for (const Change& change : random_run.changes) {
     text += "\n  then after " + ms(change.before) + ": " +
             names[static_cast<std::size_t>(change.what)] + " ";

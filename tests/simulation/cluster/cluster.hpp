@@ -3,7 +3,8 @@
 // hosts.
 //
 // After every event it checks S1 and S2 (checker.hpp), S3, S4 and the disks (guarantees.hpp), and
-// mass-failure protection (mass_failure_checker.hpp). After the faults have healed, there must be a
+// mass-failure protection (mass_failure_checker.hpp), and the data on disks and replicas
+// (data_checker.hpp, replica_checker.hpp). After the faults have healed, there must be a
 // leader (L1, L2), the cluster must converge, and no VM may have been started needlessly.
 #pragma once
 #include <cstdint>
@@ -17,15 +18,16 @@ namespace cierzo::simulation {
 
 // An administrator's request. Requests are made in order, and each is retried until it is stored.
 struct Change {
-  // note, resize, stop, start and remove apply to `resource`. confirm applies to all hosts that are
-  // down, and timing to the cluster. The others apply to `host`; replace and scrap destroy its
-  // machine.
+  // note, resize, stop, start, remove and restore apply to `resource`. confirm applies to all hosts
+  // that are down, and timing to the cluster. The others apply to `host`; replace and scrap destroy
+  // its machine.
   enum class What {
     note,
     resize,
     stop,
     start,
     remove,
+    restore,
     confirm,
     vote,
     no_vote,
@@ -61,7 +63,7 @@ struct ClusterEnd {
   std::uint64_t events = 0;
   std::uint64_t acknowledged = 0;  // Writes.
   // Statistics that show whether the faults are severe enough.
-  std::uint64_t mass_failures = 0, confirmed = 0, members_changed = 0, drained = 0;
+  std::uint64_t mass_failures = 0, confirmed = 0, members_changed = 0, drained = 0, promotions = 0;
   Duration healed_after{};  // The time from healing to convergence.
 };
 [[nodiscard]] ClusterEnd run(const RandomRun& random_run);

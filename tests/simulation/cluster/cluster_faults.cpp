@@ -200,7 +200,66 @@ class Draw {
   Duration at_{}, until_{};
 };
 
+// Adds one fault. Its host is chosen when it strikes, so its repair applies to every host.
+void add_replication_fault(Random& random, unsigned hosts, const InstanceName& name, Duration at,
+                           std::vector<PlannedFault>& faults) {
+  const Duration until =
+      at + (random.chance(0.5) ? random.between(5ms, 1500ms) : random.between(1s, 14s));
+  const HostId host = random.chance(0.5) ? some_primary : some_replica;
+  const auto add = [&](Fault fault) { faults.push_back({at, std::move(fault)}); };
+  const auto repair = [&](const auto& make) {
+    for (std::uint32_t id = 1; id <= hosts; ++id) faults.push_back({until, make(HostId{id})});
+  };
+  switch (random.below(12)) {
+    case 0:
+      return add(fault::KillReplicaServers{some_replica});
+    case 1:
+      return add(fault::BreakLinks{some_primary});
+    case 2:
+      add(fault::HangLinks{host, true});
+      return repair([](HostId one) { return fault::HangLinks{one, false}; });
+    case 3:
+      add(fault::FillReplicas{some_replica, true});
+      return repair([](HostId one) { return fault::FillReplicas{one, false}; });
+    case 4:
+      add(fault::FailDisk{name, true});
+      return faults.push_back({until, fault::FailDisk{name, false}});
+    case 5:
+      return add(fault::CrashGuest{name});
+    case 6:
+      add(fault::Isolate{host});
+      return faults.push_back({until, fault::Heal{}});
+    case 7:
+      add(fault::FreezeHost{host});
+      return repair([](HostId one) { return fault::ThawHost{one}; });
+    case 8:
+      return add(fault::RestartAgent{random.chance(0.5) ? current_leader : host, 5ms});
+    case 9:
+      add(fault::InterruptReplication{host, random.between(5ms, 3s)});
+      return add(random.chance(0.5) ? Fault(fault::BreakLinks{some_primary})
+                                    : Fault(fault::CrashGuest{name}));
+    default:
+      add(fault::PowerCut{host});
+      return repair([](HostId one) { return fault::Boot{one}; });
+  }
+}
+
 }  // namespace
+
+std::vector<PlannedFault> draw_replication_faults(Random& random, unsigned hosts,
+                                                  const std::set<InstanceName>& names,
+                                                  Duration period) {
+  std::vector<PlannedFault> faults;
+  for (std::uint64_t bursts = 1 + random.below(3); bursts > 0; --bursts) {
+    Duration at = random.between(0ms, period);
+    const auto steps = static_cast<std::ptrdiff_t>(random.below(names.size()));
+    for (std::uint64_t i = 1 + random.below(3); i > 0 && at <= period; --i) {
+      add_replication_fault(random, hosts, *std::next(names.begin(), steps), at, faults);
+      at += random.between(0ms, random.chance(0.3) ? 100ms : 4000ms);
+    }
+  }
+  return faults;
+}
 
 std::vector<PlannedFault> draw_faults(Random& random, const RandomRun& random_run) {
   return Draw(random, random_run).all();

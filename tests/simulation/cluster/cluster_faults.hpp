@@ -1,5 +1,6 @@
-// Generates the faults of a random run. For cluster.cpp only.
+// Generates the faults of a random run.
 #pragma once
+#include <set>
 #include <vector>
 
 #include "tests/simulation/cluster/cluster.hpp"
@@ -11,5 +12,11 @@ inline constexpr Duration fault_period = std::chrono::seconds(30);
 // Most faults come with their repair; the rest last until the final healing. Fewer than half of the
 // voters lose their disks, as S3 assumes.
 [[nodiscard]] std::vector<PlannedFault> draw_faults(Random& random, const RandomRun& cluster);
+
+// Faults of replication within `period`, on a cluster of that many hosts. They come in bursts, so
+// that one meets the cluster's reaction to the other. `names` are the replicated instances.
+[[nodiscard]] std::vector<PlannedFault> draw_replication_faults(Random& random, unsigned hosts,
+                                                                const std::set<InstanceName>& names,
+                                                                Duration period);
 
 }  // namespace cierzo::simulation

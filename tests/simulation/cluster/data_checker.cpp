@@ -88,6 +88,11 @@ bool DataChecker::is_destroyed(const InstanceName& name) const {
   return found != applications_.end() && found->second.destroyed;
 }
 
+bool DataChecker::is_excused(const InstanceName& name) const {
+  const auto found = applications_.find(name);
+  return found != applications_.end() && found->second.excused;
+}
+
 std::size_t DataChecker::writes(const InstanceName& name) const {
   const auto found = applications_.find(name);
   return found == applications_.end() ? 0 : found->second.writes.size();

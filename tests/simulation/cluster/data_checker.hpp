@@ -36,6 +36,7 @@ class DataChecker {
   // Notes that the host's disks are destroyed. Returns the instances whose data was there.
   std::vector<InstanceName> destroy_disks(HostIndex host);
   [[nodiscard]] bool is_destroyed(const InstanceName& name) const;
+  [[nodiscard]] bool is_excused(const InstanceName& name) const;
   // Returns the number of acknowledged writes, for tests of the checker itself.
   [[nodiscard]] std::size_t writes(const InstanceName& name) const;
   // Returns the number of acknowledged writes that are not among these, which must be ascending.

@@ -27,7 +27,13 @@ std::string manifest(const Declared& declared, bool running) {
   const std::string block = "10." + std::to_string(declared.number) + ".0.";
   // A shared disk is the image itself, so each VM has its own.
   const auto images = [&](const char* key, unsigned first, unsigned end) {
-    const std::string end_of_role = declared.stateless ? ", stateful: false}\n" : "}\n";
+    std::string end_of_role = declared.stateless ? ", stateful: false}\n" : "}\n";
+    const bool is_last_single = end == (shape.singles[1] == nullptr ? 1U : 2U);
+    if (declared.replicated == Declared::Replicated::all ||
+        (declared.replicated == Declared::Replicated::one && is_last_single)) {
+      end_of_role = std::string(", stateful: true, disk: replicated") +
+                    (is_last_single ? ", volumes: {logs: {size: 1G, mount: /var/log}}}\n" : "}\n");
+    }
     if (!declared.shared) return ", image: mini.qcow2" + end_of_role;
     std::string list;
     for (unsigned i = first; i < end; ++i) {
@@ -63,6 +69,13 @@ std::set<InstanceName> instances_of(const Declared& declared) {
     names.insert({prefix + shape.many + "-" + std::to_string(i)});
   }
   return names;
+}
+
+std::set<InstanceName> replicated_instances_of(const Declared& declared) {
+  if (declared.replicated == Declared::Replicated::none) return {};
+  if (declared.replicated == Declared::Replicated::all) return instances_of(declared);
+  const auto& singles = shape_of(declared).singles;
+  return {{name_of(declared) + "-" + singles[singles[1] == nullptr ? 0 : 1] + "-1"}};
 }
 
 }  // namespace cierzo::simulation

@@ -12,11 +12,15 @@ struct Declared {
   unsigned instances = 4;  // 4 to 200.
   bool shared = false;     // Uses shared disks.
   bool stateless = false;  // Every role is declared stateless, so that all VMs fail over.
+  // The roles with `disk: replicated`: the last single one, which then has a volume, or all.
+  enum class Replicated { none, one, all };
+  Replicated replicated = Replicated::none;
 };
 
 [[nodiscard]] std::string name_of(const Declared& declared);  // "r3"
 // `running` selects `ensure: running` or `ensure: stopped`.
 [[nodiscard]] std::string manifest(const Declared& declared, bool running = true);
 [[nodiscard]] std::set<InstanceName> instances_of(const Declared& declared);
+[[nodiscard]] std::set<InstanceName> replicated_instances_of(const Declared& declared);
 
 }  // namespace cierzo::simulation

@@ -359,7 +359,7 @@ RulesOff without_rule(const std::string& rule) {
 }
 
 const std::vector<DirectedCluster>& directed_clusters() {
-  static const std::vector<DirectedCluster> all = {
+  static const std::vector<DirectedCluster> others = {
       {"10-late", "a forwarded request is late", "S3", forwarded_request_is_late},
       {"13-pause", "a host is cut off but keeps running", "S2", host_is_cut_off},
       {"13-thaw", "a whole host is frozen and thaws", "S2", host_thaws},
@@ -384,6 +384,11 @@ const std::vector<DirectedCluster>& directed_clusters() {
       {"24", "the same on a shared disk", "S2",
        [](const RulesOff& off) { return arrival_is_unacknowledged(off, shared_shop); }},
   };
+  static const std::vector<DirectedCluster> all = [] {
+    std::vector<DirectedCluster> joined = directed_replication();
+    joined.insert(joined.begin(), others.begin(), others.end());
+    return joined;
+  }();
   return all;
 }
 

@@ -29,6 +29,8 @@ struct DirectedCluster {
 };
 
 [[nodiscard]] const std::vector<DirectedCluster>& directed_clusters();
+// The part of directed_clusters() that is about rule 25.
+[[nodiscard]] std::vector<DirectedCluster> directed_replication();
 
 // Prints each mutation with its schedule and the violated guarantee. Returns false if a schedule
 // fails without its mutation or passes with it.

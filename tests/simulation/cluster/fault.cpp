@@ -4,6 +4,8 @@ namespace cierzo::simulation {
 namespace {
 
 std::string who(HostId host) {
+  if (host == some_primary) return "a primary";
+  if (host == some_replica) return "a replica's host";
   return host == current_leader ? "the leader" : "host " + std::to_string(host.value);
 }
 

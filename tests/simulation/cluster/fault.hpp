@@ -1,6 +1,7 @@
 // The faults of a simulated cluster, as values. A schedule is a timed list of them, so it can be
 // generated from a seed, printed, shortened and replayed.
 #pragma once
+#include <cstdint>
 #include <string>
 #include <variant>
 #include <vector>
@@ -10,6 +11,8 @@
 namespace cierzo::simulation {
 
 inline constexpr HostId current_leader{0};
+// These stand for the primary or the replica's host of a random replicated disk.
+inline constexpr HostId some_primary{UINT32_MAX}, some_replica{UINT32_MAX - 1};
 
 namespace fault {
 

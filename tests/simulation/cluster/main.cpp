@@ -24,7 +24,8 @@ constexpr const char* usage =
     "  --seeds COUNT      Number of seeds (default: 500)\n"
     "  --jobs N           Number of processes (default: one per CPU)\n"
     "  --mutate RULE      Disable a rule of the election, the guard, mass-failure\n"
-    "                     protection (19) or live migration (24) (repeatable)\n"
+    "                     protection (19), live migration (24) or promotion (25-1 to 25-9)\n"
+    "                     (repeatable)\n"
     "  --hit-leaders 1    Run small clusters whose leader fails during an operation\n"
     "  --recoveries 1     Run small clusters that lose quorum and are recovered\n"
     "  --mutations 1      Run the directed schedule of each mutation\n"
@@ -68,8 +69,13 @@ Tally live(std::uint64_t seed, const Arguments& arguments) {
   configure(random_run.cluster, arguments);
   const ClusterEnd end = run(random_run);
   Tally tally = judge(random_run, end, arguments.single);
-  tally.counts = {random_run.cluster.hosts, end.acknowledged, random_run.faults.size(),
-                  end.mass_failures,        end.confirmed,    end.members_changed};
+  tally.counts = {random_run.cluster.hosts,
+                  end.acknowledged,
+                  random_run.faults.size(),
+                  end.mass_failures,
+                  end.confirmed,
+                  end.members_changed,
+                  end.promotions};
   return tally;
 }
 
@@ -125,9 +131,10 @@ int main(int argc, char** argv) {
   if (!leaders && !recoveries) {
     std::printf(
         "; %llu hosts, %llu faults, %llu writes acknowledged, %llu mass failures, %llu hosts "
-        "confirmed lost, members changed %llu times",
+        "confirmed lost, members changed %llu times, %llu replicas promoted",
         number(totals.counts[0]), number(totals.counts[2]), number(totals.counts[1]),
-        number(totals.counts[3]), number(totals.counts[4]), number(totals.counts[5]));
+        number(totals.counts[3]), number(totals.counts[4]), number(totals.counts[5]),
+        number(totals.counts[6]));
   }
   std::printf("\n");
   return totals.failed == 0 ? 0 : 2;

@@ -166,6 +166,23 @@ void Operator::scrap(HostId host) {
   if (!give_up(gone, change_limit)) open_.push_back(gone);
 }
 
+void Operator::restore_a_disk(const std::set<InstanceName>& names) {
+  const auto leads = cluster_.leader();
+  const Leader* leader = leads ? cluster_.agent(*leads)->leader() : nullptr;
+  if (leader == nullptr) return;
+  const ClusterState state = leader->cluster();
+  for (const HostView& host : state.hosts) {
+    for (const RetainedDisk& disk : host.retained) {
+      if (!names.contains(disk.instance)) continue;
+      api::DiskRequest request;
+      request.set_instance(disk.instance.value);
+      request.set_id(disk.id);
+      (void)cluster_.request(*leads, "POST", "/v1/disks/restore", api::to_json(request));
+      return;
+    }
+  }
+}
+
 void Operator::abandon_destroyed_disks() {
   const auto leads = cluster_.leader();
   const Leader* leader = leads ? cluster_.agent(*leads)->leader() : nullptr;
@@ -174,12 +191,22 @@ void Operator::abandon_destroyed_disks() {
     const auto mentions = [&](const char* text) {
       return blocked.reason.text.find(text) != std::string::npos;
     };
-    const bool in_vain = cluster_.data().is_destroyed(blocked.instance) ||
+    // A promoted replica may be destroyed before a VM has run on it, and a replica may outlive the
+    // disk of a deleted resource.
+    const auto record = cluster_.disk_record(blocked.instance);
+    const bool is_gone = record && record->host != HostId{}
+                             ? cluster_.has_lost_disks(record->host) && mentions("is missing")
+                             : cluster_.data().is_excused(blocked.instance);
+    const bool in_vain = cluster_.data().is_destroyed(blocked.instance) || is_gone ||
                          mentions("was removed") || mentions("which is lost");
     if (!mentions("agentctl disk abandon") || !in_vain) continue;
-    const std::string body = test::json<api::DiskRequest>(blocked.instance.value);
-    (void)ask([&](HostId at) { return cluster_.request(at, "POST", "/v1/disks/abandon", body); },
-              change_limit);
+    api::DiskRequest request;
+    request.set_instance(blocked.instance.value);
+    request.set_force(mentions("agentctl disk promote") && cluster_.random.chance(0.7));
+    const std::string target = request.force() ? "/v1/disks/promote" : "/v1/disks/abandon";
+    (void)ask(
+        [&](HostId at) { return cluster_.request(at, "POST", target, api::to_json(request)); },
+        change_limit);
   }
 }
 

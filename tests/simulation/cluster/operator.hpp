@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -38,8 +39,11 @@ class Operator {
   // Destroy the machine, and replace or remove the host. finish() retries if that fails.
   void replace(HostId host);
   void scrap(HostId host);
+  // Restores a retained disk of one of these instances, if there is any.
+  void restore_a_disk(const std::set<InstanceName>& names);
   // After healing: abandons the disks that instances wait for in vain, because they are destroyed
-  // or on removed hosts. Other waiting instances are left alone.
+  // or on removed hosts. It may promote an outdated replica instead. Other waiting instances are
+  // left alone.
   void abandon_destroyed_disks();
   // After healing: completes the pending replacements and removals. Returns false on timeout.
   bool finish();

@@ -55,13 +55,13 @@ class RecoveryRun {
   void must_be_as_declared(const std::set<InstanceName>& running) {
     const auto is_so = [&] {
       return cluster_.leader() && cluster_.difference(running, {}).empty() &&
-             cluster_.open_plan().empty();
+             cluster_.open_work().empty();
     };
     for (const Time give_up = cluster_.now() + converge_limit; cluster_.now() < give_up;) {
       if (cluster_.run_until(is_so, 10s)) return;
       operator_.abandon_destroyed_disks();
     }
-    fail("not converged: " + cluster_.difference(running, {}) + "plan: " + cluster_.open_plan());
+    fail("not converged: " + cluster_.difference(running, {}) + "plan: " + cluster_.open_work());
   }
 
   void begin() {
@@ -214,6 +214,11 @@ Recovery recovery_of(std::uint64_t seed) {
   for (std::uint64_t i = random.below(7); i > 0; --i) {
     add_fault(random, others[random.below(others.size())], recovery.faults);
   }
+  if (random.chance(0.4)) {
+    cluster.replicates = true;
+    cluster.hypervisor.memory_total_kib *= 2;
+    recovery.old.replicated = recovery.late.replicated = Declared::Replicated::one;
+  }
   return recovery;
 }
 
@@ -224,6 +229,7 @@ std::string to_string(const Recovery& recovery) {
                      std::to_string(recovery.cluster.hosts) + " hosts, " +
                      std::to_string(recovery.cluster.voters) + " voters, recovered on " +
                      node_name(recovery.survivor);
+  if (recovery.cluster.replicates) text += ", with replicated disks";
   for (const LostVoter& lost : recovery.lost) {
     text += "\n  lost: " + node_name(lost.host) + ", " + backs[static_cast<std::size_t>(lost.back)];
   }

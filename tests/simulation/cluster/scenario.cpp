@@ -1,8 +1,11 @@
 #include "tests/simulation/cluster/scenario.hpp"
 
 #include <map>
+#include <regex>
 #include <set>
 #include <utility>
+
+#include "tests/simulation/cluster/cluster_faults.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -82,14 +85,20 @@ class ScenarioRun {
     }
     fail("no host accepts " + method + " " + target);
   }
-  void apply(const char* manifest) { ask("POST", "/v1/apply", manifest); }
+  void apply(std::string manifest) {
+    if (schedule_.cluster.replicates) {
+      manifest = std::regex_replace(manifest, std::regex(R"((database|head): \{)"),
+                                    "$&disk: replicated, ");
+    }
+    ask("POST", "/v1/apply", manifest);
+  }
 
   HostId someone() {
     return HostId{static_cast<std::uint32_t>(1 + cluster_.random.below(cluster_.hosts()))};
   }
 
-  [[nodiscard]] bool as_declared() const {
-    return cluster_.difference(running_, stopped_).empty() && cluster_.open_plan().empty();
+  [[nodiscard]] bool as_declared() {
+    return cluster_.difference(running_, stopped_).empty() && cluster_.open_work().empty();
   }
 
   void begin() {
@@ -147,7 +156,7 @@ class ScenarioRun {
 
   void not_as_declared() {
     fail("not converged: " + cluster_.difference(running_, stopped_) +
-         "plan: " + cluster_.open_plan());
+         "plan: " + cluster_.open_work());
   }
 
   const LeaderFailure& schedule_;
@@ -236,6 +245,12 @@ LeaderFailure leader_failure_of(std::uint64_t seed) {
     schedule.faults.push_back({at, fault::Thaw{host}});
     if (random.chance(0.3)) schedule.faults.push_back({at, fault::Boot{host}});
   }
+  schedule.cluster.replicates = random.chance(0.4);
+  if (schedule.cluster.replicates) {
+    const auto more =
+        draw_replication_faults(random, schedule.cluster.hosts, {{"shop-database-1"}}, window / 2);
+    schedule.faults.insert(schedule.faults.end(), more.begin(), more.end());
+  }
   return schedule;
 }
 
@@ -243,6 +258,7 @@ std::string to_string(const LeaderFailure& schedule) {
   std::string text = "seed " + std::to_string(schedule.seed) + ": " +
                      std::to_string(schedule.cluster.hosts) + " hosts, " +
                      to_string(schedule.operation);
+  if (schedule.cluster.replicates) text += ", with replicated disks";
   for (const PlannedFault& planned : schedule.faults) {
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(planned.after).count();
     text += "\n  " + std::to_string(ms) + " ms  " + to_string(planned.fault);

@@ -8,6 +8,7 @@
 #include "agent/proto/json.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "tests/simulation/cluster/applied.hpp"
+#include "tests/simulation/cluster/replica_checker.hpp"
 #include "tests/support/api_messages.hpp"
 #include "tests/support/converging.hpp"
 
@@ -19,6 +20,7 @@ using namespace std::chrono_literals;
 constexpr Duration poll_interval = 100ms;
 constexpr Duration resync_interval = 30s;
 constexpr Duration write_every = 500ms;
+constexpr Duration check_replicas_every = 250ms;
 constexpr Duration check_reasons_every = 10s;
 // Hosts that lose power together all become unreachable before the first is lost, unless their last
 // messages were delayed.
@@ -172,6 +174,12 @@ void Simulator::check(Host& host) {
     promises_.host_lease(now(), host.index, now() + (node.deadline() - clock));
     if (node.ready(clock)) promises_.acts(host.index, node.committed());
     if (node.ready(clock) && host.agent->leader() != nullptr) check_reasons(*host.agent->leader());
+    if (options_.replicates && options_.checks_replicas && node.ready(clock) &&
+        host.agent->leader() != nullptr && now() - replicas_checked_ >= check_replicas_every) {
+      replicas_checked_ = now();
+      const std::string unsafe = find_unsafe_replica(*this, *host.agent->leader());
+      if (!unsafe.empty()) checker_.fail(now(), unsafe);
+    }
   }
   checker_.after(now(), snapshot);
   const bool changed =
@@ -415,7 +423,15 @@ std::optional<HostId> Simulator::leader() const {
   return std::nullopt;
 }
 
-std::string Simulator::open_plan() const {
+std::string Simulator::open_work() {
+  if (!options_.replicates) return open_plan();
+  const std::string planned = open_plan(ReasonCode::replica_missing);
+  if (!planned.empty()) return planned;
+  const std::string missing = find_missing_redundancy(*this);
+  return missing.empty() ? missing : missing + open_plan();
+}
+
+std::string Simulator::open_plan(std::optional<ReasonCode> except) const {
   const auto leads = leader();
   const Leader* leader = leads ? agent(*leads)->leader() : nullptr;
   if (leader == nullptr) return "no leader";
@@ -425,6 +441,7 @@ std::string Simulator::open_plan() const {
     text += to_string(action, hosts_[action.on.value - 1]->name) + "; ";
   }
   for (const Blocked& blocked : open.blocked) {
+    if (blocked.reason.code == except) continue;
     text += blocked.instance.value + " waits: " + blocked.reason.text + "; ";
   }
   return text;

@@ -66,9 +66,10 @@ struct ClusterOptions {
   std::function<Duration(const PeerMessage& message)> takes_longer{};
   bool measure_cpu = false;  // Measure each agent's CPU time.
   double mass_failure_share = 0.5;
-  bool migrates = false;      // Enables live migration.
-  bool arrivals_wait = true;  // False disables rule 24, so migrated VMs resume at once.
-  bool replicates = false;    // Enables replicated disks.
+  bool migrates = false;        // Enables live migration.
+  bool arrivals_wait = true;    // False disables rule 24, so migrated VMs resume at once.
+  bool replicates = false;      // Enables replicated disks.
+  bool checks_replicas = true;  // Compares each replica that is in sync with the writes.
 };
 
 class Simulator {
@@ -87,7 +88,7 @@ class Simulator {
   // Schedules a fault.
   void plan_fault(const PlannedFault& fault);
 
-  // ---- Faults. Host 0 means the current leader; without a leader the fault does nothing.
+  // ---- Faults. One that names a host by its role (fault.hpp) does nothing if there is none.
   void inject(const Fault& fault);
   void scrap(HostId host, bool is = true) { host_of(host).scrapped = is; }  // Prevents boots.
   void heal();  // Repairs all faults, boots all hosts and ends message loss.
@@ -130,7 +131,11 @@ class Simulator {
   [[nodiscard]] std::string difference(const std::set<InstanceName>& running,
                                        const std::set<InstanceName>& stopped) const;
   // Describes the leader's pending actions and blocked instances, or returns an empty string.
-  [[nodiscard]] std::string open_plan() const;
+  [[nodiscard]] std::string open_plan(std::optional<ReasonCode> except = {}) const;
+  // Describes what a cluster without faults still has to do, or returns an empty string. A disk may
+  // lack a replica only if no other host is in use.
+  [[nodiscard]] std::string open_work();
+  [[nodiscard]] bool has_lost_disks(HostId host) const { return host_of(host).lost_disks; }
   // Returns the record in the leader's catalog, or none.
   [[nodiscard]] std::optional<DiskRecord> disk_record(const InstanceName& name) const;
   // Returns the host that has the instance's VM, preferably a running one, or none.
@@ -163,7 +168,7 @@ class Simulator {
     HostId id;
     HostIndex index = 0;
     std::string name;
-    bool up = false, scrapped = false;
+    bool up = false, scrapped = false, lost_disks = false;
     bool drops_replication = false;  // No packet of a replica's link gets in or out.
     unsigned boots = 0, thaws = 0;
     unsigned machines = 1;                    // How many machines have had this ID.
@@ -189,6 +194,7 @@ class Simulator {
 
   Host& host_of(HostId id) { return *hosts_[id.value - 1]; }
   [[nodiscard]] const Host& host_of(HostId id) const { return *hosts_[id.value - 1]; }
+  [[nodiscard]] std::optional<HostId> resolve(HostId host);
   void step();
   void check(Host& host);
   void check_reasons(const Leader& leader);
@@ -225,7 +231,7 @@ class Simulator {
   Promises promises_;
   MassFailureWatch mass_failure_watch_;
   DataChecker data_;
-  Time reasons_checked_{};
+  Time reasons_checked_{}, replicas_checked_{};
   std::map<ResourceName, int> without_reason_;  // Consecutive checks without a reason.
   void note_confirmed(const std::vector<std::string>& names);
   void declare(const std::string& resource, const std::set<InstanceName>& instances);

@@ -54,6 +54,7 @@ void Simulator::lose_disks(Host& host) {
   power_cut(host);
   promises_.disks_lost(host.index);
   promises_.forgets(host.index);
+  host.lost_disks = true;
   host.disk = {};
   host.history.clear();
   host.hypervisor->lose_disks();
@@ -186,12 +187,27 @@ HostId* host_in(Fault& fault) {
 
 }  // namespace
 
+std::optional<HostId> Simulator::resolve(HostId host) {
+  if (host == current_leader) return leader();
+  if (host != some_primary && host != some_replica) return host;
+  const auto leads = leader();
+  const Leader* leading = leads ? agent(*leads)->leader() : nullptr;
+  if (leading == nullptr) return std::nullopt;
+  std::vector<HostId> hosts;
+  for (const auto& [name, record] : leading->desired().disk_records()) {
+    if (record.replication.replica == HostId{} || record.host == HostId{}) continue;
+    hosts.push_back(host == some_primary ? record.host : record.replication.replica);
+  }
+  if (hosts.empty()) return std::nullopt;
+  return hosts[random.below(hosts.size())];
+}
+
 void Simulator::inject(const Fault& ordered) {
   Fault fault = ordered;
-  if (HostId* const named = host_in(fault); named != nullptr && *named == current_leader) {
-    const auto leads = leader();
-    if (!leads) return;
-    *named = *leads;
+  if (HostId* const named = host_in(fault); named != nullptr) {
+    const auto host = resolve(*named);
+    if (!host) return;
+    *named = *host;
   }
   trace("-- " + to_string(fault));
   struct Happen {

@@ -30,7 +30,7 @@ struct Arguments {
 // The results of one or more seeds.
 struct Tally {
   std::uint64_t failed = 0, events = 0;
-  std::array<std::uint64_t, 6> counts{};  // Program-specific counters.
+  std::array<std::uint64_t, 7> counts{};  // Program-specific counters.
   std::uint64_t slowest_ms = 0, slowest_seed = 0;
   void add(const Tally& other);
 };

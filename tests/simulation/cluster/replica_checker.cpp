@@ -1,0 +1,82 @@
+#include "tests/simulation/cluster/replica_checker.hpp"
+
+#include <algorithm>
+
+#include "resources/providers/fake/replication.hpp"
+
+namespace cierzo::simulation {
+namespace {
+
+const Leader* acting_leader(const Simulator& cluster) {
+  const auto leads = cluster.leader();
+  return leads ? cluster.agent(*leads)->leader() : nullptr;
+}
+
+}  // namespace
+
+std::string find_unsafe_replica(Simulator& cluster, const Leader& leader) {
+  const auto& recovered = leader.desired().recovered();
+  for (const auto& [name, record] : leader.desired().disk_records()) {
+    const ReplicationRecord& replication = record.replication;
+    if (replication.state != ReplicationState::in_sync) continue;
+    if (recovered && replication.generation >> 32 < recovered->first_term.counter) continue;
+    if (record.abandoned || !record.restore.empty()) continue;
+    const FakeReplication& host = cluster.hypervisor(replication.replica).replication();
+    for (const Replica& replica : host.replicas()) {
+      if (replica.instance != name || replica.generation != replication.generation) continue;
+      const std::size_t missing = cluster.data().missing(name, host.flushed_data(replica));
+      if (missing == 0) continue;
+      return "data: the replica of " + name.value + " on " + node_name(replication.replica) +
+             " is recorded as in sync, but lacks " + std::to_string(missing) + " writes";
+    }
+  }
+  return {};
+}
+
+std::string find_missing_redundancy(Simulator& cluster) {
+  const Leader* leader = acting_leader(cluster);
+  if (leader == nullptr) return "no leader; ";
+  const ClusterState state = leader->cluster();
+  std::map<InstanceName, std::vector<Replica>> replicas;
+  for (const HostView& host : state.hosts) {
+    if (!cluster.is_up(host.id)) continue;
+    for (const Replica& replica : cluster.hypervisor(host.id).replication().replicas()) {
+      replicas[replica.instance].push_back(replica);
+    }
+  }
+  std::string text;
+  for (const DesiredResource& desired : state.desired) {
+    for (const auto& [name, surplus] : desired.surplus) replicas.erase(name);
+    for (const Instance& instance : desired.instances) {
+      const std::vector<Replica> own = std::exchange(replicas[instance.name], {});
+      const auto primary = cluster.host_of_vm(instance.name);
+      if (!storage_traits(instance.disk).replicated || !primary) continue;
+      const auto vm = cluster.hypervisor(*primary).vms().at(instance.name);
+      if (vm.stalled) text += instance.name.value + " is stalled; ";
+      const bool has_spare = std::ranges::any_of(state.hosts, [&](const HostView& host) {
+        return host.id != *primary && cluster.is_up(host.id) && host.drain == HostDrain::no;
+      });
+      if (!has_spare) continue;
+      if (own.size() == 1 && own[0].complete && own[0].generation == vm.attached) continue;
+      text += instance.name.value + " has " + std::to_string(own.size()) + " replicas" +
+              (vm.attached == 0 ? " and is not attached; " : "; ");
+    }
+  }
+  for (const auto& [name, left] : replicas) {
+    const bool is_kept = state.disk_records.contains(name);  // Its disk is retained.
+    if (!left.empty() && !is_kept) text += "a replica of " + name.value + " is left; ";
+  }
+  return text;
+}
+
+std::uint64_t count_generations(const Simulator& cluster) {
+  const Leader* leader = acting_leader(cluster);
+  std::uint64_t sum = 0;
+  if (leader == nullptr) return sum;
+  for (const auto& [name, record] : leader->desired().disk_records()) {
+    sum += record.replication.generation & UINT32_MAX;
+  }
+  return sum;
+}
+
+}  // namespace cierzo::simulation
