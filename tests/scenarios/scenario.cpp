@@ -487,6 +487,10 @@ std::string Scenario::agentctl(const test::Command& command) {
     return text;
   }
   if (subcommand == "stop" || subcommand == "start") {
+    for (const auto& [instance, spec] : declared_specs()) {
+      const bool starts = subcommand == "start" && instance.value.starts_with(command.words.at(1));
+      if (starts) cluster_->checker().may_be_replaced(instance);
+    }
     return await_response(cluster_->request(at, "POST", name() + "/" + subcommand), subcommand);
   }
   if (subcommand == "scale") {

@@ -341,6 +341,7 @@ void FakeCluster::stop(const InstanceName& name, const StopVm& work, HostId on) 
   copy->presence = Presence::absent;
   copy->guest_answers = false;
   copy->checks_digest.clear();
+  copy->link = {};
   if (work.remove_disk) copies_.erase({name.value, on.value});
 }
 
@@ -459,6 +460,49 @@ void FakeCluster::migrate(Observed& copy, const MigrateVm& work) {
   copy.leave = {Leave::State::left, work.to, copy.incarnation, 0, 0, {}};
 }
 
+void FakeCluster::replicate(const InstanceName& name, const Replicate& work, HostView& host) {
+  using Link = ReplicaLink::State;
+  Observed* vm = present(name, host.id);
+  const auto replica = std::ranges::find_if(host.replicas, [&](const Replica& one) {
+    return one.instance == name && one.generation == work.generation;
+  });
+  const bool on_primary = work.step == Replicate::Step::copy ||
+                          work.step == Replicate::Step::attach ||
+                          work.step == Replicate::Step::detach;
+  const bool has_replica = replica != host.replicas.end();
+  ASSERT_TRUE(on_primary ? vm != nullptr : has_replica != (work.step == Replicate::Step::serve));
+  switch (work.step) {
+    case Replicate::Step::copy:
+      vm->link = {copies_take_time ? Link::copying : Link::copied, work.generation};
+      return;
+    case Replicate::Step::attach:
+      vm->link.state = Link::attached;
+      return;
+    case Replicate::Step::detach:
+      EXPECT_LT(vm->link.generation, work.generation);  // rule 25.2
+      vm->link = {};
+      return;
+    case Replicate::Step::serve:
+      host.replicas.push_back({name, work.resource, work.generation, {}, false, 0, 7700, "key"});
+      return;
+    case Replicate::Step::confirm:
+      replica->complete = true;
+      return;
+    case Replicate::Step::stop:
+      replica->port = 0;
+      return;
+    case Replicate::Step::promote: {
+      Observed& disk = copy(name.value, host.name);
+      disk.overlay = true;
+      disk.incarnation = {{term, HostId{1}}, ++sequence};
+      [[fallthrough]];
+    }
+    case Replicate::Step::erase:
+    case Replicate::Step::retain:
+      host.replicas.erase(replica);
+  }
+}
+
 void FakeCluster::perform(const Action& action) {
   const InstanceName& name = action.instance;
   Observed* copy = present(name, action.on);
@@ -483,6 +527,8 @@ void FakeCluster::perform(const Action& action) {
       pooled_.erase(name);
     else if (!copy)
       copies_.erase({name.value, action.on.value});
+  } else if (const auto* step = std::get_if<Replicate>(&action.work)) {
+    replicate(name, *step, hosts_.at(action.on.value - 1));
   } else if (!copy) {
     return;
   } else if (std::get_if<ResetVm>(&action.work)) {

@@ -72,7 +72,7 @@ class FakeCluster {
   std::set<std::pair<std::string, std::string>> broken_scripts;
   std::set<std::pair<std::string, std::string>> unhealthy;  // (instance, role) whose check fails
   bool guests_boot_at_once = true;
-  bool copies_take_time = false;         // The scenario sets the progress of image transfers.
+  bool copies_take_time = false;         // The scenario sets the progress of transfers and syncs.
   std::uint64_t term = 1, sequence = 0;  // The last incarnation.
 
  private:
@@ -80,6 +80,7 @@ class FakeCluster {
   void stop(const InstanceName& name, const StopVm& work, HostId on);
   void run(const InstanceName& name, const RunScript& work, HostId on);
   void migrate(Observed& copy, const MigrateVm& work);
+  void replicate(const InstanceName& name, const Replicate& work, HostView& host);
   void run_member_script(Observed& copy, const RunScript& work) const;
   [[nodiscard]] std::uint64_t memory_used(HostId id) const;
   Observed* present(const InstanceName& name, HostId on);

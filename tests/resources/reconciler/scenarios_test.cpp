@@ -56,6 +56,8 @@ class Scenario {
       return send();
     else if (keyword == "arrive")
       arrive();
+    else if (keyword == "replication")
+      return print_replication();
     else if (keyword == "status")
       return print_status();
     else if (keyword == "failover-capacity")
@@ -127,6 +129,8 @@ class Scenario {
                                        std::stoi(c.option("cpus", "8")));
     if (!c.option("images").empty()) host.images.clear();
     for (const std::string& image : split(c.option("images"))) host.images[image] = "1";
+    host.replicates = c.option("replicates") == "yes";
+    if (host.replicates) set_image(host, "content", "vm.qcow2:same");
     host.networks = split(c.option("networks"));
     return {};
   }
@@ -319,6 +323,25 @@ class Scenario {
     cluster_.in_flight.clear();
   }
 
+  // Prints the stored records, and the replicas that exist.
+  std::string print_replication() {
+    std::string text;
+    for (const auto& [name, record] : cluster_.disk_records) {
+      const ReplicationRecord& replication = record.replication;
+      text += name.value + " on " + cluster_.host_name(record.host) + ": " +
+              std::string(to_string(replication.state)) + ", generation " +
+              std::to_string(replication.generation) + "\n";
+    }
+    for (const HostView& host : cluster_.cluster().hosts) {
+      for (const Replica& replica : host.replicas) {
+        text += "  " + host.name + " has replica " + std::to_string(replica.generation) + " of " +
+                replica.instance.value + (replica.complete ? "" : ", incomplete") +
+                (replica.port == 0 ? ", closed" : "") + "\n";
+      }
+    }
+    return text;
+  }
+
   std::string print_status() {
     const ClusterState cluster = cluster_.cluster();
     std::string text;
@@ -448,6 +471,11 @@ class Scenario {
       if (name == "run") {
         copy.presence = Presence::present;
         copy.run = runs.at(value);
+      } else if (name == "link") {
+        using Link = ReplicaLink::State;
+        copy.link.state = value == "copied" ? Link::copied : Link::failed;
+        copy.link.own_disk_fails = value == "own-disk";
+        if (value != "copied") copy.link.error = "a write failed";
       } else if (name == "guard") {
         copy.paused_under = std::stoull(value);
       } else if (name == "gone") {
