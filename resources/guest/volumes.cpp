@@ -32,20 +32,23 @@ is_mounted() {
 }
 )sh";
 
-// A volume is new only on positive evidence: its first 16 MiB read as zeros, or its last MiB has
-// the mark of an unfinished format. A failed read gives neither. The file system leaves that last
-// MiB free.
+// A volume is new only on positive evidence: its first 16 MiB read as zeros, or it has the mark of
+// an unfinished format. A failed read gives neither. The mark is in the last MiB, which the file
+// system leaves free. Once mkfs has run it is in the boot sector too, because the end moves when
+// the volume grows.
 constexpr std::string_view format_functions = R"sh(
 unfinished='cierzo: this volume is being formatted'
 mebibytes() { dd if="$device" bs=1048576 skip="$1" count="$2" 2>/dev/null; }
 is_ext4() { [ "$(od -An -tx1 -j1080 -N2 "$device")" = " 53 ef" ]; }
 is_new() {
-  [ "$(mebibytes "$size" 1 | head -c 64 | tr -d '\0')" != "$unfinished" ] || return 0
+  for at in 0 "$size"; do
+    [ "$(mebibytes "$at" 1 | head -c 64 | tr -d '\0')" != "$unfinished" ] || return 0
+  done
   ! is_ext4 && [ "$(mebibytes 0 16 | sha256sum)" = \
     "080acf35a507ac9849cfcba47dc2ad83e01b75663a516279c8b9d243b719643e  -" ]
 }
 mark() {
-  printf '%s\0' "$1" | dd of="$device" bs=512 seek=$((size * 2048)) conv=sync,notrunc,fsync \
+  printf '%s\0' "$1" | dd of="$device" bs=512 seek=$(($2 * 2048)) conv=sync,notrunc,fsync \
     2>/dev/null || volume_fails "cannot write to $device"
 }
 format() {
@@ -53,19 +56,19 @@ format() {
     volume_fails "mkfs.ext4 is not installed in this image; install e2fsprogs"
   staging=/run/cierzo/new-volume
   umount $staging 2>/dev/null
-  mark "$unfinished"
+  mark "$unfinished" "$size"
   mkfs.ext4 -q -F -b 4096 -m 0 -L "$volume" -E nodiscard,lazy_journal_init=1 "$device" "${size}M" \
-    </dev/null && mkdir -p $staging && mount -t ext4 "$device" $staging ||
+    </dev/null && mark "$unfinished" 0 && mkdir -p $staging && mount -t ext4 "$device" $staging ||
     volume_fails "cannot format $device"
   rmdir $staging/lost+found  # Databases take it for one of their own directories.
   if ! error=$(cp -a "$directory/." $staging 2>&1); then
-    # A blank volume is still new after it has grown, which moves the place of the mark.
-    umount $staging && dd if=/dev/zero of="$device" bs=1048576 count=16 conv=fsync 2>/dev/null
+    umount $staging
     volume_fails "cannot copy the files of $directory, which are unchanged: ${error##*: }"
   fi
   chown "$(stat -c %u:%g "$directory")" $staging && chmod "$(stat -c %a "$directory")" $staging &&
     umount $staging || volume_fails "cannot finish formatting $device"
-  mark ''
+  mark '' "$size"
+  mark '' 0
 }
 )sh";
 
