@@ -1,5 +1,6 @@
 #include "resources/providers/libvirt/connection.hpp"
 
+#include <libvirt/libvirt-qemu.h>
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
@@ -27,6 +28,7 @@ constexpr int descriptor_headroom = 64;
 struct LinkState {
   std::string uri;
   std::shared_ptr<VmEventSink> sink;
+  const std::shared_ptr<OwnWriteErrors> write_errors = std::make_shared<OwnWriteErrors>();
 
   mutable std::mutex mutex;
   std::condition_variable changed;
@@ -77,19 +79,34 @@ void on_agent(virConnectPtr, virDomainPtr domain, int state, int, void* opaque) 
                        virDomainGetName(domain));
 }
 
+using SharedErrors = std::shared_ptr<OwnWriteErrors>;
+void free_errors(void* opaque) { delete static_cast<SharedErrors*>(opaque); }
+
+void on_quorum_error(virConnectPtr, virDomainPtr domain, const char*, long long, unsigned,
+                     const char* details, void* opaque) {
+  if (details == nullptr) return;
+  (*static_cast<SharedErrors*>(opaque))->take_event(virDomainGetName(domain), details);
+}
+
 // The event callbacks of one connection. They must be deregistered before it is closed.
 class Registrations {
  public:
-  Registrations(virConnectPtr connection, const std::shared_ptr<VmEventSink>& sink)
+  Registrations(virConnectPtr connection, const std::shared_ptr<VmEventSink>& sink,
+                const SharedErrors& errors)
       : connection_(connection) {
     add(VIR_DOMAIN_EVENT_ID_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_lifecycle), sink);
     // This fails harmlessly on the test driver, which has no guest agents.
     add(VIR_DOMAIN_EVENT_ID_AGENT_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_agent), sink);
+    auto* opaque = new SharedErrors(errors);
+    monitor_id_ = virConnectDomainQemuMonitorEventRegister(
+        connection_, nullptr, "QUORUM_REPORT_BAD", on_quorum_error, opaque, free_errors, 0);
+    if (monitor_id_ < 0) free_errors(opaque);
   }
   Registrations(const Registrations&) = delete;
   Registrations& operator=(const Registrations&) = delete;
   ~Registrations() {
     for (const int id : ids_) virConnectDomainEventDeregisterAny(connection_, id);
+    if (monitor_id_ >= 0) virConnectDomainQemuMonitorEventDeregister(connection_, monitor_id_);
   }
 
  private:
@@ -107,6 +124,7 @@ class Registrations {
 
   virConnectPtr connection_;
   std::vector<int> ids_;
+  int monitor_id_ = -1;
 };
 
 using State = std::shared_ptr<LinkState>;
@@ -185,7 +203,7 @@ bool serve(const State& state) {
       virConnectRegisterCloseCallback(connection.get(), on_close, weak, free_weak) == 0;
   if (!watched) free_weak(weak);
   {
-    const Registrations registrations(connection.get(), state->sink);
+    const Registrations registrations(connection.get(), state->sink, state->write_errors);
     // Enabled last, so that no keepalive message arrives during the calls above.
     virConnectSetKeepAlive(connection.get(), keepalive_seconds, keepalive_count);
     std::unique_lock lock(state->mutex);
@@ -281,6 +299,8 @@ unsigned Link::opened() const {
   const std::lock_guard lock(state_->mutex);
   return state_->opened;
 }
+
+OwnWriteErrors& Link::own_write_errors() const { return *state_->write_errors; }
 
 bool Link::failed(const Connection& connection) {
   if (virConnectIsAlive(connection.get()) != 0) return false;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "resources/os/files.hpp"
+#include "resources/providers/libvirt/replication/write_errors.hpp"
 #include "resources/storage/replica/nbd_server.hpp"
 
 namespace cierzo::libvirt {
@@ -22,8 +23,8 @@ using Json = nlohmann::json;
 
 // Our nodes and jobs are named after libvirt's node of the disk. A node name has at most 31
 // characters, and all prefixes have the same length.
-const std::string peer_prefix = "cz-peer-", quorum_prefix = "cz-pair-", parking_prefix = "cz-park-",
-                  job_prefix = "cz-sync-";
+const std::string peer_prefix = peer_node_prefix, quorum_prefix = "cz-pair-",
+                  parking_prefix = "cz-park-", job_prefix = "cz-sync-";
 // The TLS credentials are named "cierzo-replica-GENERATION-PORT". They are added first and removed
 // last, so they mark a link.
 const std::string credentials_prefix = "cierzo-replica-";
@@ -34,11 +35,32 @@ constexpr auto job_poll_interval = std::chrono::milliseconds(2);
 
 struct GraphDisk {
   std::string volume;
-  std::string node;     // libvirt's node.
+  std::string node;     // libvirt's node when the link was made. It names our nodes.
+  std::string top;      // libvirt's node now. An external snapshot puts a new one on top.
   std::string device;   // The path of the guest's device in QEMU's object tree.
   std::string current;  // The node that the device uses.
   std::uint64_t bytes = 0;
+  bool has_snapshot = false;
 };
+
+// QEMU names a file with options of its own "json:{...}".
+bool names_file(const std::string& name, const std::string& path) {
+  return name == path || name.find(Json(path).dump()) != std::string::npos;
+}
+
+// Returns the qcow2 node of the file, followed by those of the external snapshots on it.
+std::vector<Json> chain_of(const Json& nodes, std::string path) {
+  std::vector<Json> chain;
+  for (const char* key = "file"; chain.size() < nodes.size(); key = "backing_file") {
+    const auto next = std::find_if(nodes.begin(), nodes.end(), [&](const Json& node) {
+      return node.at("drv") == "qcow2" && names_file(node.value(key, ""), path);
+    });
+    if (next == nodes.end()) break;
+    chain.push_back(*next);
+    path = next->at("file");
+  }
+  return chain;
+}
 
 std::string without_our_prefix(const std::string& node) {
   const bool is_ours = node.starts_with(quorum_prefix) || node.starts_with(parking_prefix);
@@ -65,24 +87,19 @@ struct BlockGraph::Impl {
       if (!device.contains("inserted") || !device.contains("qdev")) continue;
       devices[without_our_prefix(device["inserted"].at("node-name"))] = device;
     }
-    std::map<std::string, Json> by_file;
-    for (const Json& node : call("query-named-block-nodes", {{"flat", true}})) {
-      nodes.insert(node.at("node-name").get<std::string>());
-      if (devices.contains(node["node-name"])) by_file[node.at("file")] = node;
-    }
+    const Json all = call("query-named-block-nodes", {{"flat", true}});
+    for (const Json& node : all) nodes.insert(node.at("node-name").get<std::string>());
     for (const auto& [volume, path] : paths) {
-      // QEMU names a node with options of its own "json:{...}".
-      const auto found = std::ranges::find_if(by_file, [&file = path](const auto& entry) {
-        return entry.first == file || entry.first.find(Json(file).dump()) != std::string::npos;
-      });
-      if (found == by_file.end()) {
-        refuse("the VM does not write to " + path + ". If it has a snapshot, restart it");
-      }
-      const std::string node = found->second["node-name"];
+      const std::vector<Json> chain = chain_of(all, path);
+      const auto used = std::ranges::find_if(
+          chain, [&](const Json& node) { return devices.contains(node.at("node-name")); });
+      if (used == chain.end()) refuse("the VM does not use " + path);
+      const std::string node = used->at("node-name");
       const std::string id = devices[node]["qdev"];
-      disks.push_back({volume, node, id.starts_with('/') ? id : "/machine/peripheral/" + id,
+      disks.push_back({volume, node, chain.back().at("node-name"),
+                       id.starts_with('/') ? id : "/machine/peripheral/" + id,
                        devices[node]["inserted"]["node-name"],
-                       found->second.at("image").at("virtual-size")});
+                       chain.back().at("image").at("virtual-size"), chain.size() > 1});
     }
   }
 
@@ -247,7 +264,7 @@ void BlockGraph::copy(const Replicate& step, const std::string& host, std::uint6
     impl_->call("blockdev-mirror", {{"job-id", job_prefix + disk.node},
                                     {"device", disk.node},
                                     {"target", peer_prefix + disk.node},
-                                    {"sync", step.with_image ? "full" : "top"},
+                                    {"sync", step.with_image || disk.has_snapshot ? "full" : "top"},
                                     {"copy-mode", "write-blocking"},
                                     {"speed", rate},
                                     {"auto-dismiss", false}});
@@ -274,7 +291,7 @@ void BlockGraph::attach() {
 
 bool BlockGraph::needs_pause_to_detach() const {
   return std::ranges::any_of(impl_->disks,
-                             [](const GraphDisk& disk) { return disk.current != disk.node; });
+                             [](const GraphDisk& disk) { return disk.current != disk.top; });
 }
 
 void BlockGraph::yank() {
@@ -288,9 +305,9 @@ void BlockGraph::yank() {
 void BlockGraph::detach() {
   (void)impl_->end_jobs(true);
   for (GraphDisk& disk : impl_->disks) {
-    if (disk.current != disk.node) impl_->park(disk);
+    if (disk.current != disk.top) impl_->park(disk);
     impl_->remove_node(quorum_prefix + disk.node);
-    impl_->use(disk, disk.node);
+    impl_->use(disk, disk.top);
     impl_->remove_node(parking_prefix + disk.node);
     impl_->remove_node(peer_prefix + disk.node);
   }

@@ -29,7 +29,7 @@ void fail_link(ReplicaLink& link, std::string error) {
   link.bytes = link.done = 0;
 }
 
-// QEMU does not say which side of a quorum has failed, so the primary tries a write of its own.
+// Finds a full file system, and a failing disk whose event came while the agent was not running.
 // Root may use blocks that QEMU may not, so the free space counts too.
 bool can_write_beside(const Disks& disks, const InstanceName& name) {
   const DiskSpace space = disks.retention().space();
@@ -111,7 +111,9 @@ void LibvirtReplication::change_link(const InstanceName& name, const Replicate& 
     }
     if (is_linked && before.generation != step.generation) refuse("the VM has another replica");
     if (step.step == Replicate::Step::copy) {
-      if (!is_linked) graph.copy(step, replica_host(step.address), config_.replication.rate);
+      if (is_linked) return;
+      hypervisor_.link.own_write_errors().forget(name.value);
+      graph.copy(step, replica_host(step.address), config_.replication.rate);
     } else if (before.state == LinkIs::copied) {
       with_vm_paused(*domain, [&] { graph.attach(); });
     } else if (before.state != LinkIs::attached) {
@@ -184,6 +186,12 @@ void LibvirtReplication::disconnect(const InstanceName& name, std::uint64_t gene
 
 void LibvirtReplication::check_link(const PolledVm& vm, Known& known) {
   ReplicaLink& link = known.graph.link;
+  const bool is_linked = link.state == LinkIs::attached || link.state == LinkIs::failed;
+  if (is_linked && hypervisor_.link.own_write_errors().has(vm.metadata.instance.value)) {
+    fail_link(link, "a write to the disk failed; check the storage of its host");
+    link.own_disk_fails = true;
+    return;
+  }
   if (link.own_disk_fails) link.own_disk_fails = !can_write_beside(disks_, vm.metadata.instance);
   if (!is_connected(link)) return;
   const bool attached = link.state == LinkIs::attached;
