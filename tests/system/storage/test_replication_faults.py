@@ -225,6 +225,24 @@ def test_a_full_disk_on_the_primary_promotes_the_replica(cluster, safe, writer, 
         assert writer.missing() == []
 
 
+def test_a_failed_flush_on_the_primary_promotes_the_replica(cluster, safe, replica, tmp_path):
+    """The file system is healthy, so only QEMU can say which side has failed."""
+    with strace(safe.pid(), tmp_path / "trace", "-e", "trace=fdatasync",
+                "-e", "inject=fdatasync:error=EIO"):
+        cluster.wait_until(lambda: safe.hosts() == [replica.host], 60, "the replica takes over")
+
+
+def test_an_external_snapshot_does_not_end_the_replication(cluster, safe, writer, replica):
+    process = safe.pid()
+    safe.primary().virsh("snapshot-create-as", safe.name, "copy", "--disk-only", "--no-metadata")
+    writer.wait_for_writes()
+    os.kill(replica.server, signal.SIGKILL)
+    wait_for_next_replica(cluster, safe, replica)
+    writer.wait_for_writes()
+    assert safe.pid() == process
+    safe.primary().power_cut()
+
+
 @pytest.mark.parametrize("side", ["primary", "replica"])
 def test_a_drained_host_can_be_powered_off(cluster, safe, writer, replica, side):
     boot = safe.shell(BOOT_ID)
