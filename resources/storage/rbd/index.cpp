@@ -1,5 +1,8 @@
 #include "resources/storage/rbd/index.hpp"
 
+#include <fmt/core.h>
+
+#include <cstdlib>
 #include <nlohmann/json.hpp>
 
 #include "resources/os/error.hpp"
@@ -39,7 +42,11 @@ Writer read_writer(const json& from) {
 void read_entry(const std::string& key, const std::string& value, Index& index) {
   const std::string name = key.substr(key.find('/') + 1);
   if (key.starts_with(cluster_key)) index.clusters[name] = value;
-  if (key.starts_with(disks_key)) index.disks[{name}] = json::parse(value).get<DiskSet>();
+  if (key.starts_with(disks_key)) {  // The keys come in order.
+    const InstanceName instance{name.substr(0, name.find('/'))};
+    index.disks[instance] = json::parse(value).get<DiskSet>();
+    index.disks_keys[instance].push_back(key);
+  }
   if (key.starts_with(retained_key)) index.retained[name] = read_retained(json::parse(value));
   if (key.starts_with(writer_key)) index.writers[name] = read_writer(json::parse(value));
   if (key.starts_with(trash_key)) index.trash.insert(name);
@@ -65,6 +72,18 @@ Index read_index(const Metadata& metadata) {
     for (const std::string& image : images_of(retained.disks)) index.trash.erase(image);
   }
   return index;
+}
+
+// The numbers have a fixed width, so that the order of the keys is that of the versions.
+std::string next_disks_key(const Index& index, const InstanceName& name,
+                           const Incarnation& incarnation) {
+  std::uint64_t number = 1;
+  if (const auto keys = index.disks_keys.find(name); keys != index.disks_keys.end()) {
+    const std::string& last = keys->second.back();
+    number += std::strtoull(last.c_str() + last.rfind('/') + 1, nullptr, 16);
+  }
+  return fmt::format("{}{}/{:08x}.{:016x}.{:08x}.{:016x}", disks_key, name.value, number,
+                     incarnation.term.counter, incarnation.term.owner.value, incarnation.sequence);
 }
 
 std::string encode(const DiskSet& disks) { return dump(disks); }

@@ -2,7 +2,7 @@
 // image PREFIX.index. Pure. (docs/design/STORAGE.md, "Ceph RBD")
 //
 //   cluster/ID        the cluster that owns the prefix; the value identifies the index
-//   disks/INSTANCE    the instance's current DiskSet
+//   disks/INSTANCE/V  a DiskSet of the instance; the one with the highest version V is current
 //   retained/ID       a Retained disk set
 //   writer/ID         the Writer of a VM that may exist
 //   trash/IMAGE       an image that is deleted once no disk set has it
@@ -13,6 +13,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "resources/common/ids.hpp"
 #include "resources/storage/rbd/pool.hpp"
@@ -63,6 +64,7 @@ inline constexpr const char* trash_key = "trash/";
 struct Index {
   std::map<std::string, std::string> clusters;
   std::map<InstanceName, DiskSet> disks;
+  std::map<InstanceName, std::vector<std::string>> disks_keys;  // The current one is last.
   std::map<std::string, Retained> retained;  // Without entries that are also current.
   std::map<std::string, Writer> writers;
   std::set<std::string> trash;  // Without the images of any disk set.
@@ -70,6 +72,12 @@ struct Index {
 
 // Throws Refused for an entry that cannot be read, because an omitted disk would be replaced.
 [[nodiscard]] Index read_index(const Metadata& metadata);
+
+// Returns the key for the instance's next DiskSet. Ceph's tools have no compare-and-swap, so a host
+// that was lost during a start can write long after its successor. Its version then has the same
+// number, and its lower incarnation loses.
+[[nodiscard]] std::string next_disks_key(const Index& index, const InstanceName& name,
+                                         const Incarnation& incarnation);
 
 [[nodiscard]] std::string encode(const DiskSet& disks);
 [[nodiscard]] std::string encode(const Retained& retained);

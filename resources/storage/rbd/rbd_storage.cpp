@@ -106,6 +106,14 @@ void RbdStorage::set(const std::string& key, const std::string& value) {
 
 void RbdStorage::unset(const std::string& key) { pool_->unset(monitor_->index_image(), key); }
 
+// Makes these the instance's disks. The first write is the commit point.
+void RbdStorage::commit(const Index& index, const InstanceName& name,
+                        const Incarnation& incarnation, const DiskSet& disks) {
+  set(next_disks_key(index, name, incarnation), encode(disks));
+  if (!index.disks_keys.contains(name)) return;
+  for (const std::string& key : index.disks_keys.at(name)) unset(key);
+}
+
 // ---- Fencing
 
 bool RbdStorage::is_local(const Writer& writer) const {
@@ -238,7 +246,7 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
   const auto current = index.disks.find(instance.name);
   if (current == index.disks.end() || current->second != disks) {
     if (choice.superseded) retain(*choice.superseded);
-    set(disks_key + instance.name.value, encode(disks));  // The commit point.
+    commit(index, instance.name, start.incarnation, disks);
     if (index.retained.contains(disks.id)) unset(retained_key + disks.id);
     monitor_->changed();
   }
@@ -328,13 +336,18 @@ Outcome RbdStorage::remove_pooled(const InstanceName& name, Disposal disposal,
     const auto current = index.disks.find(name);
     if (current == index.disks.end()) return;
     fence(index, name);
+    // The current entry goes last, so that an older one never takes its place.
+    const std::vector<std::string>& keys = index.disks_keys.at(name);
+    for (const std::string& key : keys) {
+      if (key != keys.back()) unset(key);
+    }
     if (disposal == Disposal::erase) {
       unset(retained_key + current->second.id);  // An interrupted change may have left it.
-      discard(current->second, disks_key + name.value);
+      discard(current->second, keys.back());
     } else {
       retain({name, current->second, Cause::unused, disposal == Disposal::retain_stateful, 0,
               reason.text});
-      unset(disks_key + name.value);
+      unset(keys.back());
     }
     monitor_->changed();
   });
@@ -364,7 +377,7 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
     disks.volumes.merge(replaced.volumes);
     retain({name, replaced, Cause::switched, wanted.stateful, 0, switched_to_disk(restore.id)});
   }
-  set(disks_key + name.value, encode(disks));
+  commit(index, name, restore.incarnation, disks);
   unset(retained_key + restore.id);
   monitor_->changed();
 }

@@ -72,6 +72,8 @@ class RbdStorage : public StorageDriver {
   [[nodiscard]] std::optional<Prepared> prepared(const InstanceName& name) const;
   void set(const std::string& key, const std::string& value);
   void unset(const std::string& key);
+  void commit(const Index& index, const InstanceName& name, const Incarnation& incarnation,
+              const DiskSet& disks);
 
   const CephConfig config_;
   const std::unique_ptr<Pool> pool_;

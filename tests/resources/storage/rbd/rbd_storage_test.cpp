@@ -25,7 +25,8 @@ struct FakeCeph {
   Clients blocklist;
   int imports = 0;
   bool blocklist_fails = false;
-  int writes_left = -1;  // The write after so many fails. Negative: none does.
+  int writes_left = -1;               // The write after so many fails. Negative: none does.
+  std::function<void()> after_clone;  // Runs once.
 };
 
 class FakePool : public Pool {
@@ -61,6 +62,7 @@ class FakePool : public Pool {
   }
   void clone(const std::string& base, const std::string& image) override {
     create(image, info(base).value().bytes);
+    if (const auto then = std::exchange(ceph_.after_clone, nullptr)) then();
   }
   void grow(const std::string& image, std::uint64_t bytes) override {
     write([&] { ceph_.images.at(image) = bytes; });
@@ -190,6 +192,13 @@ TEST_F(Rbd, NoVmStartsUntilTheOldOneIsBlocklisted) {
   ceph.blocklist_fails = false;
   start(b);
   EXPECT_EQ(ceph.blocklist, old);
+}
+
+TEST_F(Rbd, LateStartOfALostHostDoesNotReplaceTheDisks) {
+  std::vector<std::string> with_data;
+  ceph.after_clone = [&] { with_data = start(b); };
+  a.driver.prepare({db, next()}, a.driver.find_image(db.image));
+  EXPECT_EQ(start(b), with_data);
 }
 
 TEST_F(Rbd, RestartOnTheSameHostBlocklistsNothing) {
