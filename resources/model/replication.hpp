@@ -30,7 +30,9 @@ struct ReplicationRecord {
   ReplicationState state = ReplicationState::none;
   std::uint64_t generation = 0;  // It rises with every change of state but that to `in_sync`.
   HostId replica{};              // The replica's host; while degraded, that of the last replica.
-  std::uint64_t promoted = 0;    // While promoting, the generation of that replica.
+  // While promoting, the generation of that replica. While degraded for a start, the generation
+  // that was in sync, until a VM has run. Otherwise 0.
+  std::uint64_t promoted = 0;
   bool operator==(const ReplicationRecord&) const = default;
 };
 

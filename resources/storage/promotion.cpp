@@ -44,6 +44,12 @@ const HostedReplica* find_current_replica(const StateIndex& index, const DiskRec
   return nullptr;
 }
 
+bool may_be_last_copy(const ClusterState& cluster, const Replica& replica,
+                      const std::string& disk_id) {
+  return replica.complete &&
+         (replica.disk_id != disk_id || replica.generation < first_trusted_generation(cluster));
+}
+
 const HostedReplica* find_complete_replica(const StateIndex& index, const InstanceName& name) {
   for (const HostedReplica& one : index.replicas(name)) {
     if (one.replica->complete && StateIndex::answers(*one.host)) return &one;

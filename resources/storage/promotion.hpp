@@ -6,6 +6,7 @@
 // raise the generation, so only one of them can follow it.
 #pragma once
 #include <cstdint>
+#include <string>
 
 #include "resources/model/state_index.hpp"
 
@@ -36,6 +37,11 @@ void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskR
 // The replica of the record's generation, if the record has one and its host has reported it.
 [[nodiscard]] const HostedReplica* find_current_replica(const StateIndex& index,
                                                         const DiskRecord& record);
+
+// True when an outdated replica may have data that the disk with this ID lacks, so that it must be
+// retained and not erased: it belongs to a former disk, or predates a recovery. (rule 25.5)
+[[nodiscard]] bool may_be_last_copy(const ClusterState& cluster, const Replica& replica,
+                                    const std::string& disk_id);
 
 // The newest complete replica on a host that answers, or nullptr. It may lack acknowledged writes,
 // so only an administrator promotes it.

@@ -178,6 +178,7 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
     record.local = !storage_traits(newest->disk).survives_host_loss;
     record.next_host = no_host;
     record.abandoned = false;
+    record.replication.promoted = 0;
   }
   for (const Observed* seen : reports) {
     // Without a stored record, these steps were not written ahead.
@@ -247,7 +248,11 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
 void DiskRecords::note_start(const Instance& instance, const HostView& host, bool is_new) {
   // A new VM writes to its own disk alone. (rules 25.2, 25.5)
   if (is_new && has_replica(of(instance).replication) && !ignores_clause(cluster_, 2)) {
+    const ReplicationRecord before = of(instance).replication;
     change_replication(instance, ReplicationState::degraded);
+    if (before.state == ReplicationState::in_sync) {
+      edit(instance).replication.promoted = before.generation;
+    }
   }
   if (!needs_record(instance)) return;
   (void)of(instance);

@@ -51,8 +51,7 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
   // A replica beside the disk itself protects against nothing.
   const bool useless = s.vm && s.vm->host == old.host->id && disk_id == old.replica->disk_id;
   if (!superseded && !unwanted && !useless) return close_replica(ctx, old, "it is outdated");
-  // The replica of a disk that has been replaced may be the last copy of that disk.
-  if (disk_id != old.replica->disk_id) {
+  if (may_be_last_copy(ctx.cluster, *old.replica, disk_id)) {
     return try_on_replica(ctx, old, Replicate::Step::retain, "the replica of a former disk");
   }
   return try_on_replica(ctx, old, Replicate::Step::erase,

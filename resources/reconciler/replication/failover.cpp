@@ -52,6 +52,30 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   return why.empty() ? why : name + " " + why;
 }
 
+// Returns the replica that was in sync before starts that have all failed, or nullptr. A host
+// records each VM in the disk's owner file before it runs, so none has written since. (rule 25.8)
+const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const ReplicationRecord& replication = record.replication;
+  if (replication.state != ReplicationState::degraded || replication.promoted == 0 ||
+      replication.promoted < first_trusted_generation(ctx.cluster) || record.abandoned ||
+      !record.restore.empty() || !s.copies.live.empty() || !s.copies.unknown.empty() ||
+      s.copies.disks.empty() || s.desired.resource->ensure != Ensure::running) {
+    return nullptr;
+  }
+  const Observed& disk = *s.copies.disks.front();
+  if (disk.host != record.host || disk.incarnation != record.incarnation ||
+      disk.start.count < starts_before_other_host) {
+    return nullptr;
+  }
+  for (const HostedReplica& one : ctx.index.replicas(s.name)) {
+    const bool is_it =
+        one.host->id == replication.replica && one.replica->generation == replication.promoted;
+    if (is_it && StateIndex::answers(*one.host)) return &one;
+  }
+  return nullptr;
+}
+
 // True when the promotion cannot end, and the former disk is the better choice. That disk has every
 // acknowledged write, because no VM runs while the record is `promoting`.
 bool must_cancel_promotion(const Context& ctx, const Subject& s) {
@@ -125,6 +149,11 @@ Decision promote_replica(Context& ctx, const Subject& s) {
     return ctx.wait(
         s.name, ReasonCode::action_in_progress,
         "canceling the promotion of its replica on " + ctx.index.host_name(replication.replica));
+  }
+  if (const HostedReplica* replica = find_replica_after_failed_starts(ctx, s);
+      replica && !ctx.cluster.maintenance && why_cannot_start(ctx, s, *replica->host).empty()) {
+    begin_promotion(ctx.cluster, ctx.index, records.edit(s.instance), *replica);
+    return continue_promotion(ctx, s);
   }
   if (!is_in_sync(ctx, replication)) return Decision::pass();
   const std::string why = promotion_reason(ctx, s);
