@@ -163,7 +163,11 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
   const HostId writer = record.next_host != no_host ? record.next_host
                         : record.abandoned          ? no_host
                                                     : record.host;
-  const bool writer_known = writer == no_host || answers(index_.host(writer));
+  // So may any disk while a VM is about to run there, such as that of a canceled promotion.
+  const Action* start = index_.in_flight<StartVm>(instance.name);
+  if (!start) start = index_.in_flight<Resume>(instance.name);
+  const bool writer_known =
+      writer == no_host || (answers(index_.host(writer)) && (!start || start->on != writer));
   const std::vector<const Observed*> reports = index_.observed(instance.name);
   const Observed* newest = nullptr;
   for (const Observed* seen : reports) {
