@@ -128,9 +128,10 @@ class DrainedDisks {
           api::Evacuation::blocked,
           "this host has the only current copy of its disk, and its resource is stopped");
     }
-    return make_row(api::Evacuation::disk_only,
-                    "its resource is stopped, so its disk stays on this host; its replica on " +
-                        other->name + " is in sync");
+    return make_row(
+        api::Evacuation::disk_only,
+        "keeps its disk on this host, because its resource is stopped; its replica on " +
+            other->name + " is in sync");
   }
 
   const ClusterState& cluster_;

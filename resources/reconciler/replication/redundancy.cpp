@@ -6,6 +6,7 @@
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/steps/evacuation.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -331,13 +332,19 @@ Decision Redundancy::report(const Subject& s) {
 }
 
 void Redundancy::finish(const Subject& s) {
-  const Reason pending = std::exchange(pending_, {});
+  Reason pending = std::exchange(pending_, {});
   if (!storage_traits(s.instance.disk).replicated) return;
   if (s.desired.resource->ensure == Ensure::absent) return;
   const DiskRecord& record = ctx_.ledger().records().of(s.instance);
   const ReplicationRecord& replication = record.replication;
   const bool has_host =
       has_replica(replication) || replication.state == ReplicationState::promoting;
+  // Another step may have come before rebuild(). The status must not change with every command.
+  if (pending.empty() && !has_host && s.vm && wants_replica(s) &&
+      s.desired.resource->ensure == Ensure::running && evacuation_reason(ctx_, s, *s.vm).empty()) {
+    const ReplicaPlacement there = place(s, s.vm->host);
+    if (!there.host) pending = {ReasonCode::replica_missing, there.problem};
+  }
   if (record.host != HostId{}) {
     ctx_.plan.redundancy.push_back(describe_redundancy(ctx_, s, record, pending));
   }
