@@ -293,7 +293,9 @@ Decision Redundancy::rebuild(const Subject& s) {
   const HostView& host = *there.host;
   // The first failure is retried at once, because it is usually the end of the replica's host.
   const Failure* failure = find_repeated_failure(ctx_, s, host.id);
-  if (!failure && vm.replication.count > 1) failure = &vm.replication;
+  // Another host is tried at once too, until the failures seem to be the primary's.
+  const int free_failures = host.id == record.replication.replica ? 1 : step_failures_max;
+  if (!failure && vm.replication.count > free_failures) failure = &vm.replication;
   if (failure && ctx_.requeue_retry(*failure)) {
     return pause(ReasonCode::replica_missing, ctx_.describe_retry("replication", *failure));
   }
