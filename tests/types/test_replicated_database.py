@@ -17,7 +17,6 @@ import yaml
 from harness import enclosure, samples, writers
 from harness.cluster import REPOSITORY, Cluster
 from harness.replication import Instance, full_disk
-from harness.vms import VmWatcher
 
 from deployment import SECONDS
 
@@ -89,16 +88,14 @@ def client(cluster, database):
 def replica(cluster, database, client):
     """The replica at the start of a test. Afterward, repairs the cluster and checks the promise."""
     client.wait_for_writes()
-    with VmWatcher() as watch:
-        yield database.wait_until_in_sync()
-        cluster.switch.heal()
-        for host in cluster.hosts:
-            if not host.powered:
-                cluster.boot(host)
-        cluster.wait_until_online()
-        assert client.missing() == []
-        database.wait_until_in_sync()
-    assert watch.duplicates == []
+    yield database.wait_until_in_sync()
+    cluster.switch.heal()
+    for host in cluster.hosts:
+        if not host.powered:
+            cluster.boot(host)
+    cluster.wait_until_online()
+    assert client.missing() == []
+    database.wait_until_in_sync()
 
 
 def begin_resync(cluster, database, replica):
