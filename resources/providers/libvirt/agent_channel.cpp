@@ -1,10 +1,12 @@
 #include "resources/providers/libvirt/agent_channel.hpp"
 
 #include <libvirt/libvirt-qemu.h>
+#include <libvirt/virterror.h>
 
 #include <chrono>
 #include <random>
 #include <string>
+#include <thread>
 
 #include "resources/domain_xml/inspect.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
@@ -13,9 +15,22 @@ namespace cierzo::libvirt {
 namespace {
 
 constexpr int ping_seconds = 1, power_off_seconds = 1, start_seconds = 5, status_seconds = 3;
+constexpr auto guest_pause_limit = std::chrono::seconds(2);
+constexpr auto guest_pause_poll = std::chrono::milliseconds(50);
 
 Text ask(const DomainFound& domain, const std::string& request, int seconds) {
   return Text(virDomainQemuAgentCommand(domain.handle.get(), request.c_str(), seconds, 0));
+}
+
+// Attaching or detaching a replica pauses the VM for a moment, which must not fail its commands.
+// libvirt refuses a request to a paused VM without sending it, so it is safe to repeat.
+Text ask_despite_pause(const DomainFound& domain, const std::string& request, int seconds) {
+  const auto until = std::chrono::steady_clock::now() + guest_pause_limit;
+  for (;; std::this_thread::sleep_for(guest_pause_poll)) {  // The poll interval.
+    Text answer = ask(domain, request, seconds);
+    const bool is_paused = !answer && virGetLastErrorCode() == VIR_ERR_OPERATION_INVALID;
+    if (!is_paused || std::chrono::steady_clock::now() > until) return answer;
+  }
 }
 
 // Returns a token that distinguishes one command's output from another's. It is not secret.
@@ -68,7 +83,7 @@ Outcome AgentChannel::start_command(const InstanceName& name, const GuestCommand
     const DomainFound domain = require_guest(connection, name);
     if (const auto error = command_error(command)) refuse(*error);
     const std::string token = new_token();
-    const auto answer = ask(domain, exec_request(command, token), start_seconds);
+    const auto answer = ask_despite_pause(domain, exec_request(command, token), start_seconds);
     if (!answer) hypervisor_.refuse_last(connection, "starting a command in the guest");
     const auto pid = read_exec(answer.get());
     if (!pid) refuse("the guest agent sent an invalid response");
@@ -81,7 +96,7 @@ GuestProgress AgentChannel::command_progress(const InstanceName& name, const Gue
   const auto outcome = guarded([&] {
     const auto connection = hypervisor_.link.get();
     const DomainFound domain = require_guest(connection, name);
-    const auto answer = ask(domain, status_request(handle.pid), status_seconds);
+    const auto answer = ask_despite_pause(domain, status_request(handle.pid), status_seconds);
     if (!answer) {
       Outcome failure =
           outcome_of(hypervisor_.link, connection, last_error(), "polling a command in the guest");
