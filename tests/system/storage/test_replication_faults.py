@@ -256,7 +256,7 @@ def test_a_drained_host_can_be_powered_off(cluster, safe, writer, replica, side)
 
 def test_a_volume_fails_over_with_its_vm(cluster, safe):
     address = "10.77.9.2"
-    store = deploy(cluster, "store", address, volumes={"data": {"size": "16M", "mount": "/srv"}})
+    store = deploy(cluster, "store", address, volumes={"data": {"size": "32M", "mount": "/srv"}})
     assert " /srv " in store.shell("cat /proc/mounts")
     with RecordWriter(cluster, address, "/srv/records") as client:
         second = store.wait_until_in_sync().host
