@@ -220,6 +220,10 @@ void put(const ResetVm& from, wire::Action& to) {
 }
 ResetVm get(const wire::ResetVm& from, Checker& check) { return {incarnation_of(from, check)}; }
 
+void put(const PauseVm& from, wire::Action& to) {
+  *to.mutable_pause_vm()->mutable_incarnation() = codec::put(from.incarnation);
+}
+
 void put(const Resume& from, wire::Action& to) {
   *to.mutable_resume()->mutable_paused() = codec::put(from.paused);
   *to.mutable_resume()->mutable_incarnation() = codec::put(from.incarnation);
@@ -283,6 +287,7 @@ wire::RoleCheck put(const RoleCheck& from) {
   to.set_timeout(from.timeout.count());
   to.set_failures(from.failures);
   to.set_without_start(from.without_start);
+  to.set_cpu(from.cpu);
   return to;
 }
 RoleCheck get(const wire::RoleCheck& from, Checker& check) {
@@ -296,7 +301,8 @@ RoleCheck get(const wire::RoleCheck& from, Checker& check) {
           Duration(from.every()),
           Duration(from.timeout()),
           from.failures(),
-          from.without_start()};
+          from.without_start(),
+          from.cpu()};
 }
 
 void put(const SetHealthChecks& from, wire::Action& to) {
@@ -356,6 +362,8 @@ ActionSpec work_of(const wire::Action& from, Checker& check) {
                         from.remove_disk().pooled()};
     case Case::kResetVm:
       return get(from.reset_vm(), check);
+    case Case::kPauseVm:
+      return PauseVm{incarnation_of(from.pause_vm(), check)};
     case Case::kResume:
       return get(from.resume(), check);
     case Case::kConfigure:

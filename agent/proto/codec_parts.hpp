@@ -137,6 +137,10 @@ ReplicaLink get(const wire::ReplicaLink& from, Checker& check);
 Replica get(const wire::Replica& from, Checker& check);
 ReplicationRecord get(const wire::ReplicationRecord& from, Checker& check);
 
+// codec_autoscale.cpp
+void put_policies(const Resource& from, wire::ResourceRecord& to);
+void get_policies(const wire::ResourceRecord& from, Resource& to, Checker& check);
+
 // codec_tunnel.cpp
 void put(const TunnelPart& from, wire::Envelope& envelope);
 TunnelPart get(const wire::TunnelPart& from, Checker& check);

@@ -112,6 +112,11 @@ wire::RoleObserved put(const RoleName& role, const RoleObserved& from) {
   *to.mutable_drain() = put(from.drain);
   put_pairs(from.outputs, *to.mutable_outputs());
   if (from.load) to.set_load(*from.load);
+  for (const auto& [name, value] : from.metrics) {
+    wire::MetricValue& metric = *to.add_metrics();
+    metric.set_name(name);
+    metric.set_value(value);
+  }
   to.set_passing_since(from.passing_since.count());
   return to;
 }
@@ -137,6 +142,11 @@ RoleObserved get(const wire::RoleObserved& from, Checker& check) {
   to.outputs = get_pairs(from.outputs(), check);
   check.require(from.load() >= 0, "report: a negative load");
   if (from.has_load()) to.load = from.load();
+  for (const wire::MetricValue& metric : from.metrics()) {
+    check.require(metric.value() >= 0 && metric.value() <= metric_value_max,
+                  "report: a metric is out of range");
+    to.metrics[check.name(metric.name(), "report: name of a metric too long")] = metric.value();
+  }
   to.passing_since = get_age(from.passing_since());
   return to;
 }

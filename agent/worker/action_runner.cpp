@@ -94,6 +94,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const RemoveDisk& remove) { remove_disk(remove); }
   void begin(const RestoreDisk& restore);
   void begin(const ResetVm& reset);
+  void begin(const PauseVm& pause);
   void begin(const Resume& resume);
   void begin(const Configure& configure);
   void begin(const RunScript& run);
@@ -266,6 +267,15 @@ void ActionRunner::begin(const ResetVm& reset) {
       });
 }
 
+void ActionRunner::begin(const PauseVm& pause) {
+  call(
+      "pausing the VM", call_deadline,
+      [compute = context_.compute, name = action_.instance, pause] {
+        return compute->suspend(name, pause.incarnation);
+      },
+      finisher());
+}
+
 // Writes the new incarnation before the VM runs, so that a running VM never shows the old one, even
 // if this agent crashes in between. (rule 16)
 void ActionRunner::begin(const Resume& resume) {
@@ -308,7 +318,14 @@ void ActionRunner::resume_vm(const Resume& resume) {
 void ActionRunner::set_clock(const Resume& resume, Time give_up) {
   call(
       "setting the guest's clock", call_deadline,
-      [guests = context_.guests, name = action_.instance] { return guests->set_clock(name); },
+      [guests = context_.guests, name = action_.instance] {
+        Outcome outcome = guests->set_clock(name);
+        if (outcome.ok() || !guests->ping(name).ok()) return outcome;
+        // Waiting does not help a guest that answers. Without a hardware clock, for example, its
+        // agent sets the time and still reports an error.
+        (void)guests->set_clock(name);
+        return Outcome{};
+      },
       [self = shared_from_this(), resume, give_up](const Outcome& outcome) {
         Executor& executor = *self->context_.executor;
         if (outcome.ok() || executor.now() >= give_up) return self->finish({});

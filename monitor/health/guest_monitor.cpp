@@ -24,7 +24,8 @@ constexpr Duration probe_every = 5s, probe_every_checked = 15s;
 constexpr Duration call_deadline = 8s;  // For one call to the guest agent.
 constexpr Duration probe_timeout = 10s;
 constexpr Duration poll_first = 40ms, poll_slowest = 500ms;
-constexpr Duration poll_grace = 10s;  // Added to the timeout that the guest enforces.
+constexpr Duration poll_grace = 10s;   // Added to the timeout that the guest enforces.
+constexpr int metrics_missed_max = 3;  // Metrics expire after this many intervals.
 
 GuestProgress failed(Outcome outcome) {
   GuestProgress progress;
@@ -164,7 +165,7 @@ void GuestMonitor::answered(bool answers) {
 void GuestMonitor::forget_results() {
   checks_.forget(executor_.now());
   metrics_.forget(executor_.now());
-  loads_.clear();
+  samples_.clear();
 }
 
 void GuestMonitor::run_check(const RoleCheck& check) {
@@ -211,22 +212,41 @@ void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progres
 
 void GuestMonitor::run_metrics(const RoleCheck& metrics) {
   start_command(command_of(metrics, metrics_script(metrics), "-metrics"),
-                while_running([this, role = metrics.role](const GuestProgress& progress) {
-                  take_metrics(role, progress);
+                while_running([this, metrics](const GuestProgress& progress) {
+                  take_metrics(metrics, progress);
                   turn();
                 }));
 }
 
-// A failed metrics script makes the load unknown.
-void GuestMonitor::take_metrics(const RoleName& role, const GuestProgress& progress) {
-  metrics_.finished(role, {Checks::Result::Kind::passed, {}}, executor_.now());
+// A failed script makes all of its metrics unknown.
+void GuestMonitor::take_metrics(const RoleCheck& metrics, const GuestProgress& progress) {
+  const RoleName& role = metrics.role;
+  const Time now = executor_.now();
+  metrics_.finished(role, {Checks::Result::Kind::passed, {}}, now);
   const bool ended = progress.outcome.ok() && progress.finished && progress.exit_code == 0;
-  const std::optional<int> load = ended ? read_load(progress.last_lines) : std::nullopt;
-  const auto before = loads_;
-  loads_.erase(role);
-  // A role that was drained or stopped meanwhile has no load.
-  if (load && configured_roles().contains(role)) loads_[role] = *load;
-  if (loads_ != before) changed_();
+  // A role that was drained or stopped meanwhile has no metrics.
+  if (!ended || !configured_roles().contains(role)) {
+    if (samples_.erase(role) > 0) changed_();
+    return;
+  }
+  Sample& last = samples_[role];
+  // New health checks run the script early. A rate over so short a time would be mostly noise.
+  const bool has_counter =
+      std::ranges::any_of(last.values, [](const auto& value) { return is_counter(value.first); });
+  if (has_counter && now - last.at < metrics.every / 2) return;
+  Sample sample{read_load(progress.last_lines), parse_metrics(progress.last_lines), now};
+  add_rates(sample.values, last.values, now - last.at);
+  const bool same = sample.load == last.load && sample.values == last.values;
+  last = std::move(sample);
+  if (!same) changed_();
+  // A long `start` keeps the script from running, and old values must not cause a scale-in.
+  const Duration lifetime = metrics_missed_max * metrics.every + metrics.timeout;
+  executor_.after(lifetime, while_running([this, role, now] {
+                    const auto found = samples_.find(role);
+                    if (found == samples_.end() || found->second.at != now) return;
+                    samples_.erase(found);
+                    changed_();
+                  }));
 }
 
 void GuestMonitor::run(GuestCommand command, std::function<void(GuestProgress)> done) {
@@ -329,7 +349,7 @@ void GuestMonitor::refresh_outputs() { probe_due_ = executor_.now(); }
 
 void GuestMonitor::role_drained(const RoleName& role, bool done) {
   knowledge_.configured.erase(role);
-  loads_.erase(role);
+  samples_.erase(role);
   const Duration up = knowledge_.up + (executor_.now() - known_at_);
   const auto drained = knowledge_.drained.try_emplace(role).first;
   if (drained->second.asked_at == Duration::zero()) drained->second.asked_at = up;
@@ -358,7 +378,7 @@ void GuestMonitor::member_script_ended(const RunScript& run, bool ok) {
 
 void GuestMonitor::role_stopped(const RoleName& role, const std::string& digest) {
   knowledge_.configured.erase(role);
-  loads_.erase(role);
+  samples_.erase(role);
   knowledge_.drained.erase(role);
   knowledge_.stopped[role] = digest;
 }
@@ -404,7 +424,10 @@ void GuestMonitor::describe(Observed& observed) const {
     seen.drain_since = known_at_ - knowledge_.up + drained.asked_at;
   }
   observed.joined = knowledge_.joined;
-  for (const auto& [role, load] : loads_) observed.roles[role].load = load;
+  for (const auto& [role, sample] : samples_) {
+    observed.roles[role].load = sample.load;
+    observed.roles[role].metrics = sample.values;
+  }
   checks_.describe(observed.roles);
 }
 

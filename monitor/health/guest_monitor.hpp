@@ -68,7 +68,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void take_check(const RoleName& role, const GuestProgress& progress);
   void run_check(const RoleCheck& check);
   void run_metrics(const RoleCheck& metrics);
-  void take_metrics(const RoleName& role, const GuestProgress& progress);
+  void take_metrics(const RoleCheck& metrics, const GuestProgress& progress);
   void forget_results();
   // A running command and its polling schedule.
   struct Asking {
@@ -90,8 +90,14 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   InstanceName name_;
   std::function<void()> changed_;
   Checks checks_;
-  Checks metrics_;  // Only schedules the metrics scripts. Their results are in `loads_`.
-  std::map<RoleName, int> loads_;
+  Checks metrics_;  // Only schedules the metrics scripts. Their results are in `samples_`.
+  // The last output of a role's metrics script.
+  struct Sample {
+    std::optional<int> load;
+    MetricValues values;
+    Time at{};
+  };
+  std::map<RoleName, Sample> samples_;
   ProbeResult knowledge_;
   Time known_at_{};  // When `knowledge_` and its uptime were read.
   bool answers_ = false;

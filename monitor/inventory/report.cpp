@@ -1,5 +1,6 @@
 #include "monitor/inventory/report.hpp"
 
+#include <bit>
 #include <charconv>
 #include <iterator>
 #include <string_view>
@@ -66,6 +67,10 @@ class DigestInput {
         role.stop, role.stopped_digest, role.draining, role.drain);
     add_all(role.outputs);
     put(role.load.value_or(-1));
+    // With only a load, the digest is the one that earlier versions compute.
+    for (const auto& [name, value] : role.metrics) {
+      if (name != "load" || !role.load) add(name, std::bit_cast<std::uint64_t>(value));
+    }
   }
   void put(const Joined& joined) {
     const Member& member = joined.member;

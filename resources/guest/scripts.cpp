@@ -1,4 +1,5 @@
 #include "resources/guest/scripts.hpp"
+#include "resources/autoscale/metric_values.hpp"
 
 #include <algorithm>
 #include <cctype>
@@ -376,6 +377,11 @@ namespace {
 
 std::string monitoring_script(const std::string& kind, const RoleCheck& check) {
   std::string text = first_line(kind, check.role.value, "");
+  if (check.cpu) {
+    // The first line of /proc/stat has user, nice, system, idle, iowait, irq and softirq time.
+    text += "(read -r _ u n s _ _ i q _ </proc/stat && echo " + std::string(cpu_counter) +
+            "=$((u + n + s + i + q)))\n";
+  }
   if (interpreter_of(check.text).empty()) return text + "cd /\n" + check.text + "\n";
   text += prelude;
   return text + run_text(check.text, shell_quote("/run/cierzo/" + check.role.value + "." + kind));

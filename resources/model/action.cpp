@@ -89,6 +89,16 @@ struct ActionTraits<ResetVm> : WithoutKey {
 };
 
 template <>
+struct ActionTraits<PauseVm> : WithoutKey {
+  static constexpr bool loads_host = true;
+  static std::string progress(const PauseVm&, const std::string&) { return "pausing the VM"; }
+  static std::string name(const PauseVm&) { return "pause"; }
+  static std::string label(const PauseVm&, const std::string& vm, const std::string& host) {
+    return "pause " + vm + " on " + host;
+  }
+};
+
+template <>
 struct ActionTraits<Resume> : WithoutKey {
   static constexpr bool loads_host = true;
   static std::string progress(const Resume&, const std::string& host) {

@@ -60,6 +60,11 @@ struct Resume {
   std::uint64_t generation = 0;
 };
 
+// Pauses the CPUs of a VM of the warm pool. Resume ends the pause.
+struct PauseVm {
+  Incarnation incarnation;
+};
+
 // Sets the guest's address, host name and /etc/hosts, as far as NetworkBy leaves that to the host.
 // Idempotent.
 struct Configure {
@@ -95,6 +100,7 @@ struct RoleCheck {
   Duration every{}, timeout{};
   int failures = 3;
   bool without_start = false;  // The role has no `start`: the guest starts its service itself.
+  bool cpu = false;            // Metrics only: also report the guest's CPU time.
 };
 struct SetHealthChecks {
   Incarnation incarnation;
@@ -129,9 +135,9 @@ struct MigrateVm {
 };
 
 // Each alternative has its ActionTraits in action.cpp.
-using ActionSpec =
-    std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
-                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk, Replicate>;
+using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
+                                SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk,
+                                Replicate, PauseVm>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/autoscale/metric_values.hpp"
 #include "resources/common/ids.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/capacity.hpp"
@@ -57,6 +58,7 @@ struct RoleObserved {
   Time passing_since{};
   // The load that `metrics` last printed in this boot; none if it is unknown.
   std::optional<int> load;
+  MetricValues metrics{};  // The recent output of `metrics`, with the rates of its counters.
 };
 
 // A member that a role of this guest has added with `join` and not yet removed with `leave`. The
@@ -249,6 +251,8 @@ struct DesiredResource {
   std::map<InstanceName, Instance> surplus;
   std::string hosts_file;              // The guests' /etc/hosts, including surplus instances.
   std::map<RoleKey, Outputs> outputs;  // From the catalog. Scripts get them as inputs.
+  // The surplus instances that the warm pools keep booted and paused, the next one first.
+  std::vector<InstanceName> warm{};
 };
 
 // Set if the cluster was recovered from one host's catalog, which may lack the latest changes.

@@ -10,6 +10,7 @@
 
 #include "manifests/diagnostic.hpp"
 #include "manifests/value.hpp"
+#include "resources/autoscale/policy.hpp"
 #include "resources/common/ids.hpp"
 #include "resources/model/storage_traits.hpp"
 #include "resources/model/type.hpp"
@@ -99,8 +100,8 @@ struct Resource : VmSettings {
   Ensure ensure = Ensure::running;
   std::map<RoleName, std::vector<Slot>> slots;  // With address files already resolved.
   std::map<RoleName, int> count;                // The number of slots in use. The default is all.
-  // The counts from `agentctl scale`, which override `count`. scaling.hpp defines how applying a
-  // manifest affects them.
+  // The counts from `agentctl scale` and from autoscaling, which override `count`. scaling.hpp
+  // defines how applying a manifest affects them.
   std::map<RoleName, int> scaled;
   // The addresses that scale-in has chosen. They are left out first; by default the last ones are.
   std::map<RoleName, std::set<std::string>> spared;
@@ -120,6 +121,7 @@ struct Resource : VmSettings {
   // The manifest has no resource-wide `disk`. The leader chooses the kinds and clears this before
   // it stores the resource (disk_defaults.hpp).
   bool default_disk = false;
+  std::map<RoleName, AutoscalePolicy> autoscale{};  // Only for roles that are autoscaled.
   bool operator==(const Resource&) const = default;
 };
 

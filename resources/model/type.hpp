@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "manifests/diagnostic.hpp"
+#include "manifests/value.hpp"
 #include "resources/common/ids.hpp"
 
 namespace cierzo {
@@ -53,11 +54,12 @@ struct Drain {
   Duration deadline = std::chrono::minutes(10);  // For all runs together.
 };
 
-// A script that prints the guest's load as `load=N`.
+// A script that prints the guest's load as `load=N`, and other metrics (metric_values.hpp).
 struct Metrics {
   std::string script;
   Duration every = std::chrono::seconds(15);
   Duration timeout = std::chrono::seconds(5);
+  std::vector<std::string> names{};  // The metrics besides `load` that a policy can use.
 };
 
 // The scripts that run in the guests of role `on` when an instance of this role is added or
@@ -94,6 +96,11 @@ struct RoleType {
   // Once one instance is ready, dependent roles do not wait for instances that lack capacity, fail,
   // or are on an unreachable host.
   bool allow_partial = false;
+  // The defaults for the role's `autoscale` in a manifest, in the same syntax.
+  manifests::Hash autoscale{};
+  // Its service gets work only from the roles that subscribe to it, so a VM of the warm pool can
+  // run `start` before it is paused.
+  bool warm_start = false;
 };
 
 struct Type {

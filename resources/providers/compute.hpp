@@ -105,6 +105,9 @@ class ComputeDriver {
                                              HypervisorProcess& found) = 0;
   // Lets the CPUs run, if the VM still has this incarnation.
   [[nodiscard]] virtual Outcome run(const InstanceName& name, const Incarnation& incarnation) = 0;
+  // Pauses the CPUs, if the VM still has this incarnation. Succeeds when they are paused already.
+  [[nodiscard]] virtual Outcome suspend(const InstanceName& name,
+                                        const Incarnation& incarnation) = 0;
   // Writes the new incarnation of a VM that is about to be resumed. It works while the VM's process
   // is stopped, and succeeds when the VM has that incarnation already. (rule 16)
   [[nodiscard]] virtual Outcome renew(const InstanceName& name, const Resume& resume) = 0;

@@ -24,6 +24,7 @@ const std::vector<Library>& libraries() {
   static const std::vector<Library> table = {
       {"manifests", true, {"puppet"}},
       {"resources/common", true},
+      {"resources/autoscale", true},
       {"resources/model", true},
       {"resources/guest", true},
       {"resources/domain_xml", true},
@@ -45,6 +46,7 @@ const std::vector<Library>& libraries() {
       {"monitor/health", true},
       {"monitor/events", true},
       {"monitor/status", true},
+      {"monitor/autoscale", true},
       {"monitor/metrics", true},
       {"agent/runtime"},
       {"agent/config"},
@@ -116,6 +118,7 @@ constexpr Gate gate_table[] = {
     {"libvirt/.*", "resources/providers/libvirt/.*|tests/resources/providers/.*"},
     {"libssh/.*", "resources/guest/ssh/session\\.cpp"},
     {"spdlog/.*", "(agent|monitor/metrics)/.*\\.cpp"},
+    {"cctz/.*", "agent/leader/controllers/autoscale_host\\.cpp"},
     {"CLI/.*", "agent/main\\.cpp|agent/ctl/command_line\\.cpp"},
     {"boost/beast.*", "agent/api/http/(client|connection)\\.(hpp|cpp)"},
     {"boost/asio.*", "agent/runtime/asio(_web)?\\.(hpp|cpp)|tests/agent/.*"},

@@ -123,8 +123,14 @@ void FakeProvider::end_command(Guest& guest, Command& command) {
       command.result.output = text + "boot " + guest.boot + "\n";
       break;
     }
-    case Kind::check:
     case Kind::metrics:
+      for (const auto& [name, rate] : command.result.counters) {
+        auto& [value, read] = guest.counters.try_emplace(name, 0.0, now_()).first->second;
+        value += rate * std::chrono::duration<double>(now_() - std::exchange(read, now_())).count();
+        command.result.output.insert(0, name + "=" + std::to_string(value) + "\n");
+      }
+      break;
+    case Kind::check:
     case Kind::other:
       break;
   }
@@ -256,6 +262,15 @@ Outcome FakeProvider::run(const InstanceName& name, const Incarnation& incarnati
     if (vm->paused) queue_event(What::paused, name);
     if (vm->stopped) outcome = {FailureKind::timeout, "the VM's process does not respond"};
   }
+  return outcome;
+}
+
+Outcome FakeProvider::suspend(const InstanceName& name, const Incarnation& incarnation) {
+  const Call call(*this, "suspend", name.value);
+  if (call.failed()) return call.failure();
+  Outcome outcome;
+  Vm* const vm = find(name, incarnation, outcome);
+  if (vm != nullptr && !std::exchange(vm->paused, true)) queue_event(What::paused, name);
   return outcome;
 }
 

@@ -26,6 +26,8 @@ struct ScriptResult {
   int exit_code = 0;
   std::string output;
   Duration takes = std::chrono::milliseconds(100);  // Past the timeout it exits with 137.
+  // Counters that it prints before `output`, and by how much each grows per second.
+  std::map<std::string, double> counters{};
 };
 
 class FakeMigration;
@@ -69,6 +71,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
                                      HypervisorProcess& found) override;
   [[nodiscard]] Outcome run(const InstanceName& name, const Incarnation& incarnation) override;
+  [[nodiscard]] Outcome suspend(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome renew(const InstanceName& name, const Resume& resume) override;
   [[nodiscard]] Outcome set_clock(const InstanceName& name) override;
   [[nodiscard]] Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
@@ -177,6 +180,7 @@ class FakeProvider : public ComputeDriver,
     // the fake forgets it at a reboot.
     std::map<std::tuple<RoleName, InstanceName, RoleName>, std::string> joined;
     std::map<std::int64_t, Command> commands;
+    std::map<std::string, std::pair<double, Time>> counters;  // Each value, and when it was read.
   };
   struct Link {  // A VM's connection to its replica, as the hypervisor has it.
     ReplicaLink::State state = ReplicaLink::State::none;

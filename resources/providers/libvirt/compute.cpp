@@ -252,6 +252,17 @@ Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarna
   });
 }
 
+Outcome LibvirtCompute::suspend(const InstanceName& name, const Incarnation& incarnation) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto found = hypervisor_.must_find(connection, name, incarnation);
+    if (run_state(found.handle) == RunState::paused) return;
+    if (virDomainSuspend(found.handle.get()) != 0) {
+      hypervisor_.refuse_last(connection, "pausing " + name.value);
+    }
+  });
+}
+
 Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
   return guarded([&] {
     const auto connection = hypervisor_.link.get();

@@ -26,6 +26,7 @@ class LibvirtCompute : public ComputeDriver {
   Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
                        HypervisorProcess& found) override;
   Outcome run(const InstanceName& name, const Incarnation& incarnation) override;
+  Outcome suspend(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome renew(const InstanceName& name, const Resume& resume) override;
   Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;

@@ -111,7 +111,7 @@ inline constexpr int count<Member> = 4;
 template <>
 inline constexpr int count<RunScript> = 7;
 template <>
-inline constexpr int count<RoleCheck> = 7;
+inline constexpr int count<RoleCheck> = 8;
 template <>
 inline constexpr int count<SetHealthChecks> = 4;
 template <>
@@ -145,7 +145,7 @@ inline constexpr int count<Action> = 4;
 template <>
 inline constexpr int count<Failure> = 3;
 template <>
-inline constexpr int count<RoleObserved> = 15;
+inline constexpr int count<RoleObserved> = 16;
 template <>
 inline constexpr int count<Joined> = 4;
 template <>
@@ -181,9 +181,17 @@ inline constexpr int count<CloudInit> = 2;
 template <>
 inline constexpr int count<Ssh> = 2;
 template <>
-inline constexpr int count<Resource> = 18;  // The base class counts as one field.
+inline constexpr int count<Resource> = 19;  // The base class counts as one field.
 template <>
 inline constexpr int count<RoleRules> = 3;
+template <>
+inline constexpr int count<MetricRef> = 2;
+template <>
+inline constexpr int count<TimeWindow> = 5;
+template <>
+inline constexpr int count<AutoscalePolicy> = 13;
+template <>
+inline constexpr int count<PauseVm> = 1;
 template <>
 inline constexpr int count<Move> = 4;
 template <>
@@ -223,7 +231,7 @@ auto all(T& x) {
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, Resource>) {
     return std::tie(settings_of(x), x.name, x.type, x.type_digest, x.ensure, x.slots, x.count,
                     x.scaled, x.spared, x.leaving, x.first_mac, x.update, x.rules, x.priority,
-                    x.revision, x.attributes, x.secrets, x.default_disk);
+                    x.revision, x.attributes, x.secrets, x.default_disk, x.autoscale);
   // `repairs` is not sent.
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);

@@ -77,6 +77,23 @@ TEST_F(WorkerTest, ReportsLoads) {
   EXPECT_EQ(seen()->roles[app].load, std::nullopt) << "a drained role has no load";
 }
 
+// Old values could make autoscaling remove instances that are needed.
+TEST_F(WorkerTest, ReportsRatesUntilALongScriptMakesThemStale) {
+  const RoleName app{"app"};
+  worker_->command(command(1, start_vm(1)));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  provider_.set_script(app1, ScriptPurpose::Kind::metrics, app,
+                       {0, "", 10ms, {{"hits_total", 50}}});
+  worker_->command(
+      command(2, SetHealthChecks{{term, 1}, {}, "checks", {{app, "", {}, 2s, 1s, 1, true}}}));
+  executor_.run_for(10s);
+  EXPECT_NEAR(seen()->roles[app].metrics["hits_per_second"], 50, 2);
+  provider_.set_script(app1, ScriptPurpose::Kind::start, app, {0, "", 60s});
+  worker_->command(command(3, RunScript{{term, 1}, app, ScriptKind::start, "", {}, 120s, {}}));
+  executor_.run_for(10s);
+  EXPECT_EQ(seen()->roles[app].metrics, MetricValues{});
+}
+
 // A role's failures are kept until a command clears them.
 TEST_F(WorkerTest, ClearsFailuresOnCommand) {
   worker_->command(command(1, start_vm(1)));

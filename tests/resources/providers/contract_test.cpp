@@ -104,6 +104,9 @@ TEST_P(Contract, a_vm_is_created_paused_until_run_is_called) {
   EXPECT_TRUE(compute().run(start.instance.name, start.incarnation).ok());
   EXPECT_EQ(seen(start.instance.name)->run, RunState::running);
   EXPECT_TRUE(compute().run(start.instance.name, start.incarnation).ok()) << "run() is idempotent";
+  for (int i = 0; i < 2; ++i)
+    EXPECT_TRUE(compute().suspend(start.instance.name, start.incarnation).ok());
+  EXPECT_EQ(seen(start.instance.name)->run, RunState::paused);
 }
 
 // This identifies the newer of two disks when both VMs are gone.
@@ -138,6 +141,7 @@ TEST_P(Contract, another_incarnation_is_left_alone) {
   create(start);
   EXPECT_EQ(compute().run(name, other).kind, FailureKind::not_found);
   EXPECT_EQ(compute().reset(name, other).kind, FailureKind::not_found);
+  EXPECT_EQ(compute().suspend(name, other).kind, FailureKind::not_found);
   EXPECT_EQ(compute().shutdown(name, other).kind, FailureKind::not_found);
   EXPECT_EQ(compute().renew(name, {other, {{9, {1}}, 1}}).kind, FailureKind::not_found);
   EXPECT_TRUE(compute().destroy(name, other).ok()) << "that incarnation is absent";
