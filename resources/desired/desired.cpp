@@ -1,10 +1,12 @@
 #include "resources/desired/desired.hpp"
 
+#include <algorithm>
 #include <cstdlib>
 #include <map>
 #include <set>
 #include <utility>
 
+#include "resources/autoscale/metric_values.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/script_input.hpp"
@@ -69,13 +71,41 @@ std::string network_digest(const Instance& instance, const std::string& hosts_di
   std::abort();
 }
 
-std::string checks_digest(const Type& type, const Instance& instance,
+// Returns the instances that a scale-out would add next, as many as each warm pool has.
+std::vector<InstanceName> warm_instances(const Resource& resource) {
+  std::vector<InstanceName> names;
+  for (const auto& [role, policy] : resource.autoscale) {
+    const auto slots = resource.slots.find(role);
+    if (slots == resource.slots.end()) continue;
+    const std::set<int> used = wanted_positions(resource, role);
+    int left = std::min(policy.warm, policy.max - static_cast<int>(used.size()));
+    for (const Slot& slot : slots->second) {
+      if (used.contains(slot.position) || left-- <= 0) continue;
+      names.push_back(instance_name(resource.name, role, slot.position));
+    }
+  }
+  return names;
+}
+
+// True when a policy uses the CPU use of the role's VMs. A program gets that of its own role.
+bool reports_cpu(const Resource& resource, const RoleName& role) {
+  return std::ranges::any_of(resource.autoscale, [&](const auto& entry) {
+    const AutoscalePolicy& policy = entry.second;
+    if (policy.kind == PolicyKind::program) return entry.first == role;
+    const MetricRef cpu{role, cpu_metric};
+    return policy.metric == cpu || policy.running == cpu;
+  });
+}
+
+std::string checks_digest(const Resource& resource, const Type& type, const Instance& instance,
                           const std::vector<std::string>& start_digests) {
   std::string bytes;
   for (std::size_t i = 0; i < instance.roles.size(); ++i) {
     const RoleType* role = type.role(instance.roles[i]);
-    if (!role || (!role->check && !role->metrics)) continue;
+    const bool cpu = reports_cpu(resource, instance.roles[i]);
+    if (!role || (!role->check && !role->metrics && !cpu)) continue;
     append_part(bytes, role->name.value);
+    if (cpu) append_part(bytes, cpu_metric);
     if (const auto& check = role->check) {
       append_part(bytes, type.scripts.at(check->script));
       append_part(bytes, std::to_string(check->every.count()));
@@ -103,6 +133,7 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
   desired.instances = expand(*resource, *type);
   desired.surplus = surplus_instances(*resource, *type, desired.instances);
   desired.hosts_file = hosts_file_of(desired);
+  if (resource->ensure == Ensure::running) desired.warm = warm_instances(*resource);
   std::map<RoleName, std::string> role_digests;
   for (const RoleType& role : type->roles) {
     role_digests[role.name] =
@@ -115,7 +146,7 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
     for (const RoleName& role : instance.roles) {
       wanted.start_digests.push_back(input_digest(role_digests[role], instance, role));
     }
-    wanted.checks_digest = checks_digest(*type, instance, wanted.start_digests);
+    wanted.checks_digest = checks_digest(*resource, *type, instance, wanted.start_digests);
     wanted.join_digests = join_digests(*type, instance);
     desired.wanted.push_back(std::move(wanted));
   }
@@ -126,9 +157,14 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
 
 Configure make_configure(const DesiredResource& desired, std::size_t which,
                          const Incarnation& incarnation) {
-  const Instance& instance = desired.instances[which];
-  return {incarnation,         instance.address,   instance.mac,
-          instance.name.value, desired.hosts_file, desired.wanted[which].network_digest,
+  return make_configure(desired, desired.instances[which], incarnation);
+}
+
+Configure make_configure(const DesiredResource& desired, const Instance& instance,
+                         const Incarnation& incarnation) {
+  return {incarnation,        instance.address,
+          instance.mac,       instance.name.value,
+          desired.hosts_file, network_digest(instance, sha256(desired.hosts_file)),
           instance.network};
 }
 
@@ -138,7 +174,8 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
   SetHealthChecks action{incarnation, {}, desired.wanted[which].checks_digest, {}};
   for (const RoleName& name : instance.roles) {
     const RoleType* role = desired.type->role(name);
-    if (!role || (!role->check && !role->metrics)) continue;
+    const bool cpu = reports_cpu(*desired.resource, name);
+    if (!role || (!role->check && !role->metrics && !cpu)) continue;
     const ScriptInput input = script_input(*desired.resource, *desired.type, desired.instances,
                                            instance, name, desired.outputs);
     const auto& scripts = desired.type->scripts;
@@ -146,9 +183,10 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
       action.checks.push_back({name, scripts.at(check->script), input, check->every, check->timeout,
                                check->failures, !role->start});
     }
-    if (const auto& metrics = role->metrics) {
-      action.metrics.push_back({name, scripts.at(metrics->script), input, metrics->every,
-                                metrics->timeout, 1, !role->start});
+    if (role->metrics || cpu) {
+      const Metrics metrics = role->metrics.value_or(Metrics{});
+      action.metrics.push_back({name, role->metrics ? scripts.at(metrics.script) : "", input,
+                                metrics.every, metrics.timeout, 1, !role->start, cpu});
     }
   }
   return action;

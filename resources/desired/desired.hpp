@@ -22,6 +22,9 @@ namespace cierzo {
 [[nodiscard]] SetHealthChecks make_set_health_checks(const DesiredResource& desired,
                                                      std::size_t which,
                                                      const Incarnation& incarnation);
+// The same for an instance that may be surplus.
+[[nodiscard]] Configure make_configure(const DesiredResource& desired, const Instance& instance,
+                                       const Incarnation& incarnation);
 // Runs start, stop or drain in a desired or surplus instance. Precondition: the role has the
 // script.
 [[nodiscard]] RunScript make_run_script(const DesiredResource& desired, const Instance& instance,

@@ -100,6 +100,10 @@ std::string host_part(const RoleName& role) {
   return text;
 }
 
+InstanceName instance_name(const ResourceName& resource, const RoleName& role, int position) {
+  return {resource.value + "-" + host_part(role) + "-" + std::to_string(position)};
+}
+
 std::vector<Instance> expand(const Resource& resource, const Type& type) {
   std::vector<std::string> order;
   const std::map<std::string, DeclaredVm> vms = vms_of(resource, type, order);
@@ -126,8 +130,7 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
       instance.positions.push_back(is_declared ? declared->second : ++last_position[role.name]);
     }
     instance.resource = resource.name;
-    instance.name.value = resource.name.value + "-" + host_part(*first) + "-" +
-                          std::to_string(vm.positions.at(*first));
+    instance.name = instance_name(resource.name, *first, vm.positions.at(*first));
     instance.address = address;
     instance.mac = mac_of(resource, address, vm.slot);
     instance.image = vm.image;

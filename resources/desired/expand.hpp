@@ -13,5 +13,8 @@ namespace cierzo {
 [[nodiscard]] std::vector<Instance> expand(const Resource& resource, const Type& type);
 // Returns a role's part of a host name, with hyphens in place of underscores.
 [[nodiscard]] std::string host_part(const RoleName& role);
+// Returns "RESOURCE-ROLE-POSITION".
+[[nodiscard]] InstanceName instance_name(const ResourceName& resource, const RoleName& role,
+                                         int position);
 
 }  // namespace cierzo

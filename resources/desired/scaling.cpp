@@ -42,6 +42,15 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
            (near ? "; did you mean '" + *near + "'?"
                  : " (declared: " + manifests::join(names, ", ") + ")");
   }
+  if (const auto policy = resource.autoscale.find(role); policy != resource.autoscale.end()) {
+    const int min = policy->second.min, max = policy->second.max;
+    if (wanted < min || wanted > max) {
+      return fmt::format(
+          "{}: cannot scale to {}, because it is autoscaled from {} to {} instances; "
+          "change autoscale in the manifest",
+          what, wanted, min, max);
+    }
+  }
   if (wanted > slots) {
     return fmt::format(
         "{}: cannot scale to {}, because only {} {} declared; add addresses to the manifest", what,
@@ -143,7 +152,14 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
       if (spared.contains(slot.address)) declared.spared[role].insert(slot.address);
     }
   }
+  // An autoscaled role keeps its size, also when it gets its first policy: the load is still there.
+  for (const auto& [role, policy] : declared.autoscale) {
+    if (!before.slots.contains(role) || before.ensure == Ensure::absent) continue;
+    const int number = std::clamp(wanted_count(before, role), policy.min, policy.max);
+    if (number != wanted_count(declared, role)) declared.scaled[role] = number;
+  }
   for (const auto& [role, number] : before.scaled) {
+    if (declared.autoscale.contains(role)) continue;
     const std::string what = declared.type + "." + declared.name.value + "." + role.value;
     const int slots = slots_of(declared, role);
     const auto count = declared_count(declared, role);

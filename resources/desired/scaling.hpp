@@ -5,7 +5,8 @@
 // after a leader change. A scale-out fills the lowest positions first.
 //
 // The scaled number is stored separately from the manifest's count. It survives an apply unless the
-// role's count changes or there are too few addresses. The apply reports either outcome.
+// role's count changes or there are too few addresses. The apply reports either outcome. An
+// autoscaled role always keeps its number, within the limits of its new policy.
 #pragma once
 
 #include <map>

@@ -10,6 +10,7 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/common/json.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/expand.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/instance.hpp"
 
@@ -33,6 +34,23 @@ std::string part_of(std::string_view bytes) { return sha256(bytes).substr(0, 20)
 void append(std::string& list, const std::string& word) {
   if (!list.empty()) list += ' ';
   list += word;
+}
+
+// Returns the variables that list the instances of an autoscaled role at its maximum, so that a
+// batch system can accept the jobs that need them. Other roles have none.
+std::map<std::string, std::string> autoscale_variables(const Resource& resource,
+                                                       const RoleName& role) {
+  const auto policy = resource.autoscale.find(role);
+  const auto slots = resource.slots.find(role);
+  if (policy == resource.autoscale.end() || slots == resource.slots.end()) return {};
+  std::string addresses, names;
+  for (const Slot& slot : slots->second) {
+    if (slot.position > policy->second.max) break;
+    append(addresses, slot.address);
+    append(names, instance_name(resource.name, role, slot.position).value);
+  }
+  return {{"CIERZO_AUTOSCALE_ADDRESSES_" + variable(role.value), addresses},
+          {"CIERZO_AUTOSCALE_NAMES_" + variable(role.value), names}};
 }
 
 // The JSON is formatted here and not by a library, because guests may depend on its exact layout.
@@ -129,6 +147,7 @@ std::string role_inputs_digest(const Resource& resource, const Type& type,
   std::string bytes;
   for (const RoleName& read : declared->subscribe) {
     append_part(bytes, read.value);
+    for (const auto& [name, text] : autoscale_variables(resource, read)) append_part(bytes, text);
     for (const Instance* member : members(all, read)) {
       append_part(bytes, member->name.value);
       append_part(bytes, member->address);
@@ -192,6 +211,7 @@ ScriptInput script_input(const Resource& resource, const Type& type,
     }
     environment["CIERZO_ADDRESSES_" + variable(other.name.value)] = addresses;
     environment["CIERZO_NAMES_" + variable(other.name.value)] = names;
+    environment.merge(autoscale_variables(resource, other.name));
   }
   for (const auto& [name, text] : attributes_of(resource, type)) {
     environment["CIERZO_ATTRIBUTE_" + variable(name)] = text;

@@ -108,12 +108,20 @@ class Details {
   std::set<std::string_view> compared_;
 };
 
+std::string policy_text(const Resource& resource, const RoleName& role) {
+  const auto found = resource.autoscale.find(role);
+  return found == resource.autoscale.end() ? "off" : to_string(found->second);
+}
+
 std::vector<std::string> details_of_new(const Resource& resource) {
   std::vector<std::string> lines;
   for (const auto& [role, slots] : resource.slots) {
     if (slots.empty()) continue;
     lines.push_back(role.value + ": " + listed(addresses(slots)) + ", image " +
                     listed(images(slots)));
+    if (resource.autoscale.contains(role)) {
+      lines.push_back(role.value + ".autoscale: " + policy_text(resource, role));
+    }
   }
   const bool overridden = std::ranges::any_of(resource.attributes, [](const auto& attribute) {
     return attribute.first.ends_with(".vm_mem") || attribute.first.ends_with(".vm_ncpu");
@@ -150,6 +158,7 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
     const bool counts_changed = old != before.slots.end() && now != after.slots.end() &&
                                 (before.count != after.count || before.scaled != after.scaled);
     if (counts_changed) details.compare(role.value, count(before), count(after));
+    details.compare(role.value + ".autoscale", policy_text(before, role), policy_text(after, role));
   }
   // This list only sets the order. The other built-in attributes follow the placement rules.
   for (const char* name :

@@ -40,10 +40,11 @@ const RoleFields& role_fields() {
     add(FieldKind::kept, {"ip", "ips", "image", "images", "count", stateful_field});
     add(FieldKind::command, {"start", "health_check", "stop", "drain", "metrics"});
     add(FieldKind::list, {"after", "subscribe"});
-    add(FieldKind::word, {"max_attempts", "allow_partial"});
+    add(FieldKind::word, {"max_attempts", "allow_partial", "warm_start"});
     add(FieldKind::edges, {"member_of"});
     add(FieldKind::outputs, {"outputs"});
     add(FieldKind::kept, {rule_fields.begin(), rule_fields.end()});
+    add(FieldKind::kept, {"autoscale"});
     add(FieldKind::kept, vm_attribute_names());
     return all;
   }();
@@ -200,7 +201,11 @@ class InlineRoleReader {
     files_[file] = *command + (command->ends_with('\n') ? "" : "\n");
     Hash options{make_entry("run", file)};
     for (const Entry& option : entries_of(field.value)) {
-      if (option.key != "run") options.push_back(scalar(option, where + "." + option.key));
+      if (option.key == "names") {
+        options.push_back(make_entry(option.key, list(option.value)));
+      } else if (option.key != "run") {
+        options.push_back(scalar(option, where + "." + option.key));
+      }
     }
     to.push_back(make_entry(field.key, options));
   }

@@ -13,6 +13,7 @@
 #include "resources/model/instance.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
+#include "resources/schema/autoscale_settings.hpp"
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
 #include "resources/schema/inline_roles.hpp"
@@ -75,12 +76,14 @@ class ResourceReader {
     check_layout();
     const ResourceContext context{resource_, type_, role_at_, prefix_, diagnostics_};
     check_exclusive_roles(context);
+    read_policies(context);
     check_cardinality();
     check_max_from_role();
     check_rules(context);
     read_overrides();
     check_disk_settings(context);
     warn_of_colocated_roles(context);
+    if (!manifests::has_errors(diagnostics_)) check_autoscaled_vms(context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
     ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};
@@ -124,6 +127,7 @@ class ResourceReader {
             *values.stateful ? "true" : "false";
       }
       if (!values.vm.empty()) overrides_[role_name] = std::move(values.vm);
+      if (values.autoscale) autoscale_[role_name] = std::move(*values.autoscale);
       for (auto& [name, text] : values.attributes) {
         store(entry.key + "." + name, role->attributes.at(name), std::move(text));
       }
@@ -145,6 +149,16 @@ class ResourceReader {
           type_.roles_in_manifest
               ? "unknown attribute; to declare a role, write {ip: ADDRESS, image: IMAGE, ...}"
               : "unknown attribute"));
+    }
+  }
+
+  // Without a count, an autoscaled role begins with its minimum.
+  void read_policies(const ResourceContext& context) {
+    for (const auto& [role, field] : autoscale_) {
+      auto policy = read_autoscale(field, role, context, read_file_);
+      if (!policy) continue;
+      resource_.count.emplace(role, policy->min);
+      resource_.autoscale[role] = std::move(*policy);
     }
   }
 
@@ -471,6 +485,7 @@ class ResourceReader {
   std::vector<const Entry*> for_cloud_init_, for_ssh_;
   const Entry* channel_ = nullptr;  // Set only for `channel: ssh`.
   std::map<RoleName, std::vector<Entry>> overrides_;
+  std::map<RoleName, Entry> autoscale_;
 };
 
 }  // namespace

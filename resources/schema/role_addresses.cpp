@@ -109,6 +109,9 @@ class Reader {
         read_rule(entry, role_.name, where_, values.rules, diagnostics_);
       } else if (entry.key == stateful_field && !role_.attributes.contains(entry.key)) {
         read_stateful(entry);
+      } else if (entry.key == "autoscale" && !role_.attributes.contains(entry.key)) {
+        if (values.autoscale) error(entry.at, where_ + ".autoscale", "is set twice");
+        values.autoscale = entry;
       } else if (is_vm_attribute(entry.key) && !role_.attributes.contains(entry.key)) {
         keep_override(entry);
       } else {
@@ -123,8 +126,8 @@ class Reader {
 
   [[nodiscard]] bool is_known(const std::string& field) const {
     const bool is_slot = field == "ip" || field == "ips" || field == "image" || field == "images";
-    return is_slot || field == "count" || is_rule_field(field) || is_vm_attribute(field) ||
-           field == stateful_field || role_.attributes.contains(field);
+    return is_slot || field == "count" || field == "autoscale" || is_rule_field(field) ||
+           is_vm_attribute(field) || field == stateful_field || role_.attributes.contains(field);
   }
 
   // Reads one string. With `several`, it also accepts a list or a file with one entry per line.
@@ -185,6 +188,7 @@ class Reader {
     if (known == role_.attributes.end()) {
       std::vector<std::string> accepted = {"ip", "ips", "image", "images", "count", stateful_field};
       accepted.insert(accepted.end(), rule_fields.begin(), rule_fields.end());
+      accepted.emplace_back("autoscale");
       for (const auto& [name, attribute] : role_.attributes) accepted.push_back(name);
       std::vector<std::string> all = accepted;
       for (const std::string& name : vm_attribute_names()) all.push_back(name);

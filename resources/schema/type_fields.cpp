@@ -18,8 +18,7 @@ std::optional<int> small_number(const std::string& text) {
   return value;
 }
 
-// Accepts "500ms", "5s" and "2m", but not 0.
-static std::optional<Duration> parse_duration(const std::string& text) {
+std::optional<Duration> parse_short_duration(const std::string& text) {
   const std::size_t digits = text.find_first_not_of("0123456789");
   if (digits == std::string::npos) return std::nullopt;
   const auto number = small_number(text.substr(0, digits));
@@ -77,7 +76,7 @@ void TypeFields::duration(const YamlNode& node, const std::string& where, const 
                           Duration& value) {
   const YamlNode* found = node.find(key);
   if (!found) return;
-  if (const auto duration = parse_duration(found->text)) {
+  if (const auto duration = parse_short_duration(found->text)) {
     value = *duration;
   } else {
     error(found->at, where + "." + key,

@@ -20,6 +20,8 @@ namespace cierzo {
 
 // Parses a decimal number from 0 to 9999.
 [[nodiscard]] std::optional<int> small_number(const std::string& text);
+// Parses "500ms", "5s" or "2m", but not 0.
+[[nodiscard]] std::optional<Duration> parse_short_duration(const std::string& text);
 
 class TypeFields {
  public:

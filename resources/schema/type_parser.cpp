@@ -7,6 +7,7 @@
 
 #include "manifests/join.hpp"
 #include "manifests/yaml_tree.hpp"
+#include "resources/autoscale/metric_values.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/attributes.hpp"
@@ -123,6 +124,24 @@ void read_positive(const YamlNode& node, const std::string& where, const std::st
   }
 }
 
+std::vector<std::string> read_metric_names(const YamlNode& node, const std::string& where,
+                                           TypeFields& fields) {
+  if (node.kind != Kind::sequence || node.children.size() >= metric_names_max) {
+    fields.error(node.at, where,
+                 fmt::format("must be a list of at most {} names", metric_names_max - 1));
+  }
+  std::vector<std::string> names;
+  for (const YamlNode& name : node.children) {
+    if (!is_metric_name(name.text) || name.text == cpu_metric || name.text == cpu_counter) {
+      fields.error(name.at, where,
+                   "invalid or reserved name '" + name.text +
+                       "'; use lowercase letters, digits and underscores");
+    }
+    names.push_back(name.text);
+  }
+  return names;
+}
+
 // Reads the script under `key`, which is a file name or a mapping with `run` and options. The
 // options are the members that `Script` has.
 template <class Script>
@@ -144,6 +163,10 @@ void read_script(const YamlNode& parent, const std::string& path, const std::str
     if constexpr (std::is_same_v<Script, Drain>) duration("deadline", script.deadline);
     if constexpr (std::is_same_v<Script, Check>) {
       read_positive(*node, where, keys.emplace_back("failure_threshold"), script.failures, fields);
+    }
+    if constexpr (std::is_same_v<Script, Metrics>) {
+      const YamlNode* names = node->find(keys.emplace_back("names"));
+      if (names) script.names = read_metric_names(*names, where + ".names", fields);
     }
     fields.known_keys(*node, where, keys);
   }
@@ -218,7 +241,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   fields.known_keys(node, where,
                     {"count", "min_instances", "after", "subscribe", "attributes", "start", "stop",
                      "drain", "metrics", "health_check", "max_attempts", "member_of", "outputs",
-                     "stateful", "allow_partial"});
+                     "stateful", "allow_partial", "autoscale", "warm_start"});
   if (const YamlNode* count = node.find("count")) read_count(*count, where, role, fields);
   // A role with exactly one address cannot be scaled to zero.
   if (role.least == 1 && role.most == 1) role.min_instances = 1;
@@ -244,8 +267,20 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   if (const YamlNode* attributes = node.find("attributes")) {
     role.attributes = read_attributes(*attributes, where + ".attributes", fields);
   }
+  // The defaults can name attributes, so they are checked with each manifest that uses them.
+  if (const YamlNode* defaults = node.find("autoscale")) {
+    for (const YamlEntry& one : fields.entries(*defaults, where + ".autoscale")) {
+      role.autoscale.push_back(
+          {one.key, manifests::yaml_value(one.value, fields.diagnostics), one.at});
+    }
+  }
   role.stateful = fields.boolean(node, where, "stateful");
   role.allow_partial = fields.boolean(node, where, "allow_partial");
+  role.warm_start = fields.boolean(node, where, "warm_start");
+  if (role.warm_start && (!role.start || role.drain || !role.member_of.empty())) {
+    fields.error(node.find("warm_start")->at, where + ".warm_start",
+                 "requires a start script, and cannot be combined with drain or member_of");
+  }
   return role;
 }
 

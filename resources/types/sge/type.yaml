@@ -13,6 +13,7 @@ roles:
     health_check: {run: check, interval: 5s, timeout: 15s, failure_threshold: 3}
     stop: {run: stop, timeout: 60s}
     stateful: true
+    metrics: {run: head-metrics, interval: 5s, timeout: 10s, names: [running, pending]}
   compute:
     count: 1..
     after: [head]
@@ -22,4 +23,5 @@ roles:
     stop: {run: stop, timeout: 60s}
     drain: {run: compute-drain, interval: 10s, timeout: 60s, deadline: 1440m}
     metrics: compute-metrics
+    autoscale: {queue: head.pending, running: head.running, target: node_slots}
     member_of: {head: {join: {run: compute-join, timeout: 60s}, leave: {run: compute-leave, timeout: 120s}}}

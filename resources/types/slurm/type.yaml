@@ -15,6 +15,7 @@ roles:
     health_check: {run: check, interval: 5s, timeout: 15s, failure_threshold: 3}
     stop: {run: stop, timeout: 60s}
     stateful: true
+    metrics: {run: head-metrics, interval: 5s, timeout: 10s, names: [running, pending]}
   compute:
     count: 1..
     after: [head]
@@ -24,4 +25,5 @@ roles:
     stop: {run: stop, timeout: 60s}
     drain: {run: compute-drain, interval: 10s, timeout: 60s, deadline: 1440m}
     metrics: compute-metrics
+    autoscale: {queue: head.pending, running: head.running, target: node_cpus}
     member_of: {head: {join: {run: compute-join, timeout: 60s}, leave: {run: start, timeout: 120s}}}

@@ -12,7 +12,7 @@ roles:
     start: {run: head-start, timeout: 600s}  # It runs several commands per node.
     health_check: {run: head-check, interval: 5s, timeout: 10s, failure_threshold: 3}
     stop: {run: head-stop, timeout: 120s}
-    metrics: head-metrics
+    metrics: {run: head-metrics, interval: 5s, timeout: 10s, names: [running, pending]}
   compute:
     count: 1..
     after: [head]
@@ -22,4 +22,5 @@ roles:
     stop: {run: compute-stop, timeout: 60s}
     drain: {run: compute-drain, interval: 10s, timeout: 60s, deadline: 1440m}
     metrics: compute-metrics
+    autoscale: {queue: head.pending, running: head.running, target: node_slots}
     member_of: {head: {join: {run: compute-join, timeout: 60s}, leave: {run: compute-leave, timeout: 240s}}}

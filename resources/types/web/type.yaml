@@ -26,6 +26,8 @@ roles:
     health_check: {run: server-check, interval: 2s, timeout: 5s, failure_threshold: 3}
     stop: server-stop
     metrics: metrics
+    warm_start: true  # A server gets no request before the balancer knows it.
+    autoscale: {metric: balancer.requests_per_second, target: 100}
   balancer:
     count: 1
     after: [server]
@@ -33,5 +35,5 @@ roles:
     start: balancer-start
     health_check: {run: balancer-check, interval: 2s, timeout: 10s, failure_threshold: 3}
     stop: balancer-stop
-    metrics: metrics
+    metrics: {run: metrics, names: [requests_total]}
 layouts: []

@@ -119,6 +119,26 @@ def test_the_head_keeps_a_surplus_node_until_it_leaves(slurm):
     assert configured() == ["1", "2"], "a scale-out must add the node again"
 
 
+def test_autoscaling_configures_all_nodes_so_that_scaling_restarts_nothing(slurm):
+    three = {"CIERZO_AUTOSCALE_NAMES_COMPUTE": "q-compute-1 q-compute-2 q-compute-3",
+             "CIERZO_AUTOSCALE_ADDRESSES_COMPUTE": "10.9.9.1 10.9.9.2 10.9.9.3"}
+    none = {"CIERZO_NAMES_COMPUTE": "", "CIERZO_ADDRESSES_COMPUTE": ""}
+    assert slurm.run("start", "head", **three, **none) == (0, "", ["slurmctld"])
+    assert configured() == ["1", "2", "3"]
+    assert slurm.run("start", "head", **three) == (0, "", [])
+    assert slurm.run("start", "head", CIERZO_MEMBER_NAME="q-compute-2", **three, **ONE) == \
+        (0, "", [])
+
+
+def test_the_head_reports_the_cpus_of_jobs_that_run_or_wait_for_nodes(slurm):
+    assert slurm.run("head-metrics", "head") == (0, "load=0\nrunning=0\npending=0\n", [])
+    slurm.jobs("R 1 3 None\nPD 2 2 Resources\nPD 1 1 Nodes required for job are DOWN\n"
+               "PD 1 1 JobHeldUser\nPD 1 1 Dependency\nPD 9 9 PartitionNodeLimit\n")
+    assert slurm.run("head-metrics", "head", CIERZO_ATTRIBUTE_NODE_CPUS="4") == \
+        (0, "load=2\nrunning=3\npending=9\n", [])
+    assert slurm.run("head-metrics", "head", fail="squeue")[:2] == (1, "")
+
+
 def test_the_head_removes_a_surplus_node_that_never_joined_unless_it_has_a_job(slurm):
     assert slurm.run("start", "head")[0] == 0
     (MEMBERS / "q-compute-2.compute").unlink()

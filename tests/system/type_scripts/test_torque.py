@@ -421,16 +421,29 @@ def test_local_settings_of_pbs_mom_are_kept(head):
         head.run(f"rm {own}")
 
 
-def test_the_load_of_the_head_is_its_number_of_queued_jobs(head):
-    def load():
-        return head.run((SCRIPTS / "head-metrics").read_text(encoding="utf-8"))
-    before = int(load()[1].removeprefix("load="))
+def test_the_head_reports_the_slots_of_its_running_and_queued_jobs(head):
+    def metrics(**variables):
+        return head.run((SCRIPTS / "head-metrics").read_text(encoding="utf-8"), **variables)
+
+    def pending():
+        return int(metrics()[1].rpartition("pending=")[2])
+    before = pending()
     job = send_job(head)
-    assert load() == (0, f"load={before + 1}\n")
+    assert pending() == before + 1
     assert head.run(f"qdel -p {job}")[0] == 0
-    assert load() == (0, f"load={before}\n")
-    with broken(head, "qmgr", "exit 1"):
-        assert load() == (1, ""), "a failed query must not count as an empty queue"
+    assert pending() == before
+    jobs = [("R", 1, "1:ppn=3"), ("Q", 2, "2"), ("Q", 1, "1"), ("H", 1, "1"), ("C", 1, "1")]
+    listed = "".join(f"Job Id: 1.q\n    job_state = {state}\n    Resource_List.nodect = {count}\n"
+                     f"    Resource_List.nodes = {nodes}\n\n" for state, count, nodes in jobs)
+    with broken(head, "qstat", f"echo {shlex.quote(listed)}"):
+        assert metrics(CIERZO_ATTRIBUTE_NODE_SLOTS="4") == (0, "load=2\nrunning=3\npending=9\n")
+    with broken(head, "qstat", "exit 1"):
+        assert metrics() == (1, ""), "a failed query must not count as an empty queue"
+
+
+def test_an_autoscaled_head_accepts_jobs_for_the_nodes_that_it_can_get(head):
+    assert head.script("head-start", CIERZO_AUTOSCALE_NAMES_COMPUTE="a b c") == (0, "")
+    assert "resources_available.nodect = 3" in head.run("qmgr -c 'list server'")[1]
 
 
 def test_maui_replaces_pbs_sched(head):

@@ -114,15 +114,31 @@ def test_a_killed_service_fails_its_health_check_and_is_restarted(
     assert visit(page()) > counted, "an acknowledged visit was lost"
 
 
+def metrics(guest, role):
+    """Runs the metrics script, and returns its values by name."""
+    status, output = guest.script("metrics", role=role)
+    assert status == 0, output
+    return {name: int(value) for name, value in (line.split("=") for line in output.split())}
+
+
 def test_the_load_of_a_vm_is_its_number_of_connections(cluster, guests):
     front, back = guests
     for guest, role, address in ((back, "server", (BACK, 8080)), (front, "balancer", (FRONT, 80))):
-        cluster.wait_until(lambda: guest.script("metrics", role=role) == (0, "load=0\n"), 10,
-                           "the load is 0")
+        cluster.wait_until(lambda: metrics(guest, role)["load"] == 0, 10, "the load is 0")
         with contextlib.ExitStack() as stack:
             for _ in range(2):
                 stack.enter_context(socket.create_connection(address, timeout=5))
-            assert guest.script("metrics", role=role) == (0, "load=2\n")
+            assert metrics(guest, role)["load"] == 2
+
+
+def test_the_balancer_counts_its_requests_and_hides_the_count_from_clients(guests):
+    front, _ = guests
+    before = metrics(front, "balancer")["requests_total"]
+    for _ in range(3):
+        assert page()
+    assert metrics(front, "balancer")["requests_total"] == before + 3 + 1, "it counts its own"
+    with pytest.raises(OSError, match="403"):
+        urllib.request.urlopen(f"http://{FRONT}/cierzo/status", timeout=5)
 
 
 @pytest.mark.parametrize("left", [": >/etc/redis/cierzo.conf",
