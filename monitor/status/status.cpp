@@ -13,6 +13,7 @@
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
+#include "resources/reconciler/steps/warm_pool.hpp"
 #include "resources/scheduler/affinity.hpp"
 
 namespace cierzo {
@@ -57,7 +58,8 @@ class Reporter {
       const auto count = resource.count.find(role.name);
       const int declared = count == resource.count.end() ? all : count->second;
       const int wanted = wanted_count(resource, role.name);
-      if (all > 1 || wanted != all) scale.push_back({role.name, wanted, declared, all});
+      if (all > 1 || wanted != all || resource.autoscale.contains(role.name))
+        scale.push_back({role.name, wanted, declared, all});
     }
     return scale;
   }
@@ -79,7 +81,7 @@ class Reporter {
     if (desired.resource->ensure != Ensure::running) return;
     for (const auto& [name, surplus] : desired.surplus) {
       const Observed* copy = index_.may_run(name);
-      if (!copy) continue;
+      if (!copy || reconciler::is_in_warm_pool(desired, *copy)) continue;
       InstanceStatus row{name, surplus.roles, surplus.address, copy->host, InstanceState::draining};
       row.incarnation = copy->incarnation;
       const Action* stops = index_.in_flight<StopVm>(name);
@@ -166,6 +168,9 @@ class Reporter {
     if (copy && !restart_reason(cluster_, desired, instance, *copy).empty())
       outdated_.insert(instance.name.value);
     for (const RoleName& role : instance.roles) {
+      if (copy && !role_of(*copy, role).metrics.empty()) {
+        status.metrics[role] = role_of(*copy, role).metrics;
+      }
       const auto load = copy ? role_of(*copy, role).load : std::nullopt;
       if (!load) continue;
       status.load += (status.load.empty() ? "" : " ") + role.value + "=" + std::to_string(*load);

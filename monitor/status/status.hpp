@@ -59,6 +59,7 @@ struct InstanceStatus {
   std::string load{};  // The load that its roles report, as "node=5 web=0". It may be empty.
   std::vector<CircuitBreaker> breakers{};      // The open ones, in the order of its roles.
   std::optional<DiskRedundancy> redundancy{};  // Set once it has a replicated disk.
+  std::map<RoleName, MetricValues> metrics{};  // Only for roles that report some.
 };
 
 // The size of a role that has several slots or does not use all of its slots.

@@ -24,6 +24,7 @@
 #include "resources/reconciler/steps/rolling_update.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/stop.hpp"
+#include "resources/reconciler/steps/warm_pool.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -182,6 +183,7 @@ Plan make_plan(const ClusterState& cluster) {
   }
   collect_replicas(ctx);
   remove_pooled_disks(ctx);
+  plan_warm_pools(ctx);
   ctx.plan.move_over = is_move_over(ctx);
   ctx.plan.disk_records = ctx.ledger().records().changes();
   return std::move(ctx.plan);

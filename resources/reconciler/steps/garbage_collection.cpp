@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "resources/reconciler/steps/scale_in.hpp"
+#include "resources/reconciler/steps/warm_pool.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -34,6 +35,11 @@ std::pair<const Instance*, std::size_t> find_surplus(const ClusterState& cluster
   return {nullptr, 0};
 }
 
+bool has_warm_pool(const DesiredResource& desired, const Instance& instance) {
+  const auto policy = desired.resource->autoscale.find(instance.roles.front());
+  return policy != desired.resource->autoscale.end() && policy->second.warm > 0;
+}
+
 Decision remove_garbage(Context& ctx, const Observed& seen) {
   const auto [surplus, resource] = find_surplus(ctx.cluster, seen.name);
   const bool is_vm = seen.presence == Presence::present;
@@ -44,7 +50,12 @@ Decision remove_garbage(Context& ctx, const Observed& seen) {
   if (surplus) why = surplus_reason(ctx.cluster.desired[resource], *surplus);
   if (surplus && !is_arrival) {
     if (is_vm) {
+      if (is_kept_warm(ctx, ctx.cluster.desired[resource], seen)) return Decision::pass();
       if (const Decision decision = scale_in(ctx, resource, *surplus, seen)) return decision;
+      if (seen.run == RunState::paused && seen.paused_under == 0 &&
+          has_warm_pool(ctx.cluster.desired[resource], *surplus)) {
+        why = "it leaves the warm pool";
+      }
     }
     reader = find_data_reader(ctx, resource, *surplus);
     const bool deleted = ctx.cluster.desired[resource].resource->ensure == Ensure::absent;

@@ -103,8 +103,27 @@ Decision resume_to_drain(Context& ctx, std::size_t resource, const Instance& sur
                   "the VM is paused and may have unfinished work");
 }
 
-// Waits for a reader that is about to be restarted without the instance, such as a load balancer
-// that still sends to it. A reader that cannot start now is awaited only if data would be lost: its
+// Waits for an instance that can run `leave` now. The others run it later.
+Decision await_leave(Context& ctx, std::size_t resource, const Instance& surplus) {
+  const DesiredResource& desired = ctx.cluster.desired[resource];
+  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+    const Observed* vm = ctx.index.copies(resource, which).right();
+    if (!vm || vm->run != RunState::running || !vm->guest_answers) continue;
+    for (const Joined& known : vm->joined) {
+      const bool hopeless = known.failure.count >= stops_max || vm->configure.count > 0;
+      if (known.member.name != surplus.name || hopeless || !can_run_leave(desired, *vm, known.on))
+        continue;
+      return ctx.wait(
+          surplus.name, ReasonCode::waiting_for_dependency,
+          "waiting for " + desired.instances[which].name.value + " to run the leave script");
+    }
+  }
+  return Decision::pass();
+}
+
+}  // namespace
+
+// A reader that cannot start now is awaited only if data would be lost: its
 // failing `start` may mean that it needs the data. A reader that cannot be seen may still send
 // (rule 18), but does not hold up a drain that has begun.
 Decision await_readers(Context& ctx, std::size_t resource, const Instance& surplus,
@@ -153,26 +172,6 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
   }
   return Decision::pass();
 }
-
-// Waits for an instance that can run `leave` now. The others run it later.
-Decision await_leave(Context& ctx, std::size_t resource, const Instance& surplus) {
-  const DesiredResource& desired = ctx.cluster.desired[resource];
-  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-    const Observed* vm = ctx.index.copies(resource, which).right();
-    if (!vm || vm->run != RunState::running || !vm->guest_answers) continue;
-    for (const Joined& known : vm->joined) {
-      const bool hopeless = known.failure.count >= stops_max || vm->configure.count > 0;
-      if (known.member.name != surplus.name || hopeless || !can_run_leave(desired, *vm, known.on))
-        continue;
-      return ctx.wait(
-          surplus.name, ReasonCode::waiting_for_dependency,
-          "waiting for " + desired.instances[which].name.value + " to run the leave script");
-    }
-  }
-  return Decision::pass();
-}
-
-}  // namespace
 
 Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, const Observed& vm) {
   const DesiredResource& desired = ctx.cluster.desired[resource];

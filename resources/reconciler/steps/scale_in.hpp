@@ -18,6 +18,11 @@ namespace cierzo::reconciler {
 // Carries out the next of the phases above. It passes when the VM may be shut down.
 Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, const Observed& vm);
 
+// Phase 1: waits for a reader that is about to be restarted without the instance, such as a load
+// balancer that still sends to it.
+Decision await_readers(Context& ctx, std::size_t resource, const Instance& surplus,
+                       const Observed& surplus_vm);
+
 // Returns why an instance of DesiredResource::surplus is not wanted.
 [[nodiscard]] std::string surplus_reason(const DesiredResource& desired, const Instance& surplus);
 
