@@ -143,6 +143,56 @@ void add_resources(Exposition& out, const std::vector<ResourceStatus>& status) {
   add_replicated_disks(out, status);
 }
 
+void add_guest_metrics(Exposition& out, const std::vector<ResourceStatus>& status) {
+  const auto add_samples = [&](bool counters) {
+    for (const ResourceStatus& resource : status) {
+      for (const InstanceStatus& instance : resource.instances) {
+        for (const auto& [role, values] : instance.metrics) {
+          for (const auto& [name, value] : values) {
+            if (is_counter(name) != counters) continue;
+            out.sample(value, {{"resource", resource.name.value},
+                               {"role", role.value},
+                               {"vm", instance.name.value},
+                               {"name", name}});
+          }
+        }
+      }
+    }
+  };
+  out.family("guest_value", "gauge",
+             "Values from the `metrics` scripts, and the rates of their counters.");
+  add_samples(false);
+  out.family("guest_events_total", "counter", "Counters from the `metrics` scripts.");
+  add_samples(true);
+}
+
+void add_autoscaling(Exposition& out, const AutoscaleStatuses& roles) {
+  const auto by_role = [&](const char* name, const char* help, const auto& value_of) {
+    out.family(name, "gauge", help);
+    for (const auto& [key, status] : roles) {
+      const std::optional<double> value = value_of(status);
+      if (value) out.sample(*value, {{"resource", key.first.value}, {"role", key.second.value}});
+    }
+  };
+  using Status = const AutoscaleStatus&;
+  by_role("autoscale_demand", "Instances that the load or the queue would fill, without headroom.",
+          [](Status status) { return status.recommendation.demand; });
+  by_role("autoscale_recommended_instances", "Instances that the policy asks for.",
+          [](Status status) { return status.recommendation.count; });
+  by_role("autoscale_desired_instances",
+          "Instances of the autoscaled role, including booting ones.",
+          [](Status status) { return status.reading.input.desired; });
+  by_role("autoscale_ready_instances", "Instances of the autoscaled role that serve.",
+          [](Status status) { return status.reading.input.ready; });
+  by_role("autoscale_warm_instances", "VMs of the warm pool that are booted and paused.",
+          [](Status status) { return status.reading.warm_ready; });
+  by_role("autoscale_limited", "1 if the role cannot scale out as recommended, otherwise 0.",
+          [](Status status) { return status.limit.empty() ? 0 : 1; });
+  by_role("autoscale_metrics_missing",
+          "1 if the role cannot scale in for lack of metrics, otherwise 0.",
+          [](Status status) { return status.problem.empty() ? 0 : 1; });
+}
+
 void add_leader(Exposition& out, const MetricsRegistry& registry) {
   const auto by_action = [&out](const char* name, const char* help, const auto& counts) {
     out.family(name, "counter", help);

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "monitor/autoscale/role_status.hpp"
 #include "monitor/metrics/registry.hpp"
 
 namespace cierzo {
@@ -41,5 +42,8 @@ void add_resources(Exposition& out, const std::vector<ResourceStatus>& status);
 
 // Writes the leader's counters.
 void add_leader(Exposition& out, const MetricsRegistry& registry);
+// Adds the output of the guests' metrics scripts, and the state of the autoscaled roles.
+void add_guest_metrics(Exposition& out, const std::vector<ResourceStatus>& status);
+void add_autoscaling(Exposition& out, const AutoscaleStatuses& roles);
 
 }  // namespace cierzo

@@ -37,8 +37,10 @@ class LossSimulation {
 
   // Places every instance where it is or will be. Returns false if that would take too long.
   bool settle();
-  // Describes the first loss of `number` hosts for which the capacity is insufficient.
-  Reason first_without_capacity(std::size_t number);
+  // Describes the first loss of `number` hosts for which the capacity is insufficient. With
+  // `try_all` it goes on to the other losses, which completes shortage().
+  Reason first_without_capacity(std::size_t number, bool try_all = false);
+  [[nodiscard]] const CapacityShortage& shortage() const { return shortage_; }
 
  private:
   using OnHosts = std::map<HostId, int>;
@@ -63,6 +65,7 @@ class LossSimulation {
   // The only host on which a replicated instance can restart; null if none has the capacity.
   std::map<const Instance*, const HostView*> replica_hosts_;
   std::size_t evaluations_ = 0;
+  CapacityShortage shortage_;
 };
 
 void LossSimulation::put(const Placed& placed, HostId on, int count) {
@@ -157,6 +160,9 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
     on = copy->host;
   } else if (copies.unknown.empty() && (!copies.lost || fails_over(*placed.instance))) {
     missing.push_back(placed);
+  } else if (!copies.unknown.empty()) {
+    ++shortage_.unplaced;
+    shortage_.why_unplaced = {ReasonCode::host_unreachable, copies.unknown};
   }
   if (!on) return;
   put(placed, *on, 1);
@@ -175,8 +181,13 @@ bool LossSimulation::settle() {
   }
   if (missing.size() * cluster_.hosts.size() > evaluations_max) return false;
   for (const Placed& placed : missing) {
-    const HostView* host = find(placed).host;
-    if (!host) continue;  // The instance's own status reports that.
+    const Placement placement = find(placed);
+    const HostView* host = placement.host;
+    if (!host) {  // The instance's own status reports that.
+      ++shortage_.unplaced;
+      shortage_.why_unplaced = placement.reason;
+      continue;
+    }
     ledger_.take(host->id, *placed.instance);
     put(placed, host->id, 1);
     if (fails_over(*placed.instance)) placed_[host->id].push_back(placed);
@@ -185,7 +196,7 @@ bool LossSimulation::settle() {
   return true;
 }
 
-Reason LossSimulation::first_without_capacity(std::size_t number) {
+Reason LossSimulation::first_without_capacity(std::size_t number, bool try_all) {
   std::vector<std::pair<std::uint64_t, HostView*>> fullest;
   for (HostView& host : cluster_.hosts) {
     if (host.state != HostState::online || host.maintenance || !placed_.contains(host.id)) continue;
@@ -198,13 +209,16 @@ Reason LossSimulation::first_without_capacity(std::size_t number) {
   // multiple ones.
   const std::size_t always = std::min(number, fullest.size()) - (fullest.empty() ? 0 : 1);
   std::vector<HostView*> lost;
+  Reason first;
   for (std::size_t i = 0; i < always; ++i) lost.push_back(fullest[i].second);
   for (std::size_t i = always; i < fullest.size() && evaluations_ <= evaluations_max; ++i) {
     lost.push_back(fullest[i].second);
-    if (Reason without = lose(lost); !without.empty()) return without;
+    Reason without = lose(lost);
+    if (first.empty()) first = std::move(without);
+    if (!first.empty() && !try_all) break;
     lost.pop_back();
   }
-  return {};
+  return first;
 }
 
 Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
@@ -228,6 +242,7 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
       const Reason why = promote(*placed.instance, for_promotions);
       if (!why.empty() && unplaced.empty()) reason = why;
       if (!why.empty()) unplaced.push_back(placed);
+      if (!why.empty()) ++shortage_.unprotected;
       continue;
     }
     const Placement placement = find(placed);
@@ -238,9 +253,11 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
     } else {
       if (unplaced.empty()) reason = placement.reason;
       unplaced.push_back(placed);
+      if (placement.reason.code == ReasonCode::insufficient_capacity) ++shortage_.unprotected;
     }
   }
   const Reason lack = unplaced.empty() ? Reason{} : describe_shortage(hosts, unplaced, reason);
+  if (lack.code == ReasonCode::insufficient_capacity) shortage_.why_unprotected = lack;
   for (const auto& [placed, on] : moved) {
     ledger_.give_back(on, *placed.instance);
     put(placed, on, -1);
@@ -288,11 +305,32 @@ Reason LossSimulation::describe_shortage(const std::vector<HostView*>& hosts,
   return {only_capacity ? ReasonCode::insufficient_capacity : reason.code, std::move(text)};
 }
 
+int losses_to_survive(const ClusterState& cluster) {
+  return cluster.failover_hosts.value_or(cluster.hosts.size() >= hosts_min ? 1 : 0);
+}
+
 }  // namespace
 
+CapacityShortage capacity_shortage(ClusterState cluster) {
+  // The VMs of an unreachable host will soon need its capacity or that of the others.
+  for (HostView& host : cluster.hosts) {
+    if (host.state == HostState::unreachable && host.inventory_known && !host.maintenance) {
+      host.state = HostState::lost;
+      host.fencing_status = FencingStatus::proven;
+    }
+  }
+  const int number = losses_to_survive(cluster);
+  LossSimulation simulation(cluster);
+  if (!simulation.settle()) {
+    return {.unplaced = 1,
+            .why_unplaced = {ReasonCode::concurrency_limit, "too many VMs are waiting"}};
+  }
+  if (number > 0) simulation.first_without_capacity(static_cast<std::size_t>(number), true);
+  return simulation.shortage();
+}
+
 Reason missing_failover_capacity(ClusterState cluster) {
-  const int usual = cluster.hosts.size() >= hosts_min ? 1 : 0;
-  const int number = cluster.failover_hosts.value_or(usual);
+  const int number = losses_to_survive(cluster);
   if (number <= 0 || assess_mass_failure(cluster.hosts, cluster.mass_failure_share).on) return {};
   for (HostView& host : cluster.hosts) {
     // A briefly unreachable host keeps its capacity. A host without a report prevents the check.

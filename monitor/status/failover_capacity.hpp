@@ -19,4 +19,13 @@ namespace cierzo {
 // on the host of its replica.
 [[nodiscard]] Reason missing_failover_capacity(ClusterState cluster);
 
+// Counts what the cluster cannot run, so that the effect of a change can be judged.
+struct CapacityShortage {
+  int unplaced = 0;  // The desired instances that no host can take now.
+  // The instances that would lack memory or vCPUs, summed over the simulated losses of hosts.
+  int unprotected = 0;
+  Reason why_unplaced{}, why_unprotected{};  // Each describes one such case.
+};
+[[nodiscard]] CapacityShortage capacity_shortage(ClusterState cluster);
+
 }  // namespace cierzo

@@ -1,0 +1,114 @@
+#include "monitor/autoscale/reading.hpp"
+
+#include <algorithm>
+
+#include "resources/desired/desired.hpp"
+#include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/steps/warm_pool.hpp"
+
+namespace cierzo {
+namespace {
+
+// The metrics of one role.
+struct RoleSums {
+  MetricValues sums;
+  std::map<std::string, int> reporters;
+  int expected = 0;  // The instances that should report.
+  int silent = 0;    // Those of them that report nothing.
+
+  void add(const MetricValues& values, int vcpus) {
+    ++expected;
+    if (values.size() == values.count(cpu_counter) + values.count(rate_name(cpu_counter))) ++silent;
+    for (const auto& [name, value] : values) {
+      if (name == cpu_counter || name == cpu_metric) continue;
+      const bool is_cpu = name == rate_name(cpu_counter);
+      sums[is_cpu ? cpu_metric : name] += is_cpu ? value / vcpus : value;
+      ++reporters[is_cpu ? cpu_metric : name];
+    }
+  }
+  [[nodiscard]] bool is_complete(const std::string& name) const {
+    const auto found = reporters.find(name);
+    return (found == reporters.end() ? 0 : found->second) == expected;
+  }
+  [[nodiscard]] std::optional<double> sum(const std::string& name) const {
+    if (const auto found = sums.find(name); found != sums.end()) return found->second;
+    return expected == 0 ? std::optional(0.0) : std::nullopt;
+  }
+};
+
+// A role that only waits for its `start` to run with new inputs still serves.
+bool is_serving(const RoleType& role, const Observed& vm) {
+  const bool started = !role.start || !role_of(vm, role.name).configured_digest.empty();
+  return vm.run == RunState::running && started && serves(role, vm);
+}
+
+bool has_all_metrics(const Type& type, const std::map<RoleName, RoleSums>& roles) {
+  return std::ranges::all_of(roles, [&](const auto& entry) {
+    const auto& script = type.role(entry.first)->metrics;
+    const auto is_complete = [&](const std::string& name) {
+      return entry.second.is_complete(rate_name(name));
+    };
+    return !script || (entry.second.silent == 0 && std::ranges::all_of(script->names, is_complete));
+  });
+}
+
+void read_warm_pool(const StateIndex& index, const DesiredResource& desired, const RoleName& role,
+                    RoleReading& reading) {
+  for (const InstanceName& name : desired.warm) {
+    const auto instance = desired.surplus.find(name);
+    if (instance == desired.surplus.end() || position_in(instance->second, role) == 0) continue;
+    const Observed* vm = index.copies(instance->second).right();
+    if (!vm || !reconciler::is_in_warm_pool(desired, *vm)) {
+      reading.warm.push_back(name.value + (vm ? ": being replaced" : ": not started"));
+      continue;
+    }
+    // A VM is also paused while it is being created.
+    const bool paused = vm->run == RunState::paused && !index.in_flight(name);
+    reading.warm_ready += paused ? 1 : 0;
+    reading.warm.push_back(name.value + (paused ? ": paused on " : ": booting on ") +
+                           index.host_name(vm->host));
+  }
+}
+
+}  // namespace
+
+RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& index,
+                               std::size_t resource, const RoleName& role) {
+  const DesiredResource& desired = cluster.desired[resource];
+  const AutoscalePolicy& policy = desired.resource->autoscale.at(role);
+  RoleReading reading;
+  ScalingInput& input = reading.input;
+  input.desired = wanted_count(*desired.resource, role);
+  std::map<RoleName, RoleSums> roles;
+  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+    const Instance& instance = desired.instances[which];
+    const Copies copies = index.copies(resource, which);
+    const Observed* vm = copies.right();
+    for (const RoleName& name : instance.roles) {
+      if (name == role && vm && is_serving(*desired.type->role(role), *vm)) ++input.ready;
+      // The work of a lost instance has not reached the others' metrics yet.
+      if (name == role && !vm && copies.unknown.empty() && !copies.lost_seen) continue;
+      roles[name].add(vm ? role_of(*vm, name).metrics : MetricValues{}, instance.vcpus);
+    }
+  }
+  for (const auto& [name, one] : roles) {
+    for (const auto& [metric, sum] : one.sums) reading.metrics[name.value + "." + metric] = sum;
+  }
+  read_warm_pool(index, desired, role, reading);
+  if (policy.kind == PolicyKind::program) {
+    input.complete = has_all_metrics(*desired.type, roles);
+    return reading;
+  }
+  const RoleSums& source = roles[policy.metric.role];
+  // If none of the role's own instances has a VM, its load is unknown and not 0.
+  const bool is_unseen = policy.metric.role == role && source.expected == 0 && input.desired > 0;
+  if (!is_unseen) input.value = source.sum(policy.metric.name);
+  input.complete = source.is_complete(policy.metric.name);
+  if (const auto& running = policy.running) {
+    input.running = roles[running->role].sum(running->name).value_or(0);
+    input.complete = input.complete && roles[running->role].is_complete(running->name);
+  }
+  return reading;
+}
+
+}  // namespace cierzo

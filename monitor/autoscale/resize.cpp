@@ -1,0 +1,69 @@
+#include "monitor/autoscale/resize.hpp"
+
+#include <algorithm>
+
+#include "manifests/join.hpp"
+#include "monitor/status/failover_capacity.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/desired/scaling.hpp"
+#include "resources/reconciler/mass_failure.hpp"
+
+namespace cierzo {
+namespace {
+
+// Returns why the cluster cannot take the changed resource, or an empty string.
+std::string growth_obstacle(ClusterState cluster, std::size_t index, const Resource& grown,
+                            const CapacityShortage& before) {
+  DesiredResource& desired = cluster.desired[index];
+  desired = make_desired(std::make_shared<const Resource>(grown), desired.type, desired.outputs);
+  const CapacityShortage after = capacity_shortage(std::move(cluster));
+  if (after.unplaced > before.unplaced) return after.why_unplaced.text;
+  if (after.unprotected <= before.unprotected) return {};
+  const std::string& example = after.why_unprotected.text;
+  return "the remaining capacity is reserved for failover" +
+         (example.empty() ? "" : "; another instance would leave " + example);
+}
+
+}  // namespace
+
+Resized resize_role(const ClusterState& cluster, const ResourceName& resource, const RoleName& role,
+                    int recommended) {
+  const auto desired = std::ranges::find_if(
+      cluster.desired, [&](const DesiredResource& one) { return one.resource->name == resource; });
+  const auto index = static_cast<std::size_t>(desired - cluster.desired.begin());
+  const int current = wanted_count(*desired->resource, role);
+  Resized best{*desired->resource, current};
+  if (cluster.maintenance) {
+    if (recommended > current) best.limit = "the cluster is in maintenance";
+    return best;
+  }
+  const Loads loads = loads_of(cluster, resource);
+  const auto scaled_to = [&](int count) {
+    Resized made{*desired->resource, count};
+    const auto errors = scale(made.resource, *desired->type, {{role.value, count}}, loads);
+    if (!errors.empty()) made = {*desired->resource, current, manifests::join(errors, "; ")};
+    return made;
+  };
+  if (recommended <= current) return scaled_to(recommended);
+  // The failovers that are suspended will need the capacity.
+  best.limit = assess_mass_failure(cluster.hosts, cluster.mass_failure_share).reason;
+  if (!best.limit.empty()) return best;
+  const CapacityShortage before = capacity_shortage(cluster);
+  // A binary search, which begins with the usual case that everything fits.
+  std::string limit;
+  for (int count = recommended, too_many = recommended + 1; count > best.count;
+       count = (best.count + too_many) / 2) {
+    Resized tried = scaled_to(count);
+    if (tried.limit.empty()) tried.limit = growth_obstacle(cluster, index, tried.resource, before);
+    if (tried.limit.empty()) {
+      best = std::move(tried);
+    } else {
+      too_many = count;
+      limit = std::move(tried.limit);
+    }
+  }
+  best.limit = std::move(limit);
+  return best;
+}
+
+}  // namespace cierzo

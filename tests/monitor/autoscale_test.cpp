@@ -1,0 +1,210 @@
+// The autoscaling rules, the metrics that they read, time windows, traces and their replay.
+#include <gtest/gtest.h>
+
+#include <cmath>
+
+#include "monitor/autoscale/replay.hpp"
+#include "resources/autoscale/metric_values.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A role whose VMs are ready when the test says so.
+struct ScaledRole {
+  AutoscalePolicy policy;
+  ScalingInput input{};
+  ScalingMemory memory{};
+  Time now{};
+
+  // Reports the value every 5 s for that long, and returns the final number of instances.
+  int see(std::optional<double> value, Duration length = 5s) {
+    input.value = value;
+    for (const Time end = now + length; now < end; now += 5s) {
+      input.desired = recommend(policy, input, now, memory).count;
+    }
+    return input.desired;
+  }
+};
+
+AutoscalePolicy tracking(std::optional<double> headroom = 0) {
+  return {.min = 1, .max = 50, .target = 100, .headroom = headroom, .scale_in_delay = 2min};
+}
+
+AutoscalePolicy queue_policy(double low_water, double high_water, bool knows_running) {
+  AutoscalePolicy policy{.max = 8,
+                         .kind = PolicyKind::queue,
+                         .target = 4,
+                         .high_water = high_water,
+                         .low_water = low_water,
+                         .scale_in_delay = 1min};
+  if (knows_running) policy.running.emplace();
+  return policy;
+}
+
+TEST(Autoscale, ScalesOutAtOnceAndInToTheHighestNeedOfTheDelay) {
+  ScaledRole role{tracking()};
+  EXPECT_EQ(role.see(401), 5);
+  EXPECT_EQ(role.see(300, 1min), 5);
+  EXPECT_EQ(role.see(100, 1min + 5s), 3);
+  EXPECT_EQ(role.see(700), 7) << "a scale-in starts no cooldown";
+  EXPECT_EQ(role.see(1e9), 50);
+  EXPECT_EQ(role.see(0, 3min), 1);
+}
+
+TEST(Autoscale, FixedHeadroomIsAShareOfTheLoad) {
+  ScaledRole role{tracking(0.1)};
+  EXPECT_EQ(role.see(1000), 11) << "a rounding error must not add an instance";
+  EXPECT_EQ(role.see(1001), 12);
+}
+
+TEST(Autoscale, WaitsAFullDelayAfterTheFirstCall) {
+  ScaledRole role{tracking(), {.desired = 6}};
+  EXPECT_EQ(role.see(0, 2min), 6);
+  EXPECT_EQ(role.see(0), 1);
+}
+
+TEST(Autoscale, MissingOrPartialMetricsScaleOutButNeverIn) {
+  ScaledRole role{tracking(), {.desired = 4}};
+  EXPECT_EQ(role.see(std::nullopt, 1h), 4);
+  role.input.complete = false;
+  EXPECT_EQ(role.see(0, 1h), 4);
+  EXPECT_EQ(role.see(600), 6);
+  role.input.window_min = 9;
+  EXPECT_EQ(role.see(std::nullopt), 9);
+}
+
+TEST(Autoscale, AutomaticHeadroomFollowsTheNoiseAndForgetsABurst) {
+  ScaledRole steady{tracking(std::nullopt)}, noisy = steady;
+  for (int step = 0; step < 1000; ++step) {
+    steady.see(1950, 15s);
+    noisy.see(step % 2 == 0 ? 1950 : 750, 15s);
+  }
+  EXPECT_EQ(steady.input.desired, 22);
+  EXPECT_GT(noisy.input.desired, 22) << "although its peaks are no higher";
+  steady.see(4500, 1min);
+  EXPECT_EQ(steady.see(1950, 5min), 22);
+}
+
+TEST(Autoscale, TheForecastIsAheadOfARamp) {
+  ScaledRole role{tracking(std::nullopt)};
+  role.see(1000, 1h);
+  double load = 1000;
+  for (int step = 0; step < 30; ++step) role.see(load += 20, 15s);
+  EXPECT_GE(role.input.desired * 100, load + 3 * 20);
+  role.policy.min = 0;
+  EXPECT_EQ(role.see(0, 3min), 0) << "a fading forecast keeps no instance";
+}
+
+TEST(Autoscale, AQueueGetsInstancesForWhatRunsAndWhatWaits) {
+  ScaledRole role{queue_policy(0, 0, true)};
+  EXPECT_EQ(role.see(9, 10min), 3) << "booting instances count";
+  role.input.running = 9;
+  EXPECT_EQ(role.see(0, 10min), 3);
+  EXPECT_EQ(role.see(4), 4);
+  role.input.running = 0;
+  EXPECT_EQ(role.see(0, 2min), 0);
+}
+
+TEST(Autoscale, NothingChangesBetweenTheWaterMarks) {
+  ScaledRole role{queue_policy(5, 20, true), {.desired = 3, .running = 1}};
+  EXPECT_EQ(role.see(20, 10min), 3);
+  EXPECT_EQ(role.see(21), 6);
+  EXPECT_EQ(role.see(6, 10min), 6);
+  EXPECT_EQ(role.see(5, 2min), 2);
+  role.input.running = 0;
+  EXPECT_EQ(role.see(16), 4) << "a wide job below the high water mark must not wait forever";
+}
+
+TEST(Autoscale, AQueueAloneGrowsOncePerBootAndNeverEndsWithWorkLeft) {
+  ScaledRole role{queue_policy(5, 20, false)};
+  EXPECT_EQ(role.see(1), 1) << "any work wakes the role";
+  EXPECT_EQ(role.see(28, 10min), 2);
+  role.input.ready = 2;
+  EXPECT_EQ(role.see(28), 4);
+  EXPECT_EQ(role.see(1, 90s), 3);
+  EXPECT_EQ(role.see(1, 1h), 1);
+  EXPECT_EQ(role.see(0, 2min), 0);
+}
+
+TEST(MetricValues, GarbageIsMissing) {
+  EXPECT_EQ(parse_metrics("a=1\nnoise\nb=2.5\na=3\nc_total=5e12"),
+            (MetricValues{{"a", 3}, {"b", 2.5}, {"c_total", 5e12}}));
+  for (const char* text : {"a=", "a=nan", "a=NaN", "a=inf", "a=-1", "a=-0", "a=1e10", "a=1 2",
+                           "a=0x10", "A=1", "=1", "a b=1", "a_total=1e99", "a=1\na=much"}) {
+    EXPECT_EQ(parse_metrics(text), MetricValues{}) << text;
+  }
+}
+
+TEST(MetricValues, ACounterGivesARateUnlessItWasReset) {
+  MetricValues now{{"a_total", 130}, {"b_total", 1}, {"c_total", 1e15}, {"d", 9}, {"e_total", 1}};
+  const MetricValues printed = now;
+  add_rates(now, {{"a_total", 100}, {"b_total", 100}, {"c_total", 0}, {"d", 1}}, 15s);
+  EXPECT_EQ(now.extract("a_per_second").mapped(), 2);
+  EXPECT_EQ(now, printed);
+}
+
+int minute_at(int day, int hour, int minute) { return day * minutes_per_day + hour * 60 + minute; }
+
+TEST(TimeWindow, OpensOnItsDaysAndCanPassMidnight) {
+  const TimeWindow office = parse_time_window("mon-fri 08:30-18:00").value();
+  EXPECT_FALSE(is_open(office, minute_at(0, 8, 29)));
+  EXPECT_TRUE(is_open(office, minute_at(4, 8, 30)));
+  EXPECT_FALSE(is_open(office, minute_at(4, 18, 0)));
+  EXPECT_FALSE(is_open(office, minute_at(5, 12, 0)));
+  const TimeWindow night = parse_time_window("sun 22:00-2:00").value();
+  EXPECT_TRUE(is_open(night, minute_at(0, 1, 59)));
+  EXPECT_FALSE(is_open(night, minute_at(6, 1, 59)));
+  EXPECT_EQ(to_string(parse_time_window("sat-mon,wed").value()), "mon,wed,sat-sun 00:00-24:00 UTC");
+  EXPECT_EQ(to_string(parse_time_window("8:00-24:00").value()), "mon-sun 08:00-24:00 UTC");
+  for (const char* text : {"", "monday", "mon,", "mon 8-18", "mon 08:60-09:00", "mon 08:00-08:00",
+                           "mon 08:00", "25:00-26:00", "mon 08:00-09:00 UTC"}) {
+    EXPECT_FALSE(parse_time_window(text)) << text;
+  }
+}
+
+std::string trace_error(std::string_view text) {
+  manifests::Diagnostic error;
+  return parse_trace(text, "t", error) ? "" : to_string(error);
+}
+
+TEST(Trace, ErrorsHaveTheirPosition) {
+  EXPECT_EQ(trace_error("second,requests\r\n0,1\r\n60, 2\r\n"), "");
+  EXPECT_EQ(trace_error("0,1\n60,nan\n"),
+            "t:2:4: the value: must be a number from 0 to 1000000000000000, got 'nan'");
+  EXPECT_EQ(trace_error("5,1\n5,1\n"),
+            "t:2:1: the second: must be later than that of the line before");
+  EXPECT_EQ(trace_error("; only a comment\n"),
+            "t: the trace: needs at least two lines of SECOND,VALUE or one job");
+  EXPECT_EQ(trace_error("0,1\n99999999999,1\n"),
+            "t: the trace: is longer than 5 years; its times must be in seconds");
+}
+
+TEST(Replay, AStepInTheLoadIsShortForOneIntervalAndOneBoot) {
+  manifests::Diagnostic error;
+  const Trace trace = parse_trace("0,180000\n1800,540000\n", "t", error).value();
+  const ReplayResult result =
+      replay_load(trace.samples, {.initial = 1, .max = 50, .target = 100}, make_scaler(tracking()));
+  EXPECT_NEAR(result.hours, 1, 1e-9);
+  EXPECT_NEAR(result.shortfall_minutes, 0.75, 1e-9);
+  EXPECT_NEAR(result.vm_hours, 2 - 2 * 15.0 / 3600, 1e-9);
+  EXPECT_EQ(result.starts, 2);
+}
+
+TEST(Replay, AJobWaitsForABootOnlyWhenTheRoleIsCold) {
+  manifests::Diagnostic error;
+  const Trace trace =
+      parse_trace("1 0 -1 60 8\n2 100 -1 60 5\n3 100 -1 60 99\n4 200 -1 -1 1\n", "t", error)
+          .value();
+  const ReplayOptions options{.interval = 5s, .max = 8, .target = 4};
+  const ReplayResult result =
+      replay_jobs(trace.jobs, options, make_scaler(queue_policy(0, 0, true)));
+  EXPECT_EQ(result.jobs, 2);
+  EXPECT_EQ(result.jobs_too_wide, 1);
+  EXPECT_EQ(result.mean_wait_seconds, 15);
+  EXPECT_EQ(unavoidable_wait(trace.jobs, options), 0);
+}
+
+}  // namespace
+}  // namespace cierzo
