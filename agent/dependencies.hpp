@@ -5,6 +5,7 @@
 #include <string>
 
 #include "agent/guard/client/guard.hpp"
+#include "agent/leader/controllers/autoscale_host.hpp"
 #include "agent/leader/controllers/fence_agent.hpp"
 #include "agent/proto/peer_sender.hpp"
 #include "agent/store/store.hpp"
@@ -49,6 +50,7 @@ struct AgentDependencies {
   EventArchive* event_archive = nullptr;  // Without it events do not survive a restart.
   EventHooks* hooks = nullptr;            // Without it no hooks run.
   FenceRun run_fence_agent{};             // Without it no host is fenced.
+  AutoscaleHost autoscale{};
 };
 
 }  // namespace cierzo

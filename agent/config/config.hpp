@@ -82,7 +82,8 @@ struct Config {
     bool require = true;
   } guard;
   HttpConfig http;
-  std::string hooks;  // The directory of the event hooks (event_hooks.hpp).
+  std::string hooks;               // The directory of the event hooks (event_hooks.hpp).
+  std::string autoscale_programs;  // The directory of the programs that policies can name.
   LogLevel log_level = LogLevel::info;
   CephConfig ceph{};
 };

@@ -14,6 +14,7 @@ constexpr const char* default_guard_memory = "/run/cierzo/guard.shm";
 constexpr const char* default_listen = "*:7400";
 constexpr const char* default_http = "127.0.0.1:7480";
 constexpr const char* default_hooks = "/etc/cierzo/hooks.d";
+constexpr const char* default_autoscale_programs = "/etc/cierzo/autoscale.d";
 constexpr std::uint32_t host_id_max = 65535;
 constexpr std::uint32_t cpus_max = 65535;
 constexpr std::uint32_t starts_limit = 100'000;
@@ -51,6 +52,7 @@ Draft empty_draft() {
   draft.config.guard.shared_memory = default_guard_memory;
   draft.config.http.listen = default_http;
   draft.config.hooks = default_hooks;
+  draft.config.autoscale_programs = default_autoscale_programs;
   draft.config.resync_interval = std::chrono::seconds(30);
   return draft;
 }
@@ -187,6 +189,10 @@ const std::vector<Key>& keys() {
        "The directory of programs that run on events: this host gains or loses the leadership, a "
        "host is lost, a VM is replaced, or a circuit breaker opens.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.hooks); }},
+      {"autoscale_programs", default_autoscale_programs,
+       "The directory of the programs that `autoscale.program` in a manifest can name. Install "
+       "them on every voter, because the leader runs them.",
+       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.autoscale_programs); }},
       {"guard.shared_memory", default_guard_memory,
        "The file through which the agent shares the host lease with the guard, the self-fencing "
        "watchdog. It must match `cierzo-guard --shared-memory`.",

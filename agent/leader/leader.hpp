@@ -18,6 +18,7 @@
 #include "agent/leader/dependencies.hpp"
 #include "agent/proto/messages.hpp"
 #include "agent/runtime/lifetime.hpp"
+#include "monitor/autoscale/role_status.hpp"
 #include "monitor/inventory/inventory.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/reconciler/mass_failure.hpp"
@@ -99,6 +100,9 @@ class Leader {
   [[nodiscard]] std::size_t commands_in_flight() const { return cluster_.in_flight.size(); }
   // Returns the undeclared VMs and disks that date from before a cluster recovery. (rule 22)
   [[nodiscard]] const std::set<Kept>& kept() const;
+  // Returns the state of the autoscaled roles. Only their controller changes it.
+  [[nodiscard]] const AutoscaleStatuses& autoscaling() const { return autoscaling_; }
+  [[nodiscard]] AutoscaleStatuses& autoscaling() { return autoscaling_; }
 
  private:
   struct NewestReport {
@@ -126,6 +130,7 @@ class Leader {
   std::map<std::string, Time> images_awaited_;  // ClusterState::images_awaited
   ClusterState cluster_;                        // The input of the last plan.
   CommandDispatcher dispatcher_;
+  AutoscaleStatuses autoscaling_;
   std::vector<std::unique_ptr<Controller>> controllers_;
   // The controllers that the leader also calls directly. They are never null.
   MaintenanceController* maintenance_ = nullptr;

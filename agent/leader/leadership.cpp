@@ -7,10 +7,11 @@
 namespace cierzo {
 
 Leadership::Leadership(const LeaderDependencies& dependencies, ControllerContext context,
-                       FenceRun run_fence_agent, int disabled_clause)
+                       FenceRun run_fence_agent, AutoscaleHost autoscale, int disabled_clause)
     : deps_(dependencies),
       context_(std::move(context)),
       run_fence_agent_(std::move(run_fence_agent)),
+      autoscale_(std::move(autoscale)),
       disabled_clause_(disabled_clause) {}
 
 void Leadership::begin(Term term) {
@@ -26,6 +27,7 @@ void Leadership::begin(Term term) {
       leader_->add(std::make_unique<FencingController>(context_, *leader_, run_fence_agent_));
   leader_->add(make_outage_controller(context_, *leader_));
   leader_->add(make_voter_promotion_controller(context_, next_promotion_));
+  leader_->add(make_autoscale_controller(context_, *leader_, autoscale_));
   leader_->start(context_.node.committed());
 }
 

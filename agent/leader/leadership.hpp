@@ -16,7 +16,7 @@ class Leadership {
  public:
   // `run_fence_agent` may be empty; no host is fenced then. `disabled_clause` is for tests only.
   Leadership(const LeaderDependencies& dependencies, ControllerContext context,
-             FenceRun run_fence_agent, int disabled_clause = 0);
+             FenceRun run_fence_agent, AutoscaleHost autoscale, int disabled_clause = 0);
 
   // Begins to lead, once the election has recovered the catalog. (rule 5)
   void begin(Term term);
@@ -37,6 +37,7 @@ class Leadership {
   const LeaderDependencies deps_;
   const ControllerContext context_;
   const FenceRun run_fence_agent_;
+  const AutoscaleHost autoscale_;
   const int disabled_clause_;
   std::unique_ptr<Leader> leader_;
   FencingController* fencing_ = nullptr;  // Owned by `leader_`.

@@ -38,6 +38,7 @@ install(DIRECTORY ${CMAKE_SOURCE_DIR}/manifests/examples ${CMAKE_SOURCE_DIR}/doc
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/resources/types ${CMAKE_SOURCE_DIR}/resources/images
   DESTINATION /usr/share/cierzo USE_SOURCE_PERMISSIONS)
 install(DIRECTORY DESTINATION /etc/cierzo/hooks.d)
+install(DIRECTORY DESTINATION /etc/cierzo/autoscale.d)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME cierzo)
@@ -60,7 +61,7 @@ set(CPACK_DEBIAN_PACKAGE_PRIORITY optional)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, systemd | systemd-standalone-sysusers, \
-systemd | systemd-standalone-tmpfiles")
+systemd | systemd-standalone-tmpfiles, tzdata")
 # A witness runs no VMs and needs none of these. resources/images/build needs the last four.
 # qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \

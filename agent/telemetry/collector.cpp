@@ -92,6 +92,8 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
                                               [](const auto& it) { return !it.second.reset; })));
   add_resources(out, registry_.status());
   add_leader(out, registry_);
+  add_guest_metrics(out, registry_.status());
+  add_autoscaling(out, leader->autoscaling());
   return out.text();
 }
 

@@ -1,6 +1,5 @@
 #include "agent/telemetry/event_hooks.hpp"
 
-#include <sys/stat.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 
@@ -23,14 +22,6 @@ constexpr std::size_t lines_max = 20;  // Lines of output that are logged for ea
 
 bool is_ignored_name(const std::string& name) {
   return name.starts_with('.') || name.ends_with('~') || name.find(".dpkg-") != name.npos;
-}
-
-// Hooks run as root, so any user who can write to one could become root.
-bool others_may_write(const std::string& path) {
-  struct stat found {};
-  if (::stat(path.c_str(), &found) != 0) return true;
-  const bool ours = found.st_uid == 0 || found.st_uid == ::geteuid();
-  return !ours || (found.st_mode & (S_IWGRP | S_IWOTH)) != 0;
 }
 
 void log_result(const std::string& program, const HookEvent& event, const HookResult& end) {

@@ -5,6 +5,7 @@
 #include <spawn.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -135,6 +136,13 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
   end.ok = end.status == 0;
   while (!end.output.empty() && end.output.back() == '\n') end.output.pop_back();
   return end;
+}
+
+bool others_may_write(const std::string& path) {
+  struct stat found {};
+  if (::stat(path.c_str(), &found) != 0) return true;
+  const bool ours = found.st_uid == 0 || found.st_uid == ::geteuid();
+  return !ours || (found.st_mode & (S_IWGRP | S_IWOTH)) != 0;
 }
 
 }  // namespace cierzo

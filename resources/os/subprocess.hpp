@@ -29,4 +29,8 @@ struct ProgramOptions {
                                         const std::string& input = {},
                                         const ProgramOptions& options = {});
 
+// True when the file is missing, or a user other than root and this process's user can change it.
+// Such a user could become root through a program that the agent runs.
+[[nodiscard]] bool others_may_write(const std::string& path);
+
 }  // namespace cierzo

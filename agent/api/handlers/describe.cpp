@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "agent/api/handlers/autoscale_view.hpp"
 #include "agent/api/handlers/events.hpp"
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
@@ -265,6 +266,9 @@ class Describer {
       fact(about, "draining", "requested " + ago(role.drain_since, cluster_.now));
     }
     if (role.load) fact(about, "load", std::to_string(*role.load));
+    for (const auto& [metric, value] : role.metrics) {
+      if (metric != "load") fact(about, metric, format_metric(value));
+    }
   }
 
   api::DescribeView host(const HostView& it) {
@@ -322,6 +326,9 @@ void api::describe_object(const Call& call, Leader& leader) {
   if (!view)
     return call.answer(not_found("there is no resource, instance or host named " + call.target.name,
                                  describer.suggest_name()));
+  if (view->kind() == "resource") {
+    add_autoscale_rows(leader.autoscaling(), WithHistory::yes, *view->mutable_resources());
+  }
   auto& latest = *view->mutable_events();
   latest = list_events(call, call.target.name).events();
   latest.DeleteSubrange(0, std::max(0, latest.size() - latest_events_max));

@@ -10,6 +10,7 @@
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
+#include "resources/common/text.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/reconciler/diff.hpp"
@@ -107,8 +108,16 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
                 "to scale anyway, set count in the manifest and run: agentctl apply --new-disks"));
   }
   const bool same = resource == before;
-  const ApplyAnswer accepted =
+  ApplyAnswer accepted =
       accepted_answer(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
+  for (const auto& [role, policy] : before.autoscale) {
+    if (roles.count(role.value) == 0) continue;
+    accepted.add_warnings(name.value + "." + role.value +
+                          " is autoscaled, so this number is temporary: the policy can scale out "
+                          "at once, and scale in after " +
+                          format_duration(policy.scale_in_delay) +
+                          ". To keep a number, set min and max to it in the manifest");
+  }
   if (same) return call.reply(accepted);
   write_resource(call, *found, std::move(resource), "scaled",
                  leader.desired().settlement_changes(name), accepted);

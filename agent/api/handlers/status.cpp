@@ -1,6 +1,7 @@
 // The status of the cluster and of its hosts.
 #include <utility>
 
+#include "agent/api/handlers/autoscale_view.hpp"
 #include "agent/api/handlers/hosts_view.hpp"
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
@@ -47,6 +48,7 @@ void get_status(const Call& call) {
   ClusterState now = leader->cluster();
   append(*view.mutable_resources(),
          resource_rows(cierzo::status(now, cierzo::plan(now)), call.cluster.hosts()));
+  add_autoscale_rows(leader->autoscaling(), WithHistory::no, *view.mutable_resources());
   const Reason reserve = missing_failover_capacity(std::move(now));
   view.set_failover_capacity(reserve.text);
   view.set_failover_capacity_code(to_string(reserve.code));

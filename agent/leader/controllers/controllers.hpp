@@ -7,6 +7,7 @@
 #include "agent/cluster/catalog_writer.hpp"
 #include "agent/config/config.hpp"
 #include "agent/leader/controller.hpp"
+#include "agent/leader/controllers/autoscale_host.hpp"
 #include "election/node.hpp"
 #include "monitor/events/event_sink.hpp"
 #include "resources/common/executor.hpp"
@@ -41,5 +42,8 @@ struct ControllerContext {
 // `not_before` holds the backoff after a failed attempt, which lasts beyond the term.
 [[nodiscard]] std::unique_ptr<Controller> make_voter_promotion_controller(
     const ControllerContext& context, Time& not_before);
+// Scales the roles that have `autoscale`, and keeps Leader::autoscaling() up to date.
+[[nodiscard]] std::unique_ptr<Controller> make_autoscale_controller(
+    const ControllerContext& context, Leader& leader, AutoscaleHost host);
 
 }  // namespace cierzo

@@ -1,0 +1,37 @@
+// What autoscaling needs from the leader's host: the administrator's programs and the local time.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "resources/common/ids.hpp"
+
+namespace cierzo {
+
+inline constexpr Duration scaling_program_every = std::chrono::seconds(15);
+inline constexpr Duration scaling_program_limit = std::chrono::seconds(5);
+
+struct ProgramCount {
+  std::optional<int> count{};
+  std::string error{};  // Why there is none.
+};
+
+// Runs DIRECTORY/NAME with `json` as its standard input, and reads a count from 0 to 9999 from the
+// last line of its output. It refuses a program that users other than root can change. Blocks for
+// at most scaling_program_limit.
+[[nodiscard]] ProgramCount run_scaling_program(const std::string& directory,
+                                               const std::string& name, const std::string& json);
+
+// Returns the minutes since Monday 00:00 in a time zone, for a time in seconds since 1970. Returns
+// none if this host lacks the zone. The first call for a zone reads its file.
+[[nodiscard]] std::optional<int> minute_of_week(const std::string& time_zone, std::int64_t seconds);
+
+// The real functions or fakes.
+struct AutoscaleHost {
+  // It is called on a thread of the executor.
+  std::function<decltype(run_scaling_program)> run_program = run_scaling_program;
+  std::function<std::int64_t()> wall_seconds{};  // If it is empty, the system clock is used.
+};
+
+}  // namespace cierzo

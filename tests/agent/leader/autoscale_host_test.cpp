@@ -1,0 +1,53 @@
+// Autoscaling programs as real processes, and the local time of a time zone.
+#include "agent/leader/controllers/autoscale_host.hpp"
+
+#include <gtest/gtest.h>
+#include <sys/stat.h>
+
+#include <filesystem>
+#include <fstream>
+
+namespace cierzo {
+namespace {
+
+ProgramCount run_as_program(const std::string& script, mode_t mode = 0755) {
+  std::string directory = std::filesystem::temp_directory_path() / "cierzo-autoscale-XXXXXX";
+  EXPECT_NE(::mkdtemp(directory.data()), nullptr);
+  std::ofstream(directory + "/p") << "#!/bin/sh\n" << script << "\n";
+  ::chmod((directory + "/p").c_str(), mode);
+  ProgramCount result = run_scaling_program(directory, "p", "{\"desired\":3}\n");
+  std::filesystem::remove_all(directory);
+  if (result.error.starts_with(directory)) result.error.erase(0, directory.size() + 1);
+  return result;
+}
+
+TEST(ScalingProgram, ReadsJsonAndPrintsACount) {
+  EXPECT_EQ(run_as_program("echo thinking >&2; tr -dc 0-9; echo").count, 3);
+  for (const std::string word : {"NaN", "-1", "2.5", "99999999999", "3 4"}) {
+    const ProgramCount result = run_as_program("echo " + word);
+    EXPECT_EQ(result.count, std::nullopt);
+    EXPECT_EQ(result.error, "p must print a count from 0 to 9999, but printed: " + word);
+  }
+  EXPECT_EQ(run_as_program("seq 9999").count, std::nullopt) << "its output was cut";
+  EXPECT_EQ(run_as_program("echo 0; exit 3").error, "p failed with exit status 3: 0");
+}
+
+TEST(ScalingProgram, MustBeExecutableAndSafeFromOtherUsers) {
+  EXPECT_EQ(run_as_program("echo 1", 0644).error,
+            "p is missing or not executable; install it on every voter");
+  EXPECT_TRUE(run_as_program("echo 1", 0775).error.starts_with("p or its directory is writable"));
+}
+
+TEST(MinuteOfWeek, FollowsDaylightSavingTime) {
+  constexpr std::int64_t winter = 1767571200,
+                         summer = winter + 26 * 7 * 86400;  // Mondays, 00:00 UTC
+  EXPECT_EQ(minute_of_week("UTC", winter), 0);
+  EXPECT_EQ(minute_of_week("Europe/Madrid", winter), 60);
+  EXPECT_EQ(minute_of_week("Europe/Madrid", summer), 120);
+  EXPECT_EQ(minute_of_week("America/New_York", winter), (7 * 24 - 5) * 60);
+  EXPECT_EQ(minute_of_week("Europe/Nowhere", winter), std::nullopt);
+  EXPECT_EQ(minute_of_week("/etc/localtime", winter), std::nullopt);
+}
+
+}  // namespace
+}  // namespace cierzo
