@@ -4,9 +4,11 @@
 (() => {
 const silence_ms = 7000;  // The agent sends a keep-alive every 2 s.
 const hidden_ms = 30000;  // A hidden page disconnects, because browsers limit the connections per host.
+const history_ms = 15000;  // The leader records a point of each autoscaled role this often.
 const events_max = 1000, events_shown = 150, problems_shown = 8, vms_large = 40;
 
-const seen = {agent: null, status: null, status_at: 0, error: "", events: [], known: new Set()};
+const seen = {agent: null, status: null, status_at: 0, error: "", events: [], known: new Set(),
+  histories: new Map()};  // The autoscaling history by "RESOURCE.ROLE".
 let connected = false, opened = null;  // opened: the [kind, name] in the details dialog.
 
 // ---- Elements
@@ -93,6 +95,8 @@ function classify_host(host, local, self) {
   return words[host.state] || ["warn", host.state];
 }
 
+const autoscaled = (resource) => (resource.scale || []).filter((scale) => scale.autoscale);
+
 // Summarizes the status: hosts with their VMs, problems, and the number of VMs in transition.
 function summarize(status, self) {
   const local = status.local_view, hosts = new Map(), problems = [];
@@ -109,6 +113,11 @@ function summarize(status, self) {
   const nowhere = {key: "nowhere", tone: local ? "unseen" : "busy", vms: [],
     title: local ? "Host unknown" : "Not on any host"};
   for (const resource of status.resources) {
+    for (const {role, autoscale} of autoscaled(resource)) {
+      const name = `${resource.name}.${role}`;
+      if (autoscale.limit) problems.push({key: name + " out", tone: "warn", title: name + " cannot scale out", text: autoscale.limit});
+      if (autoscale.problem) problems.push({key: name + " in", tone: "warn", title: name + " cannot scale in", text: autoscale.problem});
+    }
     for (const vm of resource.instances) {
       ++vms;
       let [tone, word] = classify_vm(vm, resource, local);
@@ -166,7 +175,35 @@ function draw_host(item) {
   return card;
 }
 
-function draw_resource({resource}) {
+function shape(tag, attributes) {
+  const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  return element;
+}
+
+// Plots the demand as a line over the desired and the ready instances. A missing metric leaves a gap.
+function draw_scaling({role, desired, autoscale}, points) {
+  const warm = autoscale.warm.length ? `, ${autoscale.warm_ready} of ${autoscale.warm.length} warm` : "";
+  const figure = make("figure", {class: "scaling"}, make("figcaption", {},
+    make("b", {}, `${role}: ${count(desired, "instance")}, autoscaled from ${autoscale.min} to ${autoscale.max}${warm}`), autoscale.reason));
+  if (points.length < 2) return figure;
+  const span = Math.max(1, points[0].age_s), most = Math.max(1, ...points.map((point) => point.desired));
+  const top = Math.ceil(Math.min(2 * most, Math.max(most, ...points.map((point) => point.demand ?? 0))));
+  const x = (point) => (100 - 100 * point.age_s / span).toFixed(2), y = (value) => (100 - 100 * Math.min(1, value / top)).toFixed(2);
+  const steps_of = (key) => "M0 100" + points.map((point) => `H${x(point)}V${y(point[key])}`).join("") + "H100V100Z";
+  const line = points.map((point, index) => (point.demand == null ? "" :
+    `${points[index - 1]?.demand == null ? "M" : "L"}${x(point)} ${y(point.demand)}`)).join("");
+  const ago = span < 120 ? `${span} s` : `${Math.round(span / 60)} min`;
+  const plot = shape("svg", {viewBox: "0 0 100 100", preserveAspectRatio: "none", role: "img",
+    "aria-label": `Demand and instances of ${role} in the last ${ago}, from 0 to ${top}`});
+  plot.append(shape("path", {class: "desired", d: steps_of("desired")}), shape("path", {class: "ready", d: steps_of("ready")}),
+    shape("path", {class: "demand", d: line}));
+  figure.append(make("small", {}, count(top, "instance")), plot, make("small", {}, make("span", {}, ago + " ago"),
+    ["demand", "ready", "desired"].map((key) => make("span", {class: "legend " + key}, key)), make("span", {}, "now")));
+  return figure;
+}
+
+function draw_resource({resource, histories}) {
   const tones = {running: "ok", stopped: "off", converging: "busy", degraded: "warn", failed: "bad"};
   const roles = new Map();
   for (const vm of resource.instances) {
@@ -182,7 +219,8 @@ function draw_resource({resource}) {
   const text = [...[...roles].map(([role, [up, all]]) => `${role} ${up} of ${all}`),
     ...[...disks].map(([word, number]) => `${count(number, "disk")} ${word.replace("_", " ")}`)].join(" · ");
   return make("article", {class: "resource"}, make("h3", {}, resource.name, make("span", {}, "  " + resource.type)),
-    state(tones[resource.state] || "warn", resource.state), make("p", {}, text));
+    state(tones[resource.state] || "warn", resource.state), make("p", {}, text),
+    autoscaled(resource).map((scale, index) => draw_scaling(scale, histories[index])));
 }
 
 function banner(key, tone, title, text) { return {key, tone, title, text}; }
@@ -237,7 +275,8 @@ function show() {
   draw(at("wrong"), problems, (w) => make("li", {class: w.tone}, icon(w.tone), make("strong", {}, w.title), w.text ? make("p", {}, w.text) : ""));
   draw(at("hosts"), cluster.hosts, draw_host);
   at("resources-section").hidden = cluster.local || !status.resources.length;
-  draw(at("resources"), status.resources.map((resource) => ({key: resource.name, resource})), draw_resource);
+  draw(at("resources"), status.resources.map((resource) => ({key: resource.name, resource,
+    histories: autoscaled(resource).map(({role}) => seen.histories.get(`${resource.name}.${role}`) || [])})), draw_resource);
   if (opened) show_details();
 }
 
@@ -370,6 +409,26 @@ function take(message) {
   if (event === "status") seen.status = payload;
   if (event === "status" || event === "unchanged") seen.status_at = Date.now();
   show();
+  fetch_histories();
+}
+
+function authorization() {
+  const token = sessionStorage.getItem("token");
+  return token ? {Authorization: "Bearer " + token} : {};
+}
+
+// The live view has no history, because it would send all of it with every change.
+let histories_at = 0;
+async function fetch_histories() {
+  const resources = seen.status?.resources.filter((resource) => autoscaled(resource).length) || [];
+  if (!resources.length || Date.now() - histories_at < history_ms) return;
+  histories_at = Date.now();
+  for (const {name} of resources) {
+    const view = await fetch("v1/describe/" + encodeURIComponent(name), {cache: "no-store", headers: authorization()})
+      .then((answer) => answer.json()).catch(() => ({}));  // The last plot stays.
+    for (const scale of autoscaled(view.resources?.[0] || {})) seen.histories.set(`${name}.${scale.role}`, scale.autoscale.history);
+  }
+  show();
 }
 
 let disconnect = () => {}, reconnect = () => {};
@@ -382,7 +441,7 @@ async function follow() {
   reset_timeout();
   try {
     const token = sessionStorage.getItem("token");
-    const answer = await fetch("v1/live", {signal: line.signal, cache: "no-store", headers: token ? {Authorization: "Bearer " + token} : {}});
+    const answer = await fetch("v1/live", {signal: line.signal, cache: "no-store", headers: authorization()});
     at("key").hidden = answer.status !== 401;
     if (answer.status === 401) {
       set_text(at("headline"), token ? "Invalid token" : "Token required");

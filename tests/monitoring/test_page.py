@@ -154,3 +154,16 @@ def test_the_details_open_and_close_with_the_keyboard(running):
         focused().send_keys(Keys.ESCAPE)
         running.wait_until(lambda: not page.text("#details"), 5, "the details are closed")
         assert focused().get_attribute("data-name") == name, "the focus must return to the VM"
+
+
+def test_an_autoscaled_role_has_a_plot(running):
+    text = ("generic:\n  plotted:\n    ensure: running\n    vm_mem: 128 MiB\n"
+            "    node: {ips: 10.77.6.1-10.77.6.2, image: mini.qcow2, autoscale: {max: 2}}\n")
+    apply(running, running.leader(), text)
+    with page_of(running, running.leader()) as page:
+        page.shows(".scaling", "node: 1 instance, autoscaled from 1 to 2", "node.cpu is", "demand")
+        running.wait_until(
+            lambda: page.browser.execute_script(
+                "return document.querySelector('.scaling path.demand').getTotalLength()"),
+            90, "the demand is drawn")
+        page.screenshot("autoscaling")

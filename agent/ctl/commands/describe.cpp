@@ -5,9 +5,11 @@
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/output/plot.hpp"
 #include "agent/ctl/output/table.hpp"
 #include "agent/ctl/output/wrap.hpp"
 #include "agent/ctl/subcommand.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -69,6 +71,21 @@ std::string show_instances(const api::ResourceRow& resource, const Style& style)
          table({{"INSTANCE"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}}, rows, style.color);
 }
 
+std::string show_autoscaling(const api::ScaleRow& scale, const Style& style) {
+  if (!scale.has_autoscale()) return {};
+  const api::AutoscaleRow& row = scale.autoscale();
+  std::string out =
+      "\nautoscaling of role " + scale.role() + "\n" + line("policy", row.policy(), style);
+  out += line("recommended", fmt::format("{}: {}", row.recommended(), row.reason()), style);
+  if (!row.limit().empty()) out += line("limited by", row.limit(), style);
+  if (!row.problem().empty()) out += line("no scale-in", row.problem(), style);
+  for (const std::string& warm : row.warm()) out += line("warm", warm, style);
+  if (row.history().empty()) return out;
+  const std::chrono::seconds age(
+      static_cast<std::int64_t>(api::to_integer(row.history(0).age_s())));
+  return out + plot_scaling(row.history(), style.columns, format_duration(age) + " ago", "now");
+}
+
 std::string show_facts(const api::DescribeView& view, const Style& style) {
   std::string out, about;
   for (const api::FactRow& fact : view.facts()) {
@@ -104,6 +121,7 @@ std::string show_described(const api::DescribeView& view, const Style& style) {
   }
   for (const api::ResourceRow& resource : view.resources()) {
     if (!instance) out += show_instances(resource, style);
+    for (const api::ScaleRow& scale : resource.scale()) out += show_autoscaling(scale, style);
   }
   if (instance) {
     for (const api::HostRow& one : view.hosts()) {
@@ -136,7 +154,8 @@ const Registration describe_subcommand({.name = "describe",
                                         .position = 30,
                                         .summary = "Show details of a resource, instance or host",
                                         .description = R"(
-Includes recent events and suggested fixes.
+Includes recent events and suggested fixes. For an autoscaled role, it plots the
+demand against the instances of the last hour.
 )",
                                         .examples = {"agentctl describe myweb-server-1"}},
                                        declare_describe, run_describe);

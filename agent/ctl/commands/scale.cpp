@@ -80,7 +80,8 @@ const Registration scale_subcommand({.name = "scale",
                                      .description = R"(
 The maximum is the number of addresses of the role. Surplus VMs are drained and
 stopped, and their disks are retained; on a terminal this asks first. The number
-overrides the manifest until its `count` changes.
+overrides the manifest until its `count` changes. For an autoscaled role, the
+number must be from `min` to `max`, and the policy continues from it.
 )",
                                      .examples = {"agentctl scale myweb server=4"}},
                                     declare_scale, run_scale);

@@ -58,6 +58,15 @@ bool is_healthy(const api::InstanceRow& instance) {
 std::string scaling_lines(const api::ResourceRow& resource) {
   std::string out;
   for (const api::ScaleRow& scale : resource.scale()) {
+    if (scale.has_autoscale()) {
+      const api::AutoscaleRow& row = scale.autoscale();
+      out += fmt::format("role {}: {}, autoscaled from {} to {}", scale.role(),
+                         counted(scale.desired(), "instance"), row.min(), row.max());
+      if (!row.warm().empty())
+        out += fmt::format(", {} of {} warm", row.warm_ready(), row.warm_size());
+      out += "\n";
+      continue;
+    }
     if (scale.desired() == scale.addresses()) continue;
     const bool declared = scale.desired() == scale.declared();
     out += fmt::format("role {}: {} of at most {} instances", scale.role(), scale.desired(),

@@ -136,6 +136,19 @@ void add_degraded_disks(const api::StatusView& view, std::vector<Problem>& found
   }
 }
 
+void add_autoscaling(const api::ResourceRow& resource, std::vector<Problem>& found) {
+  for (const api::ScaleRow& scale : resource.scale()) {
+    const api::AutoscaleRow& row = scale.autoscale();
+    const std::string name = resource.name() + "." + scale.role();
+    if (!row.limit().empty()) {
+      found.push_back({name + " has " + counted(scale.desired(), "instance") + " but needs " +
+                           std::to_string(row.recommended()) + ": " + row.limit(),
+                       "if capacity is short, add a host, stop other VMs, or lower autoscale.max"});
+    }
+    if (!row.problem().empty()) found.push_back({name + " cannot scale in: " + row.problem(), {}});
+  }
+}
+
 // More memory helps only if nothing else prevents the placement.
 std::string failover_capacity_advice(const std::string& reason_code) {
   const std::string how_to_disable =
@@ -178,6 +191,7 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
     for (const auto& key : order) {
       found.push_back(instance_problem(resource.name(), groups[key]));
     }
+    add_autoscaling(resource, found);
   }
   add_degraded_disks(view, found);
   if (!view.failover_capacity().empty()) {
