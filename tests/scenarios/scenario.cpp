@@ -12,6 +12,7 @@
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "resources/providers/fake/replication.hpp"
+#include "resources/schema/type_fields.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -118,6 +119,16 @@ std::string Scenario::do_command(const test::Command& command) {
   if (command.keyword == "agentctl") return agentctl(command);
   if (command.keyword == "show-vms") return take_log() + show_vms();
   if (command.keyword == "script") return script(command);
+  if (command.keyword == "metrics") return metrics(command);
+  if (command.keyword == "program-prints") {
+    program_prints_ = command.words.at(0);
+    return take_log();
+  }
+  if (command.keyword == "show-program-input") return take_log() + program_input_;
+  if (command.keyword == "expect-start") {
+    for (const std::string& name : command.words) cluster_->checker().may_be_replaced({name});
+    return take_log();
+  }
   if (command.keyword == "take-name" || command.keyword == "free-name") {
     const InstanceName name{command.words.at(1)};
     cluster_->provider(host(command.words.at(0)))
@@ -183,6 +194,12 @@ std::string Scenario::begin(const test::Command& command) {
   stateful_ = command.option("stateful") != "no";
   ClusterOptions options = options_of(command);
   options.on_event = [this](Time now, const Event& event) { log_event(now, event); };
+  options.scaling_program = [this](const std::string& json) {
+    program_input_ = json;
+    const auto count = small_number(program_prints_);
+    return ProgramCount{count, count ? "" : "the program printed " + program_prints_};
+  };
+  only_ = command.option("events");
   cluster_ = std::make_unique<Simulator>(std::move(options));
   if (const std::string small = command.option("small"); !small.empty()) {
     cluster_->provider(host(small)).add_foreign_vm(1ULL << 40, 0);
@@ -236,6 +253,7 @@ std::string Scenario::run_until(const test::Command& command) {
 void Scenario::log_event(Time now, const Event& event) {
   all_output_ += event.message + "\n";
   if (event.kind == "leader" && event.subject != event.host) return;
+  if (!only_.empty() && ("," + only_ + ",").find("," + event.kind + ",") == only_.npos) return;
   char prefix[64];
   std::snprintf(prefix, sizeof prefix, "%7.1f s  %-6s ",
                 std::chrono::duration<double>(now - began_).count(), event.host.c_str());
@@ -376,6 +394,25 @@ std::string Scenario::describe_replica(HostId on, const Replica& replica) const 
                      : lacks_writes    ? "outdated"
                                        : "current") +
          " replica " + std::to_string(replica.generation) + " of " + replica.instance.value;
+}
+
+// metrics ROLE NAME=VALUE... [in=INSTANCE]
+std::string Scenario::metrics(const test::Command& command) {
+  ScriptResult result;
+  for (const auto& [name, value] : command.options) {
+    if (name == "in") continue;
+    if (value.ends_with("/s")) {
+      result.counters[name] = std::stod(value);
+    } else {
+      result.output += name + "=" + value + "\n";
+    }
+  }
+  for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
+    cluster_->provider(HostId{id})
+        .set_script({command.option("in")}, ScriptPurpose::Kind::metrics, {command.words.at(0)},
+                    result);
+  }
+  return take_log();
 }
 
 std::string Scenario::show_vms() const {
@@ -555,6 +592,16 @@ std::string Scenario::agentctl(const test::Command& command) {
   }
   if (subcommand == "status" || subcommand == "hosts" || subcommand == "images") {
     return await_response(cluster_->request(at, "GET", "/v1/" + subcommand), subcommand);
+  }
+  if (subcommand == "metrics") {  // The samples of /metrics that contain a word.
+    const Simulator::Reply reply = cluster_->request(cluster_->leader().value(), "GET", "/metrics");
+    cluster_->run_until([&] { return reply->has_value(); }, answer_limit);
+    std::istringstream lines(reply->value().body);
+    std::string text = take_log();
+    for (std::string line; std::getline(lines, line);) {
+      if (line[0] != '#' && line.find(command.words.at(1)) != line.npos) text += "  " + line + "\n";
+    }
+    return text;
   }
   if (subcommand == "confirm-lost") {
     const std::vector<std::string> hosts(command.words.begin() + 1, command.words.end());

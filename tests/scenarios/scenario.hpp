@@ -27,6 +27,7 @@ class Scenario {
   std::string inject_fault(const test::Command& command);
   std::string script(const test::Command& command);
   std::string run_until(const test::Command& command);
+  std::string metrics(const test::Command& command);
   std::string show_vms() const;
   std::string describe_replica(HostId on, const Replica& replica) const;
   std::string never_prints(const std::string& text) const;
@@ -49,6 +50,8 @@ class Scenario {
   std::unique_ptr<Simulator> cluster_;
   bool stateful_ = true;
   Time began_{};
+  std::string only_;  // The kinds of events to print, with commas. Empty prints all.
+  std::string program_prints_ = "0", program_input_;
   std::string log_;         // The events that are not printed yet.
   std::string all_output_;  // All events and responses so far.
 };

@@ -47,6 +47,11 @@ Applied read(const std::string& manifest) {
       names.insert(instance.name);
       if (has_local_data(instance)) made.stateful.insert(instance.name);
     }
+    for (const auto& [role, policy] : read.resource->autoscale) {
+      for (const Slot& slot : read.resource->slots.at(role)) {
+        made.autoscaled.insert(instance_name(read.resource->name, role, slot.position));
+      }
+    }
     request.types[own.digest] = own.files;
     request.resources.push_back(std::move(*read.resource));
   }

@@ -13,6 +13,7 @@ struct Applied {
   std::string body;                                        // The request's body.
   std::map<std::string, std::set<InstanceName>> declared;  // By resource.
   std::set<InstanceName> stateful;                         // Stateful instances with local disks.
+  std::set<InstanceName> autoscaled;  // They come and go with their disks, without a request.
   std::vector<std::string> errors;
 };
 

@@ -409,6 +409,7 @@ Simulator::Reply Simulator::apply(HostId at, const std::string& manifest, const 
   if (to == "/v1/apply") {
     for (const auto& [resource, names] : asked.declared) declare(resource, names);
     data_.protect(asked.stateful);
+    promises_.undeclared(asked.autoscaled);
   }
   for (const std::string& error : asked.errors) checker_.fail(now(), "manifest: " + error);
   return request(at, "POST", to, asked.body);

@@ -64,6 +64,8 @@ struct ClusterOptions {
   std::function<void(HostId from, HostId to, const PeerMessage& message)> on_message{};
   // Returns an extra delay for a message between two hosts.
   std::function<Duration(const PeerMessage& message)> takes_longer{};
+  // Stands for every autoscaling program. It gets the JSON input.
+  std::function<ProgramCount(const std::string& json)> scaling_program{};
   bool measure_cpu = false;  // Measure each agent's CPU time.
   double mass_failure_share = 0.5;
   bool migrates = false;        // Enables live migration.

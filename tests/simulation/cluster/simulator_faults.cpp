@@ -98,6 +98,13 @@ void Simulator::start_agent(Host& host) {
   dependencies.tunnel = host.tunnel.get();
   dependencies.event_archive = host.environment.get();
   dependencies.run_fence_agent = [this](const FenceDevice& device) { return fence(device); };
+  dependencies.autoscale.run_program = [this](auto&, auto&, const std::string& json) {
+    return options_.scaling_program ? options_.scaling_program(json) : ProgramCount{};
+  };
+  // The simulation begins on Monday, 5 January 2026, at 00:00 UTC.
+  dependencies.autoscale.wall_seconds = [this] {
+    return 1767571200 + now() / std::chrono::seconds(1);
+  };
   host.agent =
       std::make_unique<Agent>(config(host), host.boot, std::move(dependencies), options_.mutations);
   host.agent->start();
