@@ -7,3 +7,7 @@ target_link_libraries(bench_plan PRIVATE cierzo_reconciler cierzo_schema cierzo_
 
 add_executable(bench_cluster bench_cluster.cpp)
 target_link_libraries(bench_cluster PRIVATE cierzo_cluster_simulation cierzo_options)
+
+# tests/bench/autoscale runs it.
+add_executable(compare_autoscalers compare_autoscalers.cpp)
+target_link_libraries(compare_autoscalers PRIVATE cierzo_autoscale cierzo_options)
