@@ -318,14 +318,7 @@ void ActionRunner::resume_vm(const Resume& resume) {
 void ActionRunner::set_clock(const Resume& resume, Time give_up) {
   call(
       "setting the guest's clock", call_deadline,
-      [guests = context_.guests, name = action_.instance] {
-        Outcome outcome = guests->set_clock(name);
-        if (outcome.ok() || !guests->ping(name).ok()) return outcome;
-        // Waiting does not help a guest that answers. Without a hardware clock, for example, its
-        // agent sets the time and still reports an error.
-        (void)guests->set_clock(name);
-        return Outcome{};
-      },
+      [guests = context_.guests, name = action_.instance] { return guests->set_clock(name); },
       [self = shared_from_this(), resume, give_up](const Outcome& outcome) {
         Executor& executor = *self->context_.executor;
         if (outcome.ok() || executor.now() >= give_up) return self->finish({});
