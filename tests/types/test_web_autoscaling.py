@@ -26,6 +26,8 @@ def test_the_web_site_follows_its_load_through_the_loss_of_the_leader(cluster, t
     shop = Deployment(cluster, tmp_path, "shop")
     cluster.start_agents()
     shop.apply(MANIFEST)
+    if cluster.leader().name == "node3":  # The host that was ready first may have won.
+        cluster.agentctl(cluster.leader(), "leader", "handover", "node1")
 
     def servers():
         return [row for row in instances(cluster, "shop").values() if row["roles"] == ["server"]]
