@@ -17,7 +17,7 @@
 #include "resources/common/ids.hpp"
 #include "resources/model/capacity.hpp"
 #include "resources/model/network.hpp"
-#include "resources/model/replication.hpp"
+#include "resources/model/storage/replication.hpp"
 #include "resources/storage/ceph_config.hpp"
 #include "resources/storage/retention.hpp"
 

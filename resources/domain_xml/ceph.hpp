@@ -3,7 +3,7 @@
 #include <string>
 
 #include "resources/domain_xml/nodes.hpp"
-#include "resources/model/disk.hpp"
+#include "resources/model/storage/disk.hpp"
 
 namespace cierzo {
 

@@ -11,7 +11,7 @@
 #include "resources/common/ids.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/instance.hpp"
-#include "resources/model/replication.hpp"
+#include "resources/model/storage/replication.hpp"
 
 namespace cierzo {
 

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "resources/model/disk.hpp"
 #include "resources/model/resource.hpp"
+#include "resources/model/storage/disk.hpp"
 #include "resources/model/type.hpp"
 
 namespace cierzo {

@@ -12,7 +12,7 @@
 #include "manifests/value.hpp"
 #include "resources/autoscale/policy.hpp"
 #include "resources/common/ids.hpp"
-#include "resources/model/storage_traits.hpp"
+#include "resources/model/storage/storage_traits.hpp"
 #include "resources/model/type.hpp"
 
 namespace cierzo {

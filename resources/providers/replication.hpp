@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "resources/common/outcome.hpp"
-#include "resources/model/replication.hpp"
+#include "resources/model/storage/replication.hpp"
 
 namespace cierzo {
 

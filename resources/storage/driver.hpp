@@ -10,8 +10,8 @@
 #include "resources/common/outcome.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/cluster_state.hpp"
-#include "resources/model/disk.hpp"
 #include "resources/model/image.hpp"
+#include "resources/model/storage/disk.hpp"
 
 namespace cierzo {
 

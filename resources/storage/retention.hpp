@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "resources/model/disk.hpp"
+#include "resources/model/storage/disk.hpp"
 
 namespace cierzo {
 

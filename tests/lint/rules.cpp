@@ -25,7 +25,7 @@ const std::vector<Library>& libraries() {
       {"manifests", true, {"puppet"}},
       {"resources/common", true},
       {"resources/autoscale", true},
-      {"resources/model", true},
+      {"resources/model", true, {"storage"}},
       {"resources/guest", true},
       {"resources/domain_xml", true},
       {"resources/storage", true},

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "resources/model/disk.hpp"
+#include "resources/model/storage/disk.hpp"
 #include "resources/storage/local/owner_file.hpp"
 #include "resources/storage/local/volume_files.hpp"
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "resources/model/replication.hpp"
+#include "resources/model/storage/replication.hpp"
 #include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/replica/nbd_server.hpp"
 

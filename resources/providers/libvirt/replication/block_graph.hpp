@@ -13,7 +13,7 @@
 #include <memory>
 #include <string>
 
-#include "resources/model/replication.hpp"
+#include "resources/model/storage/replication.hpp"
 #include "resources/providers/libvirt/handle.hpp"
 
 namespace cierzo::libvirt {

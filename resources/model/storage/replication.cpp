@@ -1,4 +1,4 @@
-#include "resources/model/replication.hpp"
+#include "resources/model/storage/replication.hpp"
 
 #include <cstdlib>
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
-#include "resources/model/replication.hpp"
+#include "resources/model/storage/replication.hpp"
 
 namespace cierzo {
 
