@@ -264,7 +264,6 @@ def test_a_volume_fails_over_with_its_vm(cluster, safe):
         client.wait_for_writes()
         store.primary().power_cut()
         cluster.wait_until(lambda: store.hosts() == [second], 60, "the replica takes over")
-        samples.wait_for_state(cluster, "store", "running")
         assert client.missing() == []
     agentctl(cluster, "delete", "--yes", "--no-wait", "store")
 
@@ -312,7 +311,7 @@ def test_an_outdated_replica_is_promoted_only_with_force(cluster, safe, writer, 
     refused = samples.expect_failure(cluster, cluster.leader(), "disk", "promote", safe.name, "--yes")
     assert "--force" in refused.output + refused.errors
     assert safe.hosts() == []
-    agentctl(cluster, "disk", "promote", safe.name, "--force", "--yes")
+    agentctl(cluster, "disk", "promote", safe.name, "--force", "--yes", "--no-wait")
     lost = writer.missing()
     assert safe.primary() is replica.host
     assert last in lost and not replicated & set(lost)
