@@ -24,6 +24,23 @@ std::string growth_obstacle(ClusterState cluster, std::size_t index, const Resou
          (example.empty() ? "" : "; another instance would leave " + example);
 }
 
+// Returns how many instances must stay so that no busy one is removed. Running jobs cannot be
+// packed onto fewer instances, and a drain would end them at its deadline.
+int count_busy(const DesiredResource& desired, const RoleName& role, const Loads& loads) {
+  const auto known = loads.find(role);
+  if (desired.resource->autoscale.at(role).kind != PolicyKind::queue || known == loads.end()) {
+    return 0;
+  }
+  int busy = 0, unknown = 0;  // A scale-in keeps the instances without a load first.
+  for (const Instance& instance : desired.instances) {
+    if (position_in(instance, role) == 0) continue;
+    const auto load = known->second.find(instance.address);
+    if (load == known->second.end()) ++unknown;
+    if (load != known->second.end() && load->second > 0) ++busy;
+  }
+  return busy == 0 ? 0 : busy + unknown;
+}
+
 }  // namespace
 
 Resized resize_role(const ClusterState& cluster, const ResourceName& resource, const RoleName& role,
@@ -44,7 +61,9 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
     if (!errors.empty()) made = {*desired->resource, current, manifests::join(errors, "; ")};
     return made;
   };
-  if (recommended <= current) return scaled_to(recommended);
+  if (recommended <= current) {
+    return scaled_to(std::max(recommended, count_busy(*desired, role, loads)));
+  }
   // The failovers that are suspended will need the capacity.
   best.limit = assess_mass_failure(cluster.hosts, cluster.mass_failure_share).reason;
   if (!best.limit.empty()) return best;

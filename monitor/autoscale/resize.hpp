@@ -13,9 +13,9 @@ struct Resized {
 };
 
 // Scales a role of the resource, which must be in `cluster.desired`. A scale-in removes the least
-// loaded instances. A scale-out adds only those that a host can take, and that leave the failover
-// capacity no worse than it is. This simulates host losses, so it can take a few 100 ms in a large
-// cluster that is full.
+// loaded instances, and with a queue policy only idle ones. A scale-out adds only those that a host
+// can take, and that leave the failover capacity no worse than it is. This simulates host losses,
+// so it can take a few 100 ms in a large cluster that is full.
 [[nodiscard]] Resized resize_role(const ClusterState& cluster, const ResourceName& resource,
                                   const RoleName& role, int recommended);
 
