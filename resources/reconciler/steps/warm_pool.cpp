@@ -49,6 +49,12 @@ bool has_starting_instance(const Context& ctx, std::size_t resource) {
   return false;
 }
 
+// After a restart of its agent, a VM that is draining looks warm until its guest has answered.
+bool is_certainly_warm(const DesiredResource& desired, const Instance& instance,
+                       const Observed& vm) {
+  return vm.run == RunState::paused || vm.guest_answers || !needs_guest(desired, instance);
+}
+
 Decision start_warm_vm(Context& ctx, std::size_t resource, const Instance& instance,
                        const Copies& copies, const std::set<HostId>& contested) {
   // Garbage collection first removes what is left of an earlier VM.
@@ -156,7 +162,7 @@ void plan_warm_pools(Context& ctx) {
       const Observed* vm = copies.right();
       if (!vm || !is_kept_warm(ctx, desired, *vm)) {
         (void)start_warm_vm(ctx, resource, found->second, copies, *contested);
-      } else if (contested->contains(vm->host)) {
+      } else if (contested->contains(vm->host) && is_certainly_warm(desired, found->second, *vm)) {
         (void)ctx.emit(name, vm->host, StopVm{vm->incarnation, Duration::zero(), true},
                        "another instance needs the capacity of this warm VM");
       } else {
