@@ -176,7 +176,10 @@ bool LossSimulation::settle() {
     for (const Instance& instance : cluster_.desired[i].instances) see(i, instance, missing);
     for (const auto& [name, surplus] : cluster_.desired[i].surplus) {
       const Observed* going = index_.may_run(name);
-      if (going && going->presence == Presence::present) ledger_.give_back(going->host, surplus);
+      if (!going || going->presence != Presence::present) continue;
+      // A drain can take a day.
+      const auto drains = [](const auto& role) { return role.second.draining == Draining::asked; };
+      if (std::ranges::none_of(going->roles, drains)) ledger_.give_back(going->host, surplus);
     }
   }
   if (missing.size() * cluster_.hosts.size() > evaluations_max) return false;

@@ -71,11 +71,15 @@ void choose_slots(Resource& resource, const RoleName& role, int number, const Lo
     const auto reported = known->second.find(slot.address);
     return reported == known->second.end() ? std::numeric_limits<int>::max() : reported->second;
   };
+  // An unused slot that still has a VM needs neither capacity nor a boot.
+  const auto lacks_vm = [&](const Slot& slot) {
+    return known == loads.end() || !known->second.contains(slot.address) ? 1 : 0;
+  };
   // The slots to keep sort first: those in use, then by descending load, then by position.
   std::vector<std::tuple<bool, int, int, std::string>> order;
   for (const Slot& slot : resource.slots.at(role)) {
     const bool used = before.contains(slot.position);
-    order.emplace_back(!used, used ? -load(slot) : 0, slot.position, slot.address);
+    order.emplace_back(!used, used ? -load(slot) : lacks_vm(slot), slot.position, slot.address);
   }
   std::sort(order.begin(), order.end());
   std::set<std::string> spared;
@@ -109,6 +113,11 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
         const auto seen = vm->roles.find(role.name);
         const auto load = seen == vm->roles.end() ? std::nullopt : seen->second.load;
         if (load) known[instance.address] = *load;
+      }
+      for (const auto& [name, surplus] : desired.surplus) {
+        const Observed* vm = index.may_run(name);
+        const bool stays = vm && vm->run != RunState::stopping && !index.in_flight<StopVm>(name);
+        if (stays && position_in(surplus, role.name) != 0) known.emplace(surplus.address, 0);
       }
     }
   }
