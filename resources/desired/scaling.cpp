@@ -173,7 +173,7 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
     const int slots = slots_of(declared, role);
     const auto count = declared_count(declared, role);
     const int as_declared = count.value_or(slots);
-    const bool same = count == declared_count(before, role);
+    const bool same = count == declared_count(before, role) && !before.autoscale.contains(role);
     const bool fits = error_of(declared, type, role, number).empty();
     const std::string manifest =
         count ? fmt::format("the manifest has count: {}", as_declared)
