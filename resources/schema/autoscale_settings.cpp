@@ -128,6 +128,10 @@ class AutoscaleReader {
     if (policy_.max > slots) return reject(*max, "max", of_addresses);
     if (policy_.max == 0) return reject(*max, "max", "must be at least 1");
     if (policy_.min > policy_.max) {
+      if (!min && !max) {
+        return error(field_.at, "",
+                     fmt::format("the role needs at least {} addresses", policy_.min));
+      }
       if (!min) return reject(*max, "max", fmt::format("must be at least {}", policy_.min));
       return reject(
           *min, "min",
