@@ -9,6 +9,8 @@
 namespace cierzo {
 namespace {
 
+constexpr Duration startup_period = std::chrono::minutes(2);
+
 // The metrics of one role.
 struct RoleSums {
   MetricValues sums;
@@ -40,6 +42,17 @@ struct RoleSums {
 bool is_serving(const RoleType& role, const Observed& vm) {
   const bool started = !role.start || !role_of(vm, role.name).configured_digest.empty();
   return vm.run == RunState::running && started && serves(role, vm);
+}
+
+// A VM that is starting up is busy with itself, and would otherwise call for the next one. Its CPU
+// use counts as 0 until it serves, and then at most as the target for a while.
+MetricValues without_startup_load(MetricValues values, const AutoscalePolicy& policy,
+                                  const Instance& instance, bool serving, Duration age) {
+  const auto cpu = values.find(rate_name(cpu_counter));
+  if (cpu == values.end() || policy.metric.name != cpu_metric || age >= startup_period)
+    return values;
+  cpu->second = std::min(cpu->second, serving ? policy.target * instance.vcpus : 0);
+  return values;
 }
 
 bool has_all_metrics(const Type& type, const std::map<RoleName, RoleSums>& roles) {
@@ -85,7 +98,14 @@ RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& in
     const Copies copies = index.copies(resource, which);
     const Observed* vm = copies.right();
     for (const RoleName& name : instance.roles) {
-      if (name == role && vm && is_serving(*desired.type->role(role), *vm)) ++input.ready;
+      if (name == role && vm) {
+        const bool serving = is_serving(*desired.type->role(role), *vm);
+        input.ready += serving ? 1 : 0;
+        roles[name].add(without_startup_load(role_of(*vm, name).metrics, policy, instance, serving,
+                                             cluster.now - vm->since),
+                        instance.vcpus);
+        continue;
+      }
       // The work of a lost instance has not reached the others' metrics yet.
       if (name == role && !vm && copies.unknown.empty() && !copies.lost_seen) continue;
       roles[name].add(vm ? role_of(*vm, name).metrics : MetricValues{}, instance.vcpus);
