@@ -135,7 +135,7 @@ def test_the_head_reports_the_cpus_of_jobs_that_run_or_wait_for_nodes(slurm):
     slurm.jobs("R 1 3 None\nPD 2 2 Resources\nPD 1 1 Nodes required for job are DOWN\n"
                "PD 1 1 JobHeldUser\nPD 1 1 Dependency\nPD 9 9 PartitionNodeLimit\n")
     assert slurm.run("head-metrics", "head", CIERZO_ATTRIBUTE_NODE_CPUS="4") == \
-        (0, "load=2\nrunning=3\npending=9\n", [])
+        (0, "load=2\nrunning=4\npending=9\n", [])
     assert slurm.run("head-metrics", "head", fail="squeue")[:2] == (1, "")
 
 

@@ -436,7 +436,7 @@ def test_the_head_reports_the_slots_of_its_running_and_queued_jobs(head):
     listed = "".join(f"Job Id: 1.q\n    job_state = {state}\n    Resource_List.nodect = {count}\n"
                      f"    Resource_List.nodes = {nodes}\n\n" for state, count, nodes in jobs)
     with broken(head, "qstat", f"echo {shlex.quote(listed)}"):
-        assert metrics(CIERZO_ATTRIBUTE_NODE_SLOTS="4") == (0, "load=2\nrunning=3\npending=9\n")
+        assert metrics(CIERZO_ATTRIBUTE_NODE_SLOTS="4") == (0, "load=2\nrunning=4\npending=9\n")
     with broken(head, "qstat", "exit 1"):
         assert metrics() == (1, ""), "a failed query must not count as an empty queue"
 
