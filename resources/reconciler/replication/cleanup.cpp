@@ -52,7 +52,8 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
   const bool useless = s.vm && s.vm->host == old.host->id && disk_id == old.replica->disk_id;
   if (!superseded && !unwanted && !useless) return close_replica(ctx, old, "it is outdated");
   if (may_be_last_copy(ctx.cluster, *old.replica, disk_id)) {
-    return try_on_replica(ctx, old, Replicate::Step::retain, "the replica of a former disk");
+    return try_on_replica(ctx, old, Replicate::Step::retain,
+                          "it may have data that the disk lacks");
   }
   return try_on_replica(ctx, old, Replicate::Step::erase,
                         unwanted ? "the disk is no longer replicated" : "it is outdated");
