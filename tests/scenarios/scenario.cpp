@@ -4,6 +4,7 @@
 #include <fstream>
 #include <map>
 #include <regex>
+#include <set>
 #include <sstream>
 #include <stdexcept>
 #include <utility>
@@ -11,11 +12,22 @@
 #include "agent/ctl/output/format.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
+#include "manifests/join.hpp"
 #include "resources/providers/fake/replication.hpp"
 #include "resources/schema/type_fields.hpp"
 
 namespace cierzo::simulation {
 namespace {
+
+// Protocol Buffers print the entries of a map in a random order.
+std::string with_sorted_metrics(const std::string& json) {
+  const std::size_t begin = json.rfind('{') + 1, end = json.find('}');
+  if (end == json.npos) return json;
+  std::istringstream in(json.substr(begin, end - begin));
+  std::set<std::string> entries;
+  for (std::string entry; std::getline(in, entry, ',');) entries.insert(entry);
+  return json.substr(0, begin) + manifests::join(entries, ",") + json.substr(end);
+}
 
 using namespace std::chrono_literals;
 
@@ -124,7 +136,8 @@ std::string Scenario::do_command(const test::Command& command) {
     program_prints_ = command.words.at(0);
     return take_log();
   }
-  if (command.keyword == "show-program-input") return take_log() + program_input_;
+  if (command.keyword == "show-program-input")
+    return take_log() + with_sorted_metrics(program_input_);
   if (command.keyword == "expect-start") {
     for (const std::string& name : command.words) cluster_->checker().may_be_replaced({name});
     return take_log();
