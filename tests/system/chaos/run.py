@@ -116,7 +116,7 @@ class Run:
                 for row in resource["instances"]]
         if len(rows) != len(NAMES) or any(row["state"] != "running" for row in rows):
             return False
-        if any(row["replication"] and row["replication"]["state"] != "in_sync" for row in rows):
+        if any(row.get("replication", {}).get("state", "in_sync") != "in_sync" for row in rows):
             return False
         live = [(name, self._host_of(pid), watch.state_of(pid)) for pid, name in
                 ((pid, domain_of(pid)) for pid in processes()) if name]

@@ -25,7 +25,7 @@ class Instance:
 
     def disk(self):
         """The disk's `state`, `replica` and `done_bytes` in `agentctl status`."""
-        return self.row()["replication"] or {}
+        return self.row().get("replication", {})
 
     def hosts(self):
         """The hosts that have a QEMU process of the instance."""
@@ -73,7 +73,7 @@ class Instance:
         """Waits until the VM runs with a replica in sync, and returns the `Replica`."""
         def in_sync():
             row = self.row()
-            if row["state"] != "running" or (row["replication"] or {}).get("state") != "in_sync":
+            if row["state"] != "running" or row.get("replication", {}).get("state") != "in_sync":
                 return None
             # The status is out of date until the leader has noticed a fault.
             host = self.cluster.host(row["replication"]["replica"])

@@ -141,7 +141,7 @@ class TestReadmeWebSite:
         with counter_never_goes_back(cluster):
             samples.apply(cluster, cluster.leader(), readme_manifest() + "    disk: local\n",
                           seconds=WEB_SECONDS)
-        assert samples.instances(cluster, "myweb")[DATABASE]["replication"] is None
+        assert samples.instances(cluster, "myweb")[DATABASE].get("replication") is None
 
     @pytest.mark.parametrize("seconds", [1, 4])
     def test_a_network_cut_loses_no_visit(self, cluster, host, seconds):
