@@ -88,7 +88,8 @@ Decision tidy_replicas(Context& ctx, const Subject& s) {
   for (const HostedReplica& one : ctx.index.replicas(s.name)) {
     // A VM that may still be attached to an outdated replica would be paused by its removal.
     const bool may_be_linked = s.vm ? s.vm->link.state == ReplicaLink::State::unknown ||
-                                          s.vm->link.generation == one.replica->generation
+                                          (s.vm->link.generation == one.replica->generation &&
+                                           one.host->id == record.replication.replica)
                                     : !s.copies.unknown.empty();
     if (&one != current && may_be_linked) continue;
     const Decision decision = &one == current ? tidy_current_replica(ctx, s, one)

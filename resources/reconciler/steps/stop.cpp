@@ -96,12 +96,19 @@ Decision take_down(Context& ctx, const Subject& s, const std::string& why) {
 Decision Shutdown::stop(const Subject& s) {
   const bool absent = s.desired.resource->ensure == Ensure::absent;
   const char* const why = absent ? "its resource is being deleted" : "its resource is stopped";
+  // The disk outlasts its replicas, or a resource that is declared again would find only those.
+  const bool has_replica_left =
+      std::ranges::any_of(ctx_.index.replicas(s.name),
+                          [](const HostedReplica& one) { return StateIndex::answers(*one.host); });
   if (!s.vm) {
     if (!s.copies.unknown.empty()) {
       return ctx_.wait(s.name, ReasonCode::host_unreachable,
                        "cannot confirm the stop: " + s.copies.unknown);
     }
     if (!absent || s.copies.disks.empty()) return Decision::pass();
+    if (has_replica_left) {
+      return ctx_.wait(s.name, ReasonCode::action_in_progress, "removing its replica");
+    }
     return ctx_.emit(s.name, s.copies.disks.front()->host, RemoveDisk{Disposal::erase}, why);
   }
   const Observed& vm = *s.vm;
@@ -116,7 +123,8 @@ Decision Shutdown::stop(const Subject& s) {
                      "waiting for dependent VMs to stop");
   }
   const Duration grace = vm.run == RunState::running ? stop_grace : Duration::zero();
-  const bool remove_disk = absent && storage_traits(vm.disk).managed;
+  const bool remove_disk = absent && storage_traits(vm.disk).managed && !has_replica_left &&
+                           !storage_traits(vm.disk).replicated;
   return ctx_.emit(s.name, vm.host, StopVm{vm.incarnation, grace, remove_disk, Disposal::erase},
                    why);
 }
