@@ -69,6 +69,7 @@ When::Bits situation_of(const Subject& s) {
 Decision maintain_replica(Steps& steps, const Subject& s) {
   const Decision decision = steps.redundancy.maintain(s);
   if (decision && s.vm && !evacuation_reason(steps.ctx, s, *s.vm).empty()) {
+    steps.migrations.hold_turn(s);
     steps.ctx.plan.leaving.push_back(
         {s.name, s.vm->host, Leaving::State::waiting, false, "preparing its disk", true});
   }

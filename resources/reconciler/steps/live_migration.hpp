@@ -41,6 +41,10 @@ class LiveMigration {
   // Tries to migrate a running VM. If it can be migrated, Plan::leaving gets its entry.
   [[nodiscard]] Attempt migrate(const Subject& s, const std::string& reason);
 
+  // Keeps the turn of a VM that is giving up its replica for its migration. Otherwise it would make
+  // a new replica while it waits, and give that up too.
+  void hold_turn(const Subject& s) { migrating().emplace(s.vm->host, s.name); }
+
  private:
   std::map<HostId, InstanceName>& migrating();
   std::string await_turn(const Subject& s, const HostView& to);
