@@ -208,9 +208,9 @@ struct ActionTraits<Replicate> {
       case Replicate::Step::copy:
         return {"sync-replica", "sync the replica of", "starting to sync its replica from"};
       case Replicate::Step::attach:
-        return {"attach-replica", "attach the replica of", "attaching its replica on"};
+        return {"attach-replica", "attach the replica of", "attaching its replica to the VM on"};
       case Replicate::Step::detach:
-        return {"detach-replica", "detach the replica of", "detaching its replica on"};
+        return {"detach-replica", "detach the replica of", "detaching its replica from the VM on"};
       case Replicate::Step::serve:
         return {"create-replica", "create a replica of", "creating its replica on"};
       case Replicate::Step::confirm:
@@ -218,7 +218,7 @@ struct ActionTraits<Replicate> {
       case Replicate::Step::stop:
         return {"close-replica", "close the replica of", "closing its replica on"};
       case Replicate::Step::erase:
-        return {"remove-replica", "remove a replica of", "removing a replica on"};
+        return {"remove-replica", "remove an old replica of", "removing an old replica on"};
       case Replicate::Step::retain:
         return {"retain-replica", "retain a replica of", "retaining a replica on"};
       case Replicate::Step::promote:

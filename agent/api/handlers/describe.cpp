@@ -164,7 +164,12 @@ class Describer {
     fact("", "type", it.type + " (" + it.type_digest.substr(0, 12) + ")");
     fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " vCPU each");
     fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
-    fact("", "disks", std::string(storage_traits(it.disk).name));
+    std::string disks(storage_traits(it.disk).name);
+    for (const auto& [role, slots] : it.slots) {
+      const auto own = it.attributes.find(role.value + ".disk");
+      if (own != it.attributes.end()) disks += ", " + role.value + ": " + own->second;
+    }
+    fact("", "disks", disks);
     if (it.on_isolation == OnIsolation::ignore) fact("", "on isolation", "keeps running");
     for (const auto& [name, value] : it.attributes) {
       fact("", name, value.find('\n') == value.npos ? value : brief(value));

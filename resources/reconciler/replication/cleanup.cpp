@@ -56,7 +56,9 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
                           "it may have data that the disk lacks");
   }
   return try_on_replica(ctx, old, Replicate::Step::erase,
-                        unwanted ? "the disk is no longer replicated" : "it is outdated");
+                        unwanted     ? "the disk is no longer replicated"
+                        : superseded ? "a newer replica is in sync"
+                                     : "the VM now runs on that host");
 }
 
 Decision collect_replica(Context& ctx, const HostedReplica& one) {
