@@ -7,6 +7,7 @@
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/reconciler/mass_failure.hpp"
+#include "resources/reconciler/predicates.hpp"
 
 namespace cierzo {
 namespace {
@@ -41,6 +42,24 @@ int count_busy(const DesiredResource& desired, const RoleName& role, const Loads
   return busy == 0 ? 0 : busy + unknown;
 }
 
+// Ranks the instances that do not serve yet below all others. Their load is unknown, which would
+// keep them at the cost of those that serve. A queue's workers may have jobs all the same.
+void rank_unready_last(const ClusterState& cluster, std::size_t resource, const RoleName& role,
+                       Loads& loads) {
+  const DesiredResource& desired = cluster.desired[resource];
+  if (desired.resource->autoscale.at(role).kind == PolicyKind::queue) return;
+  const StateIndex index(cluster);
+  const RoleType& type = *desired.type->role(role);
+  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+    const Instance& instance = desired.instances[which];
+    if (position_in(instance, role) == 0) continue;
+    const Observed* vm = index.copies(resource, which).right();
+    const bool serves_now = vm && vm->run == RunState::running && serves(type, *vm) &&
+                            (!type.start || !role_of(*vm, role).configured_digest.empty());
+    if (!serves_now) loads[role][instance.address] = load_of_absent;
+  }
+}
+
 }  // namespace
 
 Resized resize_role(const ClusterState& cluster, const ResourceName& resource, const RoleName& role,
@@ -54,7 +73,8 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
     if (recommended > current) best.limit = "the cluster is in maintenance";
     return best;
   }
-  const Loads loads = loads_of(cluster, resource);
+  Loads loads = loads_of(cluster, resource);
+  if (recommended < current) rank_unready_last(cluster, index, role, loads);
   const auto scaled_to = [&](int count) {
     Resized made{*desired->resource, count};
     const auto errors = scale(made.resource, *desired->type, {{role.value, count}}, loads);
