@@ -44,7 +44,7 @@ std::string manifest(const Declared& declared, bool running) {
   };
   std::string text = std::string(shape.type) + ":\n  " + name_of(declared) +
                      ":\n    ensure: " + (running ? "running" : "stopped") + "\n" +
-                     (declared.shared ? "    disk: shared\n" : "");
+                     (declared.shared ? "    disk: shared\n" : "    disk: local\n");
   unsigned singles = 0;
   for (const char* role : shape.singles) {
     if (role == nullptr) continue;
