@@ -98,9 +98,9 @@ class Run:
         """Starts the agents and the workload."""
         self.cluster.start_agents()
         leader = self.cluster.leader()
-        text = "\n".join(samples.manifest(kind, name, {role: addresses}, disk=disk)
-                         for name, (kind, role, addresses, disk) in LOAD.items())
-        samples.apply(self.cluster, leader, text, "--no-wait", name="load.yaml")
+        for name, (kind, role, addresses, disk) in LOAD.items():
+            text = samples.manifest(kind, name, {role: addresses}, disk=disk)
+            samples.apply(self.cluster, leader, text, "--no-wait", name="load.yaml")
         self.cluster.wait_until(self.converged, 120, "the workload is running")
 
     def converged(self):
