@@ -5,6 +5,7 @@
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/common/text.hpp"
+#include "resources/model/state_index.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 
 namespace cierzo {
