@@ -70,15 +70,16 @@ std::vector<char*> pointers(const std::vector<std::string>& words) {
   return made;
 }
 
-// Starts the program in its own process group, with default signals and only the standard
-// descriptors.
-int spawn(pid_t& pid, int in, int out, const std::vector<std::string>& words,
-          const std::vector<std::string>& environment) {
+}  // namespace
+
+int spawn_program(pid_t& pid, const std::array<int, 3>& streams,
+                  const std::vector<std::string>& words,
+                  const std::vector<std::string>& environment) {
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, in, 0);
-  posix_spawn_file_actions_adddup2(&actions, out, 1);
-  posix_spawn_file_actions_adddup2(&actions, out, 2);
+  posix_spawn_file_actions_adddup2(&actions, streams[0], 0);
+  posix_spawn_file_actions_adddup2(&actions, streams[1], 1);
+  posix_spawn_file_actions_adddup2(&actions, streams[2], 2);
   posix_spawn_file_actions_addclosefrom_np(&actions, 3);
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
@@ -105,8 +106,6 @@ void lower_priority(pid_t pid) {
   std::ofstream("/proc/" + std::to_string(pid) + "/oom_score_adj") << 1000;
 }
 
-}  // namespace
-
 ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
                           const std::string& input, const ProgramOptions& options) {
   if (is_canceled(options.cancel_fd))
@@ -116,7 +115,7 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
   if (!in || pipe2(ends.data(), O_CLOEXEC) != 0) return {false, false, -1, std::strerror(errno)};
   const UniqueFd output(ends[0]);
   pid_t pid = 0;
-  const int error = spawn(pid, in.get(), ends[1], words, options.environment);
+  const int error = spawn_program(pid, {in.get(), ends[1], ends[1]}, words, options.environment);
   close(ends[1]);
   if (error != 0) return {false, false, -1, words.front() + ": " + std::strerror(error)};
   if (options.low_priority) lower_priority(pid);

@@ -1,5 +1,8 @@
 // Runs a program without a shell, in its own process group and with a timeout.
 #pragma once
+#include <sys/types.h>
+
+#include <array>
 #include <string>
 #include <vector>
 
@@ -28,6 +31,13 @@ struct ProgramOptions {
 [[nodiscard]] ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
                                         const std::string& input = {},
                                         const ProgramOptions& options = {});
+
+// Starts a program in its own process group, with default signals and only these three descriptors.
+// Returns 0 or an errno. See also Child (child.hpp).
+[[nodiscard]] int spawn_program(pid_t& pid, const std::array<int, 3>& streams,
+                                const std::vector<std::string>& words,
+                                const std::vector<std::string>& environment);
+void lower_priority(pid_t pid);  // See ProgramOptions::low_priority.
 
 // True when the file is missing, or a user other than root and this process's user can change it.
 // Such a user could become root through a program that the agent runs.
