@@ -11,7 +11,8 @@ cierzo_library(guest guest DEPENDS model LINKS nlohmann_json::nlohmann_json)
 cierzo_library(domain_xml domain_xml DEPENDS model LINKS pugixml::pugixml)
 cierzo_library(storage storage HOT DEPENDS model)
 cierzo_library(desired desired DEPENDS domain_xml)
-cierzo_library(schema schema DEPENDS desired)
+cierzo_library(backup backup DEPENDS desired)
+cierzo_library(schema schema schema/backup DEPENDS backup)
 cierzo_library(scheduler scheduler HOT DEPENDS desired storage)
 cierzo_library(reconciler reconciler reconciler/steps reconciler/replication HOT DEPENDS desired scheduler)
 
@@ -27,7 +28,8 @@ cierzo_library(ssh guest/ssh DEPENDS guest os LINKS PkgConfig::LIBSSH)
 cierzo_library(local_storage storage/local DEPENDS guest os storage)
 cierzo_library(replica_storage storage/replica DEPENDS local_storage)
 cierzo_library(rbd_storage storage/rbd DEPENDS local_storage LINKS nlohmann_json::nlohmann_json Threads::Threads)
-cierzo_library(libvirt providers/libvirt providers/libvirt/replication
+cierzo_library(restic backup/restic DEPENDS backup os LINKS nlohmann_json::nlohmann_json)
+cierzo_library(libvirt providers/libvirt providers/libvirt/backup providers/libvirt/replication
   DEPENDS domain_xml rbd_storage replica_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
 if(CIERZO_TESTS)

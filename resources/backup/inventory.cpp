@@ -1,0 +1,160 @@
+#include "resources/backup/inventory.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+
+namespace cierzo {
+namespace {
+
+// Tags have the form KEY=VALUE.
+std::vector<std::string> tag_values(const StoredSnapshot& snapshot, const std::string& key) {
+  std::vector<std::string> values;
+  for (const std::string& tag : snapshot.tags) {
+    if (tag.starts_with(key + "=")) values.push_back(tag.substr(key.size() + 1));
+  }
+  return values;
+}
+
+std::string tag_value(const StoredSnapshot& snapshot, const std::string& key) {
+  const std::vector<std::string> values = tag_values(snapshot, key);
+  return values.empty() ? "" : values.front();
+}
+
+template <class Number>
+Number tag_number(const StoredSnapshot& snapshot, const std::string& key) {
+  const std::string text = tag_value(snapshot, key);
+  Number number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+std::vector<std::string> label_tags(const BackupLabel& backup, const std::string& content) {
+  return {"cierzo=" + content,
+          "backup=" + backup.id,
+          "resource=" + backup.resource,
+          "cluster=" + backup.cluster,
+          "time=" + std::to_string(backup.time),
+          backup.manual ? "manual=yes" : "manual=no"};
+}
+
+// A part may have been written twice, by a task that was repeated.
+void add_part_if_whole(const StoredSnapshot& snapshot, StoredBackup& backup) {
+  const StoredPart part{
+      {tag_number<unsigned>(snapshot, "part"), tag_number<unsigned>(snapshot, "parts"),
+       tag_value(snapshot, "instance"), tag_number<std::uint64_t>(snapshot, "bytes"),
+       tag_value(snapshot, "frozen") == "yes", tag_values(snapshot, "disk")},
+      snapshot};
+  const auto is_there = [&](const std::string& disk) {
+    return std::ranges::any_of(backup.snapshots,
+                               [&](const std::string& id) { return id.starts_with(disk); });
+  };
+  if (part.index >= part.count || !std::ranges::all_of(part.disks, is_there)) return;
+  backup.parts[part.index] = part;
+  backup.complete = backup.parts.size() == part.count;
+}
+
+std::int64_t period_of(KeepRule rule, std::int64_t time) {
+  const std::int64_t day = time / 86400;
+  const std::chrono::year_month_day date{std::chrono::sys_days{std::chrono::days{day}}};
+  switch (rule) {
+    case KeepRule::hourly:
+      return time / 3600;
+    case KeepRule::daily:
+      return day;
+    case KeepRule::weekly:
+      return (day + 3) / 7;  // Day 0 was a Thursday.
+    case KeepRule::monthly:
+      return std::int64_t{int{date.year()}} * 12 + unsigned{date.month()};
+    case KeepRule::yearly:
+      return int{date.year()};
+    case KeepRule::last:
+      break;
+  }
+  return time;
+}
+
+}  // namespace
+
+std::vector<std::string> disk_tags(const BackupLabel& backup) { return label_tags(backup, "disk"); }
+
+std::vector<std::string> part_tags(const BackupLabel& backup, const PartLabel& part) {
+  std::vector<std::string> tags = label_tags(backup, "part");
+  tags.insert(tags.end(),
+              {"part=" + std::to_string(part.index), "parts=" + std::to_string(part.count),
+               "instance=" + part.instance, "bytes=" + std::to_string(part.bytes),
+               part.frozen ? "frozen=yes" : "frozen=no"});
+  for (const std::string& disk : part.disks) tags.push_back("disk=" + disk);
+  return tags;
+}
+
+std::vector<std::string> verification_tags(const BackupLabel& backup, bool passed,
+                                           std::int64_t at) {
+  std::vector<std::string> tags = label_tags(backup, "verification");
+  tags.push_back((passed ? "passed=" : "failed=") + std::to_string(at));
+  return tags;
+}
+
+std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots) {
+  std::map<std::pair<std::string, std::string>, StoredBackup> found;
+  const auto backup_of = [&](const StoredSnapshot& snapshot) -> StoredBackup* {
+    const BackupLabel label{tag_value(snapshot, "backup"), tag_value(snapshot, "resource"),
+                            tag_value(snapshot, "cluster"),
+                            tag_number<std::int64_t>(snapshot, "time"),
+                            tag_value(snapshot, "manual") == "yes"};
+    if (tag_value(snapshot, "cierzo").empty() || label.id.empty()) return nullptr;
+    return &found.try_emplace({label.resource, label.id}, StoredBackup{label}).first->second;
+  };
+  for (const StoredSnapshot& snapshot : snapshots) {
+    StoredBackup* backup = backup_of(snapshot);
+    if (backup == nullptr) continue;
+    backup->snapshots.push_back(snapshot.id);
+    backup->verified_at =
+        std::max(backup->verified_at, tag_number<std::int64_t>(snapshot, "passed"));
+    backup->failed_at = std::max(backup->failed_at, tag_number<std::int64_t>(snapshot, "failed"));
+  }
+  for (const StoredSnapshot& snapshot : snapshots) {
+    StoredBackup* backup = backup_of(snapshot);
+    if (backup && tag_value(snapshot, "cierzo") == "part") add_part_if_whole(snapshot, *backup);
+  }
+  std::vector<StoredBackup> backups;
+  for (auto& [key, backup] : found) backups.push_back(std::move(backup));
+  std::ranges::stable_sort(backups, {}, &StoredBackup::time);
+  return backups;
+}
+
+std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& backups,
+                                               const KeepCounts& keep) {
+  KeepCounts left = keep;
+  std::array<std::optional<std::int64_t>, keep_rule_names.size()> last_period;
+  bool has_newest = false, has_verified = false, has_good = false;
+  std::vector<StoredBackup> expired;
+  for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
+    if (!backup->complete) {
+      // The newest remains spare the next backup an upload. A verified backup that has lost a
+      // snapshot may still be the best that there is.
+      if (has_newest && (backup->verified_at == 0 || has_good)) expired.push_back(*backup);
+      continue;
+    }
+    const bool verified = backup->verified_at != 0;
+    const bool good = backup->verified_at > backup->failed_at;
+    bool kept =
+        keep == KeepCounts{} || !has_newest || (verified && !has_verified) || (good && !has_good);
+    has_newest = true;
+    has_verified = has_verified || verified;
+    has_good = has_good || good;
+    for (std::size_t i = 0; i < left.size(); ++i) {
+      const auto rule = static_cast<KeepRule>(i);
+      const std::int64_t period = period_of(rule, backup->time);
+      if (left[i] <= 0 || (rule != KeepRule::last && last_period[i] == period)) continue;
+      last_period[i] = period;
+      --left[i];
+      kept = true;
+    }
+    if (!kept) expired.push_back(*backup);
+  }
+  std::ranges::reverse(expired);
+  return expired;
+}
+
+}  // namespace cierzo

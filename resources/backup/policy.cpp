@@ -1,0 +1,127 @@
+#include "resources/backup/policy.hpp"
+
+#include <algorithm>
+#include <sstream>
+
+#include "manifests/ascii.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::pair<char, std::int64_t> interval_units[] = {
+    {'w', 7 * 86400}, {'d', 86400}, {'h', 3600}, {'m', 60}, {'s', 1}};
+
+std::string print_backup_interval(std::int64_t seconds) {
+  for (const auto& [unit, length] : interval_units) {
+    if (seconds % length == 0) return std::to_string(seconds / length) + unit;
+  }
+  return {};
+}
+
+}  // namespace
+
+std::optional<std::int64_t> parse_backup_interval(const std::string& text) {
+  constexpr std::pair<std::string_view, std::int64_t> words[] = {
+      {"never", 0}, {"hourly", 3600}, {"daily", 86400}, {"weekly", 604800}, {"monthly", 2592000}};
+  for (const auto& [word, seconds] : words) {
+    if (text == word) return seconds;
+  }
+  if (text.size() < 2 || text.size() > 7) return std::nullopt;
+  const std::string number = text.substr(0, text.size() - 1);
+  if (!std::ranges::all_of(number, manifests::is_digit) || std::stol(number) == 0)
+    return std::nullopt;
+  for (const auto& [unit, length] : interval_units) {
+    if (text.back() == unit) return std::stol(number) * length;
+  }
+  return std::nullopt;
+}
+
+std::string print_backup_policy(const BackupPolicy& policy) {
+  std::string text = "to " + policy.repository;
+  if (policy.every != 0) text += ", every " + print_backup_interval(policy.every);
+  if (policy.verify != 0) text += ", verify " + print_backup_interval(policy.verify);
+  for (std::size_t i = 0; i < policy.keep.size(); ++i) {
+    if (policy.keep[i] == 0) continue;
+    text += std::string(", ") + keep_rule_names[i] + " " + std::to_string(policy.keep[i]);
+  }
+  for (const RoleName& role : policy.roles) text += ", role " + role.value;
+  return text;
+}
+
+std::optional<BackupPolicy> parse_backup_policy(const std::string& text) {
+  BackupPolicy policy;
+  std::istringstream list(text);
+  for (std::string entry; std::getline(list, entry, ',');) {
+    std::string key, value;
+    std::istringstream(entry) >> key >> value;
+    if (key == "to") policy.repository = value;
+    if (key == "every") policy.every = parse_backup_interval(value).value_or(0);
+    if (key == "verify") policy.verify = parse_backup_interval(value).value_or(0);
+    if (key == "role") policy.roles.insert({value});
+    for (std::size_t i = 0; i < policy.keep.size(); ++i) {
+      if (key == keep_rule_names[i]) std::istringstream(value) >> policy.keep[i];
+    }
+  }
+  return policy.repository.empty() ? std::nullopt : std::optional(policy);
+}
+
+bool is_repository_name(const std::string& name) {
+  const auto is_allowed = [](char c) { return manifests::is_alnum(c) || c == '-' || c == '_'; };
+  return !name.empty() && name.size() <= 40 && name[0] != '-' &&
+         std::ranges::all_of(name, is_allowed);
+}
+
+std::string normalize_repository_url(const std::string& url, std::string& error) {
+  std::string text = url;
+  for (const std::string_view prefix : {"file://", "local:"}) {
+    if (text.starts_with(prefix)) text.erase(0, prefix.size());
+  }
+  while (text.size() > 1 && text.back() == '/') text.pop_back();
+  // In s3://NAME/PATH, other tools take NAME for a bucket and restic for a server.
+  if (text.starts_with("s3://")) {
+    const std::string first = text.substr(5, text.find('/', 5) - 5);
+    const bool is_server = first.find_first_of(".:") != first.npos;
+    text = "s3:" + std::string(is_server ? "" : "s3.amazonaws.com/") + text.substr(5);
+  }
+  const bool is_remote = text.starts_with("s3:") || text.starts_with("sftp:");
+  const std::size_t slashes = text.find("://");
+  const std::size_t begin = slashes == text.npos ? text.find(':') + 1 : slashes + 3;
+  const std::string authority = text.substr(begin, text.find('/', begin) - begin);
+  const std::size_t at = authority.rfind('@');
+  if ((!is_remote && !text.starts_with('/')) || std::ranges::any_of(text, manifests::is_control) ||
+      (is_remote && (authority.empty() || authority[0] == '-'))) {
+    error =
+        "a repository must be an absolute path, sftp:USER@HOST:/PATH or "
+        "s3:https://SERVER/BUCKET";
+  } else if (is_remote && at != authority.npos && authority.find(':') < at) {
+    error = "the address of a repository must not contain a password";
+  }
+  return error.empty() ? text : "";
+}
+
+bool is_backed_up(const Instance& instance, const std::set<RoleName>& roles) {
+  if (roles.empty()) return instance.stateful;
+  return std::ranges::any_of(instance.roles,
+                             [&](const RoleName& role) { return roles.contains(role); });
+}
+
+std::set<RoleName> unprotected_roles(const DesiredResource& desired) {
+  const auto policy = parse_backup_policy(desired.resource->backup);
+  std::set<RoleName> roles;
+  for (const Instance& instance : desired.instances) {
+    const bool covered = policy && is_backed_up(instance, policy->roles);
+    if (instance.stateful && !covered) roles.insert(instance.roles.front());
+  }
+  return roles;
+}
+
+bool is_run_due(std::int64_t every, std::int64_t first_retry, const ScheduleState& state,
+                std::int64_t now) {
+  if (every == 0) return false;
+  // A time far in the future was written by a leader with a wrong clock.
+  if (now >= state.scheduled_at + every || state.scheduled_at > now + every) return true;
+  if (state.failures == 0) return false;
+  return now >= state.failed_at + (first_retry << std::min(state.failures - 1, 16U));
+}
+
+}  // namespace cierzo

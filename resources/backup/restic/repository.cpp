@@ -1,0 +1,318 @@
+#include "resources/backup/restic/repository.hpp"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <nlohmann/json.hpp>
+#include <sstream>
+
+#include "resources/common/text.hpp"
+#include "resources/os/files.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+// restic retries an unreachable server for a long time, and waits forever for one that hangs. These
+// limit the time without any input or output.
+constexpr Duration query_limit = 45s, stream_limit = 5min;
+constexpr Duration bulk_limit = 12h;  // For commands that print nothing while they work.
+constexpr Duration watch_interval = 100ms;
+constexpr std::size_t stream_buffer_bytes = 1 << 20, hole_bytes = 64 << 10;
+constexpr std::size_t text_bytes_max = 256 << 20;
+constexpr std::size_t forget_ids_max = 5000;  // For the limit on the size of arguments.
+
+Time steady_now() { return std::chrono::steady_clock::now().time_since_epoch(); }
+
+bool is_zero(std::span<const char> bytes) {
+  return bytes.empty() ||
+         (bytes[0] == 0 && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0);
+}
+
+// restic 0.14 exits with 1 for every error, so only its text tells them apart. The first row that
+// matches counts. A text that none matches costs the advice, and nothing else.
+struct Symptom {
+  std::vector<std::string_view> texts;
+  FailureKind kind;
+  const char *problem, *advice;
+};
+
+const Symptom* find_symptom(const std::string& errors) {
+  static const Symptom table[] = {
+      {{"wrong password"},
+       FailureKind::other,
+       "does not accept the password",
+       "add it again with its password: agentctl backup repo add NAME URL --password-file FILE"},
+      {{"no space left", "quota exceeded", "minimum free drive", "minimum free disk"},
+       FailureKind::no_capacity,
+       "is full",
+       "free space there, or keep fewer backups and run: agentctl backup prune RESOURCE"},
+      {{"already locked"},
+       FailureKind::already_exists,
+       "is locked",
+       "if nothing else uses it, run: agentctl backup repo unlock NAME"},
+      {{"Access Denied", "Access Key Id", "signature we calculated", "ermission denied"},
+       FailureKind::other,
+       "denies access",
+       "check its credentials and permissions"},
+      {{"dial tcp", "sftp session", "connection reset", "connection lost"},
+       FailureKind::unreachable,
+       "is unreachable",
+       "check the server and the network"},
+      {{"unable to open config file"},
+       FailureKind::not_found,
+       "is missing",
+       "check its address, and that a directory is mounted on every host"},
+      {{"ciphertext verification", "invalid data", "not found in", "does not exist", "no such file",
+        "no matching ID", "wrong hash", "unexpected EOF"},
+       FailureKind::other,
+       "is damaged",
+       "use another backup, and examine the repository with: restic check --read-data"}};
+  for (const Symptom& symptom : table) {
+    const auto is_there = [&](std::string_view text) { return errors.find(text) != errors.npos; };
+    if (std::ranges::any_of(symptom.texts, is_there)) return &symptom;
+  }
+  return nullptr;
+}
+
+Restic::Words backup_arguments(const Restic::Words& tags, const Restic::Words& rest) {
+  // With a fixed host, restic recognizes an unchanged image whichever host stored it last.
+  Restic::Words arguments{"backup", "--json", "--quiet", "--host=cierzo"};
+  for (const std::string& tag : tags) arguments.push_back("--tag=" + tag);
+  arguments.insert(arguments.end(), rest.begin(), rest.end());
+  return arguments;
+}
+
+Restic::Stored read_summary(const std::string& output) {
+  std::istringstream lines(output);
+  for (std::string line; std::getline(lines, line);) {
+    const auto summary = nlohmann::json::parse(line, nullptr, false);
+    if (!summary.is_object() || !summary.contains("snapshot_id")) continue;
+    return {summary["snapshot_id"].get<std::string>(),
+            summary.value("data_added", std::uint64_t{0})};
+  }
+  refuse("restic did not report a snapshot: " + brief(output));
+}
+
+}  // namespace
+
+Restic::Restic(RepositoryAccess access, std::string directory, TaskControl& control)
+    : access_(std::move(access)), directory_(std::move(directory)), control_(control) {}
+
+std::unique_ptr<Child> Restic::start(const Words& arguments) const {
+  control_.check();
+  Words environment{"RESTIC_REPOSITORY=" + access_.url, "RESTIC_PASSWORD=" + access_.password,
+                    "RESTIC_CACHE_DIR=" + directory_ + "/cache", "TMPDIR=" + directory_};
+  for (const auto& [name, value] : access_.credentials) environment.push_back(name + "=" + value);
+  for (const std::string name : {"PATH", "HOME", "SSL_CERT_FILE", "https_proxy", "no_proxy"}) {
+    if (const char* value = std::getenv(name.c_str())) environment.push_back(name + "=" + value);
+  }
+  Words words{"restic"};
+  words.insert(words.end(), arguments.begin(), arguments.end());
+  try {
+    return std::make_unique<Child>(words, environment);
+  } catch (const Refused& refused) {
+    if (refused.outcome.kind != FailureKind::not_found) throw;
+    refuse("restic is not installed; install the package restic");
+  }
+}
+
+void Restic::fail(const std::string& errors) const {
+  // The line with the cause, without restic's advice and its reports of further attempts.
+  const Symptom* symptom = find_symptom(errors);
+  std::string cause = brief(errors);
+  std::istringstream lines(errors);
+  for (std::string line; symptom && std::getline(lines, line);) {
+    if (find_symptom(line) == symptom) cause = line.substr(0, 300);
+  }
+  if (cause.starts_with("Fatal: ")) cause.erase(0, 7);
+  const std::string subject = "repository " + access_.name + " (" + access_.url + ") ";
+  if (symptom == nullptr)
+    refuse(subject + "failed: " + (cause.empty() ? "restic was killed" : cause));
+  std::string advice = symptom->advice;
+  if (const std::size_t at = advice.find("NAME"); at != advice.npos)
+    advice.replace(at, 4, access_.name);
+  refuse(symptom->kind, subject + symptom->problem + ": " + cause + "; " + advice);
+}
+
+// Throws if the task is canceled or restic makes no progress. It would also retry a full
+// repository for minutes.
+void Restic::watch_program(const Child& restic, Time since, Duration limit) const {
+  control_.check();
+  const std::string errors = restic.errors();
+  const Symptom* symptom = find_symptom(errors);
+  if (symptom && symptom->kind == FailureKind::no_capacity) fail(errors);
+  if (steady_now() - since < limit) return;
+  if (symptom) fail(errors);
+  refuse(FailureKind::unreachable,
+         "repository " + access_.name + " (" + access_.url + ") is unreachable: no response for " +
+             format_duration(limit) + "; check the server and the network");
+}
+
+// Passes restic's output on until it ends, and throws unless it has succeeded.
+void Restic::finish(Child& restic, Duration limit, const Consumer& consume) const {
+  restic.close_input();
+  std::vector<char> buffer(stream_buffer_bytes);
+  Time last = steady_now();
+  while (const auto count = restic.read(buffer)) {
+    watch_program(restic, *count > 0 ? last = steady_now() : last, limit);
+    consume({buffer.data(), *count});
+  }
+  std::optional<int> status;
+  while (!(status = restic.wait(watch_interval))) watch_program(restic, last, limit);
+  if (*status != 0) fail(restic.errors());
+}
+
+std::string Restic::run(const Words& arguments, Duration limit) const {
+  std::string output;
+  finish(*start(arguments), limit, [&](std::span<const char> bytes) {
+    if (output.size() > text_bytes_max) refuse("restic printed too much");
+    output.append(bytes.data(), bytes.size());
+  });
+  return output;
+}
+
+// `restic unlock` removes the locks of dead processes of this host, and those that nobody has
+// refreshed for 30 minutes.
+void Restic::despite_stale_locks(const std::function<void()>& work) const {
+  const Outcome first = guarded(work);
+  if (first.ok()) return;
+  if (first.kind != FailureKind::already_exists) throw Refused{first};
+  run({"unlock"}, query_limit);
+  work();
+}
+
+bool Restic::open_or_create() {
+  const Outcome opened = guarded([&] { run({"cat", "config", "--no-lock"}, query_limit); });
+  if (opened.ok()) return false;
+  if (opened.kind != FailureKind::not_found) throw Refused{opened};
+  run({"init"}, query_limit);  // It never replaces a repository.
+  return true;
+}
+
+std::vector<StoredSnapshot> Restic::snapshots() {
+  const std::string output = run({"snapshots", "--json", "--no-lock"}, 4 * query_limit);
+  std::vector<StoredSnapshot> found;
+  for (const nlohmann::json& one : nlohmann::json::parse(output)) {
+    found.push_back(
+        {one.at("id").get<std::string>(), one.value("tags", Words{}), one.value("paths", Words{})});
+  }
+  return found;
+}
+
+// restic saves a snapshot whenever its input ends, so the input is closed only after the last byte.
+Restic::Stored Restic::copy_stream(const Words& reader, std::uint64_t bytes, const Words& arguments,
+                                   const std::function<void()>& watch) const {
+  const std::unique_ptr<Child> restic = start(arguments);
+  Child source(reader);
+  std::vector<char> buffer(stream_buffer_bytes);
+  std::uint64_t done = 0;
+  Time moved = steady_now(), watched{}, paid_until{};
+  const auto check = [&] {
+    if (steady_now() - watched < watch_interval) return;
+    watched = steady_now();
+    watch();
+    // The pipe holds the first bytes before restic has opened the repository.
+    watch_program(*restic, moved, done <= 2 * stream_buffer_bytes ? 4 * query_limit : stream_limit);
+  };
+  while (const auto count = source.read(buffer)) {
+    std::span<const char> rest(buffer.data(), *count);
+    if (access_.rate > 0 && !is_zero(rest)) {
+      paid_until = std::max(paid_until, steady_now() - watch_interval) +
+                   Duration(static_cast<std::int64_t>(*count * 1'000'000'000 / access_.rate));
+      for (; paid_until > steady_now(); check())
+        control_.pause(std::min(paid_until - steady_now(), watch_interval));
+    }
+    for (check(); !rest.empty(); check()) {
+      const auto written = restic->write(rest);
+      if (!written) {
+        (void)restic->wait(query_limit);
+        fail(restic->errors());
+      }
+      if (*written > 0) moved = steady_now();
+      rest = rest.subspan(*written);
+    }
+    control_.set_done(done += *count);
+  }
+  if (source.wait(query_limit) != 0 || done != bytes) {
+    control_.check();
+    watch();
+    refuse("the disk could not be read to its end: " + brief(source.errors()));
+  }
+  std::string output;
+  finish(*restic, stream_limit, [&](std::span<const char> text) {
+    watch();
+    output.append(text.data(), text.size());
+  });
+  return read_summary(output);
+}
+
+Restic::Stored Restic::store_stream(const Words& reader, std::uint64_t bytes,
+                                    const std::string& name, const Words& tags,
+                                    const std::function<void()>& watch) {
+  const Words arguments = backup_arguments(tags, {"--stdin", "--stdin-filename=" + name});
+  Stored stored;
+  despite_stale_locks([&] { stored = copy_stream(reader, bytes, arguments, watch); });
+  return stored;
+}
+
+Restic::Stored Restic::store_files(const Words& paths, const Words& tags) {
+  // restic would skip such a file, and save the snapshot without it.
+  for (const std::string& path : paths) {
+    if (!UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC))) refuse_errno(path);
+  }
+  // libvirt changes the owner of an image at each start, and with it the ctime.
+  Words rest{"--ignore-ctime", "--limit-upload=" + std::to_string(access_.rate / 1024)};
+  rest.insert(rest.end(), paths.begin(), paths.end());
+  Stored stored;
+  despite_stale_locks(
+      [&] { stored = read_summary(run(backup_arguments(tags, rest), bulk_limit)); });
+  return stored;
+}
+
+std::string Restic::read(const std::string& snapshot, const std::string& path) {
+  return run({"dump", "--no-lock", snapshot, path}, stream_limit);
+}
+
+std::uint64_t Restic::fetch(const std::string& snapshot, const std::string& path,
+                            const std::string& to) {
+  const UniqueFd file(::open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file) refuse_errno(to);
+  const std::string directory = std::filesystem::path(to).parent_path();
+  std::uint64_t size = 0;
+  const auto append = [&](std::span<const char> bytes) {
+    require_free_space(directory);
+    while (!bytes.empty()) {
+      const auto part = bytes.first(std::min(bytes.size(), hole_bytes - size % hole_bytes));
+      const ssize_t count =
+          is_zero(part) ? std::ssize(part)
+                        : ::pwrite(file.get(), part.data(), part.size(), static_cast<off_t>(size));
+      if (count < 0) refuse_errno(to);
+      size += static_cast<std::size_t>(count);
+      bytes = bytes.subspan(static_cast<std::size_t>(count));
+    }
+    control_.set_done(size);
+  };
+  finish(*start({"dump", "--no-lock", snapshot, path}), stream_limit, append);
+  if (::ftruncate(file.get(), static_cast<off_t>(size)) != 0) refuse_errno(to);
+  return size;
+}
+
+void Restic::remove(const Words& snapshots) {
+  for (std::size_t at = 0; at < snapshots.size(); at += forget_ids_max) {
+    const auto part =
+        std::span(snapshots).subspan(at, std::min(forget_ids_max, snapshots.size() - at));
+    Words arguments{"forget", "--quiet"};
+    arguments.insert(arguments.end(), part.begin(), part.end());
+    despite_stale_locks([&] { run(arguments, bulk_limit); });
+  }
+  despite_stale_locks([&] { run({"prune", "--quiet"}, bulk_limit); });
+}
+
+void Restic::remove_locks() { run({"unlock", "--remove-all"}, query_limit); }
+
+}  // namespace cierzo

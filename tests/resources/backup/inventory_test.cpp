@@ -1,0 +1,95 @@
+// What counts as a backup, and what retention removes.
+#include "resources/backup/inventory.hpp"
+
+#include <gtest/gtest.h>
+
+namespace cierzo::test {
+namespace {
+
+constexpr std::int64_t hour = 3600, day = 24 * hour;
+constexpr std::int64_t monday = 1'767'571'200;  // 2026-01-05 00:00 UTC
+
+class Inventory : public ::testing::Test {
+ protected:
+  static BackupLabel label(const std::string& id, std::int64_t time) {
+    return {id, "shop", "cluster", time};
+  }
+  void add_disk(const std::string& id, std::int64_t time, const std::string& disk) {
+    snapshots_.push_back({disk + "0000", disk_tags(label(id, time)), {}});
+  }
+  void add_part(const std::string& id, std::int64_t time, unsigned index = 0, unsigned count = 1) {
+    const std::string disk = id + "-disk" + std::to_string(index);
+    add_disk(id, time, disk);
+    snapshots_.push_back({id + "-part" + std::to_string(index),
+                          part_tags(label(id, time), {index, count, "db", 1, true, {disk}}),
+                          {}});
+  }
+  void verify(const std::string& id, bool passed, std::int64_t at) {
+    snapshots_.push_back({id + "-result", verification_tags(label(id, 0), passed, at), {}});
+  }
+  std::string complete() const {
+    std::string ids;
+    for (const StoredBackup& one : find_backups(snapshots_)) ids += one.complete ? one.id : "";
+    return ids;
+  }
+  std::string expired(const KeepCounts& keep) const {
+    std::string ids;
+    for (const StoredBackup& one : find_expired_backups(find_backups(snapshots_), keep))
+      ids += one.id;
+    return ids;
+  }
+
+  std::vector<StoredSnapshot> snapshots_{{"foreign", {"backup=z"}, {"/home"}}};
+};
+
+TEST_F(Inventory, AnInterruptedBackupDoesNotCount) {
+  add_disk("a", 1, "truncated");
+  add_part("b", 2, 0, 2);
+  add_part("b", 2, 0, 2);  // The task was repeated.
+  add_part("c", 3, 1, 2);
+  add_part("c", 3, 0, 2);
+  EXPECT_EQ(complete(), "c");
+}
+
+TEST_F(Inventory, ABackupThatHasLostADiskDoesNotCount) {
+  add_part("a", 1);
+  std::erase_if(snapshots_, [](const StoredSnapshot& one) { return one.id == "a-disk00000"; });
+  EXPECT_EQ(complete(), "");
+}
+
+TEST_F(Inventory, EachRuleKeepsTheNewestBackupOfItsPeriods) {
+  add_part("a", monday - 8 * day);
+  add_part("b", monday - 2 * day);
+  add_part("c", monday - 1);
+  add_part("d", monday + day);
+  add_part("e", monday + day + hour);
+  add_part("f", monday + day + hour + 1);
+  EXPECT_EQ(expired({}), "");
+  EXPECT_EQ(expired({2, 0, 0, 0, 0, 0}), "abcd");
+  EXPECT_EQ(expired({0, 2, 0, 0, 0, 0}), "abce");
+  EXPECT_EQ(expired({0, 0, 3, 0, 0, 0}), "ade");
+  EXPECT_EQ(expired({0, 0, 0, 3, 0, 0}), "bde");
+  EXPECT_EQ(expired({0, 2, 0, 0, 2, 0}), "bce");
+  EXPECT_EQ(expired({0, 0, 0, 0, 0, 5}), "bcde");
+}
+
+TEST_F(Inventory, TheLastVerifiedBackupIsNeverRemoved) {
+  for (const char* id : {"a", "b", "c", "d", "e"}) add_part(id, monday + *id);
+  verify("a", true, 1);
+  verify("b", true, 2);
+  verify("d", false, 3);
+  EXPECT_EQ(expired({1}), "acd");
+  verify("b", false, 4);
+  EXPECT_EQ(expired({1}), "cd") << "now a is the newest whose last verification passed";
+}
+
+TEST_F(Inventory, InterruptedBackupsDisplaceNothingAndGoOnceANewerOneIsComplete) {
+  add_part("a", 1);
+  add_disk("b", 2, "b-disk");
+  EXPECT_EQ(expired({1}), "");
+  add_part("c", 3);
+  EXPECT_EQ(expired({2}), "b");
+}
+
+}  // namespace
+}  // namespace cierzo::test

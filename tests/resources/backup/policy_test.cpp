@@ -1,0 +1,146 @@
+// The `backup` attribute of a manifest, the schedule, and the declaration of a restored copy.
+#include "resources/backup/policy.hpp"
+
+#include <gtest/gtest.h>
+
+#include "resources/backup/rename.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/desired/expand.hpp"
+#include "tests/resources/read.hpp"
+
+namespace cierzo::test {
+namespace {
+
+Read web_with(const std::string& line) {
+  return read_manifest(
+      "web:\n  shop:\n    ensure: running\n    balancer: {ip: 10.0.0.10, image: w}\n"
+      "    server: {ips: 10.0.0.11-10.0.0.12, image: w}\n"
+      "    database: {ip: 10.0.0.20, image: w}\n    " +
+          line + "\n",
+      "shop.yaml");
+}
+
+DesiredResource desired_web(const std::string& line) {
+  return make_desired(std::make_shared<Resource>(web_with(line).resource.value()),
+                      std::make_shared<Type>(built_in("web")));
+}
+
+TEST(BackupPolicy, IsReadFromTheManifestAndSurvivesItsStoredForm) {
+  const Read read = web_with(
+      "backup: {to: nas, every: 1h, keep: {hourly: 24, daily: 7, weekly: 4}, verify: weekly}");
+  ASSERT_TRUE(read.resource) << testing::PrintToString(read.messages);
+  EXPECT_EQ(read.resource->backup, "to nas, every 1h, verify 1w, hourly 24, daily 7, weekly 4");
+  EXPECT_EQ(parse_backup_policy(read.resource->backup),
+            (BackupPolicy{"nas", 3600, 604800, {0, 24, 7, 4, 0, 0}}));
+  EXPECT_EQ(web_with("backup: {to: nas}").resource.value().backup, "to nas, every 1d");
+}
+
+TEST(BackupPolicy, NeitherRestartsAVmNorRunsAScriptAgain) {
+  const DesiredResource without = desired_web(""), with = desired_web("backup: {to: nas}");
+  EXPECT_EQ(without.instances, with.instances);
+  EXPECT_EQ(without.wanted[0].start_digests, with.wanted[0].start_digests);
+}
+
+TEST(BackupPolicy, CoversTheStatefulRolesUnlessItNamesOthers) {
+  const std::set<RoleName> database{{"database"}};
+  EXPECT_EQ(unprotected_roles(desired_web("")), database);
+  EXPECT_TRUE(unprotected_roles(desired_web("backup: {to: nas}")).empty());
+  EXPECT_EQ(unprotected_roles(desired_web("backup: {to: nas, roles: [server]}")), database);
+}
+
+TEST(BackupPolicy, ErrorsHaveAPositionAndSayWhatIsExpected) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"nas", "must be a mapping"},
+      {"{every: 1h}", "backup.to: required"},
+      {"{to: 'a b'}", "backup.to: must be a name"},
+      {"{to: nas, every: 0h}", "backup.every: must be a duration"},
+      {"{to: nas, every: 99999999999999999999h}", "backup.every: must be a duration"},
+      {"{to: nas, verify: true}", "backup.verify: must be a duration"},
+      {"{to: nas, evry: 1h}", "did you mean 'every'"},
+      {"{to: nas, keep: 7}", "backup.keep: must be a mapping"},
+      {"{to: nas, keep: {dayly: 7}}", "did you mean 'daily'"},
+      {"{to: nas, keep: {daily: -1}}", "backup.keep.daily: must be a number"},
+      {"{to: nas, keep: {daily: 0}}", "must keep at least one backup"},
+      {"{to: nas, roles: [databse]}", "did you mean 'database'"}};
+  for (const auto& [value, expected] : cases) {
+    const Read read = web_with(std::string("backup: ") + value);
+    EXPECT_FALSE(read.resource) << value;
+    ASSERT_EQ(read.messages.size(), 1U) << value << testing::PrintToString(read.messages);
+    EXPECT_TRUE(read.messages[0].starts_with("shop.yaml:7:")) << read.messages[0];
+    EXPECT_NE(read.messages[0].find(expected), std::string::npos) << read.messages[0];
+  }
+}
+
+TEST(BackupPolicy, IsRefusedIfItWouldCoverNothing) {
+  const Read read = read_manifest(
+      "generic: {g: {ensure: running, backup: {to: nas}, vm: {ip: 10.0.0.1, image: a}}}", "g.yaml");
+  ASSERT_EQ(read.messages.size(), 1U);
+  EXPECT_NE(read.messages[0].find("no role is stateful"), std::string::npos);
+}
+
+TEST(BackupPolicy, ARoleMayStillBeNamedBackup) {
+  const Read read =
+      read_manifest("generic: {g: {ensure: running, backup: {ip: 10.0.0.1, image: a}}}", "g.yaml");
+  EXPECT_TRUE(read.resource.value().slots.contains({"backup"}));
+  EXPECT_EQ(read.resource->backup, "");
+}
+
+TEST(BackupSchedule, RetriesWithABackoffButNeverLaterThanTheNextRun) {
+  EXPECT_FALSE(is_run_due(0, 30, {}, 5000));
+  EXPECT_FALSE(is_run_due(3600, 30, {5000}, 8599));
+  EXPECT_TRUE(is_run_due(3600, 30, {5000}, 8600));
+  EXPECT_FALSE(is_run_due(3600, 30, {5000, 5100, 2}, 5159));
+  EXPECT_TRUE(is_run_due(3600, 30, {5000, 5100, 2}, 5160));
+  EXPECT_TRUE(is_run_due(3600, 30, {5000, 5100, 4000}, 8600));
+  EXPECT_TRUE(is_run_due(3600, 30, {999999}, 5000)) << "a wrong clock must not stop the backups";
+}
+
+TEST(RepositoryUrl, IsADirectorySftpOrS3WithoutAPassword) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"/mnt/nas/", "/mnt/nas"},
+      {"file:///mnt/nas", "/mnt/nas"},
+      {"sftp:me@nas:/b", "sftp:me@nas:/b"},
+      {"sftp://me@nas:2222//b", "sftp://me@nas:2222//b"},
+      {"s3:http://10.0.0.1:9000/b", "s3:http://10.0.0.1:9000/b"},
+      {"s3://bucket/path", "s3:s3.amazonaws.com/bucket/path"},
+      {"relative/path", ""},
+      {"rclone:remote:", ""},
+      {"sftp:-oProxyCommand=x:/b", ""},
+      {"s3:https://key:secret@server/b", ""}};
+  for (const auto& [url, expected] : cases) {
+    std::string error;
+    EXPECT_EQ(normalize_repository_url(url, error), expected);
+    EXPECT_EQ(error.empty(), *expected != '\0') << url;
+  }
+}
+
+TEST(RestoredCopy, GetsOtherNamesAddressesAndMacsButNoPolicy) {
+  Resource copy =
+      web_with("backup: {to: nas}\n    starting_mac_address: '52:54:00:00:00:01'").resource.value();
+  ASSERT_EQ(
+      rename_resource(copy, built_in("web"), {"test", {{"10.0.0.20", "10.0.9.9"}}, "10.0.1.1"}),
+      "");
+  std::vector<std::string> made;
+  for (const Instance& one : expand(copy, built_in("web")))
+    made.push_back(one.name.value + " " + one.address);
+  EXPECT_EQ(made, (std::vector<std::string>{"test-database-1 10.0.9.9", "test-server-1 10.0.1.2",
+                                            "test-server-2 10.0.1.3", "test-balancer-1 10.0.1.1"}));
+  EXPECT_EQ(copy.first_mac + copy.backup, "");
+}
+
+TEST(RestoredCopy, NeverUsesTheSharedDiskOrTheBuiltInAddressOfTheOriginal) {
+  const auto renamed = [](const std::string& field, std::string& error) {
+    Read read = read_manifest(
+        "generic: {g: {ensure: running, vm: {ip: 10.0.0.1, image: /nfs/a.img, " + field + "}}}",
+        "g.yaml");
+    error = rename_resource(read.resource.value(), *read.own_type, {"copy", {}, "10.0.0.2"});
+    return read.resource->slots.at({"vm"})[0].image;
+  };
+  std::string error;
+  EXPECT_EQ(renamed("disk: shared", error), "/nfs/copy-a.img");
+  renamed("network: image", error);
+  EXPECT_NE(error.find("would still use the address 10.0.0.1"), std::string::npos);
+}
+
+}  // namespace
+}  // namespace cierzo::test
