@@ -93,7 +93,8 @@ std::string logs_script(const LogQuery& query, const std::string& token) {
   if (query.role.value.empty()) {
     text += "    *) return 0 ;;\n";
   } else {
-    for (const char* kind : {"start", "stop", "drain", "join", "leave", "check", "metrics"}) {
+    for (const char* kind : {"start", "stop", "drain", "join", "leave", "check", "metrics",
+                             "pre-backup", "post-backup"}) {
       text += "    " + shell_quote(query.role.value + "-" + kind) + ") return 0 ;;\n";
     }
   }

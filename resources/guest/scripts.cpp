@@ -395,6 +395,13 @@ std::string metrics_script(const RoleCheck& metrics) {
   return monitoring_script("metrics", metrics);
 }
 
+std::string backup_script(const RoleName& role, const std::string& kind, const std::string& text) {
+  RoleCheck script;
+  script.role = role;
+  script.text = text;
+  return monitoring_script(kind, script);
+}
+
 std::string probe_script() {
   // The boot ID comes last, because long output is cut at the front and is void without the ID.
   return first_line("probe", "", "") + R"sh(read -r boot </proc/sys/kernel/random/boot_id || exit 1

@@ -41,6 +41,10 @@ namespace cierzo {
 [[nodiscard]] std::string metrics_script(const RoleCheck& metrics);
 [[nodiscard]] std::optional<int> read_load(std::string_view printed);
 
+// Runs the text of a role's "pre-backup" or "post-backup" script in the same way.
+[[nodiscard]] std::string backup_script(const RoleName& role, const std::string& kind,
+                                        const std::string& text);
+
 // Prints the guest's state for read_probe(), one fact per line. It uses only shell builtins,
 // because an emulated guest needs 30 to 50 ms to start a process.
 [[nodiscard]] std::string probe_script();

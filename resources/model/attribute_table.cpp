@@ -125,6 +125,12 @@ ValueError parse_priority(Resource& to, const std::string& text) {
   return {};
 }
 
+// Manifests have a mapping instead of this text (resources/schema/backup/settings.hpp).
+ValueError parse_backup_text(Resource& to, const std::string& text) {
+  to.backup = text;
+  return {};
+}
+
 // The channel has no member of its own: it is SSH exactly if there is an SSH user.
 std::string print_channel(const VmSettings& from) {
   return from.ssh.user.empty() ? "agent" : "ssh as " + from.ssh.user;
@@ -210,6 +216,9 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "volumes", .summary = "Data volumes: `{NAME: {size: 20G, mount: PATH}}`",
        .vm = {print_volumes, parse_volumes},
        .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "volumes"},
+      {.name = "backup", .summary = "Backup policy: `{to: REPOSITORY, every: 1h}`",
+       .resource = {[](const Resource& resource) { return resource.backup; }, parse_backup_text},
+       .if_empty = "none"},
   };
   // clang-format on
   return table;

@@ -105,7 +105,7 @@ struct Observed {
   bool new_disk = false;       // It was started on a new disk.
   bool guest_answers = false;  // The guest agent or sshd has responded recently.
   bool disk_unused = false;    // DiskUse::unused, if there is no VM.
-  std::string guest_error;     // Why the guest refuses the login; usually empty.
+  std::string guest_error;     // Why the guest refuses commands; usually empty.
   Incarnation incarnation;     // DiskUse::last, if there is no VM.
   std::string spec_digest;
   // The Configure that was applied in this boot of the guest, or empty.

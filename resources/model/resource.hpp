@@ -122,6 +122,8 @@ struct Resource : VmSettings {
   // it stores the resource (disk_defaults.hpp).
   bool default_disk = false;
   std::map<RoleName, AutoscalePolicy> autoscale{};  // Only for roles that are autoscaled.
+  // The backup policy in the form of print_backup_policy(); empty if there is none.
+  std::string backup{};
   bool operator==(const Resource&) const = default;
 };
 

@@ -101,6 +101,8 @@ struct RoleType {
   // Its service gets work only from the roles that subscribe to it, so a VM of the warm pool can
   // run `start` before it is paused.
   bool warm_start = false;
+  // These run before and after the instant at which a backup captures the disks.
+  std::optional<Program> pre_backup{}, post_backup{};
 };
 
 struct Type {

@@ -129,7 +129,7 @@ std::vector<std::string> details_of_new(const Resource& resource) {
   lines.push_back((overridden ? "each VM, unless its role sets a size: " : "each VM: ") +
                   print_memory(resource.memory_kib) + " of memory, " +
                   many(static_cast<std::size_t>(resource.vcpus), "CPU"));
-  for (const std::string name : {"disk_size", "volumes"}) {
+  for (const std::string name : {"disk_size", "volumes", "backup"}) {
     const std::string text = find_built_in(name)->print(resource);
     if (!text.empty()) lines.push_back(name + ": " + text);
     for (const auto& [key, value] : resource.attributes) {

@@ -14,6 +14,7 @@
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/autoscale_settings.hpp"
+#include "resources/schema/backup/settings.hpp"
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
 #include "resources/schema/inline_roles.hpp"
@@ -84,6 +85,7 @@ class ResourceReader {
     check_disk_settings(context);
     warn_of_colocated_roles(context);
     if (!manifests::has_errors(diagnostics_)) check_autoscaled_vms(context);
+    if (backup_) resource_.backup = read_backup_settings(*backup_, context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
     ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};
@@ -185,6 +187,10 @@ class ResourceReader {
     if (key == "channel" || key == "ssh_user" || key == "ssh_key") return read_channel(entry);
     if (key == "volumes") {
       resource_.volumes = read_volumes(entry.value, prefix_ + key, diagnostics_);
+      return;
+    }
+    if (key == "backup") {
+      backup_ = &entry;
       return;
     }
     const auto text = scalar_text(entry.value);
@@ -484,6 +490,7 @@ class ResourceReader {
   // These point into the declaration.
   std::vector<const Entry*> for_cloud_init_, for_ssh_;
   const Entry* channel_ = nullptr;  // Set only for `channel: ssh`.
+  const Entry* backup_ = nullptr;
   std::map<RoleName, std::vector<Entry>> overrides_;
   std::map<RoleName, Entry> autoscale_;
 };

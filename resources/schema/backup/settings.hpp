@@ -1,0 +1,16 @@
+// Parses and validates the `backup` attribute of a resource. docs/reference/manifests.md has its
+// keys. Pure.
+#pragma once
+
+#include <string>
+
+#include "resources/schema/colocated_roles.hpp"
+
+namespace cierzo {
+
+// Returns the value for Resource::backup, or reports errors. Call it after all other attributes
+// have been read.
+[[nodiscard]] std::string read_backup_settings(const manifests::Entry& attribute,
+                                               const ResourceContext& context);
+
+}  // namespace cierzo
