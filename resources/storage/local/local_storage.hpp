@@ -8,6 +8,7 @@
 #include "resources/storage/driver.hpp"
 #include "resources/storage/local/identity.hpp"
 #include "resources/storage/local/qcow2.hpp"
+#include "resources/storage/local/shared_restore.hpp"
 
 namespace cierzo {
 
@@ -18,7 +19,10 @@ class LocalStorage : public StorageDriver {
       : disks_(disks), config_(std::move(config)) {}
 
   Outcome purge(const InstanceName& instance, const std::string& id) override {
-    return guarded([&] { disks_.retention().purge(instance, id); });
+    return guarded([&] {
+      discard_restored_shared_disk(disks_.retention(), instance, id);
+      disks_.retention().purge(instance, id);
+    });
   }
   std::string identify(const std::string& source, bool mark) override {
     if (source == pool_source) return {};

@@ -17,6 +17,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
+#include "resources/storage/local/shared_restore.hpp"
 #include "resources/storage/local/snapshots.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
@@ -563,6 +564,7 @@ void Disks::retain(const InstanceName& name, bool stateful, const RetentionReaso
 
 void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const {
   check_mounted();
+  if (restore_shared_disk(retention_, name, restore.id)) return;
   const std::string base = backing_file(retention_.disk_path(name, restore.id));
   const DiskOwner owner = retention_.owner(name, restore.id);
   if (path_exists(base)) check_image(name, owner, base, sample_of(base));

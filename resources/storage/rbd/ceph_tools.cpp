@@ -137,18 +137,21 @@ class CephTools final : public Pool {
     remove_imported(scratch);
     call("rbd", {"create", features, size_option(sizes.at("virtual-size").get<std::uint64_t>()),
                  spec(scratch)});
+    write(file, scratch);
+    verify();
+    call("rbd", {"snap", "create", snapshot(scratch)});
+    call("rbd", {"snap", "protect", snapshot(scratch)});
+    if (!call("rbd", {"rename", spec(scratch), spec(base)}, EEXIST).ok) remove_imported(scratch);
+  }
+  void write(const Image& file, const std::string& image) override {
     const std::string target =
-        fmt::format("driver=rbd,pool={},image={},user={},conf={}", config_.pool, scratch,
+        fmt::format("driver=rbd,pool={},image={},user={},conf={}", config_.pool, image,
                     config_.user, option_value(conf_path_));
     // Unlike the default cache mode, `writeback` ends with a flush and reports its errors.
     check("qemu-img convert",
           run({"qemu-img", "convert", "-n", "-W", "-t", "writeback", "--target-is-zero", "-f",
                file.format, file.path, "--target-image-opts", target},
               bulk_limit));
-    verify();
-    call("rbd", {"snap", "create", snapshot(scratch)});
-    call("rbd", {"snap", "protect", snapshot(scratch)});
-    if (!call("rbd", {"rename", spec(scratch), spec(base)}, EEXIST).ok) remove_imported(scratch);
   }
   void clone(const std::string& base, const std::string& image) override {
     call("rbd", {"clone", features, snapshot(base), spec(image)});

@@ -51,6 +51,8 @@ class Pool {
   // `verify` is called after the copy, and may throw to prevent the rename.
   virtual void import(const Image& file, const std::string& scratch, const std::string& base,
                       const std::function<void()>& verify) = 0;
+  // Copies a file into an image that is empty and large enough.
+  virtual void write(const Image& file, const std::string& image) = 0;
   // Creates a copy-on-write clone of an imported image.
   virtual void clone(const std::string& base, const std::string& image) = 0;
   virtual void grow(const std::string& image, std::uint64_t bytes) = 0;  // It never shrinks.

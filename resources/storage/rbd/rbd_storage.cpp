@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <future>
 #include <utility>
 #include <vector>
@@ -380,6 +381,41 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   commit(index, name, restore.incarnation, disks);
   unset(retained_key + restore.id);
   monitor_->changed();
+}
+
+void RbdStorage::adopt(const Instance& instance, const std::string& id,
+                       const std::map<std::string, std::string>& files, const std::string& reason) {
+  const Index index = read_index();
+  const auto current = index.disks.find(instance.name);
+  if (index.retained.contains(id) || (current != index.disks.end() && current->second.id == id))
+    return;
+  std::uint64_t needed = 0;
+  for (const auto& [volume, file] : files) needed += allocated_size(file);
+  if (const auto available = monitor_->free_bytes(); available && *available < needed) {
+    refuse(
+        FailureKind::no_capacity,
+        fmt::format("the Ceph pool {} has {} free, but the disks need {}; free space in the pool",
+                    config_.pool, format_bytes(*available), format_bytes(needed)));
+  }
+  DiskSet disks{id, instance.image, {}, {}};
+  const Outcome written = guarded([&] {
+    for (const auto& [volume, file] : files) {
+      Device& device = volume.empty() ? disks.root : disks.volumes[volume];
+      device = {config_.prefix + "." + instance.name.value + "." +
+                    (volume.empty() ? "" : volume + ".") + id,
+                std::filesystem::file_size(file)};
+      pool_->remove(device.name);  // An interrupted call may have left it.
+      pool_->create(device.name, device.bytes);
+      pool_->write({file, "raw", {}}, device.name);
+    }
+  });
+  if (written.ok()) {
+    retain({instance.name, disks, Cause::switched, true, 0, reason});
+  } else {
+    for (const std::string& image : images_of(disks)) (void)guarded([&] { pool_->remove(image); });
+  }
+  monitor_->changed();
+  if (!written.ok()) throw Refused{written};
 }
 
 Outcome RbdStorage::purge(const InstanceName& instance, const std::string& id) {

@@ -60,6 +60,7 @@ class FakePool : public Pool {
     create(base, base_bytes);
     ++ceph_.imports;
   }
+  void write(const Image&, const std::string&) override {}
   void clone(const std::string& base, const std::string& image) override {
     create(image, info(base).value().bytes);
     if (const auto then = std::exchange(ceph_.after_clone, nullptr)) then();

@@ -1,0 +1,77 @@
+#include "resources/storage/local/shared_restore.hpp"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+
+#include "resources/common/text.hpp"
+#include "resources/os/files.hpp"
+#include "resources/os/subprocess.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr const char* shared_pointer = "shared";
+
+// Returns the shared disk that the retained disk points to, or an empty string.
+std::string shared_disk_of(const RetentionArea& retention, const InstanceName& name,
+                           const std::string& id) {
+  const auto pointer =
+      std::filesystem::path(retention.disk_path(name, id)).replace_filename(shared_pointer);
+  if (!path_exists(pointer)) return {};
+  const std::string disk = file_text(pointer);
+  if (disk.empty()) refuse("cannot read " + pointer.string());
+  return disk;
+}
+
+void keep_replaced_disk(const std::string& disk, const std::string& restored,
+                        const std::string& id) {
+  // QEMU's lock reveals a VM that this cluster does not know. A damaged disk is no obstacle.
+  const ProgramResult probe = run_program({"qemu-img", "info", disk}, std::chrono::seconds(10));
+  if (probe.timed_out || (!probe.ok && probe.output.find("\" lock") != std::string::npos))
+    refuse(disk + " is in use: " + brief(probe.output));
+  struct stat old {};
+  if (::stat(disk.c_str(), &old) != 0) refuse_errno(disk);
+  // A server that maps root to another user refuses this, and then the mode has to suffice.
+  [[maybe_unused]] const int ignored = ::chown(restored.c_str(), old.st_uid, old.st_gid);
+  if (::chmod(restored.c_str(), old.st_mode & 0777) != 0) refuse_errno(restored);
+  const std::string replaced = disk + ".replaced-" + id;
+  if (::link(disk.c_str(), replaced.c_str()) != 0 && errno != EEXIST) refuse_errno(replaced);
+  sync_directory(std::filesystem::path(disk).parent_path());
+}
+
+}  // namespace
+
+std::string restored_shared_path(const std::string& disk, const std::string& id) {
+  return disk + ".restored-" + id;
+}
+
+void point_to_shared_disk(const std::string& directory, const std::string& disk) {
+  write_whole_file(directory + "/" + shared_pointer, disk);
+  write_whole_file(directory + "/disk.qcow2", "");
+}
+
+bool restore_shared_disk(const RetentionArea& retention, const InstanceName& name,
+                         const std::string& id) {
+  const std::string disk = shared_disk_of(retention, name, id);
+  if (disk.empty()) return false;
+  const std::string restored = restored_shared_path(disk, id);
+  if (path_exists(restored)) {
+    if (path_exists(disk)) keep_replaced_disk(disk, restored, id);
+    rename_file(restored, disk);
+    sync_directory(std::filesystem::path(disk).parent_path());
+  } else if (!path_exists(disk + ".replaced-" + id)) {
+    refuse(restored + " is missing; check that the shared storage is mounted");
+  }
+  retention.purge(name, id);
+  return true;
+}
+
+void discard_restored_shared_disk(const RetentionArea& retention, const InstanceName& name,
+                                  const std::string& id) {
+  const std::string disk = shared_disk_of(retention, name, id);
+  if (!disk.empty()) remove_file(restored_shared_path(disk, id));
+}
+
+}  // namespace cierzo
