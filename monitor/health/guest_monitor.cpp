@@ -113,7 +113,8 @@ void GuestMonitor::ping() {
         const bool answers = outcome && outcome->ok();
         slow_ = !answers && took >= slow_ping;
         const bool is_lasting = outcome && outcome->kind == FailureKind::other;
-        const std::string error = is_lasting ? outcome->text : "";
+        const bool is_frozen = outcome && outcome->kind == FailureKind::frozen;
+        const std::string error = is_lasting || is_frozen ? outcome->text : "";
         if (std::exchange(error_, error) != error) changed_();
         if (answers) return probe();
         if (is_lasting) return turn_after(ping_every_refused);

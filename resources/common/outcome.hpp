@@ -11,6 +11,7 @@ enum class FailureKind {
   no_capacity,
   timeout,
   unreachable,
+  frozen,  // The guest's file systems are frozen, so it runs no command.
   other
 };
 

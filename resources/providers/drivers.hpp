@@ -16,6 +16,8 @@
 
 namespace cierzo {
 
+class BackupDriver;
+
 struct HostDrivers {
   ComputeDriver& compute;
   HostStorage& storage;
@@ -25,6 +27,7 @@ struct HostDrivers {
   Migration* migration = nullptr;
   Console* console = nullptr;
   Replication* replication = nullptr;
+  BackupDriver* backup = nullptr;  // See backup.hpp.
 };
 
 }  // namespace cierzo

@@ -15,6 +15,7 @@ namespace cierzo::libvirt {
 namespace {
 
 constexpr int ping_seconds = 1, power_off_seconds = 1, start_seconds = 5, status_seconds = 3;
+constexpr int freeze_seconds = 30;  // The guest first writes all of its dirty pages.
 constexpr auto guest_pause_limit = std::chrono::seconds(2);
 constexpr auto guest_pause_poll = std::chrono::milliseconds(50);
 
@@ -23,13 +24,17 @@ Text ask(const DomainFound& domain, const std::string& request, int seconds) {
 }
 
 // Attaching or detaching a replica pauses the VM for a moment, which must not fail its commands.
-// libvirt refuses a request to a paused VM without sending it, so it is safe to repeat.
+// libvirt refuses a request to a paused VM without sending it, so it is safe to repeat. So is one
+// that the guest agent refuses, as it does while a backup has frozen the file systems.
 Text ask_despite_pause(const DomainFound& domain, const std::string& request, int seconds) {
   const auto until = std::chrono::steady_clock::now() + guest_pause_limit;
   for (;; std::this_thread::sleep_for(guest_pause_poll)) {  // The poll interval.
     Text answer = ask(domain, request, seconds);
-    const bool is_paused = !answer && virGetLastErrorCode() == VIR_ERR_OPERATION_INVALID;
-    if (!is_paused || std::chrono::steady_clock::now() > until) return answer;
+    if (answer || std::chrono::steady_clock::now() > until) return answer;
+    const Error error = last_error();
+    // The agent's refusal has no error code of its own.
+    const bool is_frozen = error.text.find("has been disabled") != std::string::npos;
+    if (error.code != VIR_ERR_OPERATION_INVALID && !is_frozen) return answer;
   }
 }
 
@@ -61,8 +66,32 @@ void request_power_off(const DomainFound& domain) {
             power_off_seconds);
 }
 
+std::optional<bool> is_guest_frozen(const DomainFound& domain) {
+  const Text answer = ask(domain, R"({"execute":"guest-fsfreeze-status"})", status_seconds);
+  if (!answer) return std::nullopt;
+  return std::string_view(answer.get()).find("\"frozen\"") != std::string_view::npos;
+}
+
+std::string frozen_guest_error(const InstanceName& name) {
+  return "the guest's file systems are frozen, so it cannot write. Unless a backup is starting, "
+         "thaw them on its host: virsh domfsthaw " +
+         name.value;
+}
+
+// virDomainFSFreeze and virDomainFSThaw have no timeout.
+std::string freeze_guest(const DomainFound& domain) {
+  if (ask(domain, R"({"execute":"guest-fsfreeze-freeze"})", freeze_seconds)) return {};
+  return last_error().text;
+}
+
+bool thaw_guest(const DomainFound& domain) {
+  return ask_despite_pause(domain, R"({"execute":"guest-fsfreeze-thaw"})", start_seconds) ||
+         is_guest_frozen(domain) == false;
+}
+
 DomainFound AgentChannel::require_guest(const Connection& connection, const InstanceName& name) {
-  auto found = hypervisor_.find_guest(connection, name);
+  auto found = reach_ == Reach::instances ? hypervisor_.find_guest(connection, name)
+                                          : hypervisor_.find(connection, name);
   if (!found) refuse(FailureKind::not_found, "VM " + name.value + " does not exist on this host");
   return std::move(*found);
 }
@@ -71,7 +100,10 @@ Outcome AgentChannel::ping(const InstanceName& name) {
   Outcome outcome{FailureKind::unreachable, {}};  // Also if libvirtd is unreachable.
   (void)guarded([&] {
     const auto connection = hypervisor_.link.get();
-    if (guest_answers(require_guest(connection, name))) outcome = {};
+    const DomainFound domain = require_guest(connection, name);
+    if (!guest_answers(domain)) return;
+    outcome = {};
+    if (is_guest_frozen(domain) == true) outcome = {FailureKind::frozen, frozen_guest_error(name)};
   });
   return outcome;
 }

@@ -7,7 +7,10 @@ namespace cierzo::libvirt {
 
 class AgentChannel : public GuestChannel {
  public:
-  explicit AgentChannel(Hypervisor& hypervisor) : hypervisor_(hypervisor) {}
+  // Only a sandbox needs `any_domain`, because its domains do not have Cierzo's metadata.
+  enum class Reach { instances, any_domain };
+  explicit AgentChannel(Hypervisor& hypervisor, Reach reach = Reach::instances)
+      : hypervisor_(hypervisor), reach_(reach) {}
 
   Outcome ping(const InstanceName& name) override;
   Outcome start_command(const InstanceName& name, const GuestCommand& command,
@@ -19,9 +22,19 @@ class AgentChannel : public GuestChannel {
   DomainFound require_guest(const Connection& connection, const InstanceName& name);
 
   Hypervisor& hypervisor_;
+  const Reach reach_;
 };
 
 // Asks the guest agent to power off. It takes at most about a second and reports no result.
 void request_power_off(const DomainFound& domain);
+
+// Returns whether the guest's file systems are frozen, or none if its agent does not say.
+[[nodiscard]] std::optional<bool> is_guest_frozen(const DomainFound& domain);
+[[nodiscard]] std::string frozen_guest_error(const InstanceName& name);
+// Flushes and freezes the guest's file systems. Returns why that failed, or an empty string. After
+// a failure the guest may be frozen all the same.
+[[nodiscard]] std::string freeze_guest(const DomainFound& domain);
+// Returns true if the guest is certainly thawed.
+[[nodiscard]] bool thaw_guest(const DomainFound& domain);
 
 }  // namespace cierzo::libvirt

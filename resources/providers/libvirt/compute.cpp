@@ -211,6 +211,7 @@ Outcome LibvirtCompute::create(const StartVm& start) {
     if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid VM name");
     const auto connection = hypervisor_.link.get();
     wait_for_name(connection, name, until);  // The old domain may still have the disk open.
+    hypervisor_.captures.await_end(name, "the start");
     StorageDriver& storage = storage_.of(start.instance.disk);
     const auto image = storage.find_image(start.instance.image);
     storage.prepare(start, image);
@@ -349,6 +350,7 @@ void LibvirtCompute::require_no_domain(const InstanceName& name) {
   if (hypervisor_.find(hypervisor_.link.get(), name)) {
     refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
   }
+  hypervisor_.captures.await_end(name, "a change of the disk");
 }
 
 Outcome LibvirtCompute::remove_disk(const InstanceName& name, Disposal disposal,

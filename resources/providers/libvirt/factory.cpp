@@ -4,6 +4,7 @@
 
 #include "resources/guest/ssh/channel.hpp"
 #include "resources/providers/libvirt/agent_channel.hpp"
+#include "resources/providers/libvirt/backup/driver.hpp"
 #include "resources/providers/libvirt/compute.hpp"
 #include "resources/storage/local/file_image_store.hpp"
 #include "resources/storage/local/local_storage.hpp"
@@ -44,7 +45,9 @@ struct Host {
   LibvirtMigration migration{hypervisor, compute, storage, config.migration_directory};
   AgentChannel agent_channel{hypervisor};
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
-  const HostDrivers drivers{compute, storage, images, guests, &migration, &console, &replication};
+  LibvirtBackup backup{config, hypervisor, disks, ceph, guests};
+  const HostDrivers drivers{compute,    storage,  images,       guests,
+                            &migration, &console, &replication, &backup};
 };
 
 }  // namespace cierzo::libvirt

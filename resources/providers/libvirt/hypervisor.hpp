@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "resources/providers/libvirt/backup/captures.hpp"
 #include "resources/providers/libvirt/connection.hpp"
 #include "resources/providers/libvirt/domains.hpp"
 #include "resources/providers/libvirt/factory.hpp"
@@ -47,6 +48,7 @@ struct Hypervisor {
   DomainList domains;
   ProcessWatch processes;
   Migrations migrations;
+  Captures captures;
   Link link;  // It is last so that it ends first, and nothing calls back into a destroyed member.
 };
 

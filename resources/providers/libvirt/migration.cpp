@@ -261,6 +261,7 @@ Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& i
           "--metadata " +
           name.value + " NAME");
     }
+    hypervisor_.captures.await_end(name, "the live migration");
     const StorageDriver& storage = storage_.of(found.metadata->disk);
     const bool copied = storage_traits(found.metadata->disk).copied_on_migration;
     hypervisor_.migrations.begin(connection, std::move(found), sockets, destination,

@@ -57,8 +57,10 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
 }  // namespace
 
 Decision await_guest(Context& ctx, const Subject& s) {
-  if (!needs_guest(s.desired, s.instance)) return Decision::pass();
   const Observed& vm = *s.vm;
+  // The only error of the guest agent is that the guest is frozen, which matters to every VM.
+  const bool is_frozen = !vm.guest_error.empty() && s.instance.ssh.user.empty();
+  if (!needs_guest(s.desired, s.instance) && !is_frozen) return Decision::pass();
   if (!vm.guest_error.empty())
     return ctx.block(s.name, ReasonCode::guest_unresponsive, vm.guest_error);
   const Duration silence = ctx.cluster.now - vm.since;

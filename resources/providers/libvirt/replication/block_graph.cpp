@@ -67,18 +67,28 @@ std::string without_our_prefix(const std::string& node) {
   return is_ours ? node.substr(quorum_prefix.size()) : node;
 }
 
+Json call_monitor(virDomainPtr domain, const std::string& command, Json arguments) {
+  const Json request = {{"execute", command}, {"arguments", std::move(arguments)}};
+  char* text = nullptr;
+  if (virDomainQemuMonitorCommand(domain, request.dump().c_str(), &text, 0) != 0) {
+    refuse(last_error().text);
+  }
+  Json reply = Json::parse(Text(text).get());
+  if (reply.contains("error")) refuse(reply["error"].value("desc", command + " failed"));
+  return std::move(reply["return"]);
+}
+
 }  // namespace
+
+std::string private_directory(virDomainPtr domain) {
+  const std::string master_key =
+      call_monitor(domain, "qom-get", {{"path", "/objects/masterKey0"}, {"property", "file"}});
+  return master_key.substr(0, master_key.rfind('/'));
+}
 
 struct BlockGraph::Impl {
   Json call(const std::string& command, Json arguments = Json::object()) const {
-    const Json request = {{"execute", command}, {"arguments", std::move(arguments)}};
-    char* text = nullptr;
-    if (virDomainQemuMonitorCommand(domain, request.dump().c_str(), &text, 0) != 0) {
-      refuse(last_error().text);
-    }
-    Json reply = Json::parse(Text(text).get());
-    if (reply.contains("error")) refuse(reply["error"].value("desc", command + " failed"));
-    return std::move(reply["return"]);
+    return call_monitor(domain, command, std::move(arguments));
   }
 
   void read_disks(const DiskPaths& paths) {
@@ -118,12 +128,9 @@ struct BlockGraph::Impl {
     }
   }
 
-  // QEMU reads the key from a file, once. The directory of libvirt's master key is private to the
-  // VM, and is the one place where AppArmor lets it read a file of our choice.
+  // QEMU reads the key from a file, once.
   void add_credentials(const Replicate& step) {
-    const std::string master_key =
-        call("qom-get", {{"path", "/objects/masterKey0"}, {"property", "file"}});
-    const std::string directory = master_key.substr(0, master_key.rfind('/'));
+    const std::string directory = private_directory(domain);
     const std::string path = directory + nbd_key_file;
     const std::string id =
         credentials_prefix + std::to_string(step.generation) + "-" + std::to_string(step.port);

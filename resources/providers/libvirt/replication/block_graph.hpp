@@ -53,4 +53,8 @@ class BlockGraph {
   const std::unique_ptr<Impl> impl_;
 };
 
+// Returns the directory of libvirt's master key for the domain. It is private to the VM, and is the
+// one place where AppArmor lets QEMU use a file or a socket of our choice. Throws Refused.
+[[nodiscard]] std::string private_directory(virDomainPtr domain);
+
 }  // namespace cierzo::libvirt

@@ -98,6 +98,10 @@ void LibvirtReplication::change_link(const InstanceName& name, const Replicate& 
   if (!domain || !domain->metadata || !storage_traits(domain->metadata->disk).replicated) {
     refuse(FailureKind::not_found, "this host has no VM " + name.value + " with a replicated disk");
   }
+  const auto end_backup = [&] {
+    hypervisor_.captures.abort(name, domain->handle.get(), "a change of the replica");
+  };
+  if (step.step != Replicate::Step::detach) end_backup();
   const DiskPaths paths = paths_of(*domain->metadata);
   BlockGraph graph(domain->handle.get(), paths);
   const ReplicaLink before = graph.state().link;
@@ -106,6 +110,7 @@ void LibvirtReplication::change_link(const InstanceName& name, const Replicate& 
     if (step.step == Replicate::Step::detach) {
       if (!is_linked || before.generation >= step.generation) return;  // rule 25.2
       graph.yank();
+      end_backup();  // It needs the monitor, which only the yank is sure to free.
       if (!graph.needs_pause_to_detach()) return graph.detach();
       return with_vm_paused(*domain, [&] { graph.detach(); });
     }

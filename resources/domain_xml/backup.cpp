@@ -1,0 +1,129 @@
+#include "resources/domain_xml/backup.hpp"
+
+#include <algorithm>
+#include <pugixml.hpp>
+#include <stdexcept>
+#include <vector>
+
+#include "resources/domain_xml/nodes.hpp"
+
+namespace cierzo {
+namespace {
+
+pugi::xml_document parse_domain(const std::string& xml) {
+  pugi::xml_document document;
+  if (!document.load_buffer(xml.data(), xml.size()))
+    throw std::invalid_argument("the VM's XML cannot be read");
+  return document;
+}
+
+bool is_agent_channel(pugi::xml_node device) {
+  return std::string_view(device.name()) == "channel" &&
+         std::string_view(device.child("target").attribute("name").value()) ==
+             "org.qemu.guest_agent.0";
+}
+
+// An external snapshot puts another file on top of the disk.
+bool has_file(pugi::xml_node disk, const std::string& path) {
+  for (pugi::xml_node layer = disk; layer; layer = layer.child("backingStore")) {
+    if (layer.child("source").attribute("file").value() == path) return true;
+  }
+  return false;
+}
+
+// The list names what is harmless, so that a kind of device that libvirt adds later is removed.
+bool is_harmless(pugi::xml_node device, const Isolation& isolation) {
+  const std::string_view kind = device.name(), type = device.attribute("type").value();
+  if (kind == "disk") {
+    return isolation.disks.contains(device.child("source").attribute("file").value()) ||
+           (type == "file" && device.child("readonly"));
+  }
+  if (kind == "input") return type != "passthrough" && type != "evdev";
+  const std::string_view backend = device.child("backend").attribute("type").value();
+  if (kind == "tpm") return backend == "emulator";
+  if (kind == "rng") return backend.empty();
+  for (const char* name : {"emulator", "controller", "serial", "video", "memballoon", "iommu"}) {
+    if (kind == name) return true;
+  }
+  return is_agent_channel(device);
+}
+
+void connect_to_switch(pugi::xml_node devices, pugi::xml_node original,
+                       const Isolation& isolation) {
+  pugi::xml_node interface = devices.append_child("interface");
+  set_attribute(interface, "type", "udp");
+  // The guest names its interface by these.
+  for (const char* name : {"mac", "model", "address", "rom"}) {
+    if (original.child(name)) interface.append_copy(original.child(name));
+  }
+  pugi::xml_node source = interface.append_child("source");
+  set_attribute(source, "address", "127.0.0.1");
+  set_attribute(source, "port", std::to_string(isolation.switch_port));
+  set_attribute(source.append_child("local"), "address", "127.0.0.1");
+  set_attribute(source.child("local"), "port", std::to_string(isolation.own_port));
+}
+
+}  // namespace
+
+std::map<std::string, std::string> backup_targets(const std::string& xml,
+                                                  const VmMetadata& metadata,
+                                                  const std::string& root_path) {
+  const pugi::xml_document document = parse_domain(xml);
+  std::map<std::string, std::string> targets;
+  for (const pugi::xml_node disk : document.document_element().child("devices").children("disk")) {
+    const std::string target = disk.child("target").attribute("dev").value();
+    const auto volume = std::ranges::find_if(metadata.volumes, [&](const auto& one) {
+      return volume_serial(one.first) == disk.child_value("serial");
+    });
+    const std::string name = disk.child("source").attribute("name").value();
+    if (volume != metadata.volumes.end()) {
+      targets[volume->first] = target;
+    } else if (storage_traits(metadata.disk).pooled
+                   ? name.find("." + metadata.instance.value + ".") != name.npos
+                   : has_file(disk, root_path)) {
+      targets.emplace("", target);
+    }
+  }
+  if (targets.size() != metadata.volumes.size() + 1)
+    throw std::invalid_argument("a disk was detached from the VM; restart the VM");
+  return targets;
+}
+
+std::string backup_job_xml(const std::map<std::string, std::string>& targets,
+                           const std::string& socket, const std::string& scratch_directory) {
+  pugi::xml_document document;
+  pugi::xml_node job = document.append_child("domainbackup");
+  set_attribute(job, "mode", "pull");
+  set_attribute(job.append_child("server"), "transport", "unix");
+  set_attribute(job.child("server"), "socket", socket);
+  pugi::xml_node disks = job.append_child("disks");
+  for (const auto& [volume, target] : targets) {
+    pugi::xml_node disk = disks.append_child("disk");
+    set_attribute(disk, "name", target);
+    set_attribute(disk, "type", "file");
+    set_attribute(disk, "exportname", target);
+    set_attribute(disk.append_child("scratch"), "file",
+                  scratch_directory + "/scratch-" + target + ".qcow2");
+  }
+  return printed(job);
+}
+
+std::string isolated_xml(const std::string& xml, const Isolation& isolation) {
+  const pugi::xml_document document = parse_domain(xml);
+  pugi::xml_node domain = document.document_element(), devices = domain.child("devices");
+  set_text(domain, "name", isolation.name);
+  std::vector<pugi::xml_node> unwanted;
+  for (const pugi::xml_node node : domain.children()) {
+    // An element with a prefix, such as qemu:commandline, can add any device.
+    const std::string_view name = node.name();
+    if (name == "metadata" || name.find(':') != name.npos) unwanted.push_back(node);
+  }
+  for (const pugi::xml_node device : devices.children()) {
+    if (!is_harmless(device, isolation)) unwanted.push_back(device);
+  }
+  connect_to_switch(devices, devices.child("interface"), isolation);
+  for (pugi::xml_node node : unwanted) node.parent().remove_child(node);
+  return printed(domain);
+}
+
+}  // namespace cierzo

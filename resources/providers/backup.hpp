@@ -1,0 +1,107 @@
+// Backups, an optional capability of a compute driver: it captures the disks of a VM, prepares
+// restored disks, and boots copies in isolation. (docs/design/BACKUPS.md)
+//
+// Unlike the other drivers, it is called on the threads of backup tasks, blocks for as long as the
+// work takes, and throws Refused. A call ends soon after its task is canceled.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "resources/guest/command.hpp"
+#include "resources/model/image.hpp"
+#include "resources/model/instance.hpp"
+#include "resources/model/network.hpp"
+#include "resources/os/task_control.hpp"
+
+namespace cierzo {
+
+// The disks of an instance as they were at one instant, for as long as this object exists.
+class DiskCapture {
+ public:
+  struct Source {
+    std::string volume;  // Empty for the root disk.
+    std::uint64_t bytes = 0;
+    std::vector<std::string> reader;  // A command that prints the raw disk.
+  };
+  virtual ~DiskCapture() = default;
+  // Throws if the capture must end, because the host is short of space or the VM has ended. Call it
+  // several times a second.
+  virtual void check() = 0;
+
+  std::vector<Source> disks;
+  bool frozen = false;        // The file systems were frozen, or the VM was stopped.
+  std::string nvram;          // A copy of the UEFI variables; empty if there are none.
+  std::string disk_id;        // DiskOwner::id; empty if the disk has none.
+  std::string shared_format;  // The format of a shared disk.
+};
+
+// The `pre_backup` and `post_backup` scripts of an instance, in the order in which they run.
+struct BackupScripts {
+  std::vector<GuestCommand> before, after;
+};
+
+// The disks of an instance from a backup, as raw files in a work directory.
+struct FetchedDisks {
+  std::map<std::string, std::string> files;   // By volume. The root disk has the empty name.
+  std::string nvram, disk_id, shared_format;  // As in DiskCapture.
+};
+
+// Copies of VMs that can reach each other and nothing else. They end with this object, and with
+// the agent's process. They are not instances: no poll lists them, but their memory counts as used.
+class Sandbox {
+ public:
+  virtual ~Sandbox() = default;
+  // Boots a copy. Disks that `disks` lacks are new, as for a first start.
+  virtual void start(const Instance& instance, const Image& image, const FetchedDisks& disks) = 0;
+  // True when the guest agent responds. Throws if the VM has ended.
+  [[nodiscard]] virtual bool answers(const InstanceName& name) = 0;
+  // Runs a command in the guest to its end.
+  [[nodiscard]] virtual GuestProgress run(const InstanceName& name,
+                                          const GuestCommand& command) = 0;
+  [[nodiscard]] virtual std::string console(const InstanceName& name) const = 0;
+  // The settings that the guest would get outside the sandbox.
+  [[nodiscard]] virtual GuestNetwork network_of(const Instance& instance) const = 0;
+};
+
+class BackupDriver {
+ public:
+  BackupDriver() = default;
+  BackupDriver(const BackupDriver&) = delete;
+  BackupDriver& operator=(const BackupDriver&) = delete;
+  virtual ~BackupDriver() = default;
+
+  // Thaws the guests and ends the captures that an earlier process or a failed call has left, and
+  // deletes the work directories of an earlier process. Call it periodically. It does not throw.
+  virtual void recover() = 0;
+  // Creates an empty directory on the file system of the disks. The caller removes it. Refuses
+  // while another task has a directory of that name.
+  [[nodiscard]] virtual std::string make_work_directory(const std::string& name) = 0;
+
+  // Captures the disks of a running VM, or the local disks of a stopped one. When it returns or
+  // throws, the guest is thawed and the scripts `after` have run; otherwise recover() does that.
+  // The task is canceled when the VM is to start, to migrate, or to gain or lose a replica.
+  [[nodiscard]] virtual std::unique_ptr<DiskCapture> capture(const Instance& instance,
+                                                             const BackupScripts& scripts,
+                                                             const std::string& directory,
+                                                             TaskControl& control) = 0;
+
+  // Refuses with `not_found` if this host has no such image.
+  [[nodiscard]] virtual Image find_image(const std::string& name) const = 0;
+  // Copies the files into place as the image `name`. It never replaces an image. Without a path it
+  // installs only the kernel, for a shared disk.
+  virtual void install_image(const std::string& name, const Image& files, std::uint32_t mode,
+                             TaskControl& control) = 0;
+  // Makes the files a retained disk with this ID, which RestoreDisk can put into use. It changes
+  // nothing else, and succeeds if that disk exists. The image must be installed.
+  virtual void retain(const Instance& instance, const std::string& id, const FetchedDisks& disks,
+                      const std::string& reason, const std::string& directory,
+                      TaskControl& control) = 0;
+
+  [[nodiscard]] virtual std::unique_ptr<Sandbox> make_sandbox(const std::string& directory,
+                                                              TaskControl& control) = 0;
+};
+
+}  // namespace cierzo

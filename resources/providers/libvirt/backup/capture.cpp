@@ -1,0 +1,294 @@
+#include "resources/providers/libvirt/backup/capture.hpp"
+
+#include <filesystem>
+#include <iomanip>
+#include <sstream>
+#include <thread>
+
+#include "resources/common/text.hpp"
+#include "resources/domain_xml/backup.hpp"
+#include "resources/model/spec.hpp"
+#include "resources/os/child.hpp"
+#include "resources/os/files.hpp"
+#include "resources/providers/libvirt/agent_channel.hpp"
+#include "resources/providers/libvirt/replication/block_graph.hpp"
+#include "resources/storage/local/snapshots.hpp"
+
+namespace cierzo::libvirt {
+namespace {
+
+constexpr auto guest_command_poll = std::chrono::milliseconds(40);
+constexpr auto guest_command_grace = std::chrono::seconds(10);
+
+// Reads the states of a capture. Its input ends only if the agent dies.
+constexpr const char* watchdog_script = R"sh(state=
+while read -r line; do state=$line; done
+[ "$state" != frozen ] || virsh -c "$1" domfsthaw "$2"
+[ -z "$state" ] || virsh -c "$1" domjobabort "$2"
+)sh";
+
+std::string script_error(const GuestCommand& command, const GuestProgress& end) {
+  if (end.outcome.ok() && end.exit_code == 0) return {};
+  return "the script " + command.log + " failed: " +
+         (!end.outcome.ok() ? end.outcome.text
+          : was_killed(end)
+              ? "killed after " + format_duration(command.timeout)
+              : "exit status " + std::to_string(end.exit_code) + ": " + brief(end.last_lines));
+}
+
+}  // namespace
+
+GuestProgress run_in_guest(GuestChannel& guests, const InstanceName& name,
+                           const GuestCommand& command, const TaskControl* control) {
+  const auto began = std::chrono::steady_clock::now();
+  GuestHandle handle;
+  GuestProgress progress{guests.start_command(name, command, handle), false, 0, {}};
+  while (progress.outcome.ok() && !progress.finished) {
+    const auto took = std::chrono::steady_clock::now() - began;
+    if (took > command.timeout + guest_command_grace)
+      return {{FailureKind::timeout, "the guest could not kill it"}, false, 0, {}};
+    std::this_thread::sleep_for(  // The guest does not announce the end of a command.
+        std::clamp<Duration>(took / 8, guest_command_poll, 10 * guest_command_poll));
+    if (control != nullptr) control->check();
+    progress = guests.command_progress(name, handle);
+  }
+  return progress;
+}
+
+// What is left to undo in the VM with this UUID. The job is always ended.
+struct Capturer::Marker {
+  std::string uuid;
+  bool thaw = false;
+  std::vector<GuestCommand> scripts{};
+
+  // The file has the scripts' secrets, and only root can read it.
+  void write(const std::string& path) const {
+    std::ostringstream out;
+    out << uuid << ' ' << thaw;
+    for (const GuestCommand& one : scripts) {
+      out << '\n' << one.log << ' ' << one.timeout.count() << ' ' << std::quoted(one.script);
+      out << ' ' << one.environment.size();
+      for (const auto& [key, value] : one.environment)
+        out << ' ' << key << ' ' << std::quoted(value);
+    }
+    write_whole_file(path, out.str());
+  }
+  static Marker read(const std::string& path) {
+    std::istringstream in(file_text(path));
+    Marker marker;
+    in >> marker.uuid >> marker.thaw;
+    Duration::rep timeout = 0;
+    std::size_t count = 0;
+    for (GuestCommand one; in >> one.log >> timeout >> std::quoted(one.script) >> count; one = {}) {
+      one.timeout = Duration(timeout);
+      for (std::string key; count-- > 0 && in >> key;) in >> std::quoted(one.environment[key]);
+      marker.scripts.push_back(one);
+    }
+    return marker;
+  }
+};
+
+class Capturer::Capture final : public DiskCapture {
+ public:
+  Capture(Capturer& owner, const InstanceName& name, std::string directory, TaskControl& control)
+      : owner_(owner),
+        hypervisor_(owner.hypervisor_),
+        name_(name),
+        directory_(std::move(directory)),
+        control_(control) {
+    hypervisor_.captures.add(name_, control_);
+  }
+  ~Capture() override {
+    (void)guarded([&] { owner_.undo(name_); });  // Otherwise recover() tries again.
+    watchdog_.reset();
+    hypervisor_.captures.remove(name_);
+  }
+
+  void begin(const Instance& instance, const BackupScripts& scripts) {
+    owner_.undo(name_);
+    const auto connection = hypervisor_.link.get();
+    const auto domain = hypervisor_.find(connection, name_);
+    if (domain && (!domain->metadata || run_state(domain->handle) != RunState::running))
+      refuse(name_.value + " is not running on this host");
+    domain ? begin_running(connection, *domain, scripts) : begin_stopped(instance);
+    const std::string id = owner_.disks_.disk_id(name_);
+    disk_id = id.substr(std::min(id.size(), name_.value.size() + 1));
+    if (const std::string variables = owner_.disks_.nvram_path(name_); path_exists(variables)) {
+      nvram = directory_ + "/nvram.fd";
+      write_whole_file(nvram, file_text(variables));
+    }
+  }
+
+  void check() override {
+    control_.check();
+    if (marker_.uuid.empty()) return;
+    if (hypervisor_.processes.state({name_.value, marker_.uuid}) == ProcessState::dead)
+      refuse(name_.value + " stopped during the backup");
+    require_free_space(directory_);
+  }
+
+ private:
+  // QEMU's lock keeps a VM away from each file while it is read, and await_end() from all of them.
+  void begin_stopped(const Instance& instance) {
+    const std::string root = owner_.disks_.overlay_path(name_);
+    if (storage_traits(instance.disk).survives_host_loss || !path_exists(root))
+      refuse(name_.value + " has neither a VM nor a disk on this host");
+    std::map<std::string, std::string> paths = owner_.disks_.volumes(name_);
+    paths[""] = root;
+    for (const auto& [volume, path] : paths) {
+      if (!snapshots_on(path).empty())
+        refuse(name_.value + " has an external snapshot; start it before the backup");
+      disks.push_back({volume,
+                       virtual_size(path),
+                       {"nbdcopy", "--", "[", "qemu-nbd", "-r", "-f", "qcow2", path, "]", "-"}});
+    }
+    frozen = true;
+  }
+
+  void begin_running(const Connection& connection, const DomainFound& domain,
+                     const BackupScripts& scripts) {
+    require_free_space(directory_);
+    const std::string job = describe_job(connection, domain);
+    if (is_guest_frozen(domain) == true) refuse(name_.value + ": " + frozen_guest_error(name_));
+    marker_ = {domain.name.uuid};
+    watchdog_.emplace(std::vector<std::string>{
+        "sh", "-c", watchdog_script, "cierzo-backup-watchdog", owner_.config_.uri, marker_.uuid});
+    const bool answers = owner_.guests_.ping(name_).ok();
+    if (answers) marker_.scripts = scripts.after;
+    marker_.thaw = answers && is_guest_frozen(domain) == false;
+    marker_.write(owner_.marker_path(name_));
+    for (const GuestCommand& script : answers ? scripts.before : std::vector<GuestCommand>{}) {
+      const std::string error =
+          script_error(script, run_in_guest(owner_.guests_, name_, script, &control_));
+      if (!error.empty()) refuse(name_.value + ": " + error);
+    }
+    control_.check();
+    // libvirt would wait 30 s for the other job, with the guest frozen.
+    if (virDomainJobInfo other{}; virDomainGetJobInfo(domain.handle.get(), &other) != 0 ||
+                                  other.type != VIR_DOMAIN_JOB_NONE) {
+      refuse(name_.value + " is being migrated, or has another job of libvirt");
+    }
+    tell_watchdog(marker_.thaw ? "frozen\n" : "copying\n");
+    const std::string why_not = !answers       ? "its guest does not respond"
+                                : marker_.thaw ? freeze_guest(domain)
+                                               : "it has no QEMU guest agent";
+    // After a failure the freeze may still be in progress, so the guest is thawed before the
+    // capture.
+    frozen = why_not.empty();
+    if (!frozen) thaw(domain);
+    control_.check();
+    if (virDomainBackupBegin(domain.handle.get(), job.c_str(), nullptr, 0) != 0)
+      hypervisor_.refuse_last(connection, "starting the backup of " + name_.value);
+    thaw(domain);
+    control_.check();
+    if (!frozen) {
+      control_.warn("the file systems of " + name_.value + " were not frozen (" + why_not +
+                    "), so its backup is like a disk after a power failure");
+    }
+    for (const GuestCommand& script : marker_.scripts) {
+      const std::string error =
+          script_error(script, run_in_guest(owner_.guests_, name_, script, &control_));
+      // A lock that `pre_backup` took may have ended too early.
+      if (!error.empty()) refuse(name_.value + ": " + error);
+    }
+    marker_.scripts.clear();
+    marker_.write(owner_.marker_path(name_));
+  }
+
+  // Fills in `disks`, and returns the XML of the job.
+  std::string describe_job(const Connection& connection, const DomainFound& domain) {
+    const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
+    if (!xml) hypervisor_.refuse_last(connection, "reading the XML of " + name_.value);
+    std::string root = owner_.disks_.overlay_path(name_);
+    if (!storage_traits(domain.metadata->disk).managed) {
+      const Image image = owner_.disks_.find(image_of(domain.metadata->spec_digest));
+      root = image.path;
+      shared_format = image.format;
+    }
+    const auto targets = backup_targets(xml.get(), *domain.metadata, root);
+    const std::string socket = private_directory(domain.handle.get()) + "/backup.sock";
+    for (const auto& [volume, target] : targets) {
+      virDomainBlockInfo info{};
+      if (virDomainGetBlockInfo(domain.handle.get(), target.c_str(), &info, 0) != 0)
+        hypervisor_.refuse_last(connection, "reading the size of a disk of " + name_.value);
+      disks.push_back(
+          {volume, info.capacity, {"nbdcopy", "nbd+unix:///" + target + "?socket=" + socket, "-"}});
+    }
+    return backup_job_xml(targets, socket, directory_);
+  }
+
+  void thaw(const DomainFound& domain) {
+    if (!marker_.thaw) return;
+    if (!thaw_guest(domain)) refuse("the guest of " + name_.value + " does not respond to a thaw");
+    tell_watchdog("copying\n");
+    marker_.thaw = false;
+    marker_.write(owner_.marker_path(name_));
+  }
+
+  void tell_watchdog(std::string_view state) { (void)watchdog_->write(state); }
+
+  Capturer& owner_;
+  Hypervisor& hypervisor_;
+  const InstanceName name_;
+  const std::string directory_;
+  TaskControl& control_;
+  Marker marker_;  // Its UUID is empty for a stopped VM.
+  std::optional<Child> watchdog_;
+};
+
+Capturer::Capturer(const LibvirtConfig& config, Hypervisor& hypervisor, const Disks& disks,
+                   GuestChannel& guests)
+    : config_(config),
+      hypervisor_(hypervisor),
+      disks_(disks),
+      guests_(guests),
+      markers_(config.state_directory + "/backup/captures") {}
+
+std::string Capturer::marker_path(const InstanceName& name) const {
+  return markers_ + "/" + name.value;
+}
+
+std::unique_ptr<DiskCapture> Capturer::capture(const Instance& instance,
+                                               const BackupScripts& scripts,
+                                               const std::string& directory, TaskControl& control) {
+  make_qemu_directory(markers_);
+  auto made = std::make_unique<Capture>(*this, instance.name, directory, control);
+  made->begin(instance, scripts);
+  return made;
+}
+
+void Capturer::undo(const InstanceName& name) {
+  const std::string path = marker_path(name);
+  if (!path_exists(path)) return;
+  const Marker marker = Marker::read(path);
+  const auto connection = hypervisor_.link.get();
+  const auto domain = hypervisor_.find(connection, name);
+  if (domain && domain->name.uuid == marker.uuid) {
+    // A thaw writes to the disks, which may need the space of the job, so neither waits for the
+    // other.
+    const bool thawed = !marker.thaw || thaw_guest(*domain);
+    const bool ended = end_backup_job(domain->handle.get());
+    if (!thawed || !ended) refuse("an earlier backup of " + name.value + " could not be ended yet");
+    for (const GuestCommand& script : marker.scripts) {
+      const Outcome outcome = run_in_guest(guests_, name, script, nullptr).outcome;
+      if (!outcome.ok()) refuse(name.value + " has yet to run " + script.log + ": " + outcome.text);
+    }
+  }
+  remove_file(path);
+}
+
+void Capturer::recover() {
+  std::error_code error;
+  std::vector<InstanceName> names;
+  for (std::filesystem::directory_iterator at(markers_, error), end; !error && at != end;
+       at.increment(error)) {
+    if (!at->path().has_extension()) names.push_back({at->path().filename().string()});
+  }
+  for (const InstanceName& name : names) {
+    TaskControl control;
+    // The constructor refuses a capture that is in progress, and the destructor does the work.
+    (void)guarded([&] { const Capture leftover(*this, name, {}, control); });
+  }
+}
+
+}  // namespace cierzo::libvirt

@@ -1,0 +1,49 @@
+// Captures the disks of a VM with a pull backup job of libvirt, and makes sure that the guest is
+// thawed and the job ends whatever fails. BackupDriver has the contract.
+//
+// Three parties can undo a capture. Its own thread does it normally. If the agent dies, a watchdog
+// process does it at once. A marker file makes recover() do it, for the cases in which both fail.
+#pragma once
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "resources/guest/channel.hpp"
+#include "resources/providers/backup.hpp"
+#include "resources/providers/libvirt/hypervisor.hpp"
+#include "resources/storage/local/qcow2.hpp"
+
+namespace cierzo::libvirt {
+
+class Capturer {
+ public:
+  // All arguments must outlive this object and its captures.
+  Capturer(const LibvirtConfig& config, Hypervisor& hypervisor, const Disks& disks,
+           GuestChannel& guests);
+
+  [[nodiscard]] std::unique_ptr<DiskCapture> capture(const Instance& instance,
+                                                     const BackupScripts& scripts,
+                                                     const std::string& directory,
+                                                     TaskControl& control);
+  void recover();
+
+ private:
+  class Capture;
+  struct Marker;
+  [[nodiscard]] std::string marker_path(const InstanceName& name) const;
+  // Does what the marker lists, and removes it. Throws Refused if something is left to do.
+  void undo(const InstanceName& name);
+
+  const LibvirtConfig& config_;
+  Hypervisor& hypervisor_;
+  const Disks& disks_;
+  GuestChannel& guests_;
+  const std::string markers_;
+};
+
+// Runs a command to its end. A failed outcome means that the guest did not respond. `control` may
+// be null; the command then runs until its timeout.
+[[nodiscard]] GuestProgress run_in_guest(GuestChannel& guests, const InstanceName& name,
+                                         const GuestCommand& command, const TaskControl* control);
+
+}  // namespace cierzo::libvirt

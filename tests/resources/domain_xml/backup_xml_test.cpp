@@ -1,0 +1,52 @@
+// The copy for a verification must have no way to the network, the host or the disks of production.
+#include <gtest/gtest.h>
+
+#include "resources/domain_xml/backup.hpp"
+
+namespace cierzo::test {
+namespace {
+
+constexpr const char* production = R"(<domain xmlns:qemu="q"><name>db</name>
+  <metadata><cierzo:instance/></metadata>
+  <devices>
+    <disk type="file"><source file="/san/extra.img"/><target dev="vda"/></disk>
+    <disk type="file"><source file="/snap"/><backingStore><source file="/own.raw"/></backingStore>
+      <target dev="vdb"/></disk>
+    <disk type="file"><source file="/copy.raw"/><target dev="vdc"/>
+      <serial>cierzo-data</serial></disk>
+    <disk type="file" device="cdrom"><source file="/seed.img"/><readonly/></disk>
+    <disk type="network"><source protocol="rbd" name="vms/live"/></disk>
+    <interface type="bridge"><source bridge="br0"/><mac address="52:54:00:00:00:01"/></interface>
+    <interface type="direct"><source dev="eth0"/></interface>
+    <filesystem><source dir="/srv"/></filesystem><hostdev/><vsock/><graphics type="vnc"/>
+    <channel type="tcp"><target name="other"/></channel>
+    <channel type="unix"><target name="org.qemu.guest_agent.0"/></channel>
+    <device-of-a-later-libvirt/>
+  </devices>
+  <qemu:commandline><qemu:arg value="-netdev"/></qemu:commandline></domain>)";
+
+TEST(IsolatedDomain, KeepsOnlyItsOwnDisksAndTheSandboxNetwork) {
+  const std::string xml = isolated_xml(production, {"verify.db", {"/copy.raw"}, 4001, 4000});
+  for (const char* gone : {"cierzo:instance", "/san", "/snap", "vms/live", "br0", "eth0", "/srv",
+                           "hostdev", "vsock", "vnc", "other", "later", "netdev", ">db<"}) {
+    EXPECT_EQ(xml.find(gone), xml.npos) << gone << " in " << xml;
+  }
+  for (const char* kept : {"verify.db", "/copy.raw", "/seed.img", "52:54:00:00:00:01",
+                           "guest_agent", R"(<local address="127.0.0.1" port="4001")"}) {
+    EXPECT_NE(xml.find(kept), xml.npos) << kept << " not in " << xml;
+  }
+}
+
+TEST(BackupTargets, AreTheRootDiskAndTheVolumesWhereverTheyAre) {
+  VmMetadata metadata;
+  metadata.volumes["data"] = {};
+  std::string xml = production;
+  xml.replace(xml.find("cierzo-data"), 11, volume_serial("data"));
+  EXPECT_EQ(backup_targets(xml, metadata, "/own.raw"),
+            (std::map<std::string, std::string>{{"", "vdb"}, {"data", "vdc"}}));
+  metadata.volumes["detached"] = {};
+  EXPECT_THROW((void)backup_targets(xml, metadata, "/own.raw"), std::invalid_argument);
+}
+
+}  // namespace
+}  // namespace cierzo::test
