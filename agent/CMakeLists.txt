@@ -36,13 +36,14 @@ cierzo_library(store store DEPENDS proto runtime LINKS SQLiteCpp)
 cierzo_library(cluster cluster DEPENDS proto runtime schema)
 cierzo_library(net net DEPENDS proto runtime LINKS PkgConfig::ZMQ)
 cierzo_library(worker worker DEPENDS health proto runtime storage)
-cierzo_library(leader leader leader/controllers DEPENDS autoscale cluster os LINKS ${CCTZ}
+cierzo_library(backup_tasks worker/backup DEPENDS cluster local_storage restic)
+cierzo_library(leader leader leader/backup leader/controllers DEPENDS autoscale cluster os LINKS ${CCTZ}
   SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 add_subdirectory(ui)
 cierzo_library(api api api/handlers DEPENDS leader metrics status ui worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
-cierzo_library(agent . DEPENDS guard_client http libvirt net store telemetry EXCEPT main.cpp SEPARATE daemon.cpp)
+cierzo_library(agent . DEPENDS backup_tasks guard_client http libvirt net store telemetry EXCEPT main.cpp SEPARATE daemon.cpp)
 add_executable(agentd main.cpp)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 

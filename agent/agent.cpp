@@ -6,6 +6,7 @@
 
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
+#include "agent/leader/backup/coordinator.hpp"
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
 
@@ -178,6 +179,8 @@ void Agent::received(HostId from, PeerMessage message) {
     router_.forward_answered(from, *answer);
   } else if (const auto* replicated = std::get_if<ReplicatedEvents>(&message)) {
     event_replication_.receive(from, *replicated);
+  } else if (const auto* status = std::get_if<BackupMessage>(&message)) {
+    if (leader != nullptr) leader->backups().received(from, *status);
   }
 }
 

@@ -63,7 +63,8 @@ class Agent final : private ElectionListener, private WorkerOwner {
     router_.handle(request, answer);
   }
 
-  // These are for the simulation's checkers. leader() is null unless this host leads.
+  // These are for the daemon and the simulation's checkers. leader() is null unless this host
+  // leads.
   [[nodiscard]] const election::Node& node() const { return node_; }
   [[nodiscard]] const Leader* leader() const { return leadership_.leader(); }
   [[nodiscard]] const EventLog& events() const { return events_; }

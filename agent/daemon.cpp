@@ -21,6 +21,7 @@
 #include "agent/store/event_store.hpp"
 #include "agent/store/sqlite_store.hpp"
 #include "agent/telemetry/event_hooks.hpp"
+#include "agent/worker/backup/runner.hpp"
 #include "agent/worker/socket_tunnel.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/factory.hpp"
@@ -94,6 +95,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
         agent_(config, boot_, dependencies()),
         transport_(io, transport_config(config), transport_events()),
         tunnel_(io, tunnel_config(config), *this, log_),
+        backups_(executor_, *drivers_->backup, *this, config.state + "/backup"),
         server_(std::make_unique<api::Server>(
             io, config.socket,
             api::find_groups(config.operators, !config.operators_given, config.readers),
@@ -166,6 +168,10 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
               if (auto* part = std::get_if<TunnelPart>(&message)) {
                 return tunnel_.received(from, std::move(*part));
               }
+              if (const auto* task = std::get_if<BackupMessage>(&message)) {
+                const auto leader = agent_.node().leader();
+                if (leader && leader->owner == from) backups_.received(from, *task);
+              }
               agent_.received(from, std::move(message));
             },
             [this](HostId peer, bool up) {
@@ -197,6 +203,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   Transport transport_;
   LogSink log_;
   SocketTunnel tunnel_;
+  BackupRunner backups_;
   std::unique_ptr<api::Server> server_;
   std::unique_ptr<TcpListener> web_;
   std::vector<Peer> peers_;  // The members of the last set_members().

@@ -23,6 +23,8 @@ class LeaderObserver {
   // Called when an action failed, or its host refused to begin it. `name` is from action_name().
   virtual void action_failed(const std::string& /*name*/, bool /*refused*/) {}
   virtual void circuit_breaker_opened(const CircuitBreaker& /*breaker*/) {}
+  // Called when a backup, a verification, a restore or a pruning has failed.
+  virtual void backup_failed(const std::string& /*resource*/, const std::string& /*message*/) {}
   // Called after each plan.
   virtual void status_computed(std::vector<ResourceStatus> /*status*/) {}
 };

@@ -4,10 +4,12 @@
 #include <set>
 #include <utility>
 
+#include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/controllers/maintenance.hpp"
 #include "agent/leader/controllers/storage.hpp"
 #include "agent/leader/event_recorder.hpp"
+#include "agent/runtime/clock.hpp"
 
 namespace cierzo {
 namespace {
@@ -28,6 +30,10 @@ Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& 
   storage_ = add(std::make_unique<StorageController>(desired_, deps_.executor));
   add(make_plan_results_controller(desired_, deps_.catalog));
   recorder_ = add(std::make_unique<EventRecorder>(*this, dispatcher_, deps_));
+  backups_ = add(std::make_unique<BackupCoordinator>(
+      BackupDependencies{deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer,
+                         desired_, config_.cluster_id, [this] { return is_active(); },
+                         [this] { return cluster(); }, wall_seconds, random_id}));
 }
 
 void Leader::start(const election::Catalog& catalog) {

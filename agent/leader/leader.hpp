@@ -26,6 +26,7 @@
 
 namespace cierzo {
 
+class BackupCoordinator;
 class EventRecorder;
 class MaintenanceController;
 class StorageController;
@@ -36,7 +37,8 @@ struct LeaderConfig {
   double mass_failure_share = 0.5;
   int starts_max = 0;
   std::optional<int> failover_hosts{};
-  int disabled_clause = 0;  // For tests only; see ClusterState.
+  int disabled_clause = 0;   // For tests only; see ClusterState.
+  std::string cluster_id{};  // Backups are labeled with it.
 };
 
 class Leader {
@@ -103,6 +105,7 @@ class Leader {
   // Returns the state of the autoscaled roles. Only their controller changes it.
   [[nodiscard]] const AutoscaleStatuses& autoscaling() const { return autoscaling_; }
   [[nodiscard]] AutoscaleStatuses& autoscaling() { return autoscaling_; }
+  [[nodiscard]] BackupCoordinator& backups() const { return *backups_; }
 
  private:
   struct NewestReport {
@@ -136,6 +139,7 @@ class Leader {
   MaintenanceController* maintenance_ = nullptr;
   StorageController* storage_ = nullptr;
   EventRecorder* recorder_ = nullptr;
+  BackupCoordinator* backups_ = nullptr;
   bool ended_ = false;
   bool converge_pending_ = false;
   Time converged_at_{};

@@ -16,11 +16,11 @@ Leadership::Leadership(const LeaderDependencies& dependencies, ControllerContext
 
 void Leadership::begin(Term term) {
   const Config& config = context_.config;
-  leader_ =
-      std::make_unique<Leader>(term,
-                               LeaderConfig{config.resync_interval, config.mass_failure_share,
-                                            config.starts_max, config.reserve, disabled_clause_},
-                               deps_);
+  leader_ = std::make_unique<Leader>(
+      term,
+      LeaderConfig{config.resync_interval, config.mass_failure_share, config.starts_max,
+                   config.reserve, disabled_clause_, context_.node.record().cluster},
+      deps_);
   // The controllers run in this order, after those that the Leader adds itself.
   leader_->add(make_stopped_hosts_controller(context_));
   fencing_ =

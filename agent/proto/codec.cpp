@@ -30,6 +30,7 @@ ReportRequest get(const wire::ReportRequest& from, Checker& check) {
           {from.storage().begin(), from.storage().end()},
           {from.marked().begin(), from.marked().end()}};
 }
+void put(const BackupMessage& from, wire::Envelope& to) { to.set_backup(from.bytes); }
 void put(const Command& from, wire::Envelope& to) { *to.mutable_command() = codec::put(from); }
 void put(const CommandResult& from, wire::Envelope& to) {
   wire::CommandResult& result = *to.mutable_command_result();
@@ -156,6 +157,8 @@ PeerMessage message_of(const wire::Envelope& from, Checker& check) {
       return codec::get(from.vm_expected(), check);
     case Case::kTunnelPart:
       return codec::get(from.tunnel_part(), check);
+    case Case::kBackup:
+      return BackupMessage{from.backup()};
     case Case::KIND_NOT_SET:
       break;
   }

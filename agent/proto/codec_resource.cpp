@@ -124,6 +124,7 @@ wire::ResourceRecord put(const Resource& resource) {
   to.set_revision(resource.revision);
   if (resource.priority != 0) to.set_priority(resource.priority);
   if (resource.default_disk) to.set_default_disk(true);
+  if (!resource.backup.empty()) to.set_backup(resource.backup);
   codec::put_pairs(resource.attributes, *to.mutable_attributes());
   codec::put_pairs(resource.secrets, *to.mutable_secrets());
   return to;
@@ -145,6 +146,7 @@ Resource get(const wire::ResourceRecord& from, Checker& check) {
   to.revision = from.revision();
   to.priority = from.priority();
   to.default_disk = from.default_disk();
+  to.backup = from.backup();
   to.attributes = codec::get_pairs(from.attributes(), check);
   to.secrets = codec::get_pairs(from.secrets(), check);
   return to;

@@ -131,8 +131,14 @@ struct TunnelPart {
 // The limit for one TunnelPart, which takes 5 ms at 100 Mbit/s.
 inline constexpr std::size_t tunnel_bytes_max = 64 * 1024;
 
-using PeerMessage = std::variant<Hello, election::Message, Report, ReportRequest, Command,
-                                 CommandResult, Forward, ForwardAnswer, ReplicatedEvents,
-                                 ImageRequest, ImageBytes, ExpectVm, VmExpected, TunnelPart>;
+// A backup task or its status: a serialized backup::Message (backup.proto).
+struct BackupMessage {
+  std::string bytes;
+};
+
+using PeerMessage =
+    std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
+                 ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
+                 TunnelPart, BackupMessage>;
 
 }  // namespace cierzo

@@ -1,11 +1,11 @@
-# Generates the messages of the three schemas as the library cierzo_wire. The generated headers are
+# Generates the messages of the four schemas as the library cierzo_wire. The generated headers are
 # system includes, because their warnings are not ours to fix.
 pkg_check_modules(PROTOBUF REQUIRED IMPORTED_TARGET GLOBAL protobuf)
 find_program(PROTOC protoc REQUIRED)
 set(wire_dir ${CMAKE_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${wire_dir})
 add_library(cierzo_wire STATIC)
-foreach(schema resource peer api)
+foreach(schema resource peer api backup)
   set(generated ${wire_dir}/agent/proto/${schema}.pb.cc ${wire_dir}/agent/proto/${schema}.pb.h)
   add_custom_command(
     OUTPUT ${generated}

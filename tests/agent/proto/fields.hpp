@@ -139,6 +139,8 @@ inline constexpr int count<ImageBytes> = 5;
 template <>
 inline constexpr int count<TunnelPart> = 8;
 template <>
+inline constexpr int count<BackupMessage> = 1;
+template <>
 inline constexpr int count<CircuitBreaker> = 6;
 template <>
 inline constexpr int count<Action> = 4;
@@ -181,7 +183,7 @@ inline constexpr int count<CloudInit> = 2;
 template <>
 inline constexpr int count<Ssh> = 2;
 template <>
-inline constexpr int count<Resource> = 19;  // The base class counts as one field.
+inline constexpr int count<Resource> = 20;  // The base class counts as one field.
 template <>
 inline constexpr int count<RoleRules> = 3;
 template <>
@@ -231,7 +233,7 @@ auto all(T& x) {
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, Resource>) {
     return std::tie(settings_of(x), x.name, x.type, x.type_digest, x.ensure, x.slots, x.count,
                     x.scaled, x.spared, x.leaving, x.first_mac, x.update, x.rules, x.priority,
-                    x.revision, x.attributes, x.secrets, x.default_disk, x.autoscale);
+                    x.revision, x.attributes, x.secrets, x.default_disk, x.autoscale, x.backup);
   // `repairs` is not sent.
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);

@@ -83,7 +83,8 @@ inline std::vector<PeerMessage> one_of_each() {
   add(ExpectVm{});
   add(VmExpected{});
   add(TunnelPart{});
-  static_assert(std::variant_size_v<PeerMessage> == 14, "a new kind of message: add it above");
+  add(BackupMessage{});
+  static_assert(std::variant_size_v<PeerMessage> == 15, "a new kind of message: add it above");
   return all;
 }
 

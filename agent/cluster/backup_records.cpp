@@ -1,0 +1,74 @@
+#include "agent/cluster/backup_records.hpp"
+
+#include <algorithm>
+
+#include "agent/cluster/catalog_view.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/schema/type_parser.hpp"
+
+namespace cierzo {
+namespace {
+
+template <class Record>
+std::map<std::string, Record> records_under(const election::Catalog& catalog,
+                                            const std::string& prefix) {
+  std::map<std::string, Record> records;
+  for (const CatalogEntry& entry : entries_under(catalog, prefix)) {
+    if (Record record; record.ParseFromString(entry.value)) records[entry.name] = std::move(record);
+  }
+  return records;
+}
+
+}  // namespace
+
+std::string repository_key(const std::string& name) { return "backup/repository/" + name; }
+std::string backup_job_key(const std::string& id) { return "backup/job/" + id; }
+std::string backup_history_key(const std::string& resource) {
+  return "backup/resource/" + resource;
+}
+
+BackupRecords read_backup_records(const election::Catalog& catalog) {
+  return {records_under<backup::Repository>(catalog, repository_key("")),
+          records_under<backup::Job>(catalog, backup_job_key("")),
+          records_under<backup::History>(catalog, backup_history_key(""))};
+}
+
+std::string kind_name(backup::Kind kind) {
+  std::string name = backup::Kind_Name(kind);
+  for (char& letter : name) letter = static_cast<char>(letter | 0x20);
+  return name;
+}
+
+backup::Declaration to_declaration(const DesiredResource& desired) {
+  backup::Declaration declaration;
+  declaration.set_resource(encode_resource(*desired.resource));
+  declaration.set_type_files(encode_type_files(desired.type->files));
+  for (const auto& [key, outputs] : desired.outputs)
+    declaration.add_outputs(encode_outputs({desired.resource->name, key, outputs}));
+  return declaration;
+}
+
+std::optional<DesiredResource> from_declaration(const backup::Declaration& declaration,
+                                                std::string& error) {
+  auto resource = decode_resource(declaration.resource(), error);
+  const auto files = decode_type_files(declaration.type_files(), error);
+  if (!resource || !files) return std::nullopt;
+  TypeRead read = read_type(*files, "type " + resource->type);
+  if (!read.type) {
+    error = "type " + resource->type + " is not valid for this version of the agent";
+    return std::nullopt;
+  }
+  std::map<RoleKey, Outputs> outputs;
+  for (const std::string& bytes : declaration.outputs()) {
+    if (auto one = decode_outputs(bytes, error)) outputs[one->key] = std::move(one->outputs);
+  }
+  return make_desired(std::make_shared<const Resource>(std::move(*resource)),
+                      std::make_shared<const Type>(std::move(*read.type)), std::move(outputs));
+}
+
+const Instance* find_instance(const DesiredResource& desired, const std::string& name) {
+  const auto found = std::ranges::find(desired.instances, InstanceName{name}, &Instance::name);
+  return found == desired.instances.end() ? nullptr : &*found;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,294 @@
+#include "agent/leader/backup/assignment.hpp"
+
+#include <algorithm>
+
+#include "resources/backup/policy.hpp"
+#include "resources/model/restart_policy.hpp"
+#include "resources/reconciler/disk_decisions.hpp"
+#include "resources/reconciler/predicates.hpp"
+#include "resources/scheduler/placement.hpp"
+
+namespace cierzo {
+namespace {
+
+Assignment wait_for(std::string obstacle) { return {{}, std::move(obstacle), false}; }
+Assignment give_up(std::string obstacle) { return {{}, std::move(obstacle), true}; }
+
+backup::Part part_on(HostId host) {
+  backup::Part part;
+  part.set_host(host.value);
+  return part;
+}
+
+std::set<RoleName> covered_roles(const DesiredResource& desired) {
+  return parse_backup_policy(desired.resource->backup).value_or(BackupPolicy{}).roles;
+}
+
+// Finds the host from which the instance's current disks can be read.
+Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
+                        const DesiredResource& desired, const Instance& instance) {
+  const std::string& name = instance.name.value;
+  const Copies copies = index.copies(instance);
+  const DiskRecords records(cluster, index);
+  const DiskRecord& record = records.of(instance);
+  if (!copies.unknown.empty()) return wait_for(name + ": " + copies.unknown);
+  if (const InFlight* command = index.in_flight(instance.name)) {
+    return wait_for(name + " is " +
+                    progress_of(command->action.work, index.host_name(command->action.on)));
+  }
+  if (const Observed* vm = copies.right()) {
+    const bool boots = !vm->guest_answers && vm->network_digest.empty() &&
+                       vm->guest_error.empty() && cluster.now - vm->since < boot_timeout;
+    if (vm->run != RunState::running) return wait_for(name + " is not running");
+    if (boots && needs_guest(desired, instance)) return wait_for(name + " is booting");
+    const ReplicaLink::State link = vm->link.state;
+    if (record.replication.state == ReplicationState::syncing ||
+        (link != ReplicaLink::State::none && link != ReplicaLink::State::attached)) {
+      return wait_for("the replica of " + name + " is being synchronized");
+    }
+    return {{part_on(vm->host)}};
+  }
+  if (desired.resource->ensure == Ensure::running) return wait_for(name + " is not running");
+  if (storage_traits(instance.disk).survives_host_loss) {
+    return give_up(name +
+                   " is stopped, and a shared or RBD disk is backed up only while its VM "
+                   "runs; start it first: agentctl start " +
+                   instance.resource.value);
+  }
+  if (const auto awaited = find_awaited_disk(cluster, index, desired, instance, record, copies))
+    return give_up(name + ": " + awaited->where);
+  if (copies.disks.empty() || copies.disks.front()->disk_unused)
+    return give_up(name + " has never run, so it has no data");
+  return {{part_on(copies.disks.front()->host)}};
+}
+
+// The images of the other roles go with the first part whose host has them.
+Assignment add_other_images(const ClusterState& cluster, const StateIndex& index,
+                            const DesiredResource& desired, std::vector<backup::Part> parts) {
+  for (const Instance& instance : desired.instances) {
+    const auto stores = [&](const backup::Part& part) {
+      return std::ranges::count(part.images(), instance.image) > 0;
+    };
+    if (!storage_traits(instance.disk).managed || std::ranges::any_of(parts, stores)) continue;
+    const auto has_image = [&](HostId id) {
+      return index.host(id)->images.contains(instance.image);
+    };
+    auto part = std::ranges::find_if(parts, [&](auto& one) { return has_image({one.host()}); });
+    if (part == parts.end()) {
+      const std::vector<HostId> hosts = backup_hosts(cluster);
+      const auto host = std::ranges::find_if(hosts, has_image);
+      if (host == hosts.end()) continue;  // The data matters more than a stateless role.
+      part = parts.insert(parts.end(), part_on(*host));
+    }
+    part->add_images(instance.image);
+  }
+  return {std::move(parts)};
+}
+
+Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
+                         const DesiredResource& desired) {
+  std::vector<backup::Part> parts;
+  const std::set<RoleName> roles = covered_roles(desired);
+  for (const Instance& instance : desired.instances) {
+    if (!is_backed_up(instance, roles)) continue;
+    Assignment located = locate_disks(cluster, index, desired, instance);
+    if (!located.obstacle.empty()) return located;
+    backup::Part& part = parts.emplace_back(located.parts.front());
+    part.set_instance(instance.name.value);
+    if (index.host({part.host()})->images.contains(instance.image)) part.add_images(instance.image);
+  }
+  if (parts.empty()) {
+    return give_up(desired.resource->name.value +
+                   " has no stateful instance; name the roles to back up under `backup.roles`");
+  }
+  return add_other_images(cluster, index, desired, std::move(parts));
+}
+
+// The instance's own host is the best, because the replaced disk is retained there at once and the
+// volumes that the backup lacks are there.
+Assignment place_restored(const ClusterState& cluster, const StateIndex& index,
+                          CapacityLedger& ledger, const Instance& instance) {
+  const Observed* vm = index.copies(instance).right();
+  const HostId home = vm ? vm->host : ledger.records().of(instance).host;
+  const FreeCapacity* best = nullptr;
+  std::string refusals;
+  for (const FreeCapacity& capacity : ledger.all()) {
+    const HostView& host = *capacity.host;
+    if (!pool_rank(instance, host)) continue;
+    Reason problem = vm && host.id == home ? Reason{} : cannot_take_with_image(capacity, instance);
+    // A shared disk may not exist until it is restored.
+    if (problem.empty() && storage_traits(instance.disk).managed)
+      problem = ledger.storage_problem(instance, host);
+    if (problem.empty() && (host.drain != HostDrain::no || host.maintenance || cluster.maintenance))
+      problem = {ReasonCode::maintenance, "is drained or in maintenance"};
+    if (!problem.empty()) {
+      refusals += (refusals.empty() ? ": " : "; ") + host.name + " " + problem.text;
+      continue;
+    }
+    const auto merit = [&](const FreeCapacity& one) {
+      return std::tuple(one.host->id == home, one.host->images.contains(instance.image),
+                        one.memory_free_kib);
+    };
+    if (!best || merit(capacity) > merit(*best)) best = &capacity;
+  }
+  if (!best) return wait_for("no host can take " + instance.name.value + refusals);
+  const HostId chosen = best->host->id;
+  if (!vm || chosen != home) ledger.take(chosen, instance);
+  return {{part_on(chosen)}};
+}
+
+Assignment assign_restore(const ClusterState& cluster, const StateIndex& index,
+                          const DesiredResource& desired, const backup::Job& job) {
+  CapacityLedger ledger(cluster, index);
+  std::vector<backup::Part> parts(job.parts().begin(), job.parts().end());
+  std::set<std::string> provided;
+  for (backup::Part& part : parts) {
+    const Instance* instance = find_instance(desired, part.instance());
+    if (instance == nullptr) return give_up(part.instance() + " is no longer declared");
+    const Assignment placed = place_restored(cluster, index, ledger, *instance);
+    if (!placed.obstacle.empty()) return placed;
+    part.set_host(placed.parts.front().host());
+    part.add_images(*provided.insert(instance->image).first);
+  }
+  for (const HostId host : backup_hosts(cluster)) {
+    for (const auto& [image, digest] : index.host(host)->images) provided.insert(image);
+  }
+  for (const Instance& instance : desired.instances) {
+    if (!parts.empty() && storage_traits(instance.disk).managed &&
+        provided.insert(instance.image).second) {
+      parts.front().add_images(instance.image);
+    }
+  }
+  return {std::move(parts)};
+}
+
+Assignment assign_verification(const ClusterState& cluster, const StateIndex& index,
+                               const DesiredResource* desired) {
+  CapacityLedger ledger(cluster, index);
+  std::optional<HostId> best;
+  for (const HostId id : backup_hosts(cluster)) {
+    const HostView& host = *index.host(id);
+    const auto allows = [&](const Instance& one) { return pool_rank(one, host).has_value(); };
+    if (host.drain != HostDrain::no || host.maintenance) continue;
+    if (desired && !std::ranges::any_of(desired->instances, allows)) continue;
+    if (!best || ledger.of(id)->memory_free_kib > ledger.of(*best)->memory_free_kib) best = id;
+  }
+  return best ? Assignment{{part_on(*best)}} : wait_for("no host of its pool is available");
+}
+
+}  // namespace
+
+const DesiredResource* find_declared(const ClusterState& cluster, const std::string& name) {
+  for (const DesiredResource& desired : cluster.desired) {
+    if (desired.resource->name.value == name && desired.resource->ensure != Ensure::absent)
+      return &desired;
+  }
+  return nullptr;
+}
+
+std::vector<HostId> backup_hosts(const ClusterState& cluster) {
+  std::vector<HostId> hosts;
+  for (const bool closed : {false, true}) {
+    for (const HostView& host : cluster.hosts) {
+      const bool is_closed = host.drain != HostDrain::no || host.maintenance;
+      if (StateIndex::answers(host) && is_closed == closed) hosts.push_back(host.id);
+    }
+  }
+  return hosts;
+}
+
+Assignment assign_job(const ClusterState& cluster, const backup::Job& job) {
+  const StateIndex index(cluster);
+  const DesiredResource* desired = find_declared(cluster, job.resource());
+  if (job.kind() == backup::VERIFY) return assign_verification(cluster, index, desired);
+  if (desired == nullptr) return give_up(job.resource() + " was deleted");
+  if (job.kind() == backup::BACKUP) return assign_backup(cluster, index, *desired);
+  if (job.kind() == backup::RESTORE) return assign_restore(cluster, index, *desired, job);
+  const std::vector<HostId> hosts = backup_hosts(cluster);
+  return hosts.empty() ? wait_for("no host is available") : Assignment{{part_on(hosts.front())}};
+}
+
+std::uint64_t spare_memory_kib(const ClusterState& cluster, HostId host) {
+  const StateIndex index(cluster);
+  CapacityLedger ledger(cluster, index);
+  const FreeCapacity* capacity = ledger.of(host);
+  return capacity ? capacity->memory_free_kib : 0;
+}
+
+bool is_provisioned(const ClusterState& cluster, const DesiredResource& desired) {
+  const StateIndex index(cluster);
+  const std::set<RoleName> roles = covered_roles(desired);
+  return std::ranges::all_of(desired.instances, [&](const Instance& instance) {
+    if (!is_backed_up(instance, roles)) return true;
+    const Observed* vm = index.copies(instance).right();
+    return vm && std::ranges::all_of(instance.roles, [&](const RoleName& role) {
+             const auto seen = vm->roles.find(role);
+             return !desired.type->role(role)->start ||
+                    (seen != vm->roles.end() && !seen->second.configured_digest.empty());
+           });
+  });
+}
+
+bool jobs_conflict(const backup::Job& one, const backup::Job& other) {
+  const auto either_is = [&](backup::Kind kind) {
+    return one.kind() == kind || other.kind() == kind;
+  };
+  // Pruning locks the repository. Two verifications would count on the same free memory.
+  if (either_is(backup::PRUNE)) return one.repository() == other.repository();
+  if (either_is(backup::VERIFY)) return one.kind() == other.kind();
+  return one.resource() == other.resource();
+}
+
+Switchover plan_switchover(const ClusterState& cluster, const backup::Job& job) {
+  const StateIndex index(cluster);
+  const DesiredResource* desired = find_declared(cluster, job.resource());
+  Switchover switchover;
+  for (const backup::Part& part : job.parts()) {
+    const Instance* instance = desired ? find_instance(*desired, part.instance()) : nullptr;
+    const HostView* host = index.host({part.host()});
+    if (instance == nullptr) return {{}, part.instance() + " is no longer declared"};
+    const RetainedDisk* disk = find_retained(host, part.disk_id());
+    if (disk == nullptr || !StateIndex::answers(*host))
+      return {{}, index.host_name({part.host()}) + " has not reported the fetched disk"};
+    DiskDecision decision{DiskDecision::Outcome::changed, {}};
+    if (storage_traits(instance->disk).managed) {
+      decision = request_restore(cluster, instance->name, part.disk_id());
+    } else {
+      decision.record = DiskRecords(cluster, index).edit(*instance);
+      decision.record.restore = part.disk_id();
+      decision.record.restore_host = host->id;
+    }
+    if (decision.outcome != DiskDecision::Outcome::changed) return {{}, decision.text};
+    switchover.records.push_back(decision.record);
+  }
+  return switchover;
+}
+
+// The planner clears a restore from the disk record when it is done, and when it is canceled. Only
+// in the second case is the disk still retained.
+Assignment check_switchover(const ClusterState& cluster, const backup::Job& job) {
+  const StateIndex index(cluster);
+  if (find_declared(cluster, job.resource()) == nullptr)
+    return give_up(job.resource() + " was deleted");
+  for (const backup::Part& part : job.parts()) {
+    const auto record = cluster.disk_records.find({part.instance()});
+    if (record != cluster.disk_records.end() && record->second.restore == part.disk_id())
+      return wait_for("switching " + part.instance() + " to the restored disks");
+  }
+  for (const backup::Part& part : job.parts()) {
+    const HostView* host = index.host({part.host()});
+    const std::string name = index.host_name({part.host()});
+    if (host == nullptr || host->state == HostState::lost)
+      return give_up(name + " was lost while " + part.instance() + " was switched to its disks");
+    if (!StateIndex::answers(*host)) return wait_for(name + " is not responding");
+    if (find_retained(host, part.disk_id()) == nullptr) continue;
+    const auto failure = cluster.action_failures.find(
+        action_key({part.instance()}, host->id, RestoreDisk{part.disk_id(), {}}));
+    return give_up(part.instance() +
+                   " could not be switched to the restored disks, and keeps its own" +
+                   (failure == cluster.action_failures.end() ? "" : ": " + failure->second.error));
+  }
+  return {};
+}
+
+}  // namespace cierzo

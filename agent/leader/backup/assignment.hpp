@@ -1,0 +1,45 @@
+// Decides which hosts perform a backup job, and whether it can begin now. Pure.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "agent/cluster/backup_records.hpp"
+#include "resources/model/state_index.hpp"
+
+namespace cierzo {
+
+struct Assignment {
+  std::vector<backup::Part> parts{};
+  std::string obstacle{};  // Why the job cannot begin; empty if it can.
+  bool lasting = false;    // The obstacle does not end by itself.
+};
+
+// Returns null if the resource is not declared or is being deleted.
+[[nodiscard]] const DesiredResource* find_declared(const ClusterState& cluster,
+                                                   const std::string& name);
+
+// Returns the hosts that can run a task, in the order of preference.
+[[nodiscard]] std::vector<HostId> backup_hosts(const ClusterState& cluster);
+
+// A restore has its parts already, and gets their hosts and images.
+[[nodiscard]] Assignment assign_job(const ClusterState& cluster, const backup::Job& job);
+
+// Returns the memory that a verification may use on the host.
+[[nodiscard]] std::uint64_t spare_memory_kib(const ClusterState& cluster, HostId host);
+
+// True when all roles that the policy covers have been started.
+[[nodiscard]] bool is_provisioned(const ClusterState& cluster, const DesiredResource& desired);
+
+// True when the two jobs must not run at the same time.
+[[nodiscard]] bool jobs_conflict(const backup::Job& one, const backup::Job& other);
+
+// The step of a restore that puts the fetched disks into use.
+struct Switchover {
+  std::vector<DiskRecord> records{};
+  std::string obstacle{};
+};
+[[nodiscard]] Switchover plan_switchover(const ClusterState& cluster, const backup::Job& job);
+// Returns why the switchover is not complete. A lasting obstacle means that it has failed.
+[[nodiscard]] Assignment check_switchover(const ClusterState& cluster, const backup::Job& job);
+
+}  // namespace cierzo

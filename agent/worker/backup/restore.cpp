@@ -1,0 +1,38 @@
+// Brings one instance's disks from a backup into the retention area, and installs the images that
+// this host lacks. It changes nothing that is in use; the planner does that afterwards.
+#include "agent/worker/backup/tasks.hpp"
+
+namespace cierzo {
+
+void restore_part(const TaskContext& context) {
+  const backup::Part& part = context.task.part();
+  const DesiredResource desired = read_desired(context.task.declaration());
+  const Instance& instance = require_instance(desired, part.instance());
+  const WorkDirectory directory(context.driver, context.task.id());
+  OpenBackup opened(context);
+  int number = 0;
+  for (const std::string& name : part.images()) {
+    const Outcome found = guarded([&] { (void)context.driver.find_image(name); });
+    if (found.kind != FailureKind::not_found) continue;
+    // The shared disk of a copy has another name than in the backup.
+    const std::string source = name == instance.image ? opened.image_of(part.source()) : name;
+    const Outcome installed = guarded([&] {
+      std::uint32_t mode = 0;
+      const Image files =
+          opened.fetch_image(source, directory.path + "/" + std::to_string(++number) + ".", mode);
+      context.driver.install_image(name, files, mode, context.control);
+    });
+    if (installed.ok()) continue;
+    // Another role's image may have come into the manifest after the backup.
+    if (name == instance.image || installed.kind != FailureKind::not_found)
+      throw Refused{installed};
+    context.control.warn(installed.text);
+  }
+  const FetchedDisks disks = opened.fetch_disks(part.source(), directory.path + "/disk");
+  context.control.begin_step("converting the disks of " + part.instance());
+  context.driver.retain(instance, part.disk_id(), disks,
+                        "fetched from backup " + opened.stored().id, directory.path,
+                        context.control);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,133 @@
+// Stores one part of a backup: the disks of an instance, and then the manifest with the images. The
+// manifest's snapshot is the commit point.
+#include <filesystem>
+
+#include "agent/proto/json.hpp"
+#include "agent/worker/backup/tasks.hpp"
+#include "resources/desired/script_input.hpp"
+#include "resources/guest/scripts.hpp"
+#include "resources/os/files.hpp"
+#include "resources/storage/local/qcow2.hpp"
+
+namespace cierzo {
+namespace {
+
+// The roles are prepared in the order of the type, and released in the opposite order.
+BackupScripts scripts_of(const DesiredResource& desired, const Instance& instance) {
+  BackupScripts scripts;
+  for (const RoleName& name : instance.roles) {
+    const RoleType& role = *desired.type->role(name);
+    const auto command = [&](const Program& program, const std::string& kind) {
+      return GuestCommand{backup_script(name, kind, desired.type->scripts.at(program.script)),
+                          script_input(*desired.resource, *desired.type, desired.instances,
+                                       instance, name, desired.outputs)
+                              .environment,
+                          name.value + "-" + kind, program.timeout};
+    };
+    if (role.pre_backup) scripts.before.push_back(command(*role.pre_backup, "pre-backup"));
+    if (role.post_backup)
+      scripts.after.insert(scripts.after.begin(), command(*role.post_backup, "post-backup"));
+  }
+  return scripts;
+}
+
+class PartWriter {
+ public:
+  explicit PartWriter(const TaskContext& context)
+      : context_(context),
+        task_(context.task),
+        desired_(read_desired(task_.declaration())),
+        label_{task_.backup(), task_.resource(), task_.cluster(), task_.time(), !task_.scheduled()},
+        part_{task_.part_index(), task_.part_count(), task_.part().instance()},
+        // restic skips unchanged images only if a snapshot has the paths of an earlier one.
+        directory_(context.driver, task_.resource() + "." + std::to_string(part_.index)) {}
+
+  void write() {
+    manifest_.set_format(backup_format);
+    manifest_.set_instance(part_.instance);
+    *manifest_.mutable_declaration() = task_.declaration();
+    for (const std::string& image : task_.part().images()) add_image(image);
+    if (!part_.instance.empty()) store_disks(require_instance(desired_, part_.instance));
+    context_.control.begin_step("storing the declaration and the images");
+    const std::string path = directory_.path + "/" + backup_manifest_name;
+    write_whole_file(path, api::to_json(manifest_));
+    files_.insert(path);
+    count(
+        context_.repository.store_files({files_.begin(), files_.end()}, part_tags(label_, part_)));
+  }
+
+ private:
+  std::string count(const Restic::Stored& stored) {
+    context_.result.set_added_bytes(context_.result.added_bytes() + stored.added_bytes);
+    return stored.snapshot;
+  }
+
+  // restic would store a symbolic link and not its target.
+  std::string add_file(const std::string& path) {
+    return path.empty() ? path : *files_.insert(std::filesystem::canonical(path)).first;
+  }
+
+  void add_image(const std::string& name) {
+    const Image image = context_.driver.find_image(name);
+    backup::Manifest::Image& entry = *manifest_.add_images();
+    entry.set_name(name);
+    entry.set_mode(static_cast<std::uint32_t>(std::filesystem::status(image.path).permissions()));
+    if (image.kernel) {
+      entry.set_kernel(add_file(image.kernel->kernel));
+      entry.set_initrd(add_file(image.kernel->initrd));
+      entry.set_cmdline(image.kernel->cmdline);
+    }
+    const bool is_shared_disk = std::ranges::any_of(desired_.instances, [&](const Instance& one) {
+      return one.image == name && !storage_traits(one.disk).managed;
+    });
+    if (is_shared_disk) return;
+    if (backing_file(image.path).empty()) return entry.set_path(add_file(image.path));
+    const std::string flat = directory_.path + "/image" + std::to_string(manifest_.images_size());
+    context_.control.begin_step("merging the image " + name + " with its backing files");
+    require_free_space(directory_.path, virtual_size(image.path));
+    write_whole_file(flat, "");
+    run_to_end({"qemu-img", "convert", "-f", "qcow2", "-O", "qcow2", image.path, flat},
+               context_.control);
+    entry.set_path(add_file(flat));
+  }
+
+  void store_disks(const Instance& instance) {
+    context_.control.begin_step("capturing the disks of " + part_.instance);
+    const auto capture = context_.driver.capture(instance, scripts_of(desired_, instance),
+                                                 directory_.path, context_.control);
+    for (const DiskCapture::Source& source : capture->disks) {
+      context_.control.begin_step("storing " + describe_disk(part_.instance, source.volume),
+                                  source.bytes);
+      const std::string name =
+          part_.instance + (source.volume.empty() ? "" : "." + source.volume) + ".raw";
+      backup::Manifest::Disk& disk = *manifest_.add_disks();
+      disk.set_volume(source.volume);
+      disk.set_path("/" + name);
+      disk.set_bytes(source.bytes);
+      disk.set_snapshot(count(context_.repository.store_stream(
+          source.reader, source.bytes, name, disk_tags(label_), [&] { capture->check(); })));
+      part_.disks.push_back(disk.snapshot());
+      part_.bytes += source.bytes;
+    }
+    capture->check();
+    part_.frozen = capture->frozen;
+    manifest_.set_nvram(add_file(capture->nvram));
+    manifest_.set_disk_id(capture->disk_id);
+    manifest_.set_shared_format(capture->shared_format);
+  }
+
+  const TaskContext& context_;
+  const backup::Task& task_;
+  const DesiredResource desired_;
+  const BackupLabel label_;
+  PartLabel part_;
+  const WorkDirectory directory_;
+  backup::Manifest manifest_;
+  std::set<std::string> files_;
+};
+
+}  // namespace
+
+void store_part(const TaskContext& context) { PartWriter(context).write(); }
+
+}  // namespace cierzo

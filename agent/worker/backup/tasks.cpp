@@ -1,0 +1,230 @@
+#include "agent/worker/backup/tasks.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+
+#include "agent/proto/json.hpp"
+
+namespace cierzo {
+namespace {
+
+std::vector<StoredBackup> list_stored(const TaskContext& context) {
+  context.control.begin_step("reading repository " + context.task.repository().name());
+  std::vector<StoredBackup> backups = find_backups(context.repository.snapshots());
+  const std::string& resource = context.task.resource();
+  std::erase_if(backups, [&](const StoredBackup& one) {
+    return !resource.empty() && one.resource != resource;
+  });
+  return backups;
+}
+
+void list_complete(const TaskContext& context) {
+  for (const StoredBackup& one : list_stored(context)) {
+    if (one.complete) *context.result.add_backups() = to_listed(one);
+  }
+}
+
+void inspect_backup(const TaskContext& context) {
+  OpenBackup opened(context);
+  *context.result.add_backups() = to_listed(opened.stored());
+  *context.result.mutable_declaration() = opened.declaration();
+}
+
+// Another cluster may have a resource of the same name, whose backups are not ours to remove. A
+// backup that was made by hand is removed only by hand.
+void prune_backups(const TaskContext& context) {
+  const backup::Task& task = context.task;
+  std::vector<StoredBackup> backups = list_stored(context);
+  std::erase_if(backups, [&](const StoredBackup& one) {
+    return (one.cluster != task.cluster() && !task.all_clusters()) ||
+           (one.manual && one.complete && task.scheduled());
+  });
+  const KeepCounts keep = parse_backup_policy(task.policy()).value_or(BackupPolicy{}).keep;
+  std::vector<std::string> snapshots;
+  for (const StoredBackup& one : find_expired_backups(backups, keep)) {
+    snapshots.insert(snapshots.end(), one.snapshots.begin(), one.snapshots.end());
+    if (one.complete) *context.result.add_backups() = to_listed(one);
+  }
+  if (task.dry_run() || (snapshots.empty() && task.scheduled())) return;
+  context.control.begin_step("removing expired backups");
+  context.repository.remove(snapshots);
+}
+
+std::string format_of_file(const std::string& path) {
+  std::string magic(4, '\0');
+  std::ifstream(path, std::ios::binary).read(magic.data(), 4);
+  return magic == "QFI\xfb" ? "qcow2" : "raw";
+}
+
+}  // namespace
+
+void perform_backup_task(const backup::Task& task, BackupDriver& driver,
+                         const std::string& directory, TaskControl& control,
+                         backup::Status& result) {
+  const backup::Repository& given = task.repository();
+  Restic repository({given.name(),
+                     given.url(),
+                     given.password(),
+                     {given.credentials().begin(), given.credentials().end()},
+                     given.rate()},
+                    directory, control);
+  const TaskContext context{task, driver, repository, control, result};
+  switch (task.kind()) {
+    case backup::BACKUP:
+      return store_part(context);
+    case backup::VERIFY:
+      return verify_backup(context);
+    case backup::RESTORE:
+      return restore_part(context);
+    case backup::PRUNE:
+      return prune_backups(context);
+    case backup::INIT:
+      return result.set_created(repository.open_or_create());
+    case backup::LIST:
+      return list_complete(context);
+    case backup::INSPECT:
+      return inspect_backup(context);
+    case backup::UNLOCK:
+      return repository.remove_locks();
+    default:
+      refuse("this host does not know that kind of task; upgrade its agent");
+  }
+}
+
+WorkDirectory::~WorkDirectory() {
+  std::error_code ignored;
+  std::filesystem::remove_all(path, ignored);
+}
+
+OpenBackup::OpenBackup(const TaskContext& context) : context_(context) {
+  const backup::Task& task = context.task;
+  const std::string& id = task.backup();
+  const std::string where = " of " + task.resource() + " in repository " + task.repository().name();
+  for (const StoredBackup& one : list_stored(context)) {
+    // Another cluster may have an unrelated resource of the same name.
+    const bool displaces = one.cluster == task.cluster() || stored_.cluster != task.cluster();
+    if (id.empty() ? one.complete && displaces : one.id == id) stored_ = one;
+  }
+  if (stored_.complete) return;
+  refuse(FailureKind::not_found,
+         (stored_.id.empty() ? "there is no backup" + (id.empty() ? "" : " " + id) + where
+                             : "backup " + id + where + " is incomplete") +
+             "; see: agentctl backup list");
+}
+
+const backup::Manifest& OpenBackup::manifest(unsigned part) {
+  if (const auto known = manifests_.find(part); known != manifests_.end()) return known->second;
+  const StoredSnapshot& snapshot = stored_.parts.at(part).snapshot;
+  const auto path = std::ranges::find_if(snapshot.paths, [](const std::string& one) {
+    return std::filesystem::path(one).filename() == backup_manifest_name;
+  });
+  backup::Manifest read;
+  if (path == snapshot.paths.end() ||
+      api::parse_json(context_.repository.read(snapshot.id, *path), read)) {
+    refuse("backup " + stored_.id + " is damaged: its manifest cannot be read");
+  }
+  if (read.format() != backup_format)
+    refuse("backup " + stored_.id + " was made by a later version; upgrade the agents");
+  return manifests_[part] = std::move(read);
+}
+
+bool OpenBackup::has_disks(const std::string& instance) const {
+  return std::ranges::any_of(stored_.parts,
+                             [&](const auto& part) { return part.second.instance == instance; });
+}
+
+unsigned OpenBackup::part_of(const std::string& instance) const {
+  for (const auto& [index, part] : stored_.parts) {
+    if (part.instance == instance) return index;
+  }
+  refuse("backup " + stored_.id + " has no disks of " + instance);
+}
+
+std::string OpenBackup::image_of(const std::string& instance) {
+  const DesiredResource desired = read_desired(manifest(part_of(instance)).declaration());
+  return require_instance(desired, instance).image;
+}
+
+FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::string& prefix) {
+  const unsigned part = part_of(instance);
+  const backup::Manifest& found = manifest(part);
+  FetchedDisks disks{{}, {}, found.disk_id(), found.shared_format()};
+  for (const backup::Manifest::Disk& disk : found.disks()) {
+    const std::string what = describe_disk(instance, disk.volume());
+    const std::string file = prefix + std::to_string(disks.files.size()) + ".raw";
+    context_.control.begin_step("fetching " + what, disk.bytes());
+    if (disk.volume().find('/') != std::string::npos ||
+        context_.repository.fetch(disk.snapshot(), disk.path(), file) != disk.bytes()) {
+      refuse("backup " + stored_.id + " is damaged: " + what + " is incomplete");
+    }
+    disks.files[disk.volume()] = file;
+  }
+  if (!disks.files.contains(""))
+    refuse("backup " + stored_.id + " is damaged: it has no root disk");
+  if (!found.nvram().empty()) {
+    disks.nvram = prefix + "nvram.fd";
+    context_.repository.fetch(stored_.parts.at(part).snapshot.id, found.nvram(), disks.nvram);
+  }
+  return disks;
+}
+
+Image OpenBackup::fetch_image(const std::string& name, const std::string& prefix,
+                              std::uint32_t& mode) {
+  context_.control.begin_step("fetching the image " + name);
+  for (const auto& entry : stored_.parts) {
+    const auto fetch = [&](const std::string& path, const char* file) {
+      if (path.empty()) return path;
+      context_.repository.fetch(entry.second.snapshot.id, path, prefix + file);
+      return prefix + file;
+    };
+    for (const backup::Manifest::Image& stored : manifest(entry.first).images()) {
+      if (stored.name() != name) continue;
+      Image image{fetch(stored.path(), "image.img"), {}, {}};
+      image.format = format_of_file(image.path);
+      if (!stored.kernel().empty()) {
+        image.kernel = DirectKernel{fetch(stored.kernel(), "kernel"),
+                                    fetch(stored.initrd(), "initrd"), stored.cmdline()};
+      }
+      mode = stored.mode() & 0666;
+      return image;
+    }
+  }
+  refuse(FailureKind::not_found, "backup " + stored_.id + " does not have the image " + name);
+}
+
+DesiredResource read_desired(const backup::Declaration& declaration) {
+  std::string error;
+  auto desired = from_declaration(declaration, error);
+  if (!desired) refuse("the declaration of the resource cannot be read: " + error);
+  return std::move(*desired);
+}
+
+const Instance& require_instance(const DesiredResource& desired, const std::string& name) {
+  if (const Instance* instance = find_instance(desired, name)) return *instance;
+  refuse(name + " is no longer declared");
+}
+
+backup::Listed to_listed(const StoredBackup& stored) {
+  backup::Listed listed;
+  listed.set_id(stored.id);
+  listed.set_resource(stored.resource);
+  listed.set_cluster(stored.cluster);
+  listed.set_time(stored.time);
+  listed.set_manual(stored.manual);
+  listed.set_frozen(true);
+  for (const auto& [index, part] : stored.parts) {
+    if (!part.instance.empty()) listed.add_instances(part.instance);
+    listed.set_bytes(listed.bytes() + part.bytes);
+    listed.set_frozen(listed.frozen() && part.frozen);
+  }
+  listed.set_verified_at(stored.verified_at);
+  listed.set_verification_failed(stored.failed_at > stored.verified_at);
+  return listed;
+}
+
+std::string describe_disk(const std::string& instance, const std::string& volume) {
+  return (volume.empty() ? "the root disk" : "the volume " + volume) + " of " + instance;
+}
+
+}  // namespace cierzo

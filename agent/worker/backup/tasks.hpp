@@ -1,0 +1,79 @@
+// The work of the backup tasks (docs/design/BACKUPS.md). Everything here runs on the thread of its
+// task, blocks, and throws Refused.
+#pragma once
+#include <map>
+#include <string>
+
+#include "agent/cluster/backup_records.hpp"
+#include "resources/backup/restic/repository.hpp"
+#include "resources/providers/backup.hpp"
+
+namespace cierzo {
+
+// Performs a task of any kind, and fills in the details of `result`. `directory` is for restic.
+void perform_backup_task(const backup::Task& task, BackupDriver& driver,
+                         const std::string& directory, TaskControl& control,
+                         backup::Status& result);
+
+inline constexpr std::uint32_t backup_format = 1;  // backup::Manifest::format
+inline constexpr const char* backup_manifest_name = "manifest.json";
+
+struct TaskContext {
+  const backup::Task& task;
+  BackupDriver& driver;
+  Restic& repository;
+  TaskControl& control;
+  backup::Status& result;
+};
+
+void store_part(const TaskContext& context);     // store.cpp
+void restore_part(const TaskContext& context);   // restore.cpp
+void verify_backup(const TaskContext& context);  // verify.cpp
+
+// Exists from its construction until its destruction.
+class WorkDirectory {
+ public:
+  WorkDirectory(BackupDriver& driver, const std::string& name)
+      : path(driver.make_work_directory(name)) {}
+  WorkDirectory(const WorkDirectory&) = delete;
+  WorkDirectory& operator=(const WorkDirectory&) = delete;
+  ~WorkDirectory();
+
+  const std::string path;
+};
+
+// One complete backup in the repository.
+class OpenBackup {
+ public:
+  // Finds the task's backup, or else the newest one of its resource. Those of other clusters count
+  // only if this cluster has none.
+  explicit OpenBackup(const TaskContext& context);
+
+  [[nodiscard]] const StoredBackup& stored() const { return stored_; }
+  [[nodiscard]] const backup::Declaration& declaration() { return manifest(0).declaration(); }
+  [[nodiscard]] bool has_disks(const std::string& instance) const;
+
+  // These two write files whose names begin with `prefix`.
+  [[nodiscard]] FetchedDisks fetch_disks(const std::string& instance, const std::string& prefix);
+  // `mode` receives the permissions of the image. That of a shared disk has no path.
+  [[nodiscard]] Image fetch_image(const std::string& name, const std::string& prefix,
+                                  std::uint32_t& mode);
+  [[nodiscard]] std::string image_of(const std::string& instance);
+
+ private:
+  const backup::Manifest& manifest(unsigned part);
+  [[nodiscard]] unsigned part_of(const std::string& instance) const;
+
+  const TaskContext& context_;
+  StoredBackup stored_;
+  std::map<unsigned, backup::Manifest> manifests_;
+};
+
+[[nodiscard]] DesiredResource read_desired(const backup::Declaration& declaration);
+[[nodiscard]] const Instance& require_instance(const DesiredResource& desired,
+                                               const std::string& name);
+[[nodiscard]] backup::Listed to_listed(const StoredBackup& stored);
+// "the root disk of shop-database-1"
+[[nodiscard]] std::string describe_disk(const std::string& instance, const std::string& volume);
+
+}  // namespace cierzo

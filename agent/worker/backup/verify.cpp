@@ -1,0 +1,236 @@
+// Verifies a backup: boots all VMs of its resource in a sandbox from the repository alone, starts
+// their roles in the order of the type, and runs their health checks.
+#include <algorithm>
+
+#include "agent/runtime/clock.hpp"
+#include "agent/worker/backup/tasks.hpp"
+#include "resources/common/text.hpp"
+#include "resources/common/units.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/guest/exec.hpp"
+#include "resources/guest/scripts.hpp"
+#include "resources/os/files.hpp"
+
+namespace cierzo {
+namespace {
+
+// cloud-init may wait minutes for a network that the sandbox does not have.
+constexpr Duration copy_boot_limit = std::chrono::minutes(5);
+constexpr Duration copy_setup_limit = std::chrono::minutes(10);
+constexpr Duration copy_ping_interval = std::chrono::milliseconds(250);
+// As in production, a role without `start` has this long to pass its first health check.
+constexpr Duration copy_first_check_limit = std::chrono::minutes(2);
+constexpr int start_passes_max =
+    3;  // The outputs of a role can change the inputs of an earlier one.
+
+// Runs the copies of a resource's VMs as the planner would run the VMs, but repairs nothing.
+class Rehearsal {
+ public:
+  Rehearsal(const DesiredResource& desired, Sandbox& sandbox, TaskControl& control)
+      : desired_(make_desired(desired.resource, desired.type)),
+        sandbox_(sandbox),
+        control_(control) {}
+
+  // Returns the number of health checks that passed.
+  int run() {
+    for (const Instance& instance : desired_.instances) configure(instance);
+    std::vector<RoleName> order;
+    for (const RoleType& role : desired_.type->roles) add_in_order(role, order);
+    for (int pass = 0; pass < start_passes_max; ++pass) {
+      for (const RoleName& role : order) start_role(*desired_.type->role(role));
+    }
+    int passed = 0;
+    for (std::size_t which = 0; which < desired_.instances.size(); ++which) {
+      for (const RoleName& role : desired_.instances[which].roles) passed += check(which, role);
+    }
+    return passed;
+  }
+
+ private:
+  // The recursion ends because types have no cycles.
+  void add_in_order(const RoleType& role, std::vector<RoleName>& order) const {
+    if (std::ranges::count(order, role.name) > 0) return;
+    for (const RoleName& before : role.after) add_in_order(*desired_.type->role(before), order);
+    order.push_back(role.name);
+  }
+
+  static std::string error_of(const GuestProgress& end) {
+    if (!end.outcome.ok()) return end.outcome.text;
+    if (end.exit_code == 0) return {};
+    return "exit status " + std::to_string(end.exit_code) + ": " +
+           (end.last_lines.empty() ? "no output" : brief(end.last_lines));
+  }
+
+  std::string require(const InstanceName& name, const std::string& what,
+                      const GuestCommand& command) {
+    const GuestProgress end = sandbox_.run(name, command);
+    const std::string error = error_of(end);
+    if (!error.empty()) refuse(what + " failed in the copy of " + name.value + ": " + error);
+    return end.last_lines;
+  }
+
+  void configure(const Instance& instance) {
+    const InstanceName& name = instance.name;
+    control_.begin_step("booting the copy of " + name.value);
+    for (const Time until = clock_.now() + copy_boot_limit; !sandbox_.answers(name);) {
+      control_.pause(copy_ping_interval);
+      if (clock_.now() < until) continue;
+      refuse("the guest agent in the copy of " + name.value + " did not respond within " +
+             format_duration(copy_boot_limit) +
+             "; its console ends with: " + brief(strip_control_characters(sandbox_.console(name))));
+    }
+    const GuestCommand setup{
+        configure_script(make_configure(desired_, instance, {}), sandbox_.network_of(instance),
+                         instance.mac, {instance.disk_bytes != 0, instance.volumes}),
+        {},
+        "configure",
+        copy_setup_limit};
+    // The script waits only a minute for cloud-init.
+    for (int tries = 0; instance.network == NetworkBy::cloud_init && tries < 4; ++tries) {
+      if (error_of(sandbox_.run(name, setup)).empty()) return;
+    }
+    require(name, "the setup of the network and the volumes", setup);
+  }
+
+  void run_script(const Instance& instance, const RunScript& script) {
+    const std::string kind(to_string(script.kind));
+    require(instance.name, "the " + kind + " script of " + script.role.value,
+            {role_script(script, instance.volumes), script.input.environment,
+             script.role.value + "-" + kind, script.timeout});
+  }
+
+  // Starts the role wherever its inputs have changed, and waits until it is healthy.
+  void start_role(const RoleType& role) {
+    std::vector<std::size_t> started;
+    for (std::size_t which = 0; which < desired_.instances.size(); ++which) {
+      const Instance instance = desired_.instances[which];  // `desired_` changes below.
+      const auto at = std::ranges::find(instance.roles, role.name);
+      if (at == instance.roles.end()) continue;
+      const std::string inputs =
+          desired_.wanted[which]
+              .start_digests[static_cast<std::size_t>(at - instance.roles.begin())];
+      if (std::exchange(inputs_[{instance.name, role.name}], inputs) == inputs) continue;
+      started.push_back(which);
+      if (!role.start) continue;
+      control_.begin_step("starting " + role.name.value + " in the copy of " + instance.name.value);
+      run_script(instance, make_run_script(desired_, instance, role.name, ScriptKind::start, {}));
+      if (!role.outputs.empty()) collect_outputs(instance.name, role.name);
+    }
+    for (const std::size_t which : started) join(desired_.instances[which], role);
+    for (const std::size_t which : started) check(which, role.name);
+  }
+
+  void collect_outputs(const InstanceName& name, const RoleName& role) {
+    const std::string printed =
+        require(name, "reading the outputs", {probe_script(), {}, {}, copy_setup_limit});
+    std::map<RoleKey, Outputs> outputs = desired_.outputs;
+    outputs[{name, role}] = read_probe(printed).outputs[role];
+    desired_ = make_desired(desired_.resource, desired_.type, std::move(outputs));
+  }
+
+  void join(const Instance& instance, const RoleType& role) {
+    const Member member{instance.name, role.name, instance.address,
+                        position_in(instance, role.name)};
+    for (const Edge& edge : role.member_of) {
+      for (const Instance* target : members(desired_.instances, edge.on)) {
+        if (!edge.join || !inputs_.contains({target->name, edge.on})) continue;
+        run_script(*target, make_member_hook(desired_, *target, edge.on, ScriptKind::join, member,
+                                             {}, "verification"));
+      }
+    }
+  }
+
+  // Throws unless the check passes before it would count as failing. Returns 0 if there is none.
+  int check(std::size_t which, const RoleName& role) {
+    const InstanceName& name = desired_.instances[which].name;
+    const std::vector<RoleCheck> checks = make_set_health_checks(desired_, which, {}).checks;
+    const auto found = std::ranges::find(checks, role, &RoleCheck::role);
+    if (found == checks.end()) return 0;
+    control_.begin_step("checking " + role.value + " in the copy of " + name.value);
+    const Time grace = clock_.now() + (found->without_start ? copy_first_check_limit : Duration{});
+    for (int failures = 1;; ++failures) {
+      const std::string error =
+          error_of(sandbox_.run(name, {check_script(*found), found->input.environment,
+                                       role.value + "-check", found->timeout}));
+      if (error.empty()) return 1;
+      if (failures > found->failures && clock_.now() >= grace) {
+        refuse("the health check of " + role.value + " failed in the copy of " + name.value + ": " +
+               error);
+      }
+      control_.pause(found->every);
+    }
+  }
+
+  DesiredResource desired_;
+  Sandbox& sandbox_;
+  TaskControl& control_;
+  Clock clock_;
+  std::map<RoleKey, std::string> inputs_;  // The digest with which each role was started.
+};
+
+void require_memory(const DesiredResource& desired, std::uint64_t free_kib) {
+  std::uint64_t needed = 0;
+  for (const Instance& instance : desired.instances) needed += instance.memory_kib;
+  if (needed <= free_kib) return;
+  refuse(FailureKind::no_capacity, "the copies need " + print_memory(needed) +
+                                       " of memory on one host, but no host has more than " +
+                                       print_memory(free_kib) + " free");
+}
+
+int rehearse(const TaskContext& context, OpenBackup& opened, const std::string& directory) {
+  const DesiredResource desired = read_desired(opened.declaration());
+  require_memory(desired, context.task.free_memory_kib());
+  std::map<std::string, Image> images;
+  std::map<InstanceName, FetchedDisks> disks;
+  for (const Instance& instance : desired.instances) {
+    const std::string& name = instance.name.value;
+    const std::string prefix = directory + "/" + name + ".";
+    if (opened.has_disks(name)) {
+      disks[instance.name] = opened.fetch_disks(name, prefix);
+    } else if (!storage_traits(instance.disk).managed) {
+      refuse(name + " has a shared disk that is not in the backup; add its role to `backup.roles`");
+    }
+    std::uint32_t mode = 0;
+    if (!images.contains(instance.image))
+      images[instance.image] = opened.fetch_image(instance.image, prefix, mode);
+  }
+  const auto sandbox = context.driver.make_sandbox(directory, context.control);
+  for (const Instance& instance : desired.instances) {
+    context.control.begin_step("booting the copy of " + instance.name.value);
+    sandbox->start(instance, images.at(instance.image), disks[instance.name]);
+  }
+  return Rehearsal(desired, *sandbox, context.control).run();
+}
+
+// The result is stored with the backup, so that retention and a new cluster know it.
+void record_result(const TaskContext& context, const StoredBackup& stored, const Outcome& outcome,
+                   const std::string& directory) {
+  context.control.begin_step("recording the result");
+  const std::string path = directory + "/verification.txt";
+  write_whole_file(path, (outcome.ok() ? "passed" : outcome.text) + "\n");
+  const std::int64_t at = std::max({wall_seconds(), stored.verified_at + 1, stored.failed_at + 1});
+  context.repository.store_files({path}, verification_tags(stored, outcome.ok(), at));
+}
+
+}  // namespace
+
+void verify_backup(const TaskContext& context) {
+  const WorkDirectory directory(context.driver, context.task.id());
+  OpenBackup opened(context);
+  *context.result.add_backups() = to_listed(opened.stored());
+  int checks = 0;
+  const Outcome outcome = guarded([&] { checks = rehearse(context, opened, directory.path); });
+  context.control.check();
+  // These say nothing about the backup.
+  if (outcome.kind == FailureKind::no_capacity || outcome.kind == FailureKind::unreachable)
+    throw Refused{outcome};
+  const Outcome recorded =
+      guarded([&] { record_result(context, opened.stored(), outcome, directory.path); });
+  if (!outcome.ok()) throw Refused{outcome};
+  if (!recorded.ok()) refuse("the copy was healthy, but that cannot be recorded: " + recorded.text);
+  if (checks == 0)
+    context.control.warn(
+        "no role has a health check, so only the boot and the start were verified");
+}
+
+}  // namespace cierzo

@@ -1,0 +1,255 @@
+// Tests the backup jobs of successive leaders against one catalog and scripted hosts, in virtual
+// time.
+#include <gtest/gtest.h>
+
+#include "agent/leader/backup/coordinator.hpp"
+#include "resources/schema/type_parser.hpp"
+#include "tests/support/virtual_executor.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+const std::map<std::string, std::string> vault_files = {
+    {"type.yaml", "type: vault\nsummary: Data\nroles:\n  db: {count: 1.., stateful: true}\n"}};
+
+class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, LeaderObserver {
+ protected:
+  BackupJobs() {
+    const Type type = read_type(vault_files, "vault").type.value();
+    resource_.name = {"shop"};
+    resource_.type = "vault";
+    resource_.type_digest = type.digest;
+    resource_.slots[{"db"}] = {{"10.0.0.1", "a.qcow2", 1}};
+    resource_.memory_kib = 1024;
+    resource_.backup = "to nas, every 1h";
+    catalog_.entries[type_key(type.digest)] = encode_type_files(vault_files);
+    backup::Repository repository;
+    repository.set_name("nas");
+    catalog_.entries[repository_key("nas")] = repository.SerializeAsString();
+    host_.id = {1};
+    host_.name = "node1";
+    host_.state = HostState::online;
+    host_.inventory_known = true;
+    host_.images["a.qcow2"] = "d";
+    host_.capacity.memory_total_kib = host_.capacity.memory_free_kib = 1 << 20;
+    host_.capacity.cpus_total = host_.capacity.cpus_free = 8;
+    add_vm("shop-db-1");
+    declare();
+  }
+
+  void add_vm(const std::string& name) {
+    Observed& vm = vms_.emplace_back();
+    vm.name = {name};
+    vm.host = host_.id;
+    vm.presence = Presence::present;
+    vm.incarnation = {{1, {1}}, 1};
+    vm.guest_answers = vm.overlay = true;
+  }
+  void declare() {
+    catalog_.entries[resource_key(resource_.name)] = encode_resource(resource_);
+    change_leader();
+  }
+  ClusterState cluster() const {
+    ClusterState state;
+    state.desired = desired_.list();
+    state.disk_records = desired_.disk_records();
+    state.hosts = {host_};
+    state.observed = vms_;
+    return state;
+  }
+  void change_leader() {
+    leader_.emplace(BackupDependencies{executor_, *this, *this, *this, *this, desired_, "cluster",
+                                       [] { return true; }, [this] { return cluster(); },
+                                       [this] { return 1'000'000 + executor_.now() / 1s; },
+                                       [this] { return std::to_string(++ids_); }});
+    commit({});
+  }
+  void commit(const std::vector<election::CatalogChange>& changes) {
+    for (const auto& change : changes) {
+      catalog_.entries.erase(change.key);
+      if (change.value) catalog_.entries[change.key] = *change.value;
+    }
+    desired_.update(catalog_);
+    leader_->catalog_changed(catalog_);
+  }
+  // With `churn`, there is a new leader before every tick.
+  void run_for(Duration duration, bool churn = false) {
+    const Duration step = duration > 10min ? 5s : 500ms;
+    for (const Time end = executor_.now() + duration; executor_.now() < end;) {
+      if (churn) change_leader();
+      leader_->tick();
+      executor_.run_for(step);
+    }
+  }
+  int started(backup::Kind kind) const {
+    return static_cast<int>(std::ranges::count(started_, kind, &backup::Task::kind));
+  }
+  backup::History history() const { return leader_->records().histories.at("shop"); }
+
+  void request_restore() {
+    resource_.backup.clear();
+    declare();
+    backup::Job job = leader_->make_job("restore", backup::RESTORE, "shop", "nas");
+    job.set_user("alice");
+    for (const Observed& vm : vms_) {
+      job.add_parts()->set_instance(vm.name.value);
+      job.mutable_parts()->rbegin()->set_disk_id("id-" + vm.name.value);
+    }
+    commit({{backup_job_key(job.id()), job.SerializeAsString()}});
+  }
+  void report_fetched(const std::string& instance) {
+    RetainedDisk& disk = host_.retained.emplace_back();
+    disk.id = "id-" + instance;
+    disk.instance = {instance};
+    disk.image = "a.qcow2";
+  }
+  void end_switchover() {
+    for (const Observed& vm : vms_) commit({{"disk/" + vm.name.value, std::nullopt}});
+    run_for(2s);
+  }
+  backup::Job restore_job() const { return leader_->records().jobs.at("restore"); }
+  Ensure ensure() const { return desired_.resources().at({"shop"}).resource->ensure; }
+
+  VirtualExecutor executor_;
+  election::Catalog catalog_;
+  Desired desired_;
+  Resource resource_;
+  HostView host_;
+  std::vector<Observed> vms_;
+  std::optional<BackupCoordinator> leader_;
+  // The host.
+  std::map<std::string, Time> tasks_;  // When each one ends.
+  std::vector<backup::Task> started_;
+  std::vector<std::string> canceled_, hooks_;
+  Duration task_takes_ = 20s;
+  bool fails_ = false, silent_ = false;
+
+ private:
+  bool send(HostId to, const PeerMessage& sent) override {
+    backup::Message message, reply;
+    message.ParseFromString(std::get<BackupMessage>(sent).bytes);
+    if (message.has_cancel()) canceled_.push_back(message.cancel());
+    if (silent_ || message.has_cancel()) return true;
+    const std::string id = message.has_start() ? message.start().id() : message.poll();
+    if (message.has_start() && tasks_.emplace(id, executor_.now() + task_takes_).second)
+      started_.push_back(message.start());
+    backup::Status& status = *reply.mutable_status();
+    status.set_id(id);
+    if (tasks_.contains(id)) {
+      status.set_state(executor_.now() < tasks_[id] ? backup::RUNNING
+                       : fails_                     ? backup::FAILED
+                                                    : backup::SUCCEEDED);
+      status.add_backups()->set_time(7);
+    }
+    executor_.post([this, to, reply] { leader_->received(to, {reply.SerializeAsString()}); });
+    return true;
+  }
+  void write(std::vector<election::CatalogChange> changes, WriteDone done) override {
+    commit(changes);
+    done(WriteOutcome::committed, "");
+  }
+  void change_members(std::vector<election::Member>, HostId, WriteDone) override {}
+  void confirm_lost(const std::vector<HostId>&, bool, WriteDone) override {}
+  bool is_writing() const override { return false; }
+  void add(const std::string&, const std::string&, const std::string&) override {}
+  void backup_failed(const std::string&, const std::string& text) override {
+    hooks_.push_back(text);
+  }
+
+  int ids_ = 0;
+};
+
+TEST_F(BackupJobs, LeaderChangesNeitherSkipNorDoubleARun) {
+  run_for(3h + 30min, true);
+  EXPECT_EQ(started(backup::BACKUP), 4);
+  EXPECT_EQ(started(backup::PRUNE), 4);
+  EXPECT_TRUE(hooks_.empty());
+}
+
+TEST_F(BackupJobs, RunsThatWereMissedWithoutALeaderAreMadeUpOnce) {
+  run_for(1min);
+  executor_.run_for(5h);
+  run_for(5min, true);
+  EXPECT_EQ(started(backup::BACKUP), 2);
+}
+
+TEST_F(BackupJobs, AFailureIsReportedAndRetriedAndNeverCounts) {
+  fails_ = true;
+  run_for(40s);
+  EXPECT_EQ(hooks_.size(), 1U);
+  EXPECT_EQ(history().last_at(), 0);
+  EXPECT_EQ(started(backup::PRUNE), 0);
+  fails_ = false;
+  run_for(1min);
+  EXPECT_EQ(started(backup::BACKUP), 2);
+  EXPECT_EQ(history().backup_error(), "");
+}
+
+TEST_F(BackupJobs, AJobFailsWhenItsHostForgetsItOrFallsSilent) {
+  run_for(5s);
+  tasks_.clear();
+  run_for(35s);
+  silent_ = true;
+  run_for(25s);
+  ASSERT_EQ(hooks_.size(), 2U);
+  EXPECT_TRUE(hooks_[0].ends_with("on node1: the agent was restarted")) << hooks_[0];
+  EXPECT_TRUE(hooks_[1].ends_with("no response for 20 s")) << hooks_[1];
+}
+
+TEST_F(BackupJobs, ABackupWaitsWhileTheReplicaIsCopied) {
+  vms_[0].link.state = ReplicaLink::State::copying;
+  run_for(1min);
+  EXPECT_EQ(started(backup::BACKUP), 0);
+  vms_[0].link.state = ReplicaLink::State::attached;
+  run_for(2s);
+  EXPECT_EQ(started(backup::BACKUP), 1);
+}
+
+TEST_F(BackupJobs, AVerificationFollowsTheFirstBackupAndGivesWayToAVm) {
+  resource_.backup += ", verify 1w";
+  declare();
+  run_for(50s);
+  ASSERT_EQ(started(backup::VERIFY), 1);
+  Plan plan;
+  plan.blocked.push_back({{"other-vm-1"}, false, {ReasonCode::insufficient_capacity, "no memory"}});
+  leader_->after_plan(cluster(), plan);
+  run_for(1s);
+  EXPECT_EQ(canceled_.size(), 1U);
+  EXPECT_EQ(history().verified_at(), 0);
+  run_for(2h);
+  EXPECT_EQ(started(backup::VERIFY), 2);
+  EXPECT_EQ(history().verified_at(), 7);
+}
+
+TEST_F(BackupJobs, NoDiskIsSwitchedUntilAllAreFetchedAndThenWithAllVmsStopped) {
+  resource_.slots[{"db"}].push_back({"10.0.0.2", "a.qcow2", 2});
+  add_vm("shop-db-2");
+  request_restore();
+  report_fetched("shop-db-1");
+  run_for(40s, true);
+  EXPECT_TRUE(desired_.disk_records().empty());
+  EXPECT_EQ(ensure(), Ensure::running);
+  report_fetched("shop-db-2");
+  run_for(2s, true);
+  EXPECT_EQ(desired_.disk_records().at({"shop-db-2"}).restore, "id-shop-db-2");
+  EXPECT_EQ(ensure(), Ensure::stopped);
+  host_.retained.clear();
+  end_switchover();
+  EXPECT_EQ(restore_job().state(), backup::SUCCEEDED);
+  EXPECT_EQ(ensure(), Ensure::running);
+  EXPECT_EQ(started(backup::RESTORE), 2);
+}
+
+TEST_F(BackupJobs, ARestoreThatThePlannerCancelsHasFailed) {
+  request_restore();
+  report_fetched("shop-db-1");
+  run_for(30s);
+  ASSERT_EQ(restore_job().state(), backup::SWITCHING);
+  end_switchover();
+  EXPECT_EQ(restore_job().state(), backup::FAILED);
+}
+
+}  // namespace
+}  // namespace cierzo
