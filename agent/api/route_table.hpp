@@ -61,6 +61,17 @@ void promote_disk(const Call&, Leader&, const DiskRequest&);
 void purge_retained_disk(const Call&, const DiskRequest&);
 std::optional<InstanceHost> locate_retained_disk(const Call&, Leader&);
 
+// backups.cpp
+void list_repositories(const Call&, Leader&);
+void change_repository(const Call&, Leader&, const RepositoryChange&);
+void list_backups(const Call&, Leader&, const BackupRequest&);
+void list_backup_jobs(const Call&, Leader&);
+void create_backup(const Call&, Leader&, const BackupRequest&);
+void request_verification(const Call&, Leader&, const BackupRequest&);
+void restore_backup(const Call&, Leader&, const BackupRequest&);
+void request_pruning(const Call&, Leader&, const BackupRequest&);
+void cancel_backup_job(const Call&, Leader&, const BackupRequest&);
+
 // hosts.cpp
 void drain_host(const Call&, Leader&, const DrainRequest&);
 void rebalance_cluster(const Call&, Leader&, const RebalanceRequest&);
@@ -154,6 +165,24 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<promote_disk>},
     {"POST", "/v1/disks/purge", "Delete a retained disk.", Role::operating, ServedBy::instance_host,
      Mutates::yes, adapt<purge_retained_disk>, Query::none, locate_retained_disk},
+    {"GET", "/v1/backups/repositories", "List the backup repositories.", Role::reader,
+     ServedBy::leader, Mutates::no, adapt<list_repositories>},
+    {"POST", "/v1/backups/repositories", "Add, remove or unlock a repository.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<change_repository>},
+    {"POST", "/v1/backups/list", "List the backups in the repositories.", Role::reader,
+     ServedBy::leader, Mutates::no, adapt<list_backups>},
+    {"GET", "/v1/backups/jobs", "List the current and recent backup jobs.", Role::reader,
+     ServedBy::leader, Mutates::no, adapt<list_backup_jobs>},
+    {"POST", "/v1/backups/create", "Begin a backup.", Role::operating, ServedBy::leader,
+     Mutates::yes, adapt<create_backup>},
+    {"POST", "/v1/backups/verify", "Begin the verification of a backup.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<request_verification>},
+    {"POST", "/v1/backups/restore", "Begin a restore.", Role::operating, ServedBy::leader,
+     Mutates::yes, adapt<restore_backup>},
+    {"POST", "/v1/backups/prune", "Begin to remove expired backups.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<request_pruning>},
+    {"POST", "/v1/backups/cancel", "Cancel a backup job.", Role::operating, ServedBy::leader,
+     Mutates::yes, adapt<cancel_backup_job>},
     {"POST", "/v1/hosts/drain", "Drain or undrain a host.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<drain_host>},
     {"POST", "/v1/rebalance", "Plan a rebalancing, or start its next move.", Role::operating,

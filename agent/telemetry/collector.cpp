@@ -4,8 +4,10 @@
 #include <map>
 #include <utility>
 
+#include "agent/leader/backup/coordinator.hpp"
 #include "agent/runtime/clock.hpp"
 #include "monitor/metrics/prometheus.hpp"
+#include "resources/backup/policy.hpp"
 
 namespace cierzo {
 namespace {
@@ -17,6 +19,52 @@ constexpr std::pair<HostState, const char*> host_state_labels[] = {
     {HostState::unreachable, "unreachable"},
     {HostState::lost, "lost"},
     {HostState::stopped, "stopped"}};
+
+void add_backups(Exposition& out, const Leader& leader) {
+  const auto& histories = leader.backups().records().histories;
+  using Value = std::optional<std::int64_t>;
+  const auto by_resource = [&](const char* name, const char* help, const auto& value_of) {
+    out.family(name, "gauge", help);
+    for (const auto& [resource, desired] : leader.desired().resources()) {
+      const auto found = histories.find(resource.value);
+      const Value value = value_of(found == histories.end() ? backup::History() : found->second,
+                                   parse_backup_policy(desired.resource->backup), desired);
+      if (value) out.sample(static_cast<double>(*value), {{"resource", resource.value}});
+    }
+  };
+  const auto positive = [](std::int64_t value) { return value > 0 ? Value(value) : std::nullopt; };
+  const auto age = [now = wall_seconds()](std::int64_t at) {
+    return at > 0 ? Value(std::max<std::int64_t>(now - at, 0)) : std::nullopt;
+  };
+  using History = const backup::History&;
+  using Policy = const std::optional<BackupPolicy>&;
+  using Declared = const DesiredResource&;
+  by_resource("backup_age_seconds", "Age of the last backup.",
+              [&](History history, Policy, Declared) { return age(history.last_at()); });
+  by_resource("backup_verified_age_seconds", "Age of the newest backup that was verified.",
+              [&](History history, Policy, Declared) { return age(history.verified_at()); });
+  by_resource(
+      "backup_interval_seconds", "`backup.every` of a running resource.",
+      [&](History, Policy policy, Declared desired) {
+        return positive(policy && desired.resource->ensure == Ensure::running ? policy->every : 0);
+      });
+  by_resource(
+      "backup_verify_interval_seconds", "`backup.verify` of a running resource.",
+      [&](History, Policy policy, Declared desired) {
+        return positive(policy && desired.resource->ensure == Ensure::running ? policy->verify : 0);
+      });
+  by_resource(
+      "backup_failing", "1 if the last backup, verification or pruning failed, otherwise 0.",
+      [](History history, Policy policy, Declared) {
+        const bool fails = !history.backup_error().empty() || !history.verify_error().empty() ||
+                           !history.prune_error().empty();
+        return policy || fails ? Value(fails) : std::nullopt;
+      });
+  by_resource("backup_unprotected_roles", "Stateful roles that no backup policy covers.",
+              [&](History, Policy, Declared desired) {
+                return positive(std::ssize(unprotected_roles(desired)));
+              });
+}
 
 }  // namespace
 
@@ -94,6 +142,7 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   add_leader(out, registry_);
   add_guest_metrics(out, registry_.status());
   add_autoscaling(out, leader->autoscaling());
+  add_backups(out, *leader);
   return out.text();
 }
 
@@ -142,6 +191,10 @@ void TelemetryCollector::circuit_breaker_opened(const CircuitBreaker& breaker) {
              .instance = breaker.instance.value,
              .role = breaker.role.value,
              .message = breaker.reason});
+}
+
+void TelemetryCollector::backup_failed(const std::string& resource, const std::string& message) {
+  run_hooks({.event = "backup-failed", .message = message, .resource = resource});
 }
 
 void TelemetryCollector::status_computed(std::vector<ResourceStatus> status) {

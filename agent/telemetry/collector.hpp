@@ -38,6 +38,7 @@ class TelemetryCollector final : public LeaderObserver {
   void action_issued(const Action& action) override;
   void action_failed(const std::string& action, bool refused) override;
   void circuit_breaker_opened(const CircuitBreaker& breaker) override;
+  void backup_failed(const std::string& resource, const std::string& message) override;
   void status_computed(std::vector<ResourceStatus> status) override;
 
  private:

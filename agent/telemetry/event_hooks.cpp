@@ -83,16 +83,19 @@ std::vector<std::string> hook_programs(const std::string& directory) {
 }
 
 std::vector<std::string> hook_environment(const HookEvent& event) {
-  return {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-          "LANG=C.UTF-8",
-          "CIERZO_EVENT=" + event.event,
-          "CIERZO_TIME=" + event.time,
-          "CIERZO_AGENT=" + event.agent,
-          "CIERZO_TERM=" + std::to_string(event.term),
-          "CIERZO_HOST=" + event.host,
-          "CIERZO_INSTANCE=" + event.instance,
-          "CIERZO_ROLE=" + event.role,
-          "CIERZO_MESSAGE=" + event.message};
+  std::vector<std::string> environment{
+      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+      "LANG=C.UTF-8",
+      "CIERZO_EVENT=" + event.event,
+      "CIERZO_TIME=" + event.time,
+      "CIERZO_AGENT=" + event.agent,
+      "CIERZO_TERM=" + std::to_string(event.term),
+      "CIERZO_HOST=" + event.host,
+      "CIERZO_INSTANCE=" + event.instance,
+      "CIERZO_ROLE=" + event.role,
+      "CIERZO_MESSAGE=" + event.message};
+  if (!event.resource.empty()) environment.push_back("CIERZO_RESOURCE=" + event.resource);
+  return environment;
 }
 
 HookResult run_hook(const std::string& program, const HookEvent& event, int stop_fd) {
@@ -105,6 +108,7 @@ HookResult run_hook(const std::string& program, const HookEvent& event, int stop
   input.set_instance(event.instance);
   input.set_role(event.role);
   input.set_message(event.message);
+  input.set_resource(event.resource);
   const ProgramResult end = run_program(
       {program}, hook_limit, api::to_json(input) + "\n",
       {.environment = hook_environment(event), .low_priority = true, .cancel_fd = stop_fd});

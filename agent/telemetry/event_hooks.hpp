@@ -24,6 +24,7 @@ struct HookEvent {
   std::string event{}, time{}, agent{};
   std::uint64_t term = 0;
   std::string host{}, instance{}, role{}, message{};
+  std::string resource{};
 };
 
 struct HookResult {

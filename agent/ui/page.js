@@ -118,6 +118,8 @@ function summarize(status, self) {
       if (autoscale.limit) problems.push({key: name + " out", tone: "warn", title: name + " cannot scale out", text: autoscale.limit});
       if (autoscale.problem) problems.push({key: name + " in", tone: "warn", title: name + " cannot scale in", text: autoscale.problem});
     }
+    (resource.backup?.problems || []).forEach((text, index) =>
+      problems.push({key: `${resource.name} backup ${index}`, tone: "warn", title: `The backups of ${resource.name} need attention`, text}));
     for (const vm of resource.instances) {
       ++vms;
       let [tone, word] = classify_vm(vm, resource, local);
@@ -220,6 +222,7 @@ function draw_resource({resource, histories}) {
     ...[...disks].map(([word, number]) => `${count(number, "disk")} ${word.replace("_", " ")}`)].join(" · ");
   return make("article", {class: "resource"}, make("h3", {}, resource.name, make("span", {}, "  " + resource.type)),
     state(tones[resource.state] || "warn", resource.state), make("p", {}, text),
+    resource.backup ? make("p", {}, "backup: " + resource.backup.text) : [],
     autoscaled(resource).map((scale, index) => draw_scaling(scale, histories[index])));
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "agent/api/handlers/admission.hpp"
+#include "agent/api/handlers/backups_view.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/hosts_view.hpp"
 #include "agent/api/handlers/status_view.hpp"
@@ -77,6 +78,10 @@ void add_cluster_warnings(const Leader& leader, Declared& made) {
   ClusterState cluster = leader.cluster(made.resources);
   for (const std::string& broken : affinity_violations(cluster)) {
     made.warnings.push_back(broken + "; to fix it, run: agentctl rebalance");
+  }
+  for (const DesiredResource& desired : made.resources) {
+    std::string missing = missing_repository(leader, *desired.resource);
+    if (!missing.empty()) made.warnings.push_back(std::move(missing));
   }
   std::string lacking = missing_failover_capacity(std::move(cluster)).text;
   if (!lacking.empty()) made.warnings.push_back(std::move(lacking));

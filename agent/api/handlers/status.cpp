@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "agent/api/handlers/autoscale_view.hpp"
+#include "agent/api/handlers/backups_view.hpp"
 #include "agent/api/handlers/hosts_view.hpp"
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
@@ -49,6 +50,7 @@ void get_status(const Call& call) {
   append(*view.mutable_resources(),
          resource_rows(cierzo::status(now, cierzo::plan(now)), call.cluster.hosts()));
   add_autoscale_rows(leader->autoscaling(), WithHistory::no, *view.mutable_resources());
+  add_backup_summaries(*leader, call.host.wall_seconds(), *view.mutable_resources());
   const Reason reserve = missing_failover_capacity(std::move(now));
   view.set_failover_capacity(reserve.text);
   view.set_failover_capacity_code(to_string(reserve.code));

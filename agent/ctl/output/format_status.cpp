@@ -105,6 +105,7 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
     out += fmt::format(", {} of {} running", running, resource.instances().size());
   }
   out += "\n" + scaling_lines(resource);
+  if (resource.has_backup()) out += wrap_text("backup: ", resource.backup().text(), style.columns);
   std::vector<Row> rows;
   const bool with_disks =
       std::ranges::any_of(resource.instances(), &api::InstanceRow::has_replication);

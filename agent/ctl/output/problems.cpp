@@ -192,6 +192,9 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
       found.push_back(instance_problem(resource.name(), groups[key]));
     }
     add_autoscaling(resource, found);
+    for (const std::string& problem : resource.backup().problems()) {
+      found.push_back({problem, ""});
+    }
   }
   add_degraded_disks(view, found);
   if (!view.failover_capacity().empty()) {

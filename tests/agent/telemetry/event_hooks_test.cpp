@@ -107,7 +107,7 @@ TEST(HookPrograms, GetTheEventAsVariablesAndAsJson) {
             "CIERZO_AGENT=node2\nCIERZO_EVENT=instance-replaced\nCIERZO_HOST=node3\n"
             R"({"event":"instance-replaced","time":"now","agent":"node2","term":4,"host":"node3",)"
             R"("instance":"myweb-server-1","role":"",)"
-            R"x("message":"host \"node1\" lost\n$(reboot)"})x"
+            R"x("message":"host \"node1\" lost\n$(reboot)","resource":""})x"
             "\n4")
       << "the hook must inherit no descriptor";
   EXPECT_EQ(run_hook(directory.put("fails", "exit 3"), {.event = "elected"}).output,

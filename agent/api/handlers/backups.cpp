@@ -1,0 +1,505 @@
+// The requests of `agentctl backup`. A handler that needs the repository answers with `pending`
+// until its query has ended, so that no change begins long after its request. (rule 10)
+#include <algorithm>
+
+#include "agent/api/handlers/changes.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/leader/backup/assignment.hpp"
+#include "agent/leader/backup/coordinator.hpp"
+#include "agent/worker/storage_monitor.hpp"
+#include "manifests/join.hpp"
+#include "resources/backup/policy.hpp"
+#include "resources/backup/rename.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/desired/desired.hpp"
+
+namespace cierzo::api {
+namespace {
+
+constexpr std::uint64_t default_backup_rate = 200 << 20;  // Bytes per second.
+constexpr std::size_t repositories_max = 32, open_backup_jobs_max = 256;
+
+BackupAnswer backup_answer(const std::string& message) {
+  BackupAnswer answer;
+  answer.set_message(message);
+  return answer;
+}
+
+void answer_pending(const Call& call) {
+  BackupAnswer answer;
+  answer.set_pending(true);
+  call.reply(answer);
+}
+
+// The functions that return a pointer answer the call when they return null.
+
+const backup::Repository* find_repository(const Call& call, const Leader& leader, std::string name,
+                                          const std::string& resource = {}) {
+  const auto& all = leader.backups().records().repositories;
+  const auto declared = leader.desired().resources().find({resource});
+  if (name.empty() && declared != leader.desired().resources().end()) {
+    name =
+        parse_backup_policy(declared->second.resource->backup).value_or(BackupPolicy{}).repository;
+  }
+  if (name.empty() && all.size() == 1) name = all.begin()->first;
+  if (const auto found = all.find(name); found != all.end()) return &found->second;
+  const std::string names = manifests::join(all, ", ", [](const auto& one) { return one.first; });
+  call.answer(not_found(!name.empty() ? "there is no repository " + name
+                        : all.empty() ? "there is no backup repository"
+                                      : "there are several repositories",
+                        all.empty() ? "add one with: agentctl backup repo add NAME URL"
+                                    : "choose one of " + names + " with --repo"));
+  return nullptr;
+}
+
+const DesiredResource* find_backed_up(const Call& call, const Leader& leader,
+                                      const std::string& name) {
+  const auto found = leader.desired().resources().find({name});
+  if (found != leader.desired().resources().end() &&
+      found->second.resource->ensure != Ensure::absent)
+    return &found->second;
+  call.answer(not_found("there is no resource " + name, "list the resources: agentctl status"));
+  return nullptr;
+}
+
+// The ID covers the whole task, so that one request can never get the result of another.
+backup::Task make_query(backup::Kind kind, const backup::Repository& repository,
+                        const std::string& request_id, const BackupRequest& request = {}) {
+  backup::Task task;
+  task.set_id(sha256_of({request_id, kind_name(kind), repository.url(), repository.password(),
+                         request.resource(), request.id()})
+                  .substr(0, 32));
+  task.set_kind(kind);
+  *task.mutable_repository() = repository;
+  task.set_resource(request.resource());
+  task.set_backup(request.id());
+  return task;
+}
+
+bool has_request_id(const Call& call, const std::string& id) {
+  if (id.empty()) call.answer(usage("the request needs a random `request_id`"));
+  return !id.empty();
+}
+
+// Returns the result once the task has ended, even if it has failed.
+const backup::Status* await_query(const Call& call, Leader& leader, const backup::Task& task) {
+  const std::vector<HostId> hosts = backup_hosts(leader.cluster());
+  if (hosts.empty()) {
+    call.answer(refused("no host with a hypervisor is online", {}, "see: agentctl hosts"));
+    return nullptr;
+  }
+  const backup::Status* result = leader.backups().query(hosts.front(), task);
+  if (result == nullptr) answer_pending(call);
+  return result;
+}
+
+const backup::Status* await_success(const Call& call, Leader& leader, const backup::Task& task) {
+  const backup::Status* result = await_query(call, leader, task);
+  if (result == nullptr || result->state() == backup::SUCCEEDED) return result;
+  call.answer(refused(result->message(), {}));
+  return nullptr;
+}
+
+void add_rows(const Leader& leader, const std::string& repository, const backup::Status& result,
+              BackupAnswer& answer) {
+  for (const backup::Listed& listed : result.backups()) {
+    BackupRow& row = *answer.add_backups();
+    row.set_id(listed.id());
+    row.set_resource(listed.resource());
+    row.set_repository(repository);
+    row.set_time(format_wall_time(listed.time()));
+    *row.mutable_instances() = listed.instances();
+    row.set_bytes(to_number(listed.bytes()));
+    row.set_frozen(listed.frozen());
+    if (listed.verified_at() != 0) row.set_verified_at(format_wall_time(listed.verified_at()));
+    row.set_verification_failed(listed.verification_failed());
+    row.set_other_cluster(listed.cluster() != leader.backups().cluster_id());
+    row.set_manual(listed.manual());
+  }
+}
+
+BackupJobRow job_row(const Leader& leader, const backup::Job& job) {
+  const backup::Status progress = leader.backups().progress(job);
+  BackupJobRow row;
+  row.set_id(job.id());
+  row.set_kind(kind_name(job.kind()));
+  row.set_resource(job.resource());
+  row.set_repository(job.repository());
+  row.set_backup(job.backup());
+  row.set_state(job.state() == backup::WAITING     ? BackupJobState::waiting
+                : job.state() == backup::SUCCEEDED ? BackupJobState::succeeded
+                : job.state() == backup::FAILED    ? BackupJobState::failed
+                                                   : BackupJobState::running);
+  row.set_message(has_ended(job.state()) ? job.message() : progress.message());
+  row.set_bytes(to_number(progress.bytes()));
+  row.set_done_bytes(to_number(progress.done_bytes()));
+  row.set_added_bytes(to_number(job.added_bytes()));
+  *row.mutable_warnings() = job.warnings();
+  row.set_created_at(format_wall_time(job.created_at()));
+  row.set_user(job.user());
+  return row;
+}
+
+// A repeated request gives the same ID, and so finds its job.
+backup::Job job_of(const Call& call, const Leader& leader, backup::Kind kind,
+                   const BackupRequest& request, const std::string& repository) {
+  const std::string seed =
+      request.request_id().empty() ? call.host.random_id() : request.request_id();
+  backup::Job job = leader.backups().make_job(
+      sha256_of({seed, kind_name(kind), request.resource()}), kind, request.resource(), repository);
+  job.set_user(call.request.user);
+  return job;
+}
+
+void submit_job(const Call& call, const Leader& leader, const backup::Job& job,
+                BackupAnswer answer = {}) {
+  const auto& jobs = leader.backups().records().jobs;
+  const auto known = jobs.find(job.id());
+  *answer.mutable_job() = job_row(leader, known == jobs.end() ? job : known->second);
+  if (known != jobs.end()) return call.reply(answer);
+  const auto is_open = [](const auto& entry) { return !has_ended(entry.second.state()); };
+  if (static_cast<std::size_t>(std::ranges::count_if(jobs, is_open)) >= open_backup_jobs_max)
+    return call.answer(
+        refused("too many backup jobs are waiting", {}, "see: agentctl backup jobs"));
+  store_changes(call, {{backup_job_key(job.id()), job.SerializeAsString()}}, to_json(answer));
+}
+
+// ---- Repositories
+
+std::vector<std::string> users_of(const Leader& leader, const std::string& repository) {
+  std::vector<std::string> names;
+  for (const auto& [name, desired] : leader.desired().resources()) {
+    const auto policy = parse_backup_policy(desired.resource->backup);
+    if (policy && policy->repository == repository) names.push_back(name.value);
+  }
+  return names;
+}
+
+std::string read_repository(const RepositoryChange& change, const backup::Repository* stored,
+                            backup::Repository& repository) {
+  std::string error;
+  const std::string url = normalize_repository_url(change.url(), error);
+  if (!is_repository_name(change.name()))
+    return "a name must consist of at most 40 letters, digits, hyphens and underscores";
+  if (!error.empty()) return error;
+  if (stored && stored->url() != url) {
+    return "repository " + change.name() + " has the address " + stored->url() +
+           "; remove it first, or choose another name";
+  }
+  if (stored) repository = *stored;
+  repository.set_name(change.name());
+  repository.set_url(url);
+  if (!stored || !change.password_generated()) repository.set_password(change.password());
+  if (repository.password().empty() || repository.password().find('\0') != std::string::npos)
+    return "the password must not be empty or contain a NUL";
+  for (const auto& [key, value] : change.credentials()) {
+    if (!key.starts_with("AWS_") || key.find('=') != key.npos)
+      return key + " is not a setting of S3";
+    (*repository.mutable_credentials())[key] = value;
+  }
+  const std::uint64_t rate = to_integer(change.rate());
+  if (rate != 0 && rate < 1024) return "the rate must be at least 1 KiB per second";
+  if (rate != 0 || !stored) repository.set_rate(rate != 0 ? rate : default_backup_rate);
+  return {};
+}
+
+// One host opens or creates the repository. The others must then find it, or their backups fail.
+void add_repository(const Call& call, Leader& leader, const RepositoryChange& change) {
+  const auto& all = leader.backups().records().repositories;
+  const backup::Repository* stored = all.contains(change.name()) ? &all.at(change.name()) : nullptr;
+  backup::Repository repository;
+  if (const std::string error = read_repository(change, stored, repository); !error.empty())
+    return call.answer(refused(error, {}));
+  if (!stored && all.size() >= repositories_max)
+    return call.answer(refused("there are too many repositories", {}, "remove one first"));
+  // A repository that has vanished must not be replaced by an empty one in its mount point.
+  const backup::Kind open = stored ? backup::LIST : backup::INIT;
+  const backup::Status* opened =
+      await_success(call, leader, make_query(open, repository, change.request_id()));
+  if (opened == nullptr) return;
+  const std::string subject = "repository " + change.name();
+  BackupAnswer answer =
+      backup_answer(subject + (stored              ? " is up to date"
+                               : opened->created() ? " was created at " + repository.url()
+                                                   : " was added"));
+  answer.set_created(opened->created());
+  bool pending = false;
+  const std::vector<HostId> hosts = backup_hosts(leader.cluster());
+  for (std::size_t i = 1; i < hosts.size(); ++i) {
+    const std::string name = leader.host_name(hosts[i]);
+    const backup::Status* seen = leader.backups().query(
+        hosts[i], make_query(backup::LIST, repository, change.request_id() + name));
+    pending = pending || seen == nullptr;
+    if (seen && seen->state() == backup::FAILED)
+      answer.add_warnings("backups of the VMs on " + name + " will fail: " + seen->message());
+  }
+  if (pending) return answer_pending(call);
+  store_changes(call, {{repository_key(change.name()), repository.SerializeAsString()}},
+                to_json(answer));
+}
+
+// ---- Restore
+
+// Returns why the backup's disks cannot replace those of the declared resource, or nothing.
+std::string find_mismatch(const DesiredResource& source, const DesiredResource& target,
+                          const backup::Listed& listed) {
+  const std::string& name = target.resource->name.value;
+  if (target.resource->ensure == Ensure::absent) return name + " is being deleted; try again later";
+  if (target.resource->type != source.resource->type)
+    return name + " has the type " + target.resource->type + ", and the backup " +
+           source.resource->type;
+  for (const std::string& one : listed.instances()) {
+    const InstanceName renamed = renamed_instance(one, listed.resource(), name);
+    const Instance* was = find_instance(source, renamed.value);
+    const Instance* now = find_instance(target, renamed.value);
+    if (!was || !now)
+      return "the backup has " + renamed.value + ", which is not declared or is scaled in";
+    const bool managed = storage_traits(now->disk).managed;
+    if (managed != storage_traits(was->disk).managed)
+      return renamed.value + " has changed to or from `disk: shared` since the backup";
+    if (managed && was->image != now->image) {
+      return renamed.value + " had the image " + was->image + ", but the manifest now names " +
+             now->image;
+    }
+  }
+  return {};
+}
+
+bool has_run(const ClusterState& cluster, const DesiredResource& desired) {
+  const StateIndex index(cluster);
+  return std::ranges::any_of(desired.instances, [&](const Instance& instance) {
+    const Copies copies = index.copies(instance);
+    const auto record = cluster.disk_records.find(instance.name);
+    return !copies.live.empty() || !copies.disks.empty() ||
+           (record != cluster.disk_records.end() && record->second.host != HostId{});
+  });
+}
+
+// Declares the resource as stopped. The repeated request then finds it, and restores its disks.
+void declare_restored(const Call& call, Leader& leader, const DesiredResource& source,
+                      const std::string& repository, bool dry_run, const BackupAnswer& answer) {
+  Resource resource = *source.resource;
+  resource.ensure = Ensure::stopped;
+  if (auto policy = parse_backup_policy(resource.backup)) {
+    if (!leader.backups().records().repositories.contains(policy->repository))
+      policy->repository = repository;
+    resource.backup = print_backup_policy(*policy);
+  }
+  Declarations declarations;
+  declarations.types[resource.type_digest] = source.type->files;
+  declarations.resources.push_back(std::move(resource));
+  Call inner = call;
+  inner.answer = [call, dry_run, answer](const ApiResponse& response) {
+    if (response.status != 200) return call.answer(response);
+    dry_run ? call.reply(answer) : answer_pending(call);
+  };
+  dry_run ? plan_changes(inner, leader, declarations) : apply_changes(inner, leader, declarations);
+}
+
+void restore_into(const Call& call, Leader& leader, const BackupRequest& request,
+                  const DesiredResource& source, const DesiredResource& target,
+                  const backup::Listed& listed, BackupAnswer answer) {
+  const std::string& name = target.resource->name.value;
+  const bool is_copy = name != request.resource();
+  const bool moves = !request.addresses().empty() || !request.first_address().empty();
+  const std::string elsewhere = "to restore a copy: agentctl backup restore " + request.resource() +
+                                " --as NAME --first-address IP";
+  backup::Job job = job_of(call, leader, backup::RESTORE, request, answer.backups(0).repository());
+  if (leader.backups().records().jobs.contains(job.id()))
+    return submit_job(call, leader, job, answer);
+  const bool is_new =
+      target.resource->ensure == Ensure::stopped && !has_run(leader.cluster(), target);
+  if (is_copy && !is_new) {
+    return call.answer(refused("resource " + name + " already exists", {},
+                               "choose another name, or delete it first: agentctl delete " + name));
+  }
+  if (moves && target.resource->slots != source.resource->slots)
+    return call.answer(refused(name + " exists with other addresses", {}, elsewhere));
+  if (const std::string mismatch = find_mismatch(source, target, listed); !mismatch.empty()) {
+    return call.answer(refused(mismatch, {}, "apply the earlier manifest, or " + elsewhere));
+  }
+  job.set_resource(name);
+  job.set_source(request.resource());
+  job.set_backup(listed.id());
+  job.set_start(is_new);
+  for (const std::string& one : listed.instances()) {
+    backup::Part& part = *job.add_parts();
+    part.set_source(one);
+    part.set_instance(renamed_instance(one, listed.resource(), name).value);
+    part.set_disk_id(call.host.random_id().substr(0, 8));
+  }
+  answer.set_created(is_new);
+  answer.set_message(answer.message() + " will replace the disks of " +
+                     manifests::join(job.parts(), ", ", &backup::Part::instance) +
+                     (target.resource->ensure == Ensure::running ? ", which will restart" : "") +
+                     "; the current disks will be retained");
+  request.dry_run() ? call.reply(answer) : submit_job(call, leader, job, answer);
+}
+
+}  // namespace
+
+void list_repositories(const Call& call, Leader& leader) {
+  RepositoriesView view;
+  for (const auto& [name, repository] : leader.backups().records().repositories) {
+    RepositoryRow& row = *view.add_repositories();
+    row.set_name(name);
+    row.set_url(repository.url());
+    row.set_rate(to_number(repository.rate()));
+    append(*row.mutable_resources(), users_of(leader, name));
+  }
+  call.reply(view);
+}
+
+void change_repository(const Call& call, Leader& leader, const RepositoryChange& change) {
+  const std::string& name = change.name();
+  if (change.action() != "remove" && !has_request_id(call, change.request_id())) return;
+  if (change.action() == "add") return add_repository(call, leader, change);
+  if (name.empty() || (change.action() != "remove" && change.action() != "unlock"))
+    return call.answer(usage("the request needs a name, and the action add, remove or unlock"));
+  const backup::Repository* repository = find_repository(call, leader, name);
+  if (repository == nullptr) return;
+  for (const auto& [id, job] : leader.backups().records().jobs) {
+    if (job.repository() != name || has_ended(job.state()) || job.state() == backup::WAITING)
+      continue;
+    return call.answer(refused("job " + id + " is using repository " + name, {},
+                               "wait for it, or run: agentctl backup cancel " + id));
+  }
+  if (change.action() == "unlock") {
+    if (await_success(call, leader, make_query(backup::UNLOCK, *repository, change.request_id())))
+      call.reply(backup_answer("repository " + name + " is unlocked"));
+    return;
+  }
+  if (const auto users = users_of(leader, name); !users.empty()) {
+    return call.answer(refused(manifests::join(users, ", ") + " is backed up to " + name, {},
+                               "change `backup` in the manifest first"));
+  }
+  store_changes(call, {{repository_key(name), std::nullopt}},
+                to_json(backup_answer("repository " + name +
+                                      " was removed; its backups remain at " + repository->url())));
+}
+
+// Without a name it lists all repositories, and one that fails does not hide the others.
+void list_backups(const Call& call, Leader& leader, const BackupRequest& request) {
+  if (!has_request_id(call, request.request_id())) return;
+  const auto& all = leader.backups().records().repositories;
+  const bool wants_all = request.repository().empty() && all.size() > 1;
+  const backup::Repository* only = nullptr;
+  if (!wants_all && !(only = find_repository(call, leader, request.repository()))) return;
+  BackupAnswer answer;
+  for (const auto& [name, repository] : all) {
+    if (only && only != &repository) continue;
+    const backup::Task task = make_query(backup::LIST, repository, request.request_id(), request);
+    const backup::Status* result = (only ? await_success : await_query)(call, leader, task);
+    if (result == nullptr) return;
+    if (result->state() == backup::FAILED) answer.add_warnings(result->message());
+    add_rows(leader, name, *result, answer);
+  }
+  call.reply(answer);
+}
+
+void list_backup_jobs(const Call& call, Leader& leader) {
+  std::vector<const backup::Job*> jobs;
+  for (const auto& [id, job] : leader.backups().records().jobs) jobs.push_back(&job);
+  std::ranges::stable_sort(jobs, {}, &backup::Job::number);
+  BackupJobsView view;
+  for (const backup::Job* job : jobs) *view.add_jobs() = job_row(leader, *job);
+  call.reply(view);
+}
+
+void create_backup(const Call& call, Leader& leader, const BackupRequest& request) {
+  if (!find_backed_up(call, leader, request.resource())) return;
+  const auto* repository = find_repository(call, leader, request.repository(), request.resource());
+  if (repository == nullptr) return;
+  submit_job(call, leader, job_of(call, leader, backup::BACKUP, request, repository->name()));
+}
+
+// The resource need not be declared, because the backup has its declaration.
+void request_verification(const Call& call, Leader& leader, const BackupRequest& request) {
+  if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
+  const auto* repository = find_repository(call, leader, request.repository(), request.resource());
+  if (repository == nullptr) return;
+  backup::Job job = job_of(call, leader, backup::VERIFY, request, repository->name());
+  job.set_backup(request.id());
+  submit_job(call, leader, job);
+}
+
+void restore_backup(const Call& call, Leader& leader, const BackupRequest& request) {
+  if (!has_request_id(call, request.request_id())) return;
+  if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
+  const auto* repository = find_repository(call, leader, request.repository(), request.resource());
+  if (repository == nullptr) return;
+  const backup::Status* found = await_success(
+      call, leader, make_query(backup::INSPECT, *repository, request.request_id(), request));
+  if (found == nullptr) return;
+  std::string error;
+  const auto stored = from_declaration(found->declaration(), error);
+  if (!stored || found->backups().empty())
+    return call.answer(refused("the declaration in the backup cannot be read: " + error, {}));
+  Resource resource = *stored->resource;
+  error = rename_resource(resource, *stored->type,
+                          {request.name(),
+                           {request.addresses().begin(), request.addresses().end()},
+                           request.first_address()});
+  if (!error.empty()) return call.answer(refused(error, {}));
+  const DesiredResource source =
+      make_desired(std::make_shared<const Resource>(resource), stored->type);
+
+  const backup::Listed& listed = found->backups(0);
+  BackupAnswer answer;
+  add_rows(leader, repository->name(), *found, answer);
+  answer.set_message("backup " + listed.id() + " of " + answer.backups(0).time());
+  if (listed.verification_failed()) answer.add_warnings("this backup failed its last verification");
+  const auto target = leader.desired().resources().find(resource.name);
+  if (target != leader.desired().resources().end())
+    return restore_into(call, leader, request, source, target->second, listed, answer);
+  if (answer.backups(0).other_cluster()) {
+    answer.add_warnings(
+        "another cluster made this backup; make sure that its VMs no longer run "
+        "with the same addresses");
+  }
+  answer.set_created(true);
+  answer.set_message(answer.message() + " will be restored as the new resource " +
+                     resource.name.value + " with the addresses " +
+                     manifests::join(source.instances, ", ", &Instance::address));
+  declare_restored(call, leader, source, repository->name(), request.dry_run(), answer);
+}
+
+void request_pruning(const Call& call, Leader& leader, const BackupRequest& request) {
+  const DesiredResource* desired = find_backed_up(call, leader, request.resource());
+  if (desired == nullptr) return;
+  const auto* repository = find_repository(call, leader, request.repository(), request.resource());
+  if (repository == nullptr) return;
+  if (!request.dry_run()) {
+    backup::Job job = job_of(call, leader, backup::PRUNE, request, repository->name());
+    job.set_all_clusters(request.all_clusters());
+    return submit_job(call, leader, job);
+  }
+  if (!has_request_id(call, request.request_id())) return;
+  backup::Task task = make_query(backup::PRUNE, *repository, request.request_id(), request);
+  task.set_policy(desired->resource->backup);
+  task.set_all_clusters(request.all_clusters());
+  task.set_dry_run(true);
+  const backup::Status* result = await_success(call, leader, task);
+  if (result == nullptr) return;
+  BackupAnswer answer;
+  add_rows(leader, repository->name(), *result, answer);
+  call.reply(answer);
+}
+
+void cancel_backup_job(const Call& call, Leader& leader, const BackupRequest& request) {
+  const auto& jobs = leader.backups().records().jobs;
+  const auto found = jobs.find(request.id());
+  if (found == jobs.end())
+    return call.answer(not_found("there is no job " + request.id(), "see: agentctl backup jobs"));
+  if (found->second.state() == backup::SWITCHING) {
+    return call.answer(refused("job " + request.id() + " is already switching the disks", {},
+                               "undo it afterwards with: agentctl disk restore INSTANCE --id ID"));
+  }
+  BackupAnswer answer;
+  *answer.mutable_job() = job_row(leader, found->second);
+  if (!has_ended(found->second.state()))
+    leader.backups().cancel(request.id(), "it was canceled by " + call.request.user);
+  call.reply(answer);
+}
+
+}  // namespace cierzo::api

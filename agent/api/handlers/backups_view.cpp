@@ -1,0 +1,98 @@
+#include "agent/api/handlers/backups_view.hpp"
+
+#include <algorithm>
+
+#include "agent/leader/backup/coordinator.hpp"
+#include "agent/worker/storage_monitor.hpp"
+#include "manifests/join.hpp"
+#include "resources/backup/policy.hpp"
+#include "resources/common/text.hpp"
+
+namespace cierzo::api {
+namespace {
+
+std::string describe_age(double seconds) {
+  const auto whole = static_cast<std::int64_t>(seconds);
+  if (whole >= 3 * 86400) return std::to_string(whole / 86400) + " days old";
+  return format_duration(std::chrono::seconds(whole)) + " old";
+}
+
+std::string describe_summary(const BackupSummary& summary) {
+  std::vector<std::string> parts;
+  if (summary.has_age_s()) {
+    parts.push_back("the last is " + describe_age(summary.age_s()) + ", " +
+                    (summary.has_verified_age_s()
+                         ? "the last verified one is " + describe_age(summary.verified_age_s())
+                         : "none is verified"));
+  } else if (!summary.repository().empty()) {
+    parts.emplace_back("none yet");
+  }
+  if (const auto& roles = summary.unprotected_roles(); !roles.empty()) {
+    parts.push_back((summary.has_age_s() && summary.repository().empty() ? "no policy" : "none") +
+                    std::string(" for the stateful role") + (roles.size() == 1 ? " " : "s ") +
+                    manifests::join(roles, ", "));
+  }
+  if (!summary.activity().empty()) parts.push_back(summary.activity());
+  return manifests::join(parts, "; ");
+}
+
+BackupSummary summarize(const Leader& leader, const DesiredResource& desired, std::int64_t now) {
+  const BackupRecords& records = leader.backups().records();
+  const std::string& name = desired.resource->name.value;
+  BackupSummary summary;
+  if (const auto policy = parse_backup_policy(desired.resource->backup))
+    summary.set_repository(policy->repository);
+  for (const RoleName& role : unprotected_roles(desired)) summary.add_unprotected_roles(role.value);
+  const auto found = records.histories.find(name);
+  const backup::History history =
+      found == records.histories.end() ? backup::History() : found->second;
+  const auto age = [now](std::int64_t at) {
+    return static_cast<double>(std::max<std::int64_t>(now - at, 0));
+  };
+  if (history.last_at() != 0) {
+    summary.set_last_id(history.last_id());
+    summary.set_last_at(format_wall_time(history.last_at()));
+    summary.set_age_s(age(history.last_at()));
+  }
+  if (history.verified_at() != 0) {
+    summary.set_verified_at(format_wall_time(history.verified_at()));
+    summary.set_verified_age_s(age(history.verified_at()));
+  }
+  for (const std::string& problem :
+       {missing_repository(leader, *desired.resource), history.backup_error(),
+        history.verify_error(), history.prune_error()}) {
+    if (!problem.empty()) summary.add_problems(problem);
+  }
+  for (const auto& [id, job] : records.jobs) {
+    if (job.resource() != name || has_ended(job.state())) continue;
+    if (summary.activity().empty() || job.state() != backup::WAITING) {
+      summary.set_activity(kind_name(job.kind()) + " job " + id +
+                           (job.state() == backup::WAITING ? " is waiting" : " is running"));
+    }
+  }
+  summary.set_text(describe_summary(summary));
+  return summary;
+}
+
+}  // namespace
+
+void add_backup_summaries(const Leader& leader, std::int64_t now,
+                          google::protobuf::RepeatedPtrField<ResourceRow>& resources) {
+  for (ResourceRow& row : resources) {
+    const auto found = leader.desired().resources().find({row.name()});
+    if (found == leader.desired().resources().end()) continue;
+    if (found->second.resource->ensure == Ensure::absent) continue;
+    BackupSummary summary = summarize(leader, found->second, now);
+    if (!summary.text().empty()) *row.mutable_backup() = std::move(summary);
+  }
+}
+
+std::string missing_repository(const Leader& leader, const Resource& resource) {
+  const auto policy = parse_backup_policy(resource.backup);
+  if (!policy || leader.backups().records().repositories.contains(policy->repository)) return {};
+  return resource.name.value + " is not backed up, because there is no repository " +
+         policy->repository + "; add it with: agentctl backup repo add " + policy->repository +
+         " URL";
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,20 @@
+// The backups of resources, as the API shows them. Main loop only.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "agent/leader/leader.hpp"
+#include "agent/proto/api.pb.h"
+
+namespace cierzo::api {
+
+// Sets ResourceRow.backup. `now` is in seconds since 1970.
+void add_backup_summaries(const Leader& leader, std::int64_t now,
+                          google::protobuf::RepeatedPtrField<ResourceRow>& resources);
+
+// Returns a warning if the resource's policy names a repository that was not added, or else
+// nothing.
+[[nodiscard]] std::string missing_repository(const Leader& leader, const Resource& resource);
+
+}  // namespace cierzo::api
