@@ -42,6 +42,8 @@ const char* category_title(Category category) {
       return "Maintain hosts";
     case Category::cluster:
       return "Set up the cluster";
+    case Category::backups:
+      return "Back up and restore";
     case Category::recovery:
       return "Recover data and hosts";
     case Category::other:

@@ -88,6 +88,7 @@ enum class Category {
   vms,
   maintenance,
   cluster,
+  backups,
   recovery,
   other
 };

@@ -1,0 +1,539 @@
+// agentctl backup: repositories, and the jobs that create, verify, restore and prune backups. A job
+// belongs to the cluster, so it continues when agentctl is interrupted.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "agent/ctl/manifest_loader.hpp"
+#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/wait.hpp"
+#include "agent/runtime/clock.hpp"
+#include "resources/common/ipv4.hpp"
+#include "resources/model/image.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+constexpr std::size_t password_bytes_max = 1024;
+constexpr Duration backup_query_limit = std::chrono::minutes(10);
+constexpr auto backup_progress_interval = std::chrono::seconds(10);  // Without a terminal.
+
+struct BackupOptions : WaitOptions {
+  BackupOptions() { timeout = {}; }
+  std::string resource, repository, id, name, first_address, url, password_file, rate;
+  std::vector<std::string> addresses;
+  bool yes = false, dry_run = false, all_clusters = false;
+};
+
+std::string size_text(double bytes) { return format_bytes(api::to_integer(bytes)); }
+
+// Repeats the request while the cluster is reading the repository.
+api::BackupAnswer ask_until_answered(Context& context, const std::string& what,
+                                     const google::protobuf::Message& request) {
+  Waiting waiting(context, backup_query_limit);
+  do {
+    auto answer = api_post<api::BackupAnswer>(context, "/v1/backups/" + what, request);
+    if (!answer.pending()) return answer;
+    waiting.overwrite("waiting for the repository");
+  } while (waiting.again());
+  throw Refusal{exit_failed, "the repository did not respond"};
+}
+
+api::BackupRequest backup_request(const BackupOptions& options) {
+  api::BackupRequest request;
+  request.set_resource(options.resource);
+  request.set_repository(options.repository);
+  request.set_id(options.id);
+  request.set_request_id(random_id());
+  request.set_dry_run(options.dry_run);
+  request.set_name(options.name);
+  request.set_first_address(options.first_address);
+  request.set_all_clusters(options.all_clusters);
+  for (const std::string& pair : options.addresses) {
+    const std::size_t equals = pair.find('=');
+    if (equals == pair.npos)
+      throw Refusal{exit_usage, "--address must be OLD=NEW, got '" + pair + "'"};
+    (*request.mutable_addresses())[pair.substr(0, equals)] = pair.substr(equals + 1);
+  }
+  return request;
+}
+
+std::string describe_step(const api::BackupJobRow& job) {
+  if (job.bytes() <= 0 || job.done_bytes() <= 0) return job.message();
+  return job.message() + ": " +
+         progress(api::to_integer(job.done_bytes()), api::to_integer(job.bytes()));
+}
+
+bool is_over(const api::BackupJobRow& job) {
+  return job.state() == api::BackupJobState::succeeded ||
+         job.state() == api::BackupJobState::failed;
+}
+
+// Prints the job's steps until it has ended. It waits through leader changes and restarts.
+void await_job(Context& context, const WaitOptions& options, api::BackupJobRow& job) {
+  Waiting waiting(context, options.timeout);
+  std::string step;
+  Duration printed{};
+  do {
+    const auto answer = waiting.ask<api::BackupJobsView>("GET", "/v1/backups/jobs");
+    const auto* refusal = std::get_if<Refusal>(&answer);
+    waiting.report_problem(refusal ? refusal->message : "");
+    if (refusal) continue;
+    const auto& jobs = std::get<api::BackupJobsView>(answer).jobs();
+    const auto found = std::ranges::find(jobs, job.id(), &api::BackupJobRow::id);
+    if (found == jobs.end())
+      throw Refusal{exit_failed, "job " + job.id() + " is no longer listed",
+                    "see: agentctl events"};
+    job = *found;
+    if (is_over(job)) return;
+    const bool is_due = !context.live && job.done_bytes() > 0 &&
+                        waiting.elapsed() - printed >= backup_progress_interval;
+    if (!job.message().empty() && (std::exchange(step, job.message()) != job.message() || is_due)) {
+      waiting.print_line(describe_step(job));
+      printed = waiting.elapsed();
+    }
+    if (job.done_bytes() > 0) waiting.overwrite(describe_step(job));
+  } while (waiting.again());
+  throw Refusal{exit_failed,
+                fmt::format("job {} has not ended within {} s, and continues", job.id(),
+                            options.timeout.count()),
+                "see: agentctl backup jobs"};
+}
+
+// Throws unless the job succeeds, or has been accepted with --no-wait.
+void finish_job(Context& context, const WaitOptions& options, api::BackupAnswer& answer) {
+  api::BackupJobRow& job = *answer.mutable_job();
+  if (options.no_wait) {
+    return answer.set_message("job " + job.id() + " was created; see: agentctl backup jobs");
+  }
+  await_job(context, options, job);
+  print_warnings(context, job.warnings());
+  if (job.state() == api::BackupJobState::failed) throw Refusal{exit_failed, job.message()};
+  answer.set_message(job.message());
+}
+
+int print_message(Context& context, const api::BackupAnswer& answer) {
+  print(context, answer, answer.message() + "\n");
+  return exit_done;
+}
+
+int run_job(Context& context, const BackupOptions& options, const std::string& what) {
+  api::BackupAnswer answer = ask_until_answered(context, what, backup_request(options));
+  finish_job(context, options, answer);
+  return print_message(context, answer);
+}
+
+void confirm_backup_change(Context& context, const BackupOptions& options,
+                           const std::string& effect, const std::string& question) {
+  if (options.yes) return;
+  context.messages() << effect << std::flush;
+  if (!context.interactive) {
+    throw Refusal{exit_failed, "confirmation is required, but there is no terminal",
+                  "to confirm, repeat the command with --yes"};
+  }
+  require_confirmation(context, question);
+}
+
+std::string show_backups(const api::BackupAnswer& answer) {
+  std::vector<Row> rows;
+  for (const api::BackupRow& backup : answer.backups()) {
+    std::vector<std::string> notes;
+    if (backup.manual()) notes.emplace_back("manual");
+    if (!backup.frozen()) notes.emplace_back("not frozen");
+    if (backup.other_cluster()) notes.emplace_back("other cluster");
+    rows.push_back({{backup.id()},
+                    {backup.resource()},
+                    {backup.repository()},
+                    {backup.time()},
+                    {size_text(backup.bytes())},
+                    {backup.verification_failed()   ? "failed"
+                     : backup.verified_at().empty() ? "no"
+                                                    : "yes"},
+                    {notes.empty() ? "-" : join(notes, ", ")}});
+  }
+  return table({{"ID"}, {"RESOURCE"}, {"REPOSITORY"}, {"TIME"}, {"SIZE"}, {"VERIFIED"}, {"NOTES"}},
+               rows, false);
+}
+
+// ---- Backups
+
+int run_backup_create(Context& context, const BackupOptions& options) {
+  return run_job(context, options, "create");
+}
+
+int run_backup_verify(Context& context, const BackupOptions& options) {
+  return run_job(context, options, "verify");
+}
+
+int run_backup_list(Context& context, const BackupOptions& options) {
+  const api::BackupAnswer answer = ask_until_answered(context, "list", backup_request(options));
+  print_warnings(context, answer.warnings());
+  print(context, answer,
+        answer.backups().empty()
+            ? "there are no backups" + prefixed(" of ", options.resource) + "\n"
+            : show_backups(answer));
+  return answer.warnings().empty() ? exit_done : exit_failed;
+}
+
+int run_backup_restore(Context& context, const BackupOptions& options) {
+  api::BackupRequest request = backup_request(options);
+  request.set_dry_run(true);
+  const api::BackupAnswer preview = ask_until_answered(context, "restore", request);
+  print_warnings(context, preview.warnings());
+  if (options.dry_run) return print_message(context, preview);
+  confirm_backup_change(context, options, preview.message() + "\n", "Restore it?");
+  request.set_dry_run(false);
+  // A newer backup may have been made while the question was open.
+  if (!options.yes) request.set_id(preview.backups(0).id());
+  api::BackupAnswer answer = ask_until_answered(context, "restore", request);
+  finish_job(context, options, answer);
+  if (options.no_wait) return print_message(context, answer);
+  const std::string& name = answer.job().resource();
+  const auto status = api_get<api::StatusView>(context, "/v1/status");
+  const auto row = std::ranges::find(status.resources(), name, &api::ResourceRow::name);
+  if (row != status.resources().end() && row->ensure() == api::DesiredState::running) {
+    // With JSON output, only this command's own answer may go to standard output.
+    Context waiting{{context.in, context.messages(), context.err, context.interactive,
+                     context.live && context.output == Output::table, context.color, context.poll},
+                    context.subcommand,
+                    context.socket};
+    const WaitOptions limit = options.timeout.count() > 0 ? WaitOptions(options) : WaitOptions{};
+    if (finish_change(waiting, limit, {}, {{name, Ensure::running}}, true) != exit_done)
+      throw Refusal{exit_failed, answer.message() + ", but " + name + " is not healthy"};
+  }
+  return print_message(context, answer);
+}
+
+int run_backup_prune(Context& context, const BackupOptions& options) {
+  if (!options.yes || options.dry_run) {
+    api::BackupRequest request = backup_request(options);
+    request.set_dry_run(true);
+    const api::BackupAnswer expired = ask_until_answered(context, "prune", request);
+    const std::string effect = expired.backups().empty()
+                                   ? "no backup of " + options.resource + " has expired\n"
+                                   : "these backups have expired:\n" + show_backups(expired);
+    if (options.dry_run) {
+      print(context, expired, effect);
+      return exit_done;
+    }
+    if (!expired.backups().empty())
+      confirm_backup_change(context, options, effect, "Delete them permanently?");
+  }
+  return run_job(context, options, "prune");
+}
+
+int run_backup_jobs(Context& context) {
+  const auto view = api_get<api::BackupJobsView>(context, "/v1/backups/jobs");
+  std::vector<Row> rows;
+  for (const api::BackupJobRow& job : view.jobs()) {
+    rows.push_back({{job.id()},
+                    {job.kind()},
+                    {job.resource()},
+                    {job.created_at()},
+                    {api::word(job.state())},
+                    {job.user().empty() ? "schedule" : job.user()}});
+    if (job.state() != api::BackupJobState::succeeded && !job.message().empty())
+      rows.push_back({{describe_step(job)}});
+  }
+  print(context, view,
+        rows.empty() ? "there are no backup jobs\n"
+                     : table({{"JOB"}, {"KIND"}, {"RESOURCE"}, {"CREATED"}, {"STATE"}, {"BY"}},
+                             rows, false));
+  return exit_done;
+}
+
+int run_backup_cancel(Context& context, const BackupOptions& options) {
+  api::BackupAnswer answer = ask_until_answered(context, "cancel", backup_request(options));
+  await_job(context, options, *answer.mutable_job());
+  answer.set_message(answer.job().message());
+  return print_message(context, answer);
+}
+
+// ---- Repositories
+
+api::RepositoryChange repository_change(const std::string& action, const BackupOptions& options) {
+  api::RepositoryChange change;
+  change.set_action(action);
+  change.set_name(options.name);
+  change.set_request_id(random_id());
+  return change;
+}
+
+void set_password(Context& context, const BackupOptions& options, api::RepositoryChange& change) {
+  if (!options.password_file.empty()) {
+    std::string error;
+    const auto text = read_text(options.password_file, context.in, password_bytes_max, error);
+    if (!text) throw Refusal{exit_failed, options.password_file + ": " + error};
+    // restic trims its own password files in the same way.
+    const std::size_t first = std::min(text->find_first_not_of(" \t\r\n"), text->size());
+    change.set_password(text->substr(first, text->find_last_not_of(" \t\r\n") + 1 - first));
+  } else if (const char* given = std::getenv("RESTIC_PASSWORD")) {
+    change.set_password(given);
+  } else {
+    change.set_password(random_id());
+    change.set_password_generated(true);
+  }
+}
+
+int run_repo_add(Context& context, const BackupOptions& options) {
+  api::RepositoryChange change = repository_change("add", options);
+  change.set_url(options.url);
+  set_password(context, options, change);
+  for (const char* name :
+       {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_DEFAULT_REGION"}) {
+    const char* value = std::getenv(name);
+    if (value != nullptr && options.url.starts_with("s3:"))
+      (*change.mutable_credentials())[name] = value;
+  }
+  if (!options.rate.empty()) {
+    const auto kib = parse_memory_kib(options.rate);
+    if (!kib || options.rate.find_first_of("KMG") == std::string::npos)
+      throw Refusal{exit_usage, "--rate must be a size such as 50M, got '" + options.rate + "'"};
+    change.set_rate(api::to_number(*kib * 1024));
+  }
+  api::BackupAnswer answer;
+  try {
+    answer = ask_until_answered(context, "repositories", change);
+  } catch (Refusal& refusal) {
+    if (change.password_generated() && refusal.hint.empty())
+      refusal.hint = "an existing repository needs its password: --password-file FILE";
+    throw;
+  }
+  print_warnings(context, answer.warnings());
+  const bool is_new = answer.created() && change.password_generated();
+  if (is_new) answer.set_password(change.password());
+  print(context, answer,
+        answer.message() + "\n" + prefixed("password: ", answer.password()) + (is_new ? "\n" : ""));
+  if (answer.created()) {
+    context.err << "Keep the password outside this cluster. Without it, no backup can be restored "
+                   "after the cluster is lost.\n";
+  }
+  return exit_done;
+}
+
+int run_repo_list(Context& context) {
+  const auto view = api_get<api::RepositoriesView>(context, "/v1/backups/repositories");
+  std::vector<Row> rows;
+  for (const api::RepositoryRow& one : view.repositories()) {
+    rows.push_back({{one.name()},
+                    {one.url()},
+                    {size_text(one.rate()) + "/s"},
+                    {one.resources().empty() ? "-" : join(one.resources(), ",")}});
+  }
+  print(context, view,
+        rows.empty() ? "there is no repository; add one with: agentctl backup repo add NAME URL\n"
+                     : table({{"NAME"}, {"URL"}, {"RATE"}, {"RESOURCES"}}, rows, false));
+  return exit_done;
+}
+
+int run_repo_remove(Context& context, const BackupOptions& options) {
+  confirm_backup_change(context, options,
+                        "the cluster will forget the password of " + options.name +
+                            ", without which its backups cannot be read\n",
+                        "Remove the repository?");
+  return print_message(
+      context, ask_until_answered(context, "repositories", repository_change("remove", options)));
+}
+
+int run_repo_unlock(Context& context, const BackupOptions& options) {
+  confirm_backup_change(context, options,
+                        "removing the lock of a program that still uses " + options.name +
+                            " can damage its backups\n",
+                        "Remove all locks?");
+  return print_message(
+      context, ask_until_answered(context, "repositories", repository_change("unlock", options)));
+}
+
+// ---- Declarations
+
+// Returns the options of a subcommand that creates a job, with `own` in their middle.
+std::vector<Option> job_options(BackupOptions& options, const std::vector<Option>& own) {
+  std::vector<Option> all{resource_argument(options.resource).require(),
+                          Option("--repo NAME", &options.repository,
+                                 "Repository (default: the policy's, or the only one)")};
+  all.insert(all.end(), own.begin(), own.end());
+  all.push_back(Option("--no-wait", &options.no_wait, "Return once the job is created"));
+  all.push_back(timeout_option(options).show_default("0"));
+  return all;
+}
+
+Option backup_id_option(BackupOptions& options) {
+  return {"--id ID", &options.id, "Backup to use (default: the newest)"};
+}
+
+std::vector<Option> declare_backup_create(BackupOptions& options) {
+  return job_options(options, {});
+}
+
+std::vector<Option> declare_backup_list(BackupOptions& options) {
+  return {resource_argument(options.resource, "Show only the backups of this resource"),
+          Option("--repo NAME", &options.repository, "Show only this repository")};
+}
+
+std::vector<Option> declare_backup_verify(BackupOptions& options) {
+  return job_options(options, {backup_id_option(options)});
+}
+
+std::vector<Option> declare_backup_restore(BackupOptions& options) {
+  return job_options(options,
+                     {backup_id_option(options),
+                      Option("--as NAME", &options.name, "Restore a copy under this name"),
+                      Option("--address OLD=NEW", &options.addresses, "Give a VM another address"),
+                      Option("--first-address IP", &options.first_address,
+                             "Number the other addresses from this one"),
+                      yes_option(options.yes), dry_run_option(options.dry_run)});
+}
+
+std::vector<Option> declare_backup_prune(BackupOptions& options) {
+  return job_options(options, {Option("--all-clusters", &options.all_clusters,
+                                      "Include the backups that other clusters made"),
+                               yes_option(options.yes), dry_run_option(options.dry_run)});
+}
+
+std::vector<Option> declare_backup_cancel(BackupOptions& options) {
+  return {Option("JOB", &options.id, "ID of the job").require()};
+}
+
+std::vector<Option> declare_repo_add(BackupOptions& options) {
+  return {
+      Option("NAME", &options.name, "Name for `backup.to` in manifests").require(),
+      Option("URL", &options.url, "/PATH, sftp:USER@HOST:/PATH or s3:https://SERVER/BUCKET")
+          .require(),
+      Option("--password-file FILE", &options.password_file,
+             "File with the password, or - for standard input"),
+      Option("--rate SIZE", &options.rate, "Data that a backup reads per second (default: 200M)")};
+}
+
+std::vector<Option> declare_repo_change(BackupOptions& options) {
+  return {Option("NAME", &options.name, "Repository name").require(), yes_option(options.yes)};
+}
+
+const Registration backup_group({.name = "backup",
+                                 .category = Category::backups,
+                                 .summary = "Back up, verify and restore VMs"});
+const Registration backup_repo_group({.name = "backup repo",
+                                      .category = Category::backups,
+                                      .position = 80,
+                                      .summary = "Manage backup repositories"});
+
+const Registration backup_create_subcommand({.name = "backup create",
+                                             .category = Category::backups,
+                                             .position = 10,
+                                             .summary = "Back up a resource now",
+                                             .description = R"(
+Stores the disks of the stateful roles, or of the policy's `roles`, with the
+declaration, the type and the images. The VMs keep running. Only
+`agentctl backup prune` removes a backup that was made by hand.
+)",
+                                             .examples = {"agentctl backup create myweb"}},
+                                            declare_backup_create, run_backup_create);
+
+const Registration backup_list_subcommand({.name = "backup list",
+                                           .category = Category::backups,
+                                           .position = 20,
+                                           .summary = "List the backups in the repositories",
+                                           .description = R"(
+Reads the repositories, so it also lists the backups of deleted resources and of
+other clusters. Incomplete backups are not listed.
+)",
+                                           .examples = {"agentctl backup list myweb"}},
+                                          declare_backup_list, run_backup_list);
+
+const Registration backup_verify_subcommand(
+    {.name = "backup verify",
+     .category = Category::backups,
+     .position = 30,
+     .summary = "Boot a backup in isolation and run its health checks",
+     .description = R"(
+Starts copies of all VMs of the resource on one host, in a network that nothing
+else can reach. Then it records the result and removes the copies.
+)",
+     .examples = {"agentctl backup verify myweb"}},
+    declare_backup_verify, run_backup_verify);
+
+const Registration backup_restore_subcommand(
+    {.name = "backup restore",
+     .category = Category::backups,
+     .position = 40,
+     .summary = "Restore a resource from a backup",
+     .description = R"(
+If the resource exists, its VMs restart on the backup's disks once those are
+fetched, and the replaced disks are retained. Otherwise the resource is declared
+as it was in the backup. Needs confirmation.
+)",
+     .examples = {"agentctl backup restore myweb --id 3fa9c1d2",
+                  "agentctl backup restore myweb --as copy --first-address 10.77.2.1"}},
+    declare_backup_restore, run_backup_restore);
+
+const Registration backup_prune_subcommand(
+    {.name = "backup prune",
+     .category = Category::backups,
+     .position = 50,
+     .summary = "Delete the backups that the policy does not keep",
+     .description = R"(
+Also deletes the remains of interrupted backups. The newest backup and the
+newest verified one are always kept. Needs confirmation.
+)",
+     .examples = {"agentctl backup prune myweb --dry-run"}},
+    declare_backup_prune, run_backup_prune);
+
+const Registration backup_jobs_subcommand({.name = "backup jobs",
+                                           .category = Category::backups,
+                                           .position = 60,
+                                           .summary = "List the current and recent backup jobs",
+                                           .examples = {"agentctl backup jobs"}},
+                                          run_backup_jobs);
+
+const Registration backup_cancel_subcommand({.name = "backup cancel",
+                                             .category = Category::backups,
+                                             .position = 70,
+                                             .summary = "Cancel a backup job",
+                                             .examples = {"agentctl backup cancel 3fa9c1d2"}},
+                                            declare_backup_cancel, run_backup_cancel);
+
+const Registration repo_add_subcommand(
+    {.name = "backup repo add",
+     .category = Category::backups,
+     .position = 80,
+     .summary = "Create a repository, or add an existing one",
+     .description = R"(
+The password comes from --password-file or RESTIC_PASSWORD. Otherwise one is
+generated and printed once. Keep it outside the cluster. The credentials for S3
+come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Repeat the command to
+change the stored password, the credentials or the rate.
+)",
+     .examples = {"agentctl backup repo add nas /mnt/nas/backups"}},
+    declare_repo_add, run_repo_add);
+
+const Registration repo_list_subcommand({.name = "backup repo list",
+                                         .category = Category::backups,
+                                         .position = 81,
+                                         .summary = "List the repositories",
+                                         .examples = {"agentctl backup repo list"}},
+                                        run_repo_list);
+
+const Registration repo_remove_subcommand({.name = "backup repo remove",
+                                           .category = Category::backups,
+                                           .position = 82,
+                                           .summary = "Forget a repository and its password",
+                                           .description = R"(
+The backups in it are not deleted. Needs confirmation.
+)",
+                                           .examples = {"agentctl backup repo remove nas"}},
+                                          declare_repo_change, run_repo_remove);
+
+const Registration repo_unlock_subcommand({.name = "backup repo unlock",
+                                           .category = Category::backups,
+                                           .position = 83,
+                                           .summary = "Remove the locks of a repository",
+                                           .description = R"(
+The lock of a host that has failed expires after 30 minutes. This command
+removes it at once. Make sure that no other cluster or program is using the
+repository. Needs confirmation.
+)",
+                                           .examples = {"agentctl backup repo unlock nas"}},
+                                          declare_repo_change, run_repo_unlock);
+
+}  // namespace
+}  // namespace cierzo::ctl
