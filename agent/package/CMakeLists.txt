@@ -64,9 +64,10 @@ set(CPACK_DEBIAN_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, systemd | syst
 systemd | systemd-standalone-tmpfiles, tzdata")
 # A witness runs no VMs and needs none of these. resources/images/build needs the last four.
 # qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
+# Backups need restic, nbdcopy from libnbd-bin, and virsh to thaw a guest if the agent dies.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
-cpio, e2fsprogs, kmod, lz4")
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ceph-common, fence-agents, qemu-block-extra")
+restic, libnbd-bin, libvirt-clients, cpio, e2fsprogs, kmod, lz4")
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ceph-common, fence-agents, openssh-client, qemu-block-extra")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "")
 foreach(script postinst prerm postrm templates)
   list(APPEND CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/${script})
