@@ -74,6 +74,31 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.vm }} has not been in sync for an hour"
           description: "Its sync is slow or keeps failing. See: agentctl describe {{ $labels.vm }}"
+      - alert: CierzoBackupFailing
+        expr: max by (resource) (cierzo_backup_failing) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A backup job of {{ $labels.resource }} has failed"
+          description: "For the error, see: agentctl status"
+      - alert: CierzoBackupOverdue
+        expr: >-
+          max by (resource) (cierzo_backup_interval_seconds) unless
+          max by (resource) (cierzo_backup_age_seconds < 2 * cierzo_backup_interval_seconds)
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.resource }} has no recent backup"
+          description: "It has missed two backups, or has never had one. See: agentctl backup jobs"
+      - alert: CierzoBackupNotVerified
+        expr: >-
+          max by (resource) (cierzo_backup_verify_interval_seconds) unless max by (resource)
+          (cierzo_backup_verified_age_seconds < 2 * cierzo_backup_verify_interval_seconds + cierzo_backup_interval_seconds)
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "No recent backup of {{ $labels.resource }} is known to work"
+          description: "Run: agentctl backup verify {{ $labels.resource }}"
       - alert: CierzoNotConverged
         expr: max by (state) (cierzo_resources{state=~"converging|degraded|failed"}) > 0
         for: 15m

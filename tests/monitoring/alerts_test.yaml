@@ -62,6 +62,25 @@ tests:
             exp_annotations:
               summary: "The disk of slow has not been in sync for an hour"
               description: "Its sync is slow or keeps failing. See: agentctl describe slow"
+  - name: backups
+    interval: 1m
+    input_series:
+      - {series: 'cierzo_backup_interval_seconds{instance="node1", resource="fresh"}', values: '3600x400'}
+      - {series: 'cierzo_backup_age_seconds{instance="node1", resource="fresh"}', values: '1800x400'}
+      - {series: 'cierzo_backup_verify_interval_seconds{instance="node1", resource="fresh"}', values: '86400x400'}
+      - {series: 'cierzo_backup_verified_age_seconds{instance="node1", resource="fresh"}', values: '90000x400'}
+      - {series: 'cierzo_backup_interval_seconds{instance="node1", resource="never"}', values: '3600x400'}
+      - {series: 'cierzo_backup_failing{instance="node1", resource="never"}', values: '1x400'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: CierzoBackupFailing}
+      - {eval_time: 390m, alertname: CierzoBackupNotVerified}
+      - eval_time: 62m
+        alertname: CierzoBackupOverdue
+        exp_alerts:
+          - exp_labels: {severity: critical, resource: never}
+            exp_annotations:
+              summary: "never has no recent backup"
+              description: "It has missed two backups, or has never had one. See: agentctl backup jobs"
   - name: all agents down
     interval: 10s
     input_series:
