@@ -140,6 +140,18 @@ def storage(result):
                   for key, what, name, digits in rows])
 
 
+def backup(result):
+    """Formats the cost of backups."""
+    rows = [("time_ratio", "first backup of the running VM, over plain restic", "times", 2),
+            ("frozen_s", "longest write stall in the guest", "s", 2),
+            ("second_backup_share", "data added after 1 % has changed, over the first backup",
+             "times", 3),
+            ("agent_memory_ratio", "the agent's peak memory, over that with a 64 MiB disk",
+             "times", 2)]
+    return table(["", "measured"],
+                 [[what, unit(result[key], name, digits)] for key, what, name, digits in rows])
+
+
 def guard_delay(result):
     """Formats the self-fencing delay."""
     words = {"idle": "idle", "busy": "two busy loops per core",

@@ -209,3 +209,16 @@ def test_the_vm_is_detached_from_a_dead_replica_and_gets_a_new_one(host):
                "the old replica is deleted", host.log, poll=3)
     assert_written(host, f"{REPLICA}/disk.qcow2", 3)
     assert host.type(QEMU_PID) == qemu
+
+
+def test_a_vm_that_apparmor_confines_is_backed_up_and_restored(host):
+    """The second backup begins after libvirt has rewritten the VM's profile."""
+    wait_until(lambda: "in sync" in host.short("agentctl status"), REPLICATION_SECONDS,
+               "the replica is in sync", host.log, poll=3)
+    host.type("agentctl backup repo add local /var/backups/cierzo")
+    for pattern in (4, 5):
+        write(host, pattern)
+        host.type("agentctl backup create safe")
+    write(host, 6)
+    host.type("agentctl backup restore safe --yes")
+    assert_written(host, f"/var/lib/cierzo/disks/{VM}.qcow2", 5)

@@ -1,0 +1,56 @@
+"""A running VM is backed up and verified on schedule, and restored in place.
+
+The tests use one VM with a replicated disk and a volume, and run in this order.
+"""
+
+import socket
+
+import pytest
+
+from harness import backups, samples
+from harness.backups import Store, backup
+
+HOSTS = 2
+POLICY = {"to": "nas", "every": "1h", "keep": {"hourly": 24, "daily": 7, "weekly": 4},
+          "verify": "weekly"}
+
+
+@pytest.fixture(scope="module", name="listener")
+def listener_in_production(cluster):
+    """A TCP port in the production network. Each start of the service tries to connect to it."""
+    with socket.create_server((cluster.network.control, 7001)) as server:
+        server.setblocking(False)
+        yield server
+
+
+@pytest.fixture(scope="module", name="store")
+def running_store(cluster, listener):
+    """The VM. Its `pre_backup` script writes data that it does not flush."""
+    cluster.start_agents()
+    cluster.wait_until_online()
+    backups.add_repository(cluster, "nas", cluster.directory / "nas")
+    return Store(cluster).apply(
+        "10.77.7.1", POLICY, disk="replicated",
+        start=f"echo 1 >/run/table; nc -w 1 {cluster.network.control} 7001 </dev/null || true",
+        pre_backup="echo saved | tee /store/table >/data/created",
+        post_backup="echo lost | tee /store/table >/data/created")
+
+
+def test_the_policy_makes_a_backup_and_verifies_it_in_isolation(cluster, store, listener):
+    pid = store.pid()
+    cluster.wait_until(lambda: store.summary()["verified_at"] or store.summary()["problems"],
+                       backups.SECONDS, "a backup is verified", poll=0.3)
+    assert store.summary()["problems"] == []
+    assert "the last verified one is" in cluster.agentctl(cluster.leader(), "status")
+    listener.accept()[0].close()
+    with pytest.raises(BlockingIOError):  # The copy has tried as well.
+        listener.accept()
+    assert backups.leftovers(cluster) == []
+    assert (store.pid(), store.disk()["state"]) == (pid, "in_sync")
+
+
+def test_a_restore_brings_the_data_back_and_retains_the_replaced_disk(cluster, store):
+    assert store.read() == "lost"
+    backup(cluster, "restore", "db", "--yes")
+    assert store.read() == "saved"
+    assert len(samples.retained_disks(cluster, store.name)) >= 1

@@ -1,0 +1,71 @@
+"""Every kind of disk is backed up, and restored in place and as a copy. So is a whole web site."""
+
+import pytest
+
+from harness import backups, samples
+from harness.backups import Store, backup
+from harness.ceph import Ceph
+from harness.cluster import REPOSITORY, Cluster
+
+
+@pytest.fixture(scope="module", name="cluster")
+def cluster_with_ceph():
+    """Three hosts with Ceph and a repository."""
+    with Cluster(hosts=3) as created, Ceph(created.network.control, "memstore") as ceph:
+        created.settings = ceph.settings()
+        created.start_agents()
+        created.wait_until_online()
+        backups.add_repository(created, "nas", created.directory / "nas")
+        yield created
+
+
+def agentctl(cluster, *words):
+    """Runs agentctl on the leader."""
+    return cluster.agentctl(cluster.leader(), *words, seconds=backups.SECONDS)
+
+
+@pytest.mark.parametrize("disk", ["local", "rbd", "shared"])
+def test_a_disk_is_restored_in_place_and_as_a_copy(cluster, disk):
+    table = "/data/table" if disk == "shared" else "/store/table"
+    shared = {"image": str(samples.shared_image(cluster)), "volumes": None}
+    store = Store(cluster, disk, table).apply("10.77.7.1", disk=disk,
+                                              **(shared if disk == "shared" else {}))
+    store.write("saved")
+    backup(cluster, "create", disk)
+    store.write("newer")
+
+    assert "10.77.7.1" in backups.failure(cluster, "restore", disk, "--as", "copy", "--yes")
+    backup(cluster, "restore", disk, "--as", "copy", "--first-address", "10.77.7.2", "--yes")
+    copy = Store(cluster, "copy", table)
+    assert (copy.read(), store.read()) == ("saved", "newer")
+    assert "10.77.7.2/" in copy.shell("ip -4 addr")
+    agentctl(cluster, "delete", "--yes", "copy")
+
+    backup(cluster, "restore", disk, "--yes")
+    assert store.read() == "saved"
+    if disk == "shared":
+        assert len(list(cluster.directory.glob("shared.qcow2.replaced-*"))) == 1
+    else:
+        replaced = cluster.wait_until(lambda: samples.retained_disks(cluster, store.name), 30,
+                                      "the replaced disk is listed")
+        agentctl(cluster, "disk", "restore", store.name, "--id", replaced[0]["id"], "--yes")
+        assert store.read() == "newer"
+    agentctl(cluster, "delete", "--yes", disk)
+
+
+def test_a_stopped_resource_is_backed_up_and_restored_after_its_deletion(cluster):
+    Store(cluster).apply("10.77.7.1", disk="local").write("saved")
+    agentctl(cluster, "stop", "db")
+    backup(cluster, "create", "db")
+    agentctl(cluster, "delete", "--yes", "db")
+    backup(cluster, "restore", "db", "--yes")
+    assert Store(cluster).read() == "saved"
+    agentctl(cluster, "delete", "--yes", "db")
+
+
+def test_the_copies_of_a_web_site_reach_each_other(cluster):
+    agentctl(cluster, "apply", REPOSITORY / "manifests" / "examples" / "web.yaml")
+    assert backup(cluster, "create", "myweb")["job"]["warnings"] == []
+    assert backup(cluster, "verify", "myweb")["job"]["warnings"] == []
+    assert backups.leftovers(cluster) == []
+    assert samples.resource(cluster, "myweb")["state"] == "running"
