@@ -67,8 +67,8 @@ const Symptom* find_symptom(const std::string& errors) {
        FailureKind::not_found,
        "is missing",
        "check its address, and that a directory is mounted on every host"},
-      {{"ciphertext verification", "invalid data", "not found in", "does not exist", "no such file",
-        "no matching ID", "wrong hash", "unexpected EOF"},
+      {{"decrypting blob", "ciphertext verification", "invalid data", "not found in",
+        "does not exist", "no such file", "no matching ID", "wrong hash", "unexpected EOF"},
        FailureKind::other,
        "is damaged",
        "use another backup, and examine the repository with: restic check --read-data"}};
