@@ -218,11 +218,12 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
       await_success(call, leader, make_query(open, repository, change.request_id()));
   if (opened == nullptr) return;
   const std::string subject = "repository " + change.name();
-  BackupAnswer answer =
-      backup_answer(subject + (stored              ? " is up to date"
-                               : opened->created() ? " was created at " + repository.url()
-                                                   : " was added"));
-  answer.set_created(opened->created());
+  // If a generated password fits, an earlier leader has created the repository for this request.
+  const bool created = opened->created() || (!stored && change.password_generated());
+  BackupAnswer answer = backup_answer(subject + (stored    ? " is up to date"
+                                                 : created ? " was created at " + repository.url()
+                                                           : " was added"));
+  answer.set_created(created);
   bool pending = false;
   const std::vector<HostId> hosts = backup_hosts(leader.cluster());
   for (std::size_t i = 1; i < hosts.size(); ++i) {

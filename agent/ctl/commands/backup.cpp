@@ -292,14 +292,7 @@ int run_repo_add(Context& context, const BackupOptions& options) {
       throw Refusal{exit_usage, "--rate must be a size such as 50M, got '" + options.rate + "'"};
     change.set_rate(api::to_number(*kib * 1024));
   }
-  api::BackupAnswer answer;
-  try {
-    answer = ask_until_answered(context, "repositories", change);
-  } catch (Refusal& refusal) {
-    if (change.password_generated() && refusal.hint.empty())
-      refusal.hint = "an existing repository needs its password: --password-file FILE";
-    throw;
-  }
+  api::BackupAnswer answer = ask_until_answered(context, "repositories", change);
   print_warnings(context, answer.warnings());
   const bool is_new = answer.created() && change.password_generated();
   if (is_new) answer.set_password(change.password());
