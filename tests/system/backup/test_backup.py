@@ -31,7 +31,7 @@ def running_store(cluster, listener):
     backups.add_repository(cluster, "nas", cluster.directory / "nas")
     return Store(cluster).apply(
         "10.77.7.1", POLICY, disk="replicated",
-        start=f"echo 1 >/run/table; nc -w 1 {cluster.network.control} 7001 </dev/null || true",
+        start=f"echo 1 >/run/table; nc -w 1 {cluster.network.control} 7001 -e true || true",
         pre_backup="echo saved | tee /store/table >/data/created",
         post_backup="echo lost | tee /store/table >/data/created")
 
