@@ -399,7 +399,14 @@ std::string backup_script(const RoleName& role, const std::string& kind, const s
   RoleCheck script;
   script.role = role;
   script.text = text;
-  return monitoring_script(kind, script);
+  std::string whole = monitoring_script(kind, script);
+  // A canceled backup does not wait for `pre_backup`, so `post_backup` does.
+  const std::string file = shell_quote("/run/cierzo/" + role.value + ".pre-backup.pid");
+  return whole.insert(first_line(kind, role.value, "").size(),
+                      kind == "pre-backup"
+                          ? "mkdir -p /run/cierzo && echo $$ >" + file + "\n"
+                          : "[ ! -s " + file + " ] || while kill -0 \"$(cat " + file +
+                                ")\" 2>/dev/null; do sleep 1; done\nrm -f " + file + "\n");
 }
 
 std::string probe_script() {
