@@ -14,6 +14,8 @@ Outcome SshChannel::ping(const InstanceName& name) {
   if (!guests_.has(name)) return others_.ping(name);
   std::string uuid;
   if (!guarded([&] { uuid = require_uuid(name); }).ok()) return {FailureKind::unreachable, {}};
+  // Only a guest agent can freeze the guest, and only it can report that.
+  if (Outcome other = others_.ping(name); other.kind == FailureKind::frozen) return other;
   return guarded([&] { guests_.ping(name, uuid); });
 }
 
