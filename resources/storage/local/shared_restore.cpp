@@ -57,11 +57,14 @@ bool restore_shared_disk(const RetentionArea& retention, const InstanceName& nam
   const std::string disk = shared_disk_of(retention, name, id);
   if (disk.empty()) return false;
   const std::string restored = restored_shared_path(disk, id);
+  // Without an original, this file shows a repeated call that the disk is the restored one.
+  const std::string no_original =
+      std::filesystem::path(retention.disk_path(name, id)).replace_filename("no-original");
   if (path_exists(restored)) {
-    if (path_exists(disk)) keep_replaced_disk(disk, restored, id);
+    path_exists(disk) ? keep_replaced_disk(disk, restored, id) : write_whole_file(no_original, "");
     rename_file(restored, disk);
     sync_directory(std::filesystem::path(disk).parent_path());
-  } else if (!path_exists(disk + ".replaced-" + id)) {
+  } else if (!path_exists(path_exists(no_original) ? disk : disk + ".replaced-" + id)) {
     refuse(restored + " is missing; check that the shared storage is mounted");
   }
   retention.purge(name, id);
