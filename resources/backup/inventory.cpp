@@ -34,6 +34,7 @@ std::vector<std::string> label_tags(const BackupLabel& backup, const std::string
           "backup=" + backup.id,
           "resource=" + backup.resource,
           "cluster=" + backup.cluster,
+          "lineage=" + backup.lineage,
           "time=" + std::to_string(backup.time),
           backup.manual ? "manual=yes" : "manual=no"};
 }
@@ -98,10 +99,10 @@ std::vector<std::string> verification_tags(const BackupLabel& backup, bool passe
 std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots) {
   std::map<std::pair<std::string, std::string>, StoredBackup> found;
   const auto backup_of = [&](const StoredSnapshot& snapshot) -> StoredBackup* {
-    const BackupLabel label{tag_value(snapshot, "backup"), tag_value(snapshot, "resource"),
-                            tag_value(snapshot, "cluster"),
-                            tag_number<std::int64_t>(snapshot, "time"),
-                            tag_value(snapshot, "manual") == "yes"};
+    const BackupLabel label{
+        tag_value(snapshot, "backup"),          tag_value(snapshot, "resource"),
+        tag_value(snapshot, "cluster"),         tag_number<std::int64_t>(snapshot, "time"),
+        tag_value(snapshot, "manual") == "yes", tag_value(snapshot, "lineage")};
     if (tag_value(snapshot, "cierzo").empty() || label.id.empty()) return nullptr;
     return &found.try_emplace({label.resource, label.id}, StoredBackup{label}).first->second;
   };
@@ -123,6 +124,12 @@ std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapsh
   return backups;
 }
 
+bool is_in_scope(const StoredBackup& backup, const PruneScope& scope) {
+  if (backup.cluster != scope.cluster && !scope.all_clusters) return false;
+  return !scope.scheduled ||
+         (backup.lineage == scope.lineage && !(backup.manual && backup.complete));
+}
+
 std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& backups,
                                                const KeepCounts& keep) {
   KeepCounts left = keep;
@@ -131,8 +138,8 @@ std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& 
   std::vector<StoredBackup> expired;
   for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
     if (!backup->complete) {
-      // The newest remains spare the next backup an upload. A verified backup that has lost a
-      // snapshot may still be the best that there is.
+      // The next backup reuses the data of the newest incomplete ones. A verified backup that has
+      // lost a snapshot may still be the best that there is.
       if (has_newest && (backup->verified_at == 0 || has_good)) expired.push_back(*backup);
       continue;
     }

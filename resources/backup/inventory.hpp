@@ -21,6 +21,7 @@ struct BackupLabel {
   std::string id, resource, cluster;
   std::int64_t time = 0;  // Seconds since 1970.
   bool manual = false;    // No schedule made it.
+  std::string lineage{};  // It changes when the resource starts again with empty disks.
 };
 
 // The snapshot that completes one part of a backup.
@@ -52,7 +53,16 @@ struct StoredBackup : BackupLabel {
 // Returns the backups, also incomplete ones, the oldest first. Foreign snapshots are ignored.
 [[nodiscard]] std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots);
 
-// Returns the backups that `keep` does not keep, and the remains of interrupted ones. `backups` are
+struct PruneScope {
+  std::string cluster, lineage;
+  bool scheduled = false, all_clusters = false;
+};
+
+// False if the pruning must neither remove nor count the backup. A schedule prunes only what it
+// has made itself from the current disks.
+[[nodiscard]] bool is_in_scope(const StoredBackup& backup, const PruneScope& scope);
+
+// Returns the backups that `keep` does not keep, and old incomplete ones. `backups` are
 // those of one resource, the oldest first. The newest backup and the newest verified one are always
 // kept. Periods are in UTC, and weeks begin on Monday.
 [[nodiscard]] std::vector<StoredBackup> find_expired_backups(

@@ -23,7 +23,7 @@ namespace cierzo {
                                          const std::string& scratch_directory);
 
 struct Isolation {
-  std::string name;             // Of the copy's domain.
+  std::string name;             // Of the test VM's domain.
   std::set<std::string> disks;  // The files of its own writable disks.
   // Its interface exchanges Ethernet frames as UDP datagrams between these ports of 127.0.0.1.
   std::uint16_t own_port = 0, switch_port = 0;

@@ -11,6 +11,7 @@
 #include <csignal>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
@@ -106,10 +107,21 @@ std::string Child::errors() const {
   return text;
 }
 
-void run_to_end(const std::vector<std::string>& words, const TaskControl& control) {
+std::uint64_t Child::io_bytes() const {
+  std::string key;
+  std::uint64_t input = 0, output = 0;  // rchar and wchar
+  std::ifstream("/proc/" + std::to_string(pid_) + "/io") >> key >> input >> key >> output;
+  return input + output;
+}
+
+void run_to_end(const std::vector<std::string>& words, const TaskControl& control,
+                const std::string& directory) {
   Child program(words);
   program.close_input();
-  for (std::array<char, 1024> ignored{}; program.read(ignored);) control.check();
+  for (std::array<char, 1024> ignored{}; program.read(ignored);) {
+    control.check();
+    if (!directory.empty()) require_free_space(directory);
+  }
   std::optional<int> status;
   while (!(status = program.wait(std::chrono::milliseconds(pipe_wait_ms)))) control.check();
   if (*status != 0) refuse(words.front() + " failed: " + brief(program.errors()));

@@ -34,6 +34,8 @@ class Child {
   [[nodiscard]] std::optional<int> wait(Duration limit);
   // The last 4 KiB of its standard error.
   [[nodiscard]] std::string errors() const;
+  // How much it has read and written so far, in files, pipes and sockets.
+  [[nodiscard]] std::uint64_t io_bytes() const;
 
  private:
   UniqueFd input_, output_, errors_, process_;
@@ -42,8 +44,9 @@ class Child {
 };
 
 // Runs a program to its end, however long that takes. Throws Refused if it fails or the task is
-// canceled.
-void run_to_end(const std::vector<std::string>& words, const TaskControl& control);
+// canceled, or if `directory` is given and require_free_space() fails for it.
+void run_to_end(const std::vector<std::string>& words, const TaskControl& control,
+                const std::string& directory = {});
 
 // Throws Refused (`no_capacity`) unless the directory's file system can take `bytes` and keep a
 // reserve for the running VMs. The reserve is 5 % of its size, and at most 2 GiB.

@@ -1,4 +1,4 @@
-// Connects a long task, which runs on a thread of its own, with those who watch or cancel it.
+// The progress and the cancellation of a long task that runs on a thread of its own.
 // Thread-safe.
 #pragma once
 #include <condition_variable>

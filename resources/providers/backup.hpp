@@ -1,5 +1,5 @@
 // Backups, an optional capability of a compute driver: it captures the disks of a VM, prepares
-// restored disks, and boots copies in isolation. (docs/design/BACKUPS.md)
+// restored disks, and boots test VMs in isolation. (docs/design/BACKUPS.md)
 //
 // Unlike the other drivers, it is called on the threads of backup tasks, blocks for as long as the
 // work takes, and throws Refused. A call ends soon after its task is canceled.
@@ -49,12 +49,12 @@ struct FetchedDisks {
   std::string nvram, disk_id, shared_format;  // As in DiskCapture.
 };
 
-// Copies of VMs that can reach each other and nothing else. They end with this object, and with
+// Test VMs that can reach each other and nothing else. They end with this object, and with
 // the agent's process. They are not instances: no poll lists them, but their memory counts as used.
 class Sandbox {
  public:
   virtual ~Sandbox() = default;
-  // Boots a copy. Disks that `disks` lacks are new, as for a first start.
+  // Boots a test VM. Disks that `disks` lacks are new, as for a first start.
   virtual void start(const Instance& instance, const Image& image, const FetchedDisks& disks) = 0;
   // True when the guest agent responds. Throws if the VM has ended.
   [[nodiscard]] virtual bool answers(const InstanceName& name) = 0;
@@ -83,7 +83,8 @@ class BackupDriver {
   // Captures the disks of a running VM, or the local disks of a stopped one. When it returns or
   // throws, the guest is thawed and the scripts `after` have run; otherwise recover() does that.
   // The task is canceled when the VM is to start, to migrate, or to gain or lose a replica.
-  [[nodiscard]] virtual std::unique_ptr<DiskCapture> capture(const Instance& instance,
+  // With `running`, it refuses a stopped VM, whose disk may be outdated.
+  [[nodiscard]] virtual std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
                                                              const BackupScripts& scripts,
                                                              const std::string& directory,
                                                              TaskControl& control) = 0;

@@ -102,6 +102,8 @@ const backup::Status* await_success(const Call& call, Leader& leader, const back
 
 void add_rows(const Leader& leader, const std::string& repository, const backup::Status& result,
               BackupAnswer& answer) {
+  const auto& histories = leader.backups().records().histories;
+  answer.mutable_warnings()->MergeFrom(result.warnings());
   for (const backup::Listed& listed : result.backups()) {
     BackupRow& row = *answer.add_backups();
     row.set_id(listed.id());
@@ -115,6 +117,9 @@ void add_rows(const Leader& leader, const std::string& repository, const backup:
     row.set_verification_failed(listed.verification_failed());
     row.set_other_cluster(listed.cluster() != leader.backups().cluster_id());
     row.set_manual(listed.manual());
+    const auto history = histories.find(listed.resource());
+    row.set_predecessor(!row.other_cluster() && history != histories.end() &&
+                        history->second.lineage() != listed.lineage());
   }
 }
 
@@ -262,6 +267,11 @@ std::string find_mismatch(const DesiredResource& source, const DesiredResource& 
       return renamed.value + " had the image " + was->image + ", but the manifest now names " +
              now->image;
     }
+    const auto is_same = [](const auto& old, const auto& current) {
+      return old.first == current.first && old.second.mount == current.second.mount;
+    };
+    if (!std::ranges::equal(was->volumes, now->volumes, is_same))
+      return renamed.value + " has other volumes or mount points than in the backup";
   }
   return {};
 }
@@ -319,6 +329,10 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   if (const std::string mismatch = find_mismatch(source, target, listed); !mismatch.empty()) {
     return call.answer(refused(mismatch, {}, "apply the earlier manifest, or " + elsewhere));
   }
+  if (answer.backups(0).other_cluster() && !is_new && request.id().empty()) {
+    return call.answer(refused("this cluster has no backup of " + name + ", but another one has",
+                               {}, "to restore that, use --id " + listed.id()));
+  }
   job.set_resource(name);
   job.set_source(request.resource());
   job.set_backup(listed.id());
@@ -328,6 +342,13 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
     part.set_source(one);
     part.set_instance(renamed_instance(one, listed.resource(), name).value);
     part.set_disk_id(call.host.random_id().substr(0, 8));
+  }
+  for (const Instance& instance : target.instances) {
+    if (!is_new && is_backed_up(instance, {}) &&
+        std::ranges::count(job.parts(), instance.name.value, &backup::Part::instance) == 0) {
+      answer.add_warnings(instance.name.value +
+                          " is not in the backup, and keeps its current data");
+    }
   }
   answer.set_created(is_new);
   answer.set_message(answer.message() + " will replace the disks of " +
@@ -355,10 +376,17 @@ void change_repository(const Call& call, Leader& leader, const RepositoryChange&
   const std::string& name = change.name();
   if (change.action() != "remove" && !has_request_id(call, change.request_id())) return;
   if (change.action() == "add") return add_repository(call, leader, change);
-  if (name.empty() || (change.action() != "remove" && change.action() != "unlock"))
-    return call.answer(usage("the request needs a name, and the action add, remove or unlock"));
+  const std::set<std::string> actions{"remove", "unlock", "password"};
+  if (name.empty() || !actions.contains(change.action()))
+    return call.answer(
+        usage("the request needs a name, and the action add, remove, unlock or password"));
   const backup::Repository* repository = find_repository(call, leader, name);
   if (repository == nullptr) return;
+  if (change.action() == "password") {
+    BackupAnswer answer;
+    answer.set_password(repository->password());
+    return call.reply(answer);
+  }
   for (const auto& [id, job] : leader.backups().records().jobs) {
     if (job.repository() != name || has_ended(job.state()) || job.state() == backup::WAITING)
       continue;
@@ -450,14 +478,14 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   add_rows(leader, repository->name(), *found, answer);
   answer.set_message("backup " + listed.id() + " of " + answer.backups(0).time());
   if (listed.verification_failed()) answer.add_warnings("this backup failed its last verification");
-  const auto target = leader.desired().resources().find(resource.name);
-  if (target != leader.desired().resources().end())
-    return restore_into(call, leader, request, source, target->second, listed, answer);
   if (answer.backups(0).other_cluster()) {
     answer.add_warnings(
         "another cluster made this backup; make sure that its VMs no longer run "
         "with the same addresses");
   }
+  const auto target = leader.desired().resources().find(resource.name);
+  if (target != leader.desired().resources().end())
+    return restore_into(call, leader, request, source, target->second, listed, answer);
   answer.set_created(true);
   answer.set_message(answer.message() + " will be restored as the new resource " +
                      resource.name.value + " with the addresses " +
@@ -473,6 +501,7 @@ void request_pruning(const Call& call, Leader& leader, const BackupRequest& requ
   if (!request.dry_run()) {
     backup::Job job = job_of(call, leader, backup::PRUNE, request, repository->name());
     job.set_all_clusters(request.all_clusters());
+    *job.mutable_confirmed() = request.confirmed();
     return submit_job(call, leader, job);
   }
   if (!has_request_id(call, request.request_id())) return;

@@ -17,10 +17,11 @@ std::string describe_age(double seconds) {
   return format_duration(std::chrono::seconds(whole)) + " old";
 }
 
-std::string describe_summary(const BackupSummary& summary) {
+std::string describe_summary(const BackupSummary& summary, bool unfrozen) {
   std::vector<std::string> parts;
   if (summary.has_age_s()) {
-    parts.push_back("the last is " + describe_age(summary.age_s()) + ", " +
+    parts.push_back("the last is " + describe_age(summary.age_s()) +
+                    (unfrozen ? " and not frozen, " : ", ") +
                     (summary.has_verified_age_s()
                          ? "the last verified one is " + describe_age(summary.verified_age_s())
                          : "none is verified"));
@@ -70,7 +71,7 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
                            (job.state() == backup::WAITING ? " is waiting" : " is running"));
     }
   }
-  summary.set_text(describe_summary(summary));
+  summary.set_text(describe_summary(summary, history.unfrozen()));
   return summary;
 }
 

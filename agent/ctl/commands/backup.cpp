@@ -118,8 +118,11 @@ int print_message(Context& context, const api::BackupAnswer& answer) {
   return exit_done;
 }
 
-int run_job(Context& context, const BackupOptions& options, const std::string& what) {
-  api::BackupAnswer answer = ask_until_answered(context, what, backup_request(options));
+int run_job(Context& context, const BackupOptions& options, const std::string& what,
+            const std::vector<std::string>& confirmed = {}) {
+  api::BackupRequest request = backup_request(options);
+  request.mutable_confirmed()->Assign(confirmed.begin(), confirmed.end());
+  api::BackupAnswer answer = ask_until_answered(context, what, request);
   finish_job(context, options, answer);
   return print_message(context, answer);
 }
@@ -141,6 +144,7 @@ std::string show_backups(const api::BackupAnswer& answer) {
     std::vector<std::string> notes;
     if (backup.manual()) notes.emplace_back("manual");
     if (!backup.frozen()) notes.emplace_back("not frozen");
+    if (backup.predecessor()) notes.emplace_back("predecessor");
     if (backup.other_cluster()) notes.emplace_back("other cluster");
     rows.push_back({{backup.id()},
                     {backup.resource()},
@@ -206,6 +210,7 @@ int run_backup_restore(Context& context, const BackupOptions& options) {
 }
 
 int run_backup_prune(Context& context, const BackupOptions& options) {
+  std::vector<std::string> confirmed;
   if (!options.yes || options.dry_run) {
     api::BackupRequest request = backup_request(options);
     request.set_dry_run(true);
@@ -219,8 +224,11 @@ int run_backup_prune(Context& context, const BackupOptions& options) {
     }
     if (!expired.backups().empty())
       confirm_backup_change(context, options, effect, "Delete them permanently?");
+    // More backups may expire before the job begins.
+    for (const api::BackupRow& one : expired.backups()) confirmed.push_back(one.id());
+    if (confirmed.empty()) confirmed.emplace_back("none");
   }
-  return run_job(context, options, "prune");
+  return run_job(context, options, "prune", confirmed);
 }
 
 int run_backup_jobs(Context& context) {
@@ -292,7 +300,16 @@ int run_repo_add(Context& context, const BackupOptions& options) {
       throw Refusal{exit_usage, "--rate must be a size such as 50M, got '" + options.rate + "'"};
     change.set_rate(api::to_number(*kib * 1024));
   }
-  api::BackupAnswer answer = ask_until_answered(context, "repositories", change);
+  api::BackupAnswer answer;
+  try {
+    answer = ask_until_answered(context, "repositories", change);
+  } catch (const Refusal&) {
+    if (change.password_generated()) {
+      context.err << "If this command has created a repository, its password is "
+                  << change.password() << "\n";
+    }
+    throw;
+  }
   print_warnings(context, answer.warnings());
   const bool is_new = answer.created() && change.password_generated();
   if (is_new) answer.set_password(change.password());
@@ -301,6 +318,9 @@ int run_repo_add(Context& context, const BackupOptions& options) {
   if (answer.created()) {
     context.err << "Keep the password outside this cluster. Without it, no backup can be restored "
                    "after the cluster is lost.\n";
+  } else if (change.password_generated()) {
+    context.err << "Keep its password outside this cluster: agentctl backup repo password "
+                << options.name << "\n";
   }
   return exit_done;
 }
@@ -317,6 +337,13 @@ int run_repo_list(Context& context) {
   print(context, view,
         rows.empty() ? "there is no repository; add one with: agentctl backup repo add NAME URL\n"
                      : table({{"NAME"}, {"URL"}, {"RATE"}, {"RESOURCES"}}, rows, false));
+  return exit_done;
+}
+
+int run_repo_password(Context& context, const BackupOptions& options) {
+  const api::BackupAnswer answer =
+      ask_until_answered(context, "repositories", repository_change("password", options));
+  print(context, answer, answer.password() + "\n");
   return exit_done;
 }
 
@@ -402,6 +429,10 @@ std::vector<Option> declare_repo_change(BackupOptions& options) {
   return {Option("NAME", &options.name, "Repository name").require(), yes_option(options.yes)};
 }
 
+std::vector<Option> declare_repo_password(BackupOptions& options) {
+  return {Option("NAME", &options.name, "Repository name").require()};
+}
+
 const Registration backup_group({.name = "backup",
                                  .category = Category::backups,
                                  .summary = "Back up, verify and restore VMs"});
@@ -439,8 +470,8 @@ const Registration backup_verify_subcommand(
      .position = 30,
      .summary = "Boot a backup in isolation and run its health checks",
      .description = R"(
-Starts copies of all VMs of the resource on one host, in a network that nothing
-else can reach. Then it records the result and removes the copies.
+Starts a test VM for each VM of the resource on one host, in a network that
+nothing else can reach. Then it records the result and removes them.
 )",
      .examples = {"agentctl backup verify myweb"}},
     declare_backup_verify, run_backup_verify);
@@ -465,8 +496,8 @@ const Registration backup_prune_subcommand(
      .position = 50,
      .summary = "Delete the backups that the policy does not keep",
      .description = R"(
-Also deletes the remains of interrupted backups. The newest backup and the
-newest verified one are always kept. Needs confirmation.
+Also deletes incomplete backups. The newest backup and the newest verified one
+are always kept. Needs confirmation.
 )",
      .examples = {"agentctl backup prune myweb --dry-run"}},
     declare_backup_prune, run_backup_prune);
@@ -527,6 +558,13 @@ repository. Needs confirmation.
 )",
                                            .examples = {"agentctl backup repo unlock nas"}},
                                           declare_repo_change, run_repo_unlock);
+
+const Registration repo_password_subcommand({.name = "backup repo password",
+                                             .category = Category::backups,
+                                             .position = 84,
+                                             .summary = "Print the password of a repository",
+                                             .examples = {"agentctl backup repo password nas"}},
+                                            declare_repo_password, run_repo_password);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -11,8 +11,8 @@
 namespace cierzo {
 namespace {
 
-Assignment wait_for(std::string obstacle) { return {{}, std::move(obstacle), false}; }
-Assignment give_up(std::string obstacle) { return {{}, std::move(obstacle), true}; }
+Assignment wait_for(std::string wait_reason) { return {{}, std::move(wait_reason), false}; }
+Assignment give_up(std::string wait_reason) { return {{}, std::move(wait_reason), true}; }
 
 backup::Part part_on(HostId host) {
   backup::Part part;
@@ -46,7 +46,9 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
         (link != ReplicaLink::State::none && link != ReplicaLink::State::attached)) {
       return wait_for("the replica of " + name + " is being synchronized");
     }
-    return {{part_on(vm->host)}};
+    backup::Part part = part_on(vm->host);
+    part.set_running(true);
+    return {{part}};
   }
   if (desired.resource->ensure == Ensure::running) return wait_for(name + " is not running");
   if (storage_traits(instance.disk).survives_host_loss) {
@@ -65,6 +67,7 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
 // The images of the other roles go with the first part whose host has them.
 Assignment add_other_images(const ClusterState& cluster, const StateIndex& index,
                             const DesiredResource& desired, std::vector<backup::Part> parts) {
+  std::set<std::string> missing;
   for (const Instance& instance : desired.instances) {
     const auto stores = [&](const backup::Part& part) {
       return std::ranges::count(part.images(), instance.image) > 0;
@@ -77,12 +80,20 @@ Assignment add_other_images(const ClusterState& cluster, const StateIndex& index
     if (part == parts.end()) {
       const std::vector<HostId> hosts = backup_hosts(cluster);
       const auto host = std::ranges::find_if(hosts, has_image);
-      if (host == hosts.end()) continue;  // The data matters more than a stateless role.
+      if (host == hosts.end()) {  // A backup without an image is better than none.
+        missing.insert(instance.image);
+        continue;
+      }
       part = parts.insert(parts.end(), part_on(*host));
     }
     part->add_images(instance.image);
   }
-  return {std::move(parts)};
+  Assignment assignment{std::move(parts)};
+  for (const std::string& image : missing) {
+    assignment.warnings.push_back("the backup lacks the image " + image + ", because no online " +
+                                  "host has it; a restore needs a file of that name");
+  }
+  return assignment;
 }
 
 Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
@@ -92,7 +103,7 @@ Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
   for (const Instance& instance : desired.instances) {
     if (!is_backed_up(instance, roles)) continue;
     Assignment located = locate_disks(cluster, index, desired, instance);
-    if (!located.obstacle.empty()) return located;
+    if (!located.wait_reason.empty()) return located;
     backup::Part& part = parts.emplace_back(located.parts.front());
     part.set_instance(instance.name.value);
     if (index.host({part.host()})->images.contains(instance.image)) part.add_images(instance.image);
@@ -146,7 +157,7 @@ Assignment assign_restore(const ClusterState& cluster, const StateIndex& index,
     const Instance* instance = find_instance(desired, part.instance());
     if (instance == nullptr) return give_up(part.instance() + " is no longer declared");
     const Assignment placed = place_restored(cluster, index, ledger, *instance);
-    if (!placed.obstacle.empty()) return placed;
+    if (!placed.wait_reason.empty()) return placed;
     part.set_host(placed.parts.front().host());
     part.add_images(*provided.insert(instance->image).first);
   }

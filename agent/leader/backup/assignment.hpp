@@ -10,8 +10,9 @@ namespace cierzo {
 
 struct Assignment {
   std::vector<backup::Part> parts{};
-  std::string obstacle{};  // Why the job cannot begin; empty if it can.
-  bool lasting = false;    // The obstacle does not end by itself.
+  std::string wait_reason{};  // Why the job cannot begin; empty if it can.
+  bool permanent = false;     // The cause does not end by itself.
+  std::vector<std::string> warnings{};
 };
 
 // Returns null if the resource is not declared or is being deleted.
@@ -36,10 +37,10 @@ struct Assignment {
 // The step of a restore that puts the fetched disks into use.
 struct Switchover {
   std::vector<DiskRecord> records{};
-  std::string obstacle{};
+  std::string wait_reason{};
 };
 [[nodiscard]] Switchover plan_switchover(const ClusterState& cluster, const backup::Job& job);
-// Returns why the switchover is not complete. A lasting obstacle means that it has failed.
+// Returns why the switchover is not complete. A permanent wait reason means that it has failed.
 [[nodiscard]] Assignment check_switchover(const ClusterState& cluster, const backup::Job& job);
 
 }  // namespace cierzo

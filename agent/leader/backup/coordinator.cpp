@@ -60,7 +60,7 @@ std::string describe_success(const backup::Job& job, const backup::Status& resul
   }
 }
 
-// A job by hand leaves the schedule alone.
+// The failure of a manual job does not change the schedule.
 void note_result(const backup::Job& job, const backup::Status& result, std::int64_t now,
                  backup::History& history) {
   const bool ok = job.state() == backup::SUCCEEDED, scheduled = job.user().empty();
@@ -72,6 +72,7 @@ void note_result(const backup::Job& job, const backup::Status& result, std::int6
     history.set_last_id(job.backup());
     history.set_last_at(job.started_at());
     history.set_repository(job.repository());
+    history.set_unfrozen(job.unfrozen());
     if (scheduled) history.set_prune_due(true);
   } else if (job.kind() == backup::VERIFY) {
     // The result of an older backup says nothing about the current ones.
@@ -128,22 +129,33 @@ void BackupCoordinator::catalog_changed(const election::Catalog& catalog) {
     const auto job = records_.jobs.find(entry.first);
     return job == records_.jobs.end() || has_ended(job->second.state());
   });
+  for (const auto& [instance, record] : deps_.desired.disk_records()) {
+    if (record.abandoned && records_.histories.contains(record.resource.value))
+      emptied_.insert(record.resource.value);
+  }
+  for (const auto& [name, history] : records_.histories) {
+    const auto found = deps_.desired.resources().find({name});
+    if (found != deps_.desired.resources().end() &&
+        found->second.resource->ensure == Ensure::absent)
+      emptied_.insert(name);
+  }
   if (!records_.jobs.empty()) advance_soon();
 }
 
 // A verification may use the failover capacity, and gives it back when a VM needs it.
 void BackupCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
   if (records_.repositories.empty()) return;
-  std::set<InstanceName> starved;
+  std::set<InstanceName> without_capacity;
   for (const Blocked& blocked : plan.blocked) {
-    if (blocked.reason.code == ReasonCode::insufficient_capacity) starved.insert(blocked.instance);
+    if (blocked.reason.code == ReasonCode::insufficient_capacity)
+      without_capacity.insert(blocked.instance);
   }
-  const bool has_more = !std::ranges::includes(starved_, starved);
-  starved_ = std::move(starved);
+  const bool has_more = !std::ranges::includes(without_capacity_, without_capacity);
+  without_capacity_ = std::move(without_capacity);
   for (const auto& [id, job] : records_.jobs) {
     if (job.state() != backup::RUNNING) continue;
     if (has_more && job.kind() == backup::VERIFY)
-      cancel(id, "it gave way to a VM that needs the memory");
+      cancel(id, "it was canceled because a VM needs the memory");
     for (int i = 0; i < job.parts_size(); ++i) {
       const auto host =
           std::ranges::find(cluster.hosts, HostId{job.parts(i).host()}, &HostView::id);
@@ -199,7 +211,8 @@ void BackupCoordinator::received(HostId from, const BackupMessage& bytes) {
 
 // Starts or polls the task, and returns what is known of it.
 const backup::Status& BackupCoordinator::track(const std::string& id, HostId host,
-                                               const std::function<backup::Task()>& make_task) {
+                                               const std::function<backup::Task()>& make_task,
+                                               std::uint64_t free_memory_kib) {
   const Time now = deps_.executor.now();
   Tracked& task = tasks_.try_emplace(id, Tracked{host, {}, now}).first->second;
   task.wanted = now;
@@ -216,6 +229,7 @@ const backup::Status& BackupCoordinator::track(const std::string& id, HostId hos
   } else {
     message.set_poll(id);
   }
+  message.set_free_memory_kib(free_memory_kib);
   deps_.peers.send(task.host, BackupMessage{message.SerializeAsString()});
   return task.status;
 }
@@ -244,6 +258,8 @@ backup::Task BackupCoordinator::task_of(Round& round, const backup::Job& job, in
   task.set_time(job.started_at());
   task.set_scheduled(job.user().empty());
   task.set_all_clusters(job.all_clusters());
+  task.set_lineage(job.lineage());
+  *task.mutable_confirmed() = job.confirmed();
   *task.mutable_part() = job.parts(part);
   task.set_part_index(static_cast<std::uint32_t>(part));
   task.set_part_count(static_cast<std::uint32_t>(job.parts_size()));
@@ -252,8 +268,6 @@ backup::Task BackupCoordinator::task_of(Round& round, const backup::Job& job, in
     if (job.kind() == backup::BACKUP || job.kind() == backup::RESTORE)
       *task.mutable_declaration() = to_declaration(*desired);
   }
-  if (job.kind() == backup::VERIFY)
-    task.set_free_memory_kib(spare_memory_kib(round.cluster(), {job.parts(part).host()}));
   return task;
 }
 
@@ -295,6 +309,7 @@ void BackupCoordinator::advance() {
   // Each decision rests on the committed catalog. A commit calls this function again.
   if (!is_used || !deps_.may_act() || deps_.catalog.is_writing()) return;
   Round round{deps_, records_};
+  end_lineages(round);
   std::vector<backup::Job> jobs;
   for (const auto& [id, job] : records_.jobs) jobs.push_back(job);
   std::ranges::stable_sort(jobs, {}, &backup::Job::number);
@@ -319,6 +334,18 @@ void BackupCoordinator::advance() {
       if (failed) observer.backup_failed(job.resource(), job.message());
     }
   });
+}
+
+// The backups of empty disks must not displace the earlier ones.
+void BackupCoordinator::end_lineages(Round& round) {
+  for (const std::string& name : std::exchange(emptied_, {})) {
+    const auto found = records_.histories.find(name);
+    if (found == records_.histories.end() || found->second.lineage().empty()) continue;
+    backup::History history = found->second;
+    history.clear_lineage();
+    round.put(name, history);
+    emptied_.insert(name);  // Until the write is committed.
+  }
 }
 
 // A job and the time of its run are stored in one write, so that no leader skips or repeats it.
@@ -360,11 +387,12 @@ void BackupCoordinator::schedule(Round& round) {
   }
 }
 
-bool BackupCoordinator::hinder(const std::string& id, const std::string& obstacle, Duration limit) {
+bool BackupCoordinator::record_wait(const std::string& id, const std::string& wait_reason,
+                                    Duration limit) {
   Live& live = live_[id];
-  live.note = "waiting: " + obstacle;
-  if (!live.hindered_since) live.hindered_since = deps_.executor.now();
-  return deps_.executor.now() - *live.hindered_since > limit;
+  live.note = "waiting: " + wait_reason;
+  if (!live.waiting_since) live.waiting_since = deps_.executor.now();
+  return deps_.executor.now() - *live.waiting_since > limit;
 }
 
 void BackupCoordinator::begin(Round& round, backup::Job job) {
@@ -384,13 +412,21 @@ void BackupCoordinator::begin(Round& round, backup::Job job) {
     return;
   }
   const Assignment assignment = assign_job(round.cluster(), job);
-  if (!assignment.obstacle.empty()) {
-    if (assignment.lasting || hinder(job.id(), assignment.obstacle, job_begin_limit))
-      finish(round, job, assignment.obstacle);
+  if (!assignment.wait_reason.empty()) {
+    if (assignment.permanent || record_wait(job.id(), assignment.wait_reason, job_begin_limit))
+      finish(round, job, assignment.wait_reason);
     return;
   }
   live = {};
   job.mutable_parts()->Assign(assignment.parts.begin(), assignment.parts.end());
+  job.mutable_warnings()->Assign(assignment.warnings.begin(), assignment.warnings.end());
+  backup::History history = round.records.histories[job.resource()];
+  if (job.kind() == backup::BACKUP && history.lineage().empty()) {
+    history.set_lineage(job.id());
+    round.put(job.resource(), history);
+    emptied_.erase(job.resource());
+  }
+  job.set_lineage(history.lineage());
   job.set_state(backup::RUNNING);
   job.set_started_at(deps_.wall_seconds());
   round.put(job);
@@ -402,7 +438,10 @@ void BackupCoordinator::follow(Round& round, backup::Job job) {
   backup::Status result;
   for (int i = 0; i < job.parts_size() && error.empty(); ++i) {
     const HostId host{job.parts(i).host()};
-    result = track(task_id(job, i), host, [&] { return task_of(round, job, i); });
+    result = track(
+        task_id(job, i), host, [&] { return task_of(round, job, i); },
+        job.kind() == backup::VERIFY ? spare_memory_kib(round.cluster(), host) : 0);
+    job.set_unfrozen(job.unfrozen() || result.unfrozen());
     all_done = all_done && result.state() == backup::SUCCEEDED;
     job.set_added_bytes(job.added_bytes() + result.added_bytes());
     job.mutable_warnings()->MergeFrom(result.warnings());
@@ -425,9 +464,9 @@ void BackupCoordinator::follow(Round& round, backup::Job job) {
 // Several instances are switched while all are stopped, so that none sees another's newer data.
 void BackupCoordinator::switch_disks(Round& round, backup::Job job) {
   const Switchover switchover = plan_switchover(round.cluster(), job);
-  if (!switchover.obstacle.empty()) {
-    if (hinder(job.id(), switchover.obstacle, switchover_begin_limit))
-      finish(round, job, switchover.obstacle + ". No disk was replaced");
+  if (!switchover.wait_reason.empty()) {
+    if (record_wait(job.id(), switchover.wait_reason, switchover_begin_limit))
+      finish(round, job, switchover.wait_reason + ". No disk was replaced");
     return;
   }
   if (round.has_revision) return;
@@ -446,11 +485,12 @@ void BackupCoordinator::switch_disks(Round& round, backup::Job job) {
 
 void BackupCoordinator::await_switch(Round& round, backup::Job job) {
   const Assignment open = check_switchover(round.cluster(), job);
-  live_[job.id()].note = open.obstacle;
-  if (open.lasting) {
-    return finish(round, job, open.obstacle + (job.start() ? ". The resource stays stopped" : ""));
+  live_[job.id()].note = open.wait_reason;
+  if (open.permanent) {
+    return finish(round, job,
+                  open.wait_reason + (job.start() ? ". The resource stays stopped" : ""));
   }
-  if (!open.obstacle.empty() || round.has_revision) return;
+  if (!open.wait_reason.empty() || round.has_revision) return;
   if (job.start()) set_ensure(round, job, Ensure::running);
   finish(round, std::move(job), "");
 }

@@ -70,13 +70,14 @@ class BackupCoordinator final : public Controller {
   // What this leader knows of a job, besides its record.
   struct Live {
     std::string note{};  // What it waits for.
-    std::optional<Time> hindered_since{};
+    std::optional<Time> waiting_since{};
     std::string canceled{};
   };
   struct Round;
 
   void advance_soon();
   void advance();
+  void end_lineages(Round& round);
   void schedule(Round& round);
   void begin(Round& round, backup::Job job);
   void follow(Round& round, backup::Job job);
@@ -87,9 +88,10 @@ class BackupCoordinator final : public Controller {
   void set_ensure(Round& round, const backup::Job& job, Ensure ensure) const;
   void collect_garbage(Round& round) const;
   // Notes what the job waits for. Returns true once it has waited for longer than `limit`.
-  bool hinder(const std::string& id, const std::string& obstacle, Duration limit);
+  bool record_wait(const std::string& id, const std::string& wait_reason, Duration limit);
   const backup::Status& track(const std::string& id, HostId host,
-                              const std::function<backup::Task()>& make_task);
+                              const std::function<backup::Task()>& make_task,
+                              std::uint64_t free_memory_kib = 0);
   [[nodiscard]] backup::Task task_of(Round& round, const backup::Job& job, int part) const;
 
   const BackupDependencies deps_;
@@ -97,7 +99,8 @@ class BackupCoordinator final : public Controller {
   election::Catalog catalog_;  // For the revisions of a restore. It is empty without one.
   std::map<std::string, Tracked> tasks_;
   std::map<std::string, Live> live_;
-  std::set<InstanceName> starved_;  // The instances that lacked capacity in the last plan.
+  std::set<InstanceName> without_capacity_;  // The instances that lacked capacity in the last plan.
+  std::set<std::string> emptied_;  // The resources whose next backup begins a new lineage.
   bool has_policies_ = false, advance_pending_ = false;
   Lifetime lifetime_;
 };

@@ -24,6 +24,7 @@ struct BackupRunner::Running {
   TaskControl control;
   backup::Status result;  // It belongs to the thread until `ended` is set.
   std::atomic<bool> ended = false;
+  std::atomic<std::uint64_t> free_memory_kib = 0;
   Time polled{};
   std::thread thread;
 };
@@ -72,16 +73,19 @@ void BackupRunner::received(HostId from, const BackupMessage& bytes) {
   const std::string id = message.has_start()  ? message.start().id()
                          : message.has_poll() ? message.poll()
                                               : message.cancel();
-  if (message.has_start() && !tasks_.contains(id)) start(message.start());
+  if (message.has_start() && !tasks_.contains(id))
+    start(message.start(), message.free_memory_kib());
   if (const auto found = tasks_.find(id); found != tasks_.end()) {
     found->second->polled = executor_.now();
+    if (message.has_poll()) found->second->free_memory_kib = message.free_memory_kib();
     if (message.has_cancel()) found->second->control.cancel("it was canceled");
   }
   send_status(id);
 }
 
-void BackupRunner::start(const backup::Task& task) {
+void BackupRunner::start(const backup::Task& task, std::uint64_t free_memory_kib) {
   auto made = std::make_unique<Running>();
+  made->free_memory_kib = free_memory_kib;
   made->polled = executor_.now();
   const auto report = lifetime_.bind([this, id = task.id()] { send_status(id); });
   const auto finish = [&running = *made](const Outcome& outcome) {
@@ -90,11 +94,12 @@ void BackupRunner::start(const backup::Task& task) {
     running.ended = true;
   };
   const Outcome started = guarded([&] {
-    make_qemu_directory(directory_);
     begin_housekeeping();
     made->thread = std::thread([this, task, report, finish, &running = *made] {
       finish(guarded([&] {
-        perform_backup_task(task, driver_, directory_, running.control, running.result);
+        make_qemu_directory(directory_);
+        perform_backup_task(task, driver_, directory_, running.control, running.free_memory_kib,
+                            running.result);
       }));
       executor_.post(report);
     });

@@ -32,7 +32,7 @@ class BackupRunner {
  private:
   struct Running;
   void begin_housekeeping();
-  void start(const backup::Task& task);
+  void start(const backup::Task& task, std::uint64_t free_memory_kib);
   void send_status(const std::string& id);
   void expire_tasks();
 

@@ -37,7 +37,8 @@ class PartWriter {
       : context_(context),
         task_(context.task),
         desired_(read_desired(task_.declaration())),
-        label_{task_.backup(), task_.resource(), task_.cluster(), task_.time(), !task_.scheduled()},
+        label_{task_.backup(), task_.resource(),   task_.cluster(),
+               task_.time(),   !task_.scheduled(), task_.lineage()},
         part_{task_.part_index(), task_.part_count(), task_.part().instance()},
         // restic skips unchanged images only if a snapshot has the paths of an earlier one.
         directory_(context.driver, task_.resource() + "." + std::to_string(part_.index)) {}
@@ -46,20 +47,19 @@ class PartWriter {
     manifest_.set_format(backup_format);
     manifest_.set_instance(part_.instance);
     *manifest_.mutable_declaration() = task_.declaration();
-    for (const std::string& image : task_.part().images()) add_image(image);
     if (!part_.instance.empty()) store_disks(require_instance(desired_, part_.instance));
+    for (const std::string& image : task_.part().images()) add_image(image);
     context_.control.begin_step("storing the declaration and the images");
     const std::string path = directory_.path + "/" + backup_manifest_name;
     write_whole_file(path, api::to_json(manifest_));
     files_.insert(path);
-    count(
+    add_to_result(
         context_.repository.store_files({files_.begin(), files_.end()}, part_tags(label_, part_)));
   }
 
  private:
-  std::string count(const Restic::Stored& stored) {
+  void add_to_result(const Restic::Stored& stored) {
     context_.result.set_added_bytes(context_.result.added_bytes() + stored.added_bytes);
-    return stored.snapshot;
   }
 
   // restic would store a symbolic link and not its target.
@@ -87,14 +87,15 @@ class PartWriter {
     require_free_space(directory_.path, virtual_size(image.path));
     write_whole_file(flat, "");
     run_to_end({"qemu-img", "convert", "-f", "qcow2", "-O", "qcow2", image.path, flat},
-               context_.control);
+               context_.control, directory_.path);
     entry.set_path(add_file(flat));
   }
 
   void store_disks(const Instance& instance) {
     context_.control.begin_step("capturing the disks of " + part_.instance);
-    const auto capture = context_.driver.capture(instance, scripts_of(desired_, instance),
-                                                 directory_.path, context_.control);
+    const auto capture =
+        context_.driver.capture(instance, task_.part().running(), scripts_of(desired_, instance),
+                                directory_.path, context_.control);
     for (const DiskCapture::Source& source : capture->disks) {
       context_.control.begin_step("storing " + describe_disk(part_.instance, source.volume),
                                   source.bytes);
@@ -104,13 +105,16 @@ class PartWriter {
       disk.set_volume(source.volume);
       disk.set_path("/" + name);
       disk.set_bytes(source.bytes);
-      disk.set_snapshot(count(context_.repository.store_stream(
-          source.reader, source.bytes, name, disk_tags(label_), [&] { capture->check(); })));
+      const Restic::Stored stored = context_.repository.store_stream(
+          source.reader, source.bytes, name, disk_tags(label_), [&] { capture->check(); });
+      add_to_result(stored);
+      disk.set_snapshot(stored.snapshot);
       part_.disks.push_back(disk.snapshot());
       part_.bytes += source.bytes;
     }
     capture->check();
     part_.frozen = capture->frozen;
+    context_.result.set_unfrozen(!capture->frozen);
     manifest_.set_nvram(add_file(capture->nvram));
     manifest_.set_disk_id(capture->disk_id);
     manifest_.set_shared_format(capture->shared_format);

@@ -11,7 +11,11 @@ namespace {
 
 std::vector<StoredBackup> list_stored(const TaskContext& context) {
   context.control.begin_step("reading repository " + context.task.repository().name());
-  std::vector<StoredBackup> backups = find_backups(context.repository.snapshots());
+  std::string damage;
+  std::vector<StoredBackup> backups = find_backups(context.repository.snapshots(damage));
+  // Pruning would take the affected backup for an incomplete or an unverified one.
+  if (!damage.empty() && context.task.kind() == backup::PRUNE) refuse(damage);
+  if (!damage.empty()) context.control.warn(damage);
   const std::string& resource = context.task.resource();
   std::erase_if(backups, [&](const StoredBackup& one) {
     return !resource.empty() && one.resource != resource;
@@ -31,18 +35,16 @@ void inspect_backup(const TaskContext& context) {
   *context.result.mutable_declaration() = opened.declaration();
 }
 
-// Another cluster may have a resource of the same name, whose backups are not ours to remove. A
-// backup that was made by hand is removed only by hand.
 void prune_backups(const TaskContext& context) {
   const backup::Task& task = context.task;
   std::vector<StoredBackup> backups = list_stored(context);
-  std::erase_if(backups, [&](const StoredBackup& one) {
-    return (one.cluster != task.cluster() && !task.all_clusters()) ||
-           (one.manual && one.complete && task.scheduled());
-  });
+  const PruneScope scope{task.cluster(), task.lineage(), task.scheduled(), task.all_clusters()};
+  std::erase_if(backups, [&](const StoredBackup& one) { return !is_in_scope(one, scope); });
   const KeepCounts keep = parse_backup_policy(task.policy()).value_or(BackupPolicy{}).keep;
   std::vector<std::string> snapshots;
   for (const StoredBackup& one : find_expired_backups(backups, keep)) {
+    const auto& confirmed = task.confirmed();
+    if (one.complete && !confirmed.empty() && std::ranges::count(confirmed, one.id) == 0) continue;
     snapshots.insert(snapshots.end(), one.snapshots.begin(), one.snapshots.end());
     if (one.complete) *context.result.add_backups() = to_listed(one);
   }
@@ -61,15 +63,17 @@ std::string format_of_file(const std::string& path) {
 
 void perform_backup_task(const backup::Task& task, BackupDriver& driver,
                          const std::string& directory, TaskControl& control,
+                         const std::atomic<std::uint64_t>& free_memory_kib,
                          backup::Status& result) {
   const backup::Repository& given = task.repository();
   Restic repository({given.name(),
                      given.url(),
                      given.password(),
                      {given.credentials().begin(), given.credentials().end()},
-                     given.rate()},
+                     given.rate(),
+                     task.kind() == backup::VERIFY},
                     directory, control);
-  const TaskContext context{task, driver, repository, control, result};
+  const TaskContext context{task, driver, repository, control, free_memory_kib, result};
   switch (task.kind()) {
     case backup::BACKUP:
       return store_part(context);
@@ -101,10 +105,17 @@ OpenBackup::OpenBackup(const TaskContext& context) : context_(context) {
   const backup::Task& task = context.task;
   const std::string& id = task.backup();
   const std::string where = " of " + task.resource() + " in repository " + task.repository().name();
+  std::string earlier;  // The newest backup of another lineage.
   for (const StoredBackup& one : list_stored(context)) {
     // Another cluster may have an unrelated resource of the same name.
     const bool displaces = one.cluster == task.cluster() || stored_.cluster != task.cluster();
-    if (id.empty() ? one.complete && displaces : one.id == id) stored_ = one;
+    if (id.empty() ? !one.complete || !displaces : one.id != id) continue;
+    if (one.lineage != stored_.lineage && one.cluster == stored_.cluster) earlier = stored_.id;
+    stored_ = one;
+  }
+  if (!earlier.empty() && task.kind() == backup::INSPECT) {
+    context.control.warn(task.resource() + " was deleted or lost a disk after backup " + earlier +
+                         "; for the data from before that, use --id " + earlier);
   }
   if (stored_.complete) return;
   refuse(FailureKind::not_found,
@@ -212,6 +223,7 @@ backup::Listed to_listed(const StoredBackup& stored) {
   listed.set_cluster(stored.cluster);
   listed.set_time(stored.time);
   listed.set_manual(stored.manual);
+  listed.set_lineage(stored.lineage);
   listed.set_frozen(true);
   for (const auto& [index, part] : stored.parts) {
     if (!part.instance.empty()) listed.add_instances(part.instance);

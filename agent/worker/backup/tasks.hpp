@@ -1,6 +1,7 @@
 // The work of the backup tasks (docs/design/BACKUPS.md). Everything here runs on the thread of its
 // task, blocks, and throws Refused.
 #pragma once
+#include <atomic>
 #include <map>
 #include <string>
 
@@ -13,7 +14,7 @@ namespace cierzo {
 // Performs a task of any kind, and fills in the details of `result`. `directory` is for restic.
 void perform_backup_task(const backup::Task& task, BackupDriver& driver,
                          const std::string& directory, TaskControl& control,
-                         backup::Status& result);
+                         const std::atomic<std::uint64_t>& free_memory_kib, backup::Status& result);
 
 inline constexpr std::uint32_t backup_format = 1;  // backup::Manifest::format
 inline constexpr const char* backup_manifest_name = "manifest.json";
@@ -23,6 +24,7 @@ struct TaskContext {
   BackupDriver& driver;
   Restic& repository;
   TaskControl& control;
+  const std::atomic<std::uint64_t>& free_memory_kib;  // From the leader's last poll.
   backup::Status& result;
 };
 

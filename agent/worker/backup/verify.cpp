@@ -15,18 +15,18 @@ namespace cierzo {
 namespace {
 
 // cloud-init may wait minutes for a network that the sandbox does not have.
-constexpr Duration copy_boot_limit = std::chrono::minutes(5);
-constexpr Duration copy_setup_limit = std::chrono::minutes(10);
-constexpr Duration copy_ping_interval = std::chrono::milliseconds(250);
+constexpr Duration test_vm_boot_limit = std::chrono::minutes(5);
+constexpr Duration test_vm_setup_limit = std::chrono::minutes(10);
+constexpr Duration test_vm_ping_interval = std::chrono::milliseconds(250);
 // As in production, a role without `start` has this long to pass its first health check.
-constexpr Duration copy_first_check_limit = std::chrono::minutes(2);
+constexpr Duration test_vm_first_check_limit = std::chrono::minutes(2);
 constexpr int start_passes_max =
     3;  // The outputs of a role can change the inputs of an earlier one.
 
-// Runs the copies of a resource's VMs as the planner would run the VMs, but repairs nothing.
-class Rehearsal {
+// Runs the test VMs of a resource as the planner would run the VMs, but repairs nothing.
+class Verifier {
  public:
-  Rehearsal(const DesiredResource& desired, Sandbox& sandbox, TaskControl& control)
+  Verifier(const DesiredResource& desired, Sandbox& sandbox, TaskControl& control)
       : desired_(make_desired(desired.resource, desired.type)),
         sandbox_(sandbox),
         control_(control) {}
@@ -65,18 +65,18 @@ class Rehearsal {
                       const GuestCommand& command) {
     const GuestProgress end = sandbox_.run(name, command);
     const std::string error = error_of(end);
-    if (!error.empty()) refuse(what + " failed in the copy of " + name.value + ": " + error);
+    if (!error.empty()) refuse(what + " failed in the test VM of " + name.value + ": " + error);
     return end.last_lines;
   }
 
   void configure(const Instance& instance) {
     const InstanceName& name = instance.name;
-    control_.begin_step("booting the copy of " + name.value);
-    for (const Time until = clock_.now() + copy_boot_limit; !sandbox_.answers(name);) {
-      control_.pause(copy_ping_interval);
+    control_.begin_step("booting the test VM of " + name.value);
+    for (const Time until = clock_.now() + test_vm_boot_limit; !sandbox_.answers(name);) {
+      control_.pause(test_vm_ping_interval);
       if (clock_.now() < until) continue;
-      refuse("the guest agent in the copy of " + name.value + " did not respond within " +
-             format_duration(copy_boot_limit) +
+      refuse("the guest agent in the test VM of " + name.value + " did not respond within " +
+             format_duration(test_vm_boot_limit) +
              "; its console ends with: " + brief(strip_control_characters(sandbox_.console(name))));
     }
     const GuestCommand setup{
@@ -84,7 +84,7 @@ class Rehearsal {
                          instance.mac, {instance.disk_bytes != 0, instance.volumes}),
         {},
         "configure",
-        copy_setup_limit};
+        test_vm_setup_limit};
     // The script waits only a minute for cloud-init.
     for (int tries = 0; instance.network == NetworkBy::cloud_init && tries < 4; ++tries) {
       if (error_of(sandbox_.run(name, setup)).empty()) return;
@@ -112,7 +112,8 @@ class Rehearsal {
       if (std::exchange(inputs_[{instance.name, role.name}], inputs) == inputs) continue;
       started.push_back(which);
       if (!role.start) continue;
-      control_.begin_step("starting " + role.name.value + " in the copy of " + instance.name.value);
+      control_.begin_step("starting " + role.name.value + " in the test VM of " +
+                          instance.name.value);
       run_script(instance, make_run_script(desired_, instance, role.name, ScriptKind::start, {}));
       if (!role.outputs.empty()) collect_outputs(instance.name, role.name);
     }
@@ -122,7 +123,7 @@ class Rehearsal {
 
   void collect_outputs(const InstanceName& name, const RoleName& role) {
     const std::string printed =
-        require(name, "reading the outputs", {probe_script(), {}, {}, copy_setup_limit});
+        require(name, "reading the outputs", {probe_script(), {}, {}, test_vm_setup_limit});
     std::map<RoleKey, Outputs> outputs = desired_.outputs;
     outputs[{name, role}] = read_probe(printed).outputs[role];
     desired_ = make_desired(desired_.resource, desired_.type, std::move(outputs));
@@ -146,16 +147,17 @@ class Rehearsal {
     const std::vector<RoleCheck> checks = make_set_health_checks(desired_, which, {}).checks;
     const auto found = std::ranges::find(checks, role, &RoleCheck::role);
     if (found == checks.end()) return 0;
-    control_.begin_step("checking " + role.value + " in the copy of " + name.value);
-    const Time grace = clock_.now() + (found->without_start ? copy_first_check_limit : Duration{});
+    control_.begin_step("checking " + role.value + " in the test VM of " + name.value);
+    const Time grace =
+        clock_.now() + (found->without_start ? test_vm_first_check_limit : Duration{});
     for (int failures = 1;; ++failures) {
       const std::string error =
           error_of(sandbox_.run(name, {check_script(*found), found->input.environment,
                                        role.value + "-check", found->timeout}));
       if (error.empty()) return 1;
       if (failures > found->failures && clock_.now() >= grace) {
-        refuse("the health check of " + role.value + " failed in the copy of " + name.value + ": " +
-               error);
+        refuse("the health check of " + role.value + " failed in the test VM of " + name.value +
+               ": " + error);
       }
       control_.pause(found->every);
     }
@@ -172,14 +174,16 @@ void require_memory(const DesiredResource& desired, std::uint64_t free_kib) {
   std::uint64_t needed = 0;
   for (const Instance& instance : desired.instances) needed += instance.memory_kib;
   if (needed <= free_kib) return;
-  refuse(FailureKind::no_capacity, "the copies need " + print_memory(needed) +
+  refuse(FailureKind::no_capacity, "the test VMs need " + print_memory(needed) +
                                        " of memory on one host, but no host has more than " +
                                        print_memory(free_kib) + " free");
 }
 
-int rehearse(const TaskContext& context, OpenBackup& opened, const std::string& directory) {
+// `has_booted` is set once the hypervisor runs all test VMs.
+int boot_and_check(const TaskContext& context, OpenBackup& opened, const std::string& directory,
+                   bool& has_booted) {
   const DesiredResource desired = read_desired(opened.declaration());
-  require_memory(desired, context.task.free_memory_kib());
+  require_memory(desired, context.free_memory_kib);
   std::map<std::string, Image> images;
   std::map<InstanceName, FetchedDisks> disks;
   for (const Instance& instance : desired.instances) {
@@ -194,12 +198,14 @@ int rehearse(const TaskContext& context, OpenBackup& opened, const std::string& 
     if (!images.contains(instance.image))
       images[instance.image] = opened.fetch_image(instance.image, prefix, mode);
   }
+  require_memory(desired, context.free_memory_kib);  // The fetch may have taken hours.
   const auto sandbox = context.driver.make_sandbox(directory, context.control);
   for (const Instance& instance : desired.instances) {
-    context.control.begin_step("booting the copy of " + instance.name.value);
+    context.control.begin_step("booting the test VM of " + instance.name.value);
     sandbox->start(instance, images.at(instance.image), disks[instance.name]);
   }
-  return Rehearsal(desired, *sandbox, context.control).run();
+  has_booted = true;
+  return Verifier(desired, *sandbox, context.control).run();
 }
 
 // The result is stored with the backup, so that retention and a new cluster know it.
@@ -219,15 +225,19 @@ void verify_backup(const TaskContext& context) {
   OpenBackup opened(context);
   *context.result.add_backups() = to_listed(opened.stored());
   int checks = 0;
-  const Outcome outcome = guarded([&] { checks = rehearse(context, opened, directory.path); });
+  bool has_booted = false;
+  const Outcome outcome =
+      guarded([&] { checks = boot_and_check(context, opened, directory.path, has_booted); });
   context.control.check();
-  // These say nothing about the backup.
-  if (outcome.kind == FailureKind::no_capacity || outcome.kind == FailureKind::unreachable)
+  // A failure of the host or of the repository's server says nothing about the backup.
+  const bool is_damaged = outcome.text.find(" is damaged") != std::string::npos;
+  if (outcome.kind == FailureKind::no_capacity || !(has_booted || is_damaged))
     throw Refused{outcome};
   const Outcome recorded =
       guarded([&] { record_result(context, opened.stored(), outcome, directory.path); });
   if (!outcome.ok()) throw Refused{outcome};
-  if (!recorded.ok()) refuse("the copy was healthy, but that cannot be recorded: " + recorded.text);
+  if (!recorded.ok())
+    refuse("the test VMs were healthy, but that cannot be recorded: " + recorded.text);
   if (checks == 0)
     context.control.warn(
         "no role has a health check, so only the boot and the start were verified");

@@ -20,7 +20,8 @@ using namespace std::chrono_literals;
 // restic retries an unreachable server for a long time, and waits forever for one that hangs. These
 // limit the time without any input or output.
 constexpr Duration query_limit = 45s, stream_limit = 5min;
-constexpr Duration bulk_limit = 12h;  // For commands that print nothing while they work.
+constexpr Duration bulk_limit = 15min;
+constexpr std::uint64_t progress_bytes_min = 16 << 10;  // An idle restic moves a few bytes, too.
 constexpr Duration watch_interval = 100ms;
 constexpr std::size_t stream_buffer_bytes = 1 << 20, hole_bytes = 64 << 10;
 constexpr std::size_t text_bytes_max = 256 << 20;
@@ -158,7 +159,14 @@ void Restic::finish(Child& restic, Duration limit, const Consumer& consume) cons
   restic.close_input();
   std::vector<char> buffer(stream_buffer_bytes);
   Time last = steady_now();
+  std::uint64_t moved = 0;
   while (const auto count = restic.read(buffer)) {
+    // Some commands print nothing while they work.
+    if (const std::uint64_t total = *count == 0 ? restic.io_bytes() : 0;
+        total >= moved + progress_bytes_min) {
+      moved = total;
+      last = steady_now();
+    }
     watch_program(restic, *count > 0 ? last = steady_now() : last, limit);
     consume({buffer.data(), *count});
   }
@@ -167,18 +175,21 @@ void Restic::finish(Child& restic, Duration limit, const Consumer& consume) cons
   if (*status != 0) fail(restic.errors());
 }
 
-std::string Restic::run(const Words& arguments, Duration limit) const {
+std::string Restic::run(const Words& arguments, Duration limit, std::string* errors) const {
   std::string output;
-  finish(*start(arguments), limit, [&](std::span<const char> bytes) {
-    if (output.size() > text_bytes_max) refuse("restic printed too much");
+  const std::unique_ptr<Child> restic = start(arguments);
+  finish(*restic, limit, [&](std::span<const char> bytes) {
+    if (output.size() > text_bytes_max)
+      refuse("repository " + access_.name + " has too many snapshots to list; use a new one");
     output.append(bytes.data(), bytes.size());
   });
+  if (errors != nullptr) *errors = restic->errors();
   return output;
 }
 
 // `restic unlock` removes the locks of dead processes of this host, and those that nobody has
 // refreshed for 30 minutes.
-void Restic::despite_stale_locks(const std::function<void()>& work) const {
+void Restic::retry_after_unlock(const std::function<void()>& work) const {
   const Outcome first = guarded(work);
   if (first.ok()) return;
   if (first.kind != FailureKind::already_exists) throw Refused{first};
@@ -194,8 +205,17 @@ bool Restic::open_or_create() {
   return true;
 }
 
-std::vector<StoredSnapshot> Restic::snapshots() {
-  const std::string output = run({"snapshots", "--json", "--no-lock"}, 4 * query_limit);
+std::vector<StoredSnapshot> Restic::snapshots(std::string& damage) {
+  std::string errors;
+  const std::string output = run({"snapshots", "--json", "--no-lock"}, 4 * query_limit, &errors);
+  // restic succeeds all the same. Later versions use the second wording.
+  const std::size_t at = std::min(errors.find("could not load snapshot"), errors.find("Ignoring "));
+  if (at != errors.npos) {
+    damage =
+        "repository " + access_.name + " (" + access_.url + ") is damaged, and a backup may " +
+        "be missing: " + errors.substr(at, std::min<std::size_t>(errors.find('\n', at) - at, 300)) +
+        "; if that persists, move the snapshot's file out of the directory snapshots";
+  }
   std::vector<StoredSnapshot> found;
   for (const nlohmann::json& one : nlohmann::json::parse(output)) {
     found.push_back(
@@ -256,7 +276,7 @@ Restic::Stored Restic::store_stream(const Words& reader, std::uint64_t bytes,
                                     const std::function<void()>& watch) {
   const Words arguments = backup_arguments(tags, {"--stdin", "--stdin-filename=" + name});
   Stored stored;
-  despite_stale_locks([&] { stored = copy_stream(reader, bytes, arguments, watch); });
+  retry_after_unlock([&] { stored = copy_stream(reader, bytes, arguments, watch); });
   return stored;
 }
 
@@ -269,8 +289,7 @@ Restic::Stored Restic::store_files(const Words& paths, const Words& tags) {
   Words rest{"--ignore-ctime", "--limit-upload=" + std::to_string(access_.rate / 1024)};
   rest.insert(rest.end(), paths.begin(), paths.end());
   Stored stored;
-  despite_stale_locks(
-      [&] { stored = read_summary(run(backup_arguments(tags, rest), bulk_limit)); });
+  retry_after_unlock([&] { stored = read_summary(run(backup_arguments(tags, rest), bulk_limit)); });
   return stored;
 }
 
@@ -297,7 +316,9 @@ std::uint64_t Restic::fetch(const std::string& snapshot, const std::string& path
     }
     control_.set_done(size);
   };
-  finish(*start({"dump", "--no-lock", snapshot, path}), stream_limit, append);
+  const std::string kib = std::to_string(access_.limits_fetch ? access_.rate / 1024 : 0);
+  finish(*start({"dump", "--no-lock", "--limit-download=" + kib, snapshot, path}), stream_limit,
+         append);
   if (::ftruncate(file.get(), static_cast<off_t>(size)) != 0) refuse_errno(to);
   return size;
 }
@@ -308,9 +329,9 @@ void Restic::remove(const Words& snapshots) {
         std::span(snapshots).subspan(at, std::min(forget_ids_max, snapshots.size() - at));
     Words arguments{"forget", "--quiet"};
     arguments.insert(arguments.end(), part.begin(), part.end());
-    despite_stale_locks([&] { run(arguments, bulk_limit); });
+    retry_after_unlock([&] { run(arguments, bulk_limit); });
   }
-  despite_stale_locks([&] { run({"prune", "--quiet"}, bulk_limit); });
+  retry_after_unlock([&] { run({"prune", "--quiet"}, bulk_limit); });
 }
 
 void Restic::remove_locks() { run({"unlock", "--remove-all"}, query_limit); }

@@ -19,7 +19,8 @@ struct RepositoryAccess {
   // restic gets these in its environment, never as arguments.
   std::string password;
   std::map<std::string, std::string> credentials{};
-  std::uint64_t rate = 0;  // The limit for store_stream() in bytes per second; 0 means none.
+  std::uint64_t rate = 0;     // The limit for store_stream() in bytes per second; 0 means none.
+  bool limits_fetch = false;  // The rate also applies to fetch().
 };
 
 class Restic {
@@ -35,7 +36,8 @@ class Restic {
 
   // Checks the password, or creates the repository if there is none. Returns true in that case.
   bool open_or_create();
-  [[nodiscard]] std::vector<StoredSnapshot> snapshots();
+  // If a snapshot cannot be read, it is left out, and `damage` receives a message.
+  [[nodiscard]] std::vector<StoredSnapshot> snapshots(std::string& damage);
 
   // Stores the output of the program `reader` as the file /`name`. It fails unless the program
   // succeeds and prints exactly `bytes`. `watch` is called ten times a second, and may throw.
@@ -61,10 +63,10 @@ class Restic {
   [[nodiscard]] std::unique_ptr<Child> start(const Words& arguments) const;
   void watch_program(const Child& restic, Time since, Duration limit) const;
   void finish(Child& restic, Duration limit, const Consumer& consume) const;
-  std::string run(const Words& arguments, Duration limit) const;
+  std::string run(const Words& arguments, Duration limit, std::string* errors = nullptr) const;
   Stored copy_stream(const Words& reader, std::uint64_t bytes, const Words& arguments,
                      const std::function<void()>& watch) const;
-  void despite_stale_locks(const std::function<void()>& work) const;
+  void retry_after_unlock(const std::function<void()>& work) const;
   [[noreturn]] void fail(const std::string& errors) const;
 
   const RepositoryAccess access_;

@@ -262,6 +262,7 @@ Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& i
           name.value + " NAME");
     }
     hypervisor_.captures.await_end(name, "the live migration");
+    hypervisor_.captures.require_finished(name);
     const StorageDriver& storage = storage_.of(found.metadata->disk);
     const bool copied = storage_traits(found.metadata->disk).copied_on_migration;
     hypervisor_.migrations.begin(connection, std::move(found), sockets, destination,

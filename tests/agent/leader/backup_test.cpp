@@ -124,6 +124,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
   std::vector<backup::Task> started_;
   std::vector<std::string> canceled_, hooks_;
   Duration task_takes_ = 20s;
+  std::uint64_t free_memory_kib_ = 0;
   bool fails_ = false, silent_ = false;
 
  private:
@@ -131,6 +132,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     backup::Message message, reply;
     message.ParseFromString(std::get<BackupMessage>(sent).bytes);
     if (message.has_cancel()) canceled_.push_back(message.cancel());
+    free_memory_kib_ = message.free_memory_kib();
     if (silent_ || message.has_cancel()) return true;
     const std::string id = message.has_start() ? message.start().id() : message.poll();
     if (message.has_start() && tasks_.emplace(id, executor_.now() + task_takes_).second)
@@ -175,6 +177,39 @@ TEST_F(BackupJobs, RunsThatWereMissedWithoutALeaderAreMadeUpOnce) {
   EXPECT_EQ(started(backup::BACKUP), 2);
 }
 
+TEST_F(BackupJobs, ALineageEndsWithTheDataOfItsResource) {
+  const auto lineage_after = [this](Duration duration) {
+    run_for(duration);
+    EXPECT_EQ(started_.back().kind(), backup::PRUNE);
+    return started_.back().lineage();
+  };
+  const std::string first = lineage_after(2min);
+  EXPECT_EQ(lineage_after(1h), first);
+  DiskRecord record;
+  record.instance = {"shop-db-1"};
+  record.resource = {"shop"};
+  record.abandoned = true;
+  commit({store_disk_record(record)});
+  commit({{"disk/shop-db-1", std::nullopt}});
+  const std::string second = lineage_after(1h);
+  EXPECT_NE(second, first);
+  for (const Ensure wanted : {Ensure::absent, Ensure::running}) {
+    resource_.ensure = wanted;
+    commit({{resource_key(resource_.name), encode_resource(resource_)}});
+  }
+  EXPECT_NE(lineage_after(1h), second);
+}
+
+TEST_F(BackupJobs, AVerificationReceivesTheCurrentFreeMemory) {
+  resource_.backup += ", verify 1w";
+  declare();
+  run_for(50s);
+  const std::uint64_t before = free_memory_kib_;
+  host_.capacity.memory_total_kib = host_.capacity.memory_free_kib = 4096;
+  run_for(1s);
+  EXPECT_LT(free_memory_kib_, before);
+}
+
 TEST_F(BackupJobs, AFailureIsReportedAndRetriedAndNeverCounts) {
   fails_ = true;
   run_for(40s);
@@ -207,7 +242,7 @@ TEST_F(BackupJobs, ABackupWaitsWhileTheReplicaIsCopied) {
   EXPECT_EQ(started(backup::BACKUP), 1);
 }
 
-TEST_F(BackupJobs, AVerificationFollowsTheFirstBackupAndGivesWayToAVm) {
+TEST_F(BackupJobs, AVerificationFollowsTheFirstBackupAndIsCanceledForAVm) {
   resource_.backup += ", verify 1w";
   declare();
   run_for(50s);

@@ -83,6 +83,21 @@ TEST_F(Inventory, TheLastVerifiedBackupIsNeverRemoved) {
   EXPECT_EQ(expired({1}), "cd") << "now a is the newest whose last verification passed";
 }
 
+TEST_F(Inventory, AScheduleLeavesManualForeignAndEarlierBackupsAlone) {
+  const auto stored = [](const BackupLabel& one) {
+    return find_backups({{"id", part_tags(one, {}), {}}}).at(0);
+  };
+  const PruneScope schedule{"ours", "now", true}, by_hand{"ours", "now"};
+  const StoredBackup manual = stored({"a", "shop", "ours", 1, true, "now"});
+  const StoredBackup earlier = stored({"a", "shop", "ours", 1, false, "before"});
+  const StoredBackup foreign = stored({"a", "shop", "theirs", 1, false, "now"});
+  EXPECT_TRUE(is_in_scope(stored({"a", "shop", "ours", 1, false, "now"}), schedule));
+  for (const StoredBackup& one : {manual, earlier, foreign})
+    EXPECT_FALSE(is_in_scope(one, schedule));
+  EXPECT_TRUE(is_in_scope(manual, by_hand) && is_in_scope(earlier, by_hand));
+  EXPECT_FALSE(is_in_scope(foreign, by_hand));
+}
+
 TEST_F(Inventory, InterruptedBackupsDisplaceNothingAndGoOnceANewerOneIsComplete) {
   add_part("a", 1);
   add_disk("b", 2, "b-disk");

@@ -1,4 +1,4 @@
-// The copy for a verification must have no way to the network, the host or the disks of production.
+// A test VM must have no way to the network, the host or the disks of production.
 #include <gtest/gtest.h>
 
 #include "resources/domain_xml/backup.hpp"

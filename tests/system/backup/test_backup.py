@@ -43,7 +43,7 @@ def test_the_policy_makes_a_backup_and_verifies_it_in_isolation(cluster, store, 
     assert store.summary()["problems"] == []
     assert "the last verified one is" in cluster.agentctl(cluster.leader(), "status")
     listener.accept()[0].close()
-    with pytest.raises(BlockingIOError):  # The copy has tried as well.
+    with pytest.raises(BlockingIOError):  # The test VM has tried as well.
         listener.accept()
     assert backups.leftovers(cluster) == []
     assert (store.pid(), store.disk()["state"]) == (pid, "in_sync")

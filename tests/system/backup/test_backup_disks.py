@@ -63,7 +63,7 @@ def test_a_stopped_resource_is_backed_up_and_restored_after_its_deletion(cluster
     agentctl(cluster, "delete", "--yes", "db")
 
 
-def test_the_copies_of_a_web_site_reach_each_other(cluster):
+def test_the_test_vms_of_a_web_site_reach_each_other(cluster):
     agentctl(cluster, "apply", REPOSITORY / "manifests" / "examples" / "web.yaml")
     assert backup(cluster, "create", "myweb")["job"]["warnings"] == []
     assert backup(cluster, "verify", "myweb")["job"]["warnings"] == []

@@ -89,21 +89,21 @@ def test_a_backup_continues_under_a_new_leader(cluster, store):
     assert [row["id"] for row in listed(cluster, "--repo", "nas")] == [store.first, job_id]
 
 
-def test_a_backup_gives_way_to_a_degrading_replica(cluster, store):
+def test_a_backup_is_canceled_for_a_degrading_replica(cluster, store):
     replica, pid = store.wait_until_in_sync(), store.pid()
     job_id = begin(cluster, *SLOW, step="storing the root disk")
     os.kill(replica.server, signal.SIGKILL)
-    assert_interrupted(cluster, job_id, "gave way to a change of the replica")
+    assert_interrupted(cluster, job_id, "because of a change of the replica")
     store.shell("touch /data/written && sync")
     assert store.pid() == pid
 
 
-def test_a_backup_gives_way_to_a_live_migration(cluster, store):
+def test_a_backup_is_canceled_for_a_live_migration(cluster, store):
     source, boot = store.primary(), store.shell("cat /proc/sys/kernel/random/boot_id")
     job_id = begin(cluster, *SLOW, step="storing the root disk")
     cluster.agentctl(cluster.leader(), "drain", source.name, "--yes", seconds=backups.SECONDS)
     cluster.agentctl(cluster.leader(), "undrain", source.name)
-    assert_interrupted(cluster, job_id, "gave way")
+    assert_interrupted(cluster, job_id, "was canceled because of")
     assert store.primary() is not source
     assert store.shell("cat /proc/sys/kernel/random/boot_id") == boot
 
@@ -115,7 +115,7 @@ def test_a_power_cut_during_a_backup_leaves_a_lock_that_can_be_removed(cluster, 
     assert_interrupted(cluster, job_id, f"{host.name} was lost")
     assert f"db backup {job_id} of db failed" in (scratch() / "failures").read_text("utf-8")
     backups.add_repository(cluster, "all", cluster.directory / "nas")
-    samples.apply(cluster, cluster.leader(), samples.manifest("plain", "idle", {"server": "10.77.7.9"},
+    samples.apply(cluster, cluster.leader(), samples.manifest("plain", "idle", {"node": "10.77.7.9"},
                                                               ensure="stopped"))
     assert "agentctl backup repo unlock all" in failure(cluster, "prune", "idle", "--repo", "all")
     backup(cluster, "repo", "unlock", "all", "--yes")
@@ -151,7 +151,18 @@ def test_a_guest_is_thawed_when_its_agent_is_killed(cluster, store):
     cluster.start_agent(host)
     os.kill(replica.server, signal.SIGCONT)
     cluster.wait_until(lambda: vm.agent("guest-fsfreeze-status") == "thawed", 30, "it is thawed")
-    assert_interrupted(cluster, job_id, "the agent was restarted")
+    ended(cluster, job_id)  # It succeeds if a new leader repeats it.
+
+
+def test_the_capture_ends_when_its_agent_stays_dead(cluster, store):
+    job_id = begin(cluster, *SLOW, step="storing the root disk")
+    host = store.primary()
+    assert "Backup" in host.virsh("domjobinfo", store.name)
+    host.stop("agentd", signal.SIGKILL)
+    cluster.wait_until(lambda: "Backup" not in host.virsh("domjobinfo", store.name), 10,
+                       "the watchdog has ended the job", poll=0.02)
+    cluster.start_agent(host)
+    ended(cluster, job_id)
 
 
 def test_a_guest_that_someone_else_froze_is_reported_and_left_frozen(cluster, store):
@@ -194,6 +205,7 @@ def test_a_full_or_missing_repository_is_named(cluster, store):
 
 
 def test_a_wrong_password_is_refused(cluster):
+    assert backup(cluster, "repo", "password", "nas")["password"] == backups.PASSWORD
     with pytest.raises(backups.CommandFailed, match="does not accept the password"):
         backups.add_repository(cluster, "nas", cluster.directory / "nas", password="guessed")
 
@@ -218,10 +230,11 @@ def test_a_backup_with_good_checksums_that_does_not_serve_fails_verification(clu
     store.shell(f"mv /run/moved {store.table}; sync")
     subprocess.run(**backups.restic(cluster.directory / "nas", "check", "--read-data", "--no-lock"),
                    check=True, capture_output=True)
-    assert "the health check of vm failed in the copy of db-vm-1" in failure(cluster, "verify", "db")
+    assert "the health check of vm failed in the test VM of db-vm-1" in failure(cluster, "verify", "db")
     assert "health check" in store.summary()["problems"][0]
 
     # The policy keeps one backup, but the verified one stays as well.
+    backup(cluster, "repo", "unlock", "nas", "--yes")  # Earlier tests have killed restic.
     backup(cluster, "prune", "db", "--yes")
     assert [(row["id"], bool(row["verified_at"]), row["verification_failed"])
             for row in listed(cluster, "--repo", "nas")] == [(store.first, True, False),

@@ -73,7 +73,7 @@ def restic(url, *words):
 
 
 def leftovers(cluster):
-    """The work directories and the copies for a verification on all powered hosts."""
+    """The work directories and the test VMs on all powered hosts."""
     return [left for host in cluster.hosts if host.powered for left in (
         *host.directory.glob("cierzo/state/disks/backup/*"),
         *host.directory.glob("cierzo/state/backup/captures/*"),

@@ -1,5 +1,7 @@
 #include "resources/providers/libvirt/backup/capture.hpp"
 
+#include <array>
+#include <cstdlib>
 #include <filesystem>
 #include <iomanip>
 #include <sstream>
@@ -19,9 +21,14 @@ namespace {
 
 constexpr auto guest_command_poll = std::chrono::milliseconds(40);
 constexpr auto guest_command_grace = std::chrono::seconds(10);
+constexpr auto busy_guest_limit = std::chrono::seconds(10);  // A busy guest misses some pings.
+constexpr auto watchdog_start_limit = std::chrono::seconds(10);
+// How long a `post_backup` that cannot be run holds up a migration.
+constexpr auto post_backup_wait_limit = std::chrono::minutes(2);
 
 // Reads the states of a capture. Its input ends only if the agent dies.
-constexpr const char* watchdog_script = R"sh(state=
+constexpr const char* watchdog_script = R"sh(echo ready
+state=
 while read -r line; do state=$line; done
 [ "$state" != frozen ] || virsh -c "$1" domfsthaw "$2"
 [ -z "$state" ] || virsh -c "$1" domjobabort "$2"
@@ -39,17 +46,20 @@ std::string script_error(const GuestCommand& command, const GuestProgress& end) 
 }  // namespace
 
 GuestProgress run_in_guest(GuestChannel& guests, const InstanceName& name,
-                           const GuestCommand& command, const TaskControl* control) {
+                           const GuestCommand& command, const std::function<void()>& watch) {
   const auto began = std::chrono::steady_clock::now();
   GuestHandle handle;
   GuestProgress progress{guests.start_command(name, command, handle), false, 0, {}};
   while (progress.outcome.ok() && !progress.finished) {
     const auto took = std::chrono::steady_clock::now() - began;
     if (took > command.timeout + guest_command_grace)
-      return {{FailureKind::timeout, "the guest could not kill it"}, false, 0, {}};
+      return {{FailureKind::timeout, "it still runs after its timeout; end it in the guest"},
+              false,
+              0,
+              {}};
     std::this_thread::sleep_for(  // The guest does not announce the end of a command.
         std::clamp<Duration>(took / 8, guest_command_poll, 10 * guest_command_poll));
-    if (control != nullptr) control->check();
+    watch();
     progress = guests.command_progress(name, handle);
   }
   return progress;
@@ -104,11 +114,11 @@ class Capturer::Capture final : public DiskCapture {
     hypervisor_.captures.remove(name_);
   }
 
-  void begin(const Instance& instance, const BackupScripts& scripts) {
+  void begin(const Instance& instance, bool running, const BackupScripts& scripts) {
     owner_.undo(name_);
     const auto connection = hypervisor_.link.get();
     const auto domain = hypervisor_.find(connection, name_);
-    if (domain && (!domain->metadata || run_state(domain->handle) != RunState::running))
+    if (domain ? !domain->metadata || run_state(domain->handle) != RunState::running : running)
       refuse(name_.value + " is not running on this host");
     domain ? begin_running(connection, *domain, scripts) : begin_stopped(instance);
     const std::string id = owner_.disks_.disk_id(name_);
@@ -121,8 +131,8 @@ class Capturer::Capture final : public DiskCapture {
 
   void check() override {
     control_.check();
-    if (marker_.uuid.empty()) return;
-    if (hypervisor_.processes.state({name_.value, marker_.uuid}) == ProcessState::dead)
+    if (!marker_.uuid.empty() &&
+        hypervisor_.processes.state({name_.value, marker_.uuid}) == ProcessState::dead)
       refuse(name_.value + " stopped during the backup");
     require_free_space(directory_);
   }
@@ -131,7 +141,8 @@ class Capturer::Capture final : public DiskCapture {
   // QEMU's lock keeps a VM away from each file while it is read, and await_end() from all of them.
   void begin_stopped(const Instance& instance) {
     const std::string root = owner_.disks_.overlay_path(name_);
-    if (storage_traits(instance.disk).survives_host_loss || !path_exists(root))
+    if (storage_traits(instance.disk).survives_host_loss || !path_exists(root) ||
+        owner_.disks_.is_expected(name_))
       refuse(name_.value + " has neither a VM nor a disk on this host");
     std::map<std::string, std::string> paths = owner_.disks_.volumes(name_);
     paths[""] = root;
@@ -151,24 +162,20 @@ class Capturer::Capture final : public DiskCapture {
     const std::string job = describe_job(connection, domain);
     if (is_guest_frozen(domain) == true) refuse(name_.value + ": " + frozen_guest_error(name_));
     marker_ = {domain.name.uuid};
-    watchdog_.emplace(std::vector<std::string>{
-        "sh", "-c", watchdog_script, "cierzo-backup-watchdog", owner_.config_.uri, marker_.uuid});
-    const bool answers = owner_.guests_.ping(name_).ok();
+    start_watchdog();
+    const bool answers = await_guest(domain);
+    if (!answers && !scripts.before.empty())
+      refuse(name_.value + ": its guest does not respond, so `pre_backup` cannot run");
     if (answers) marker_.scripts = scripts.after;
-    marker_.thaw = answers && is_guest_frozen(domain) == false;
     marker_.write(owner_.marker_path(name_));
-    for (const GuestCommand& script : answers ? scripts.before : std::vector<GuestCommand>{}) {
-      const std::string error =
-          script_error(script, run_in_guest(owner_.guests_, name_, script, &control_));
-      if (!error.empty()) refuse(name_.value + ": " + error);
-    }
+    for (const GuestCommand& script : scripts.before) run_script(script);
     control_.check();
     // libvirt would wait 30 s for the other job, with the guest frozen.
     if (virDomainJobInfo other{}; virDomainGetJobInfo(domain.handle.get(), &other) != 0 ||
                                   other.type != VIR_DOMAIN_JOB_NONE) {
       refuse(name_.value + " is being migrated, or has another job of libvirt");
     }
-    tell_watchdog(marker_.thaw ? "frozen\n" : "copying\n");
+    send_to_watchdog(marker_.thaw ? "frozen\n" : "copying\n");
     const std::string why_not = !answers       ? "its guest does not respond"
                                 : marker_.thaw ? freeze_guest(domain)
                                                : "it has no QEMU guest agent";
@@ -185,14 +192,48 @@ class Capturer::Capture final : public DiskCapture {
       control_.warn("the file systems of " + name_.value + " were not frozen (" + why_not +
                     "), so its backup is like a disk after a power failure");
     }
-    for (const GuestCommand& script : marker_.scripts) {
-      const std::string error =
-          script_error(script, run_in_guest(owner_.guests_, name_, script, &control_));
-      // A lock that `pre_backup` took may have ended too early.
-      if (!error.empty()) refuse(name_.value + ": " + error);
-    }
+    // A failure counts, because a lock that `pre_backup` took may have ended too early.
+    for (const GuestCommand& script : marker_.scripts) run_script(script);
     marker_.scripts.clear();
     marker_.write(owner_.marker_path(name_));
+  }
+
+  void start_watchdog() {
+    std::vector<std::string> words;
+    // systemd would kill the watchdog together with the agent's unit.
+    if (std::getenv("INVOCATION_ID") != nullptr && path_exists("/run/systemd/system")) {
+      words = {"systemd-run", "--scope", "--quiet", "--collect",
+               "--description=Cierzo backup of " + name_.value};
+    }
+    // systemd-run may expand variables in arguments, so the script is a file.
+    const std::string file = directory_ + "/watchdog";
+    write_whole_file(file, watchdog_script);
+    words.insert(words.end(), {"sh", file, owner_.config_.uri, marker_.uuid});
+    watchdog_.emplace(words);
+    const auto until = std::chrono::steady_clock::now() + watchdog_start_limit;
+    std::array<char, 16> ready{};
+    for (std::optional<std::size_t> count = 0; count.value_or(0) == 0;
+         count = watchdog_->read(ready)) {
+      if (!count || std::chrono::steady_clock::now() > until)
+        refuse("the watchdog of the backup did not start: " + brief(watchdog_->errors()));
+    }
+  }
+
+  // Returns whether the guest responds, and notes in the marker whether it can be frozen.
+  bool await_guest(const DomainFound& domain) {
+    const auto until = std::chrono::steady_clock::now() + busy_guest_limit;
+    for (;; control_.pause(10 * guest_command_poll)) {
+      const Outcome ping = owner_.guests_.ping(name_);
+      if (ping.kind == FailureKind::frozen) refuse(name_.value + ": " + ping.text);
+      marker_.thaw = ping.ok() && is_guest_frozen(domain) == false;
+      if (marker_.thaw || std::chrono::steady_clock::now() > until) return ping.ok();
+    }
+  }
+
+  void run_script(const GuestCommand& script) {
+    const std::string error = script_error(
+        script, run_in_guest(owner_.guests_, name_, script, [this] { control_.check(); }));
+    if (!error.empty()) refuse(name_.value + ": " + error);
   }
 
   // Fills in `disks`, and returns the XML of the job.
@@ -220,12 +261,12 @@ class Capturer::Capture final : public DiskCapture {
   void thaw(const DomainFound& domain) {
     if (!marker_.thaw) return;
     if (!thaw_guest(domain)) refuse("the guest of " + name_.value + " does not respond to a thaw");
-    tell_watchdog("copying\n");
+    send_to_watchdog("copying\n");
     marker_.thaw = false;
     marker_.write(owner_.marker_path(name_));
   }
 
-  void tell_watchdog(std::string_view state) { (void)watchdog_->write(state); }
+  void send_to_watchdog(std::string_view state) { (void)watchdog_->write(state); }
 
   Capturer& owner_;
   Hypervisor& hypervisor_;
@@ -242,18 +283,28 @@ Capturer::Capturer(const LibvirtConfig& config, Hypervisor& hypervisor, const Di
       hypervisor_(hypervisor),
       disks_(disks),
       guests_(guests),
-      markers_(config.state_directory + "/backup/captures") {}
+      markers_(config.state_directory + "/backup/captures") {
+  hypervisor.captures.set_unfinished_check([markers = markers_](const InstanceName& name) {
+    const std::string path = markers + "/" + name.value;
+    std::error_code error;
+    const auto written = std::filesystem::last_write_time(path, error);
+    if (error) return false;
+    const Marker marker = Marker::read(path);
+    const auto age = std::filesystem::file_time_type::clock::now() - written;
+    return marker.thaw || (!marker.scripts.empty() && age < post_backup_wait_limit);
+  });
+}
 
 std::string Capturer::marker_path(const InstanceName& name) const {
   return markers_ + "/" + name.value;
 }
 
-std::unique_ptr<DiskCapture> Capturer::capture(const Instance& instance,
+std::unique_ptr<DiskCapture> Capturer::capture(const Instance& instance, bool running,
                                                const BackupScripts& scripts,
                                                const std::string& directory, TaskControl& control) {
   make_qemu_directory(markers_);
   auto made = std::make_unique<Capture>(*this, instance.name, directory, control);
-  made->begin(instance, scripts);
+  made->begin(instance, running, scripts);
   return made;
 }
 
@@ -270,7 +321,7 @@ void Capturer::undo(const InstanceName& name) {
     const bool ended = end_backup_job(domain->handle.get());
     if (!thawed || !ended) refuse("an earlier backup of " + name.value + " could not be ended yet");
     for (const GuestCommand& script : marker.scripts) {
-      const Outcome outcome = run_in_guest(guests_, name, script, nullptr).outcome;
+      const Outcome outcome = run_in_guest(guests_, name, script, [] {}).outcome;
       if (!outcome.ok()) refuse(name.value + " has yet to run " + script.log + ": " + outcome.text);
     }
   }

@@ -4,6 +4,7 @@
 // Three parties can undo a capture. Its own thread does it normally. If the agent dies, a watchdog
 // process does it at once. A marker file makes recover() do it, for the cases in which both fail.
 #pragma once
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -21,7 +22,7 @@ class Capturer {
   Capturer(const LibvirtConfig& config, Hypervisor& hypervisor, const Disks& disks,
            GuestChannel& guests);
 
-  [[nodiscard]] std::unique_ptr<DiskCapture> capture(const Instance& instance,
+  [[nodiscard]] std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
                                                      const BackupScripts& scripts,
                                                      const std::string& directory,
                                                      TaskControl& control);
@@ -41,9 +42,10 @@ class Capturer {
   const std::string markers_;
 };
 
-// Runs a command to its end. A failed outcome means that the guest did not respond. `control` may
-// be null; the command then runs until its timeout.
+// Runs a command to its end. A failed outcome means that the guest did not respond. `watch` is
+// called while it waits, and may throw.
 [[nodiscard]] GuestProgress run_in_guest(GuestChannel& guests, const InstanceName& name,
-                                         const GuestCommand& command, const TaskControl* control);
+                                         const GuestCommand& command,
+                                         const std::function<void()>& watch);
 
 }  // namespace cierzo::libvirt

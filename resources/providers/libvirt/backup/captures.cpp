@@ -54,7 +54,7 @@ bool Captures::cancel(const InstanceName& name, const std::string& cause) {
   const std::lock_guard lock(mutex_);
   const auto found = controls_.find(name);
   if (found == controls_.end()) return false;
-  found->second->cancel("the backup gave way to " + cause + " of " + name.value);
+  found->second->cancel("the backup was canceled because of " + cause + " of " + name.value);
   return true;
 }
 
@@ -67,6 +67,12 @@ void Captures::await_end(const InstanceName& name, const std::string& cause) {
   std::unique_lock lock(mutex_);
   if (!removed_.wait_for(lock, capture_end_limit, [&] { return !controls_.contains(name); }))
     refuse(FailureKind::timeout, "the backup of " + name.value + " has not ended yet");
+}
+
+void Captures::require_finished(const InstanceName& name) const {
+  if (!is_unfinished_ || !is_unfinished_(name)) return;
+  refuse(FailureKind::timeout, "a backup has yet to thaw " + name.value +
+                                   " or to run its `post_backup`; check its guest agent");
 }
 
 }  // namespace cierzo::libvirt

@@ -17,7 +17,7 @@ namespace {
 std::string parent_of(const std::string& path) { return std::filesystem::path(path).parent_path(); }
 
 // Gives a finished file its mode, and makes it durable.
-void seal_file(const std::string& path, std::uint32_t mode) {
+void sync_with_mode(const std::string& path, std::uint32_t mode) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file || ::fchmod(file.get(), mode) != 0 || ::fsync(file.get()) != 0) refuse_errno(path);
   sync_directory(parent_of(path));
@@ -28,8 +28,9 @@ void convert_raw(const std::string& from, const std::string& format, const std::
   require_free_space(parent_of(to), allocated_size(from));
   write_whole_file(to, "");  // It is private from the start.
   const Outcome outcome = guarded([&] {
-    run_to_end({"qemu-img", "convert", "-f", "raw", "-O", format, from, to}, control);
-    seal_file(to, 0600);
+    run_to_end({"qemu-img", "convert", "-f", "raw", "-O", format, from, to}, control,
+               parent_of(to));
+    sync_with_mode(to, 0600);
   });
   if (outcome.ok()) return;
   remove_file(to);
@@ -42,8 +43,8 @@ void install_file(const std::string& from, const std::string& to, std::uint32_t 
   require_free_space(parent_of(to), allocated_size(from));
   const std::string draft = to + ".restoring-" + random_hex(8);
   const Outcome outcome = guarded([&] {
-    run_to_end({"cp", "--sparse=always", from, draft}, control);
-    seal_file(draft, mode);
+    run_to_end({"cp", "--sparse=always", from, draft}, control, parent_of(to));
+    sync_with_mode(draft, mode);
     if (::link(draft.c_str(), to.c_str()) != 0 && errno != EEXIST) refuse_errno(to);
   });
   remove_file(draft);
@@ -113,7 +114,7 @@ void LibvirtBackup::install_image(const std::string& name, const Image& files, s
       text += key + ": " + json_string(copy.filename().string()) + "\n";
     }
     write_whole_file(sidecar, text);
-    seal_file(sidecar, mode);
+    sync_with_mode(sidecar, mode);
   }
   if (!files.path.empty()) install_file(files.path, path, mode, control);
 }
@@ -133,8 +134,8 @@ void LibvirtBackup::convert_local(const Instance& instance, const FetchedDisks& 
       run_to_end({"qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", file, root},
                  control);
       run_to_end({"qemu-img", "rebase", "-f", "qcow2", "-F", image.format, "-b", image.path, root},
-                 control);
-      seal_file(root, 0600);
+                 control, to);
+      sync_with_mode(root, 0600);
     } else {
       make_qemu_directory(to + "/volumes");
       convert_raw(file, "qcow2", to + "/volumes/" + volume + ".qcow2", control);

@@ -16,10 +16,10 @@ class LibvirtBackup final : public BackupDriver {
 
   void recover() override;
   std::string make_work_directory(const std::string& name) override;
-  std::unique_ptr<DiskCapture> capture(const Instance& instance, const BackupScripts& scripts,
-                                       const std::string& directory,
+  std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
+                                       const BackupScripts& scripts, const std::string& directory,
                                        TaskControl& control) override {
-    return capturer_.capture(instance, scripts, directory, control);
+    return capturer_.capture(instance, running, scripts, directory, control);
   }
   Image find_image(const std::string& name) const override { return disks_.find(name); }
   void install_image(const std::string& name, const Image& files, std::uint32_t mode,

@@ -50,20 +50,23 @@ class LibvirtSandbox final : public Sandbox {
     const std::string xml = isolated_xml(domain_xml(input), isolation);
     // libvirt destroys the domain when the connection closes, as it does when the agent dies.
     Domain made(virDomainCreateXML(connection_.get(), xml.c_str(), VIR_DOMAIN_START_AUTODESTROY));
-    if (!made) hypervisor_.refuse_last(connection_, "starting the copy of " + instance.name.value);
+    if (!made)
+      hypervisor_.refuse_last(connection_, "starting the test VM of " + instance.name.value);
     domains_.push_back(std::move(made));
   }
 
   bool answers(const InstanceName& name) override {
     require_free_space(directory_);
     if (!hypervisor_.find(connection_, domain_of(name)))
-      refuse("the copy of " + name.value + " has powered off or crashed");
+      refuse("the test VM of " + name.value + " has powered off or crashed");
     return guests_.ping(domain_of(name)).ok();
   }
 
   GuestProgress run(const InstanceName& name, const GuestCommand& command) override {
-    require_free_space(directory_);
-    return run_in_guest(guests_, domain_of(name), command, &control_);
+    return run_in_guest(guests_, domain_of(name), command, [this] {
+      control_.check();
+      require_free_space(directory_);
+    });
   }
 
   std::string console(const InstanceName& name) const override {

@@ -37,12 +37,19 @@ TEST_F(ResticRepository, ReturnsADiskAsASparseFileAndStoresNoTruncatedOne) {
   EXPECT_FALSE(guarded([&] { store("head -c 3000000 /dev/zero; exit 1", 3000000); }).ok());
   EXPECT_FALSE(guarded([&] { store("head -c 3000000 /dev/zero", 3000001); }).ok());
   const auto stored = store("printf abc; head -c 8000000 /dev/zero", 8000003);
-  const auto snapshots = open().snapshots();
+  std::string damage;
+  const auto snapshots = open().snapshots(damage);
   ASSERT_EQ(snapshots.size(), 1U);
   EXPECT_TRUE(snapshots[0].id.starts_with(stored.snapshot));
   EXPECT_EQ(open().fetch(stored.snapshot, "/disk.raw", root_ / "disk"), 8000003U);
   EXPECT_TRUE(file_text(root_ / "disk") == "abc" + std::string(8000000, '\0'));
   EXPECT_LT(allocated_size(root_ / "disk"), 1000000U);
+
+  EXPECT_EQ(damage, "");
+  write_whole_file(root_ / "nas/snapshots" / snapshots[0].id, std::string(300, 'x'));
+  fs::remove_all(root_ / "cache");
+  EXPECT_TRUE(open().snapshots(damage).empty());
+  EXPECT_NE(damage.find("is damaged"), std::string::npos) << damage;
 
   const Outcome wrong = guarded([&] { open("guess").open_or_create(); });
   EXPECT_NE(wrong.text.find("does not accept the password"), std::string::npos) << wrong.text;
@@ -53,6 +60,22 @@ TEST_F(ResticRepository, IsNeverCreatedByABackup) {
   const Outcome missing = guarded([&] { store("head -c 9000000 /dev/zero", 9000000); });
   EXPECT_EQ(missing.kind, FailureKind::not_found) << missing.text;
   EXPECT_FALSE(fs::exists(root_ / "nas"));
+}
+
+// A script takes the place of ssh, and runs OpenSSH's server directly.
+TEST_F(ResticRepository, WorksOverSftp) {
+  write_whole_file(root_ / "ssh", "#!/bin/sh\nexec /usr/lib/openssh/sftp-server\n");
+  fs::permissions(root_ / "ssh", fs::perms::owner_all);
+  const std::string path = std::getenv("PATH");
+  setenv("PATH", (root_.string() + ":" + path).c_str(), 1);
+  Restic remote({"far", "sftp:user@far:" + root_.string() + "/far", "secret"}, root_, control_);
+  const Outcome outcome = guarded([&] {
+    remote.open_or_create();
+    const auto stored = remote.store_stream({"printf", "abc"}, 3, "disk.raw", {}, [] {});
+    EXPECT_EQ(remote.read(stored.snapshot, "/disk.raw"), "abc");
+  });
+  setenv("PATH", path.c_str(), 1);
+  EXPECT_TRUE(outcome.ok()) << outcome.text;
 }
 
 TEST_F(ResticRepository, SaysWhenItsServerIsUnreachable) {
