@@ -4,9 +4,12 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <fstream>
 #include <sstream>
 #include <string_view>
+
+#include "resources/os/files.hpp"
 
 namespace cierzo {
 
@@ -28,6 +31,17 @@ bool has_free_descriptors(int count) {
     if (fcntl(static_cast<int>(end - 1), F_GETFD) < 0) --count;
   }
   return count == 0;
+}
+
+// The name in parentheses may contain anything, so the fields are counted from its end. (proc(5))
+std::uint64_t process_start_ticks(std::int64_t pid) {
+  const std::string stat = file_text("/proc/" + std::to_string(pid) + "/stat");
+  const auto end = stat.rfind(')');
+  if (end == std::string::npos) return 0;
+  std::istringstream fields(stat.substr(end + 1));
+  std::string field;
+  for (int i = 0; i < 20; ++i) fields >> field;
+  return std::strtoull(field.c_str(), nullptr, 10);
 }
 
 Processor host_processor() {

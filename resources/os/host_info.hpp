@@ -12,6 +12,9 @@ namespace cierzo {
 // Returns true if this process can open `count` more files. It opens none to find out.
 [[nodiscard]] bool has_free_descriptors(int count);
 
+// Returns when a process started, in ticks since boot, or 0 if it does not exist.
+[[nodiscard]] std::uint64_t process_start_ticks(std::int64_t pid);
+
 // The CPU properties on which a guest with host-passthrough depends.
 struct Processor {
   std::string kind;  // Vendor, family and model.

@@ -18,7 +18,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "resources/os/unique_fd.hpp"
+#include "resources/os/files.hpp"
 
 extern char** environ;
 
@@ -136,6 +136,45 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
   end.ok = end.status == 0;
   while (!end.output.empty() && end.output.back() == '\n') end.output.pop_back();
   return end;
+}
+
+BackgroundProgram::BackgroundProgram(const std::vector<std::string>& words,
+                                     const std::vector<std::string>& environment) {
+  std::array<int, 2> in{}, out{};
+  if (pipe2(in.data(), O_CLOEXEC) != 0) refuse_errno(words.front());
+  const UniqueFd its_input(in[0]);
+  input_ = UniqueFd(in[1]);
+  // Nobody reads the output later, so a full pipe must not block the program.
+  if (pipe2(out.data(), O_CLOEXEC | O_NONBLOCK) != 0) refuse_errno(words.front());
+  output_ = UniqueFd(out[0]);
+  const UniqueFd its_output(out[1]);
+  const int error = spawn(pid_, its_input.get(), its_output.get(), words, environment);
+  if (error != 0) {
+    refuse(error == ENOENT ? FailureKind::not_found : FailureKind::other,
+           words.front() + ": " + std::strerror(error));
+  }
+  process_ = UniqueFd(static_cast<int>(syscall(SYS_pidfd_open, pid_, 0)));
+}
+
+BackgroundProgram::~BackgroundProgram() {
+  kill();
+  while (waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
+  }
+}
+
+bool BackgroundProgram::is_running() const {
+  pollfd ended{process_.get(), POLLIN, 0};
+  return process_ && poll(&ended, 1, 0) <= 0;
+}
+
+void BackgroundProgram::kill() const { ::kill(-pid_, SIGKILL); }
+
+std::string BackgroundProgram::read_output(Duration limit) const {
+  pollfd waiting{output_.get(), POLLIN, 0};
+  poll(&waiting, 1, static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(limit).count()));
+  std::array<char, 1024> buffer{};
+  const auto got = read(output_.get(), buffer.data(), buffer.size());
+  return {buffer.data(), static_cast<std::size_t>(std::max<ssize_t>(got, 0))};
 }
 
 bool others_may_write(const std::string& path) {

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 
@@ -28,6 +29,29 @@ struct ProgramOptions {
 [[nodiscard]] ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
                                         const std::string& input = {},
                                         const ProgramOptions& options = {});
+
+// A program that runs beside this process. Its standard input is a pipe that stays open and empty
+// until this object or this process ends. Its methods may be called from any thread.
+class BackgroundProgram {
+ public:
+  // Throws Refused if the program cannot be started.
+  explicit BackgroundProgram(const std::vector<std::string>& words,
+                             const std::vector<std::string>& environment = {});
+  ~BackgroundProgram();  // Kills the program and waits for its end.
+  BackgroundProgram(const BackgroundProgram&) = delete;
+  BackgroundProgram& operator=(const BackgroundProgram&) = delete;
+
+  [[nodiscard]] int pid() const { return pid_; }  // It is not reused while this object exists.
+  [[nodiscard]] bool is_running() const;
+  void kill() const;
+  // Returns what the program has printed since the last call. Waits up to `limit` if that is
+  // nothing.
+  [[nodiscard]] std::string read_output(Duration limit) const;
+
+ private:
+  int pid_ = 0;
+  UniqueFd process_, input_, output_;
+};
 
 // True when the file is missing, or a user other than root and this process's user can change it.
 // Such a user could become root through a program that the agent runs.

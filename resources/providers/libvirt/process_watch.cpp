@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
 
 namespace cierzo {
 namespace {
@@ -61,18 +62,6 @@ bool is_process_of(const std::string& command_line, const ProcessName& name) {
     return word == value || (!whole && word.starts_with(value + ","));
   };
   return follows("-name", "guest=" + name.domain, false) && follows("-uuid", name.uuid, true);
-}
-
-// Returns the start time in ticks since boot. The name in parentheses may contain anything, so the
-// fields are counted from its end.
-std::uint64_t started(pid_t pid) {
-  const std::string stat = file_text("/proc/" + std::to_string(pid) + "/stat");
-  const auto end = stat.rfind(')');
-  if (end == std::string::npos) return 0;
-  std::istringstream fields(stat.substr(end + 1));
-  std::string field;
-  for (int i = 0; i < 20; ++i) fields >> field;
-  return std::strtoull(field.c_str(), nullptr, 10);
 }
 
 // A stopped process reacts only to SIGKILL.
@@ -132,8 +121,8 @@ bool ProcessWatch::follow(const ProcessName& name, const Incarnation& incarnatio
   event.data.u64 = next_number_;
   if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, pidfd.get(), &event) != 0) return false;
   numbers_[next_number_++] = name;
-  processes_[name] =
-      Process{std::move(pidfd), {pid, started(pid), dma}, incarnation, false, std::nullopt};
+  processes_[name] = Process{
+      std::move(pidfd), {pid, process_start_ticks(pid), dma}, incarnation, false, std::nullopt};
   return true;
 }
 
