@@ -69,9 +69,8 @@ fi
 
 std::string vendor_data(const Instance& instance, const std::string& ssh_key) {
   if (instance.ssh.user.empty()) return agent_script;
-  return "#cloud-boothook\n#!/bin/sh\n# Cierzo configures and monitors this VM over SSH.\n"
-         "user=" +
-         shell_quote(instance.ssh.user) + "\nkey=" + shell_quote(ssh_key) + "\n" + key_script;
+  return "#cloud-boothook\n#!/bin/sh\n# Cierzo configures and monitors this VM over SSH.\n" +
+         authorize_key_script(instance.ssh.user, ssh_key);
 }
 
 std::string json_list(const std::vector<std::string>& texts) {
@@ -105,6 +104,10 @@ std::string network_config(const Instance& instance, const GuestNetwork& network
 }
 
 }  // namespace
+
+std::string authorize_key_script(const std::string& user, const std::string& key) {
+  return "user=" + shell_quote(user) + "\nkey=" + shell_quote(key) + "\n" + key_script;
+}
 
 std::map<std::string, std::string> seed_files(const Instance& instance, const GuestNetwork& network,
                                               const std::string& disk_id,

@@ -11,6 +11,9 @@ namespace cierzo {
 
 inline constexpr const char* seed_label = "CIDATA";
 
+// Returns shell commands that authorize a public SSH key for a user, if that user exists.
+[[nodiscard]] std::string authorize_key_script(const std::string& user, const std::string& key);
+
 // Returns the files by name:
 // - meta-data: the VM's identity.
 // - network-config: version 2. The interface with the instance's MAC becomes eth0, with its

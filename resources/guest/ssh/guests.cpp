@@ -61,7 +61,8 @@ struct SshGuests::Guest {
   bool verified = false;
 };
 
-SshGuests::SshGuests(std::string directory) : directory_(std::move(directory)) {
+SshGuests::SshGuests(std::string directory, SshAccess access)
+    : directory_(std::move(directory)), access_(std::move(access)) {
   if (mkdir(directory_.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(directory_);
 }
 
@@ -126,7 +127,7 @@ void SshGuests::connect(const InstanceName& name, Guest& guest, const std::strin
   if (guest.uuid != uuid) guest.link.reset();  // It led to the previous VM.
   const std::string known_path = directory_ + "/" + name.value + ".hostkeys";
   if (!guest.link) {
-    SshTarget target{guest.address, guest.user, guest.private_key, {}, known_path};
+    SshTarget target{guest.address, guest.user, guest.private_key, {}, known_path, access_.source};
     if (target.private_key.empty()) target.private_key = own_key().private_key;
     std::istringstream known(file_text(known_path));
     for (std::string disk, key; known >> disk && std::getline(known >> std::ws, key);) {
@@ -149,9 +150,8 @@ void SshGuests::connect(const InstanceName& name, Guest& guest, const std::strin
 // Checks the guest's UUID, and records its host key if the UUID matches.
 void SshGuests::verify_uuid(const InstanceName& name, Guest& guest, Until until) {
   if (guest.uuid_command == 0) {
-    guest.uuid_command =
-        guest.link->start(shell_of(guest.user),
-                          "read -r id </sys/class/dmi/id/product_uuid && echo \"$id\"\n", until);
+    guest.uuid_command = guest.link->start(
+        shell_of(guest.user), "read -r id <" + access_.uuid_file + " && echo \"$id\"\n", until);
   }
   const SshOutput result = guest.link->wait(guest.uuid_command, until);
   if (!result.ended) return;

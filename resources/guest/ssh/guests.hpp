@@ -21,9 +21,15 @@
 
 namespace cierzo {
 
+// How guests are reached and recognized. The defaults are those for VMs on this host.
+struct SshAccess {
+  std::string source{};                                      // SshTarget::source
+  std::string uuid_file = "/sys/class/dmi/id/product_uuid";  // In the guest.
+};
+
 class SshGuests {
  public:
-  explicit SshGuests(std::string directory);
+  explicit SshGuests(std::string directory, SshAccess access = {});
   SshGuests(const SshGuests&) = delete;
   SshGuests& operator=(const SshGuests&) = delete;
   ~SshGuests();
@@ -61,6 +67,7 @@ class SshGuests {
   void with_connection(const InstanceName& name, const std::string& uuid, Until until, Call work);
 
   const std::string directory_;
+  const SshAccess access_;
   std::mutex mutex_;
   // A cache of the login files. Null means that the guest does not use SSH.
   std::map<InstanceName, std::shared_ptr<Guest>> guests_;

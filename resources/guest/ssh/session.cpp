@@ -142,9 +142,15 @@ void SshSession::State::start_connect() {
     refuse(where() + ": not a valid IPv4 address");
   }
   file = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  sockaddr_in from{};
+  from.sin_family = AF_INET;
+  const bool has_source = inet_pton(AF_INET, target.source.c_str(), &from.sin_addr) == 1;
+  const bool is_bound =
+      file >= 0 &&
+      (!has_source || ::bind(file, reinterpret_cast<const sockaddr*>(&from), sizeof from) == 0);
   const bool connected =
-      file >= 0 && ::connect(file, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0;
-  if (!connected && (file < 0 || errno != EINPROGRESS)) {
+      is_bound && ::connect(file, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0;
+  if (!connected && (!is_bound || errno != EINPROGRESS)) {
     refuse(FailureKind::unreachable,
            where() + ": " + std::strerror(errno) + "; check that this host can reach the VM");
   }

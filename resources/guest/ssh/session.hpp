@@ -18,6 +18,7 @@ struct SshTarget {
   std::string private_key;      // In the format of ssh-keygen.
   std::string host_key;         // The expected key, "ssh-ed25519 AAAA..."; empty if not yet known.
   std::string host_key_from{};  // The file with that key, for error messages.
+  std::string source{};         // The local IPv4 address to connect from; empty for any.
 };
 
 // The output of a command. Each stream is truncated to ssh_output_max.
