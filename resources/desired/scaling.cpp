@@ -63,7 +63,8 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
 }
 
 // Chooses the `number` slots that stay in use. A scale-in removes the least loaded ones.
-void choose_slots(Resource& resource, const RoleName& role, int number, const Loads& loads) {
+void choose_slots(Resource& resource, const RoleName& role, int number, const Loads& loads,
+                  const std::set<std::string>& borrowed) {
   const std::set<int> before = wanted_positions(resource, role);
   const auto known = loads.find(role);
   const auto load = [&](const Slot& slot) {
@@ -75,17 +76,25 @@ void choose_slots(Resource& resource, const RoleName& role, int number, const Lo
   const auto lacks_vm = [&](const Slot& slot) {
     return known == loads.end() || !known->second.contains(slot.address) ? 1 : 0;
   };
-  // The slots to keep sort first: those in use, then by descending load, then by position.
-  std::vector<std::tuple<bool, int, int, std::string>> order;
+  enum class Rank { on_host, in_cloud, absent, unused };
+  const auto rank = [&](const Slot& slot) {
+    if (!before.contains(slot.position)) return Rank::unused;
+    if (load(slot) == load_of_absent) return Rank::absent;
+    return borrowed.contains(slot.address) ? Rank::in_cloud : Rank::on_host;
+  };
+  // The slots to keep sort first: by rank, then by descending load, then by position.
+  std::vector<std::tuple<Rank, int, int, std::string>> order;
   for (const Slot& slot : resource.slots.at(role)) {
     const bool used = before.contains(slot.position);
-    order.emplace_back(!used, used ? -load(slot) : lacks_vm(slot), slot.position, slot.address);
+    order.emplace_back(rank(slot), used ? -load(slot) : lacks_vm(slot), slot.position,
+                       slot.address);
   }
   std::sort(order.begin(), order.end());
   std::set<std::string> spared;
   bool tail = true;  // The unused slots are the last ones, which is the default.
   for (std::size_t i = static_cast<std::size_t>(number); i < order.size(); ++i) {
     spared.insert(std::get<3>(order[i]));
+    resource.in_cloud.erase(std::get<3>(order[i]));
     tail = tail && std::get<2>(order[i]) > number;
   }
   resource.spared.erase(role);
@@ -124,8 +133,17 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
   return loads;
 }
 
+std::set<std::string> cloud_addresses(const ClusterState& cluster, const ResourceName& resource) {
+  std::set<std::string> addresses;
+  for (const auto& [name, launch] : cluster.cloud.launches) {
+    if (launch.resource == resource && !launch.is_ending()) addresses.insert(launch.address);
+  }
+  return addresses;
+}
+
 std::vector<std::string> scale(Resource& resource, const Type& type,
-                               const std::map<std::string, int>& wanted, const Loads& loads) {
+                               const std::map<std::string, int>& wanted, const Loads& loads,
+                               const std::set<std::string>& borrowed) {
   std::vector<std::string> errors;
   Resource scaled = resource;
   for (const auto& [name, number] : wanted) {
@@ -135,7 +153,7 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
       errors.push_back(std::move(error));
       continue;
     }
-    choose_slots(scaled, role, number, loads);
+    choose_slots(scaled, role, number, loads, borrowed);
     const bool as_declared =
         number == declared_count(resource, role).value_or(slots_of(resource, role));
     if (as_declared) {
@@ -154,6 +172,19 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
   std::vector<std::string> notices;
   declared.scaled.clear();
   declared.spared.clear();
+  declared.in_cloud.clear();
+  for (const auto& [role, overflow] : declared.overflow) {
+    const auto old = before.overflow.find(role);
+    const auto slots = declared.slots.find(role);
+    // With other limits, the planner decides again what fits where.
+    if (old == before.overflow.end() || old->second.max > overflow.max ||
+        slots == declared.slots.end() || !declared.autoscale.contains(role)) {
+      continue;
+    }
+    for (const Slot& slot : slots->second) {
+      if (before.in_cloud.contains(slot.address)) declared.in_cloud.insert(slot.address);
+    }
+  }
   for (const auto& [role, spared] : before.spared) {
     const auto slots = declared.slots.find(role);
     if (slots == declared.slots.end()) continue;

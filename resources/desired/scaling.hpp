@@ -1,8 +1,8 @@
 // Implements `agentctl scale`: how many instances a role has, and which ones. Pure.
 //
-// A scale-in removes the instances with the lowest load, and among equals those with the highest
-// positions. Resource::spared stores the choice, so that it does not change while they drain or
-// after a leader change. A scale-out fills the lowest positions first.
+// A scale-in removes the instances in a cloud first, then those with the lowest load, and among
+// equals those with the highest positions. Resource::spared stores the choice, so that it does not
+// change while they drain or after a leader change. A scale-out fills the lowest positions first.
 //
 // The scaled number is stored separately from the manifest's count. It survives an apply unless the
 // role's count changes or there are too few addresses. The apply reports either outcome. An
@@ -25,11 +25,17 @@ using Loads = std::map<RoleName, std::map<std::string, int>>;
 inline constexpr int load_of_absent = -1;
 [[nodiscard]] Loads loads_of(const ClusterState& cluster, const ResourceName& resource);
 
+// Returns the addresses of the resource's instances that are in a cloud.
+[[nodiscard]] std::set<std::string> cloud_addresses(const ClusterState& cluster,
+                                                    const ResourceName& resource);
+
 // Scales roles to the numbers in `wanted`. For unknown roles, too few addresses or numbers below
-// the type's minimum, it returns all errors and changes nothing.
+// the type's minimum, it returns all errors and changes nothing. A scale-in removes the addresses
+// of `borrowed` before any other that has a VM.
 [[nodiscard]] std::vector<std::string> scale(Resource& resource, const Type& type,
                                              const std::map<std::string, int>& wanted,
-                                             const Loads& loads);
+                                             const Loads& loads,
+                                             const std::set<std::string>& borrowed = {});
 
 // Copies the unused addresses and the scaled numbers from `before` to its replacement `declared`. A
 // number is kept only if the role's count is unchanged. Returns a notice for each role whose scaled

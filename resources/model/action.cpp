@@ -99,6 +99,18 @@ struct ActionTraits<PauseVm> : WithoutKey {
 };
 
 template <>
+struct ActionTraits<SetGateway> : WithoutKey {
+  static constexpr bool loads_host = false;
+  static std::string progress(const SetGateway&, const std::string& host) {
+    return "setting up the cloud gateway on " + host;
+  }
+  static std::string name(const SetGateway&) { return "set-gateway"; }
+  static std::string label(const SetGateway& set, const std::string&, const std::string& host) {
+    return (set.open ? "set up the cloud gateway on " : "close the cloud gateway on ") + host;
+  }
+};
+
+template <>
 struct ActionTraits<Resume> : WithoutKey {
   static constexpr bool loads_host = true;
   static std::string progress(const Resume&, const std::string& host) {

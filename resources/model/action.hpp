@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/model/cloud/gateway.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/model/storage/replication.hpp"
@@ -137,7 +138,7 @@ struct MigrateVm {
 // Each alternative has its ActionTraits in action.cpp.
 using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
                                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk,
-                                Replicate, PauseVm>;
+                                Replicate, PauseVm, SetGateway>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the

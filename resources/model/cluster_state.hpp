@@ -13,6 +13,7 @@
 #include "resources/common/ids.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/capacity.hpp"
+#include "resources/model/cloud/launch.hpp"
 #include "resources/model/instance.hpp"
 
 namespace cierzo {
@@ -96,7 +97,7 @@ struct DiskUse {
 // host with an old VM.
 struct Observed {
   InstanceName name;
-  HostId host;
+  HostId host;  // Zero for an entry of CloudState::vms.
   ResourceName resource;
   Presence presence = Presence::unknown;
   RunState run = RunState::running;
@@ -140,6 +141,14 @@ struct ImageCopy {
   bool in_progress = false;
   Failure failure;
   bool operator==(const ImageCopy&) const = default;
+};
+
+// A host's part as the cloud gateway. (rule 27)
+struct GatewayReport {
+  bool supported = false;  // Its agent knows of clouds. The report's digest omits this.
+  bool open = false;
+  // The connected cloud instances, by name. `spec_digest` is the endpoint that the gateway dials.
+  std::vector<Observed> guests{};
 };
 
 enum class HostState { online, unreachable, lost, stopped };
@@ -208,6 +217,7 @@ struct HostView : HostFacts {
   std::string replication_problem;
   std::vector<Replica> replicas;  // By instance and generation.
   PoolContents pool{};
+  GatewayReport gateway{};
 };
 
 // A command that was sent and is not known to have finished. It counts as executed. (rule 17)
@@ -279,6 +289,26 @@ struct FullOutage {
   Time until{};                     // The end of the boot grace period, on the leader's clock.
 };
 
+// The clouds and their instances. All of it is empty in a cluster without a cloud.
+struct CloudState {
+  // These four are from the catalog.
+  std::map<std::string, Cloud> clouds;  // By name.
+  std::optional<CloudIdentity> identity;
+  std::map<InstanceName, CloudLaunch> launches;      // Including new ones that are being stored.
+  std::map<std::string, std::int64_t> seconds_used;  // By cloud, for the former launches.
+  // These are known only to this leader.
+  std::map<InstanceName, LaunchHistory> history;
+  std::map<InstanceName, std::string> launch_errors;  // Why the last call for a launch failed.
+  std::map<std::string, std::string> cloud_errors;    // Why the last listing failed, by cloud.
+  std::int64_t wall_seconds = 0;                      // Since 1970.
+  // derive_cloud_vms() computes the rest.
+  HostId gateway;  // Zero if no host is known to be the gateway.
+  // One entry for each launch that is wanted or not yet cut off. It is `present` while the gateway
+  // reports on it, and otherwise `unknown`. These are not in ClusterState::observed, because they
+  // use nothing of a host.
+  std::map<InstanceName, Observed> vms;
+};
+
 struct ClusterState {
   std::vector<DesiredResource> desired;  // Ordered by name.
   // Declared resources that this version cannot read. Their VMs and disks are left alone.
@@ -306,6 +336,7 @@ struct ClusterState {
   bool maintenance = false;  // The whole cluster is in maintenance.
   Time now{};                // The leader's clock.
   int disabled_clause = 0;   // For tests only: the planner breaks this clause of rule 25.
+  CloudState cloud{};
 };
 
 }  // namespace cierzo

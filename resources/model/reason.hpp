@@ -30,6 +30,8 @@ enum class ReasonCode {
   draining,  // The guest is finishing its work before it is stopped.
   scale_in,
   maintenance,
+  cloud_launch,  // The instance is being launched in a cloud, or waits for the gateway.
+  cloud_termination,  // The cloud has yet to confirm that the instance is terminated.
 
   // Something has failed.
   host_unreachable,  // The host does not answer, or the VM may run on such a host. (rule 18)
@@ -41,6 +43,7 @@ enum class ReasonCode {
   disk_conflict,  // Another VM has one of its disks, or its newest disk cannot be determined.
   replica_missing,  // A replicated disk has no current replica, and none is being made.
   update_blocked,  // The host could not start the VM with its new settings.
+  cloud_error,  // A call to the cloud has failed, or no host can be its gateway.
 
   // No host can take the instance.
   no_eligible_host,  // None of the following codes applies.

@@ -12,6 +12,7 @@
 #include "manifests/value.hpp"
 #include "resources/autoscale/policy.hpp"
 #include "resources/common/ids.hpp"
+#include "resources/model/cloud/overflow.hpp"
 #include "resources/model/storage/storage_traits.hpp"
 #include "resources/model/type.hpp"
 
@@ -122,6 +123,10 @@ struct Resource : VmSettings {
   // it stores the resource (disk_defaults.hpp).
   bool default_disk = false;
   std::map<RoleName, AutoscalePolicy> autoscale{};  // Only for roles that are autoscaled.
+  std::map<RoleName, Overflow> overflow{};          // Only for roles that can use a cloud.
+  // The addresses in use that autoscaling has sent to the cloud, because the hosts' remaining
+  // capacity is reserved for failover.
+  std::set<std::string> in_cloud{};
   bool operator==(const Resource&) const = default;
 };
 

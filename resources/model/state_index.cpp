@@ -51,6 +51,20 @@ bool is_unfenced(const HostView& lost, OnIsolation on_isolation, bool shares_sto
   return true;
 }
 
+Copies copies_in_cloud(const CloudLaunch& launch, const Observed& vm) {
+  Copies copies;
+  copies.launch = &launch;
+  if (vm.presence == Presence::present) {
+    copies.live = {&vm};
+    copies.newest_is_live = true;
+  } else {
+    copies.unknown =
+        launch.instance.value + " is in cloud " + launch.cloud +
+        (launch.is_ending() ? " and is being terminated" : " and is not connected yet");
+  }
+  return copies;
+}
+
 }  // namespace
 
 std::string why_unreachable(const HostView& host) {
@@ -189,6 +203,8 @@ std::vector<const Observed*> StateIndex::undeclared() const {
 }
 
 const Observed* StateIndex::may_run(const InstanceName& name) const {
+  const auto& in_cloud = cluster_.cloud.vms;
+  if (const auto vm = in_cloud.find(name); vm != in_cloud.end()) return &vm->second;
   for (std::size_t i = by_name_.first(name.value); i != npos; i = by_name_.next(i)) {
     const Observed& seen = cluster_.observed[i];
     const HostView* on = host(seen.host);
@@ -311,6 +327,10 @@ Copies StateIndex::copies(const Instance& surplus) const {
 
 // `first` is the index of the instance's first Observed, or npos.
 Copies StateIndex::copies_from(std::size_t first, const Instance& instance) const {
+  const CloudState& cloud = cluster_.cloud;
+  if (const auto vm = cloud.vms.find(instance.name); vm != cloud.vms.end()) {
+    return copies_in_cloud(cloud.launches.at(instance.name), vm->second);
+  }
   Copies copies;
   add_unreported_hosts(instance, copies);
   if (first == npos) return copies;

@@ -32,6 +32,8 @@ struct Copies {
   std::string unknown;          // Why it may run where the leader cannot see it; usually empty.
   bool newest_is_live = false;  // live.front() is newer than every unknown VM.
   Incarnation lost_newest;      // The newest incarnation that a lost host has reported.
+  // Set while the instance is in a cloud. The other members then ignore what the hosts have.
+  const CloudLaunch* launch = nullptr;
 
   [[nodiscard]] const Observed* right() const { return newest_is_live ? live.front() : nullptr; }
 };
@@ -92,8 +94,8 @@ class StateIndex {
   // Returns the entries of undeclared instances, by name. VMs precede disks, and the oldest is
   // first, so that it is removed before the evidence that it was replaced.
   [[nodiscard]] std::vector<const Observed*> undeclared() const;
-  // Returns a VM of that name that runs or may run on a host that is not lost, or nullptr. The
-  // instance need not be declared.
+  // Returns a VM of that name that runs or may run in a cloud or on a host that is not lost, or
+  // nullptr. The instance need not be declared.
   [[nodiscard]] const Observed* may_run(const InstanceName& name) const;
   // Everything that the cluster's hosts have reported about the instance, ordered by host.
   [[nodiscard]] std::vector<const Observed*> observed(const InstanceName& name) const;

@@ -1,0 +1,107 @@
+#include "resources/model/cloud/view.hpp"
+
+#include <algorithm>
+
+#include "resources/model/state_index.hpp"
+
+namespace cierzo {
+namespace {
+
+// True when some host forwards the instance's traffic or may do so. (rule 27)
+bool may_be_connected(const ClusterState& cluster, const InstanceName& name) {
+  return std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
+    if (!may_be_gateway(host)) return false;
+    const auto will_connect = [&](const InFlight& command) {
+      const auto* set = std::get_if<SetGateway>(&command.action.work);
+      return set && command.action.on == host.id &&
+             std::ranges::count(set->peers, name, &GatewayPeer::instance) > 0;
+    };
+    return !host.inventory_known ||
+           std::ranges::count(host.gateway.guests, name, &Observed::name) > 0 ||
+           std::ranges::any_of(cluster.in_flight, will_connect);
+  });
+}
+
+Observed observe_launch(const CloudLaunch& launch, const HostView* gateway) {
+  Observed vm;
+  if (gateway && StateIndex::answers(*gateway) && !launch.is_ending()) {
+    const auto& guests = gateway->gateway.guests;
+    const auto found = std::ranges::find(guests, launch.incarnation, &Observed::incarnation);
+    if (found != guests.end()) vm = *found;
+  }
+  vm.spec_digest.clear();
+  vm.name = launch.instance;
+  vm.host = HostId{};
+  vm.resource = launch.resource;
+  vm.incarnation = launch.incarnation;
+  vm.new_disk = launch.replaces;
+  return vm;
+}
+
+// Counts the launches that keep their place if the role has too many. Those are the oldest.
+int count_older_launches(const ClusterState& cluster, const CloudLaunch& launch) {
+  return static_cast<int>(std::ranges::count_if(cluster.cloud.launches, [&](const auto& entry) {
+    const CloudLaunch& other = entry.second;
+    return other.resource == launch.resource && other.role == launch.role && !other.is_ending() &&
+           other.incarnation < launch.incarnation;
+  }));
+}
+
+}  // namespace
+
+void derive_cloud_vms(ClusterState& cluster) {
+  CloudState& cloud = cluster.cloud;
+  const auto open = std::ranges::find_if(cluster.hosts, [](const HostView& host) {
+    return may_be_gateway(host) && host.gateway.open;
+  });
+  const HostView* gateway = open == cluster.hosts.end() ? nullptr : &*open;
+  cloud.gateway = gateway ? gateway->id : HostId{};
+  cloud.vms.clear();
+  for (const auto& [name, launch] : cloud.launches) {
+    if (launch.is_ending() && !may_be_connected(cluster, name)) continue;
+    cloud.vms.emplace(name, observe_launch(launch, gateway));
+  }
+}
+
+const CloudLaunch* find_launch(const ClusterState& cluster, const InstanceName& name) {
+  const auto found = cluster.cloud.launches.find(name);
+  return found == cluster.cloud.launches.end() ? nullptr : &found->second;
+}
+
+const std::pair<const RoleName, Overflow>* find_overflow(const Resource& resource,
+                                                         const Instance& instance) {
+  for (const auto& entry : resource.overflow) {
+    if (std::ranges::count(instance.roles, entry.first) > 0) return &entry;
+  }
+  return nullptr;
+}
+
+bool needs_cloud(const Resource& resource, const Instance& instance) {
+  const auto* overflow = find_overflow(resource, instance);
+  return overflow && (overflow->second.only || resource.in_cloud.contains(instance.address));
+}
+
+std::string launch_difference(const ClusterState& cluster, const Resource& resource,
+                              const Instance& instance, const CloudLaunch& launch) {
+  const auto* entry = find_overflow(resource, instance);
+  if (!entry || entry->second.cloud != launch.cloud) {
+    return "its role no longer overflows to cloud " + launch.cloud;
+  }
+  const Overflow& overflow = entry->second;
+  const LaunchRequest& request = launch.request;
+  if (overflow.image != request.image) return "image " + request.image + " -> " + overflow.image;
+  if (overflow.spot != request.spot) return "overflow.spot changed";
+  if (std::ranges::count(overflow.types, request.type) == 0) {
+    return "overflow.types no longer has " + request.type;
+  }
+  if (instance.address != launch.address) {
+    return "address " + launch.address + " -> " + instance.address;
+  }
+  return count_older_launches(cluster, launch) >= overflow.max ? "overflow.max was lowered" : "";
+}
+
+std::string describe_launch(const CloudLaunch& launch) {
+  return (launch.id.empty() ? "its instance" : launch.id) + " in cloud " + launch.cloud;
+}
+
+}  // namespace cierzo

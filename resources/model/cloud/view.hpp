@@ -1,0 +1,36 @@
+// Joins the catalog's launches with the gateway's report, so that the planner can treat a cloud
+// instance like a VM. Pure.
+#pragma once
+#include <string>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+// True unless the host is lost or its agent is stopped. A gateway ends with either. (rule 27)
+[[nodiscard]] inline bool may_be_gateway(const HostView& host) {
+  return host.state != HostState::lost && host.state != HostState::stopped;
+}
+
+// Computes CloudState::gateway and CloudState::vms from the launches, the hosts and the commands in
+// flight.
+void derive_cloud_vms(ClusterState& cluster);
+
+// Returns the instance's launch in any phase, or nullptr.
+[[nodiscard]] const CloudLaunch* find_launch(const ClusterState& cluster, const InstanceName& name);
+
+// Returns the role of the instance that has `overflow`, with its settings, or nullptr.
+[[nodiscard]] const std::pair<const RoleName, Overflow>* find_overflow(const Resource& resource,
+                                                                       const Instance& instance);
+
+// True when the instance must not start on a host.
+[[nodiscard]] bool needs_cloud(const Resource& resource, const Instance& instance);
+
+// Returns why the launch does not match what is declared now; empty when it does.
+[[nodiscard]] std::string launch_difference(const ClusterState& cluster, const Resource& resource,
+                                            const Instance& instance, const CloudLaunch& launch);
+
+// "i-0123abcd in cloud aws", or "its instance in cloud aws" while the ID is unknown.
+[[nodiscard]] std::string describe_launch(const CloudLaunch& launch);
+
+}  // namespace cierzo
