@@ -44,7 +44,7 @@ const RoleFields& role_fields() {
     add(FieldKind::edges, {"member_of"});
     add(FieldKind::outputs, {"outputs"});
     add(FieldKind::kept, {rule_fields.begin(), rule_fields.end()});
-    add(FieldKind::kept, {"autoscale"});
+    add(FieldKind::kept, {"autoscale", "overflow"});
     add(FieldKind::kept, vm_attribute_names());
     return all;
   }();

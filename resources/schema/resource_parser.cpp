@@ -14,6 +14,7 @@
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/autoscale_settings.hpp"
+#include "resources/schema/cloud/overflow_settings.hpp"
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
 #include "resources/schema/inline_roles.hpp"
@@ -84,6 +85,7 @@ class ResourceReader {
     check_disk_settings(context);
     warn_of_colocated_roles(context);
     if (!manifests::has_errors(diagnostics_)) check_autoscaled_vms(context);
+    if (!manifests::has_errors(diagnostics_)) check_overflow_vms(context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
     ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};
@@ -128,6 +130,7 @@ class ResourceReader {
       }
       if (!values.vm.empty()) overrides_[role_name] = std::move(values.vm);
       if (values.autoscale) autoscale_[role_name] = std::move(*values.autoscale);
+      if (values.overflow) resource_.overflow[role_name] = std::move(*values.overflow);
       for (auto& [name, text] : values.attributes) {
         store(entry.key + "." + name, role->attributes.at(name), std::move(text));
       }

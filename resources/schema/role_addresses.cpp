@@ -10,6 +10,7 @@
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
+#include "resources/schema/cloud/overflow_settings.hpp"
 
 namespace cierzo {
 namespace {
@@ -91,7 +92,7 @@ class Reader {
   void read_hash(const Hash& hash, const Position& at) {
     std::vector<Word> ips, images;
     Position images_at = at;
-    bool ips_given = false, images_given = false;
+    bool ips_given = false, images_given = false, overflow_given = false;
     for (const Entry& entry : hash) {
       if (entry.value.is_null() && is_known(entry.key)) continue;
       if (entry.key == "ip" || entry.key == "ips") {
@@ -112,6 +113,10 @@ class Reader {
       } else if (entry.key == "autoscale" && !role_.attributes.contains(entry.key)) {
         if (values.autoscale) error(entry.at, where_ + ".autoscale", "is set twice");
         values.autoscale = entry;
+      } else if (entry.key == "overflow" && !role_.attributes.contains(entry.key)) {
+        if (values.overflow) error(entry.at, where_ + ".overflow", "is set twice");
+        values.overflow = read_overflow(entry.value, where_ + ".overflow", diagnostics_);
+        overflow_given = true;
       } else if (is_vm_attribute(entry.key) && !role_.attributes.contains(entry.key)) {
         keep_override(entry);
       } else {
@@ -119,6 +124,11 @@ class Reader {
       }
     }
     if (!ips_given) error(at, where_ + ".ips", "required");
+    // A role that runs only in a cloud needs no image on the hosts.
+    if (!images_given && overflow_given && (!values.overflow || values.overflow->only)) {
+      images = {{values.overflow ? values.overflow->image : "none", at}};
+      images_given = true;
+    }
     if (!images_given) error(at, where_ + ".image", "required");
     if (!ips_given || !images_given) return;
     add(addresses_of(ips), images, images_at);
@@ -126,8 +136,9 @@ class Reader {
 
   [[nodiscard]] bool is_known(const std::string& field) const {
     const bool is_slot = field == "ip" || field == "ips" || field == "image" || field == "images";
-    return is_slot || field == "count" || field == "autoscale" || is_rule_field(field) ||
-           is_vm_attribute(field) || field == stateful_field || role_.attributes.contains(field);
+    return is_slot || field == "count" || field == "autoscale" || field == "overflow" ||
+           is_rule_field(field) || is_vm_attribute(field) || field == stateful_field ||
+           role_.attributes.contains(field);
   }
 
   // Reads one string. With `several`, it also accepts a list or a file with one entry per line.
@@ -188,7 +199,7 @@ class Reader {
     if (known == role_.attributes.end()) {
       std::vector<std::string> accepted = {"ip", "ips", "image", "images", "count", stateful_field};
       accepted.insert(accepted.end(), rule_fields.begin(), rule_fields.end());
-      accepted.emplace_back("autoscale");
+      accepted.insert(accepted.end(), {"autoscale", "overflow"});
       for (const auto& [name, attribute] : role_.attributes) accepted.push_back(name);
       std::vector<std::string> all = accepted;
       for (const std::string& name : vm_attribute_names()) all.push_back(name);

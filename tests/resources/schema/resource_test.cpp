@@ -440,10 +440,10 @@ TEST(Resource, InvalidRolesAreReported) {
             "w.yaml:6:31: web.w.server: duplicate address 10.0.0.11, first at w.yaml:6:20");
   EXPECT_EQ(errors_of("{ips: 10.0.0.11-12, image: a, count: 3}"),
             "w.yaml:6:50: web.w.server.count: must be at most 2, the number of addresses, got 3");
-  EXPECT_EQ(
-      errors_of("{ips: 10.0.0.11, image: a, cuont: 3}"),
-      "w.yaml:6:40: web.w.server.cuont: unknown field; did you mean 'count'? (accepted: ip, "
-      "ips, image, images, count, stateful, anti_affinity, affinity, autoscale, vm_mem, ...)");
+  EXPECT_EQ(errors_of("{ips: 10.0.0.11, image: a, cuont: 3}"),
+            "w.yaml:6:40: web.w.server.cuont: unknown field; did you mean 'count'? (accepted: ip, "
+            "ips, image, images, count, stateful, anti_affinity, affinity, autoscale, overflow, "
+            "vm_mem, ...)");
   EXPECT_EQ(errors_of("[10.0.0.11, a/b]"),
             "w.yaml:6:25: web.w.server: an image must be an absolute path or the name of a file, "
             "got 'a/b'");
