@@ -1,0 +1,188 @@
+#include "resources/cloud/lifecycle.hpp"
+
+#include <algorithm>
+
+#include "resources/cloud/user_data.hpp"
+#include "resources/common/text.hpp"
+#include "resources/model/restart_policy.hpp"
+
+namespace cierzo {
+namespace {
+
+using Cause = LaunchUpdate::Cause;
+using State = CloudInstance::State;
+
+// An instance that is billed and never serves is tried again after 1 min, 4 min, 16 min and so on.
+constexpr Duration useless_retry_first = std::chrono::minutes(1);
+constexpr int useless_retry_steps = 4;
+
+LaunchUpdate end_launch(CloudLaunch launch, LaunchPhase phase, Cause cause, std::string text,
+                        std::int64_t wall_seconds) {
+  if (launch.is_ending()) cause = Cause::none;
+  if (phase == LaunchPhase::terminated && launch.terminated_at == 0) {
+    launch.terminated_at = wall_seconds;
+  }
+  launch.phase = std::max(launch.phase, phase);
+  return {std::move(launch), cause, std::move(text)};
+}
+
+bool belongs_to(const CloudInstance& seen, const CloudLaunch& launch) {
+  return launch.id.empty() ? seen.token == launch.request.token : seen.id == launch.id;
+}
+
+}  // namespace
+
+CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud, const CloudIdentity& identity,
+                        const LaunchHistory& history, const LaunchSeed& seed) {
+  const Instance& instance = order.instance;
+  const Overflow& overflow = order.overflow;
+  CloudLaunch launch;
+  launch.instance = instance.name;
+  launch.resource = instance.resource;
+  launch.role = order.role;
+  launch.cloud = cloud.name;
+  launch.incarnation = seed.incarnation;
+  launch.address = instance.address;
+  launch.mac = instance.mac;
+  launch.tunnel_key = seed.tunnel.public_key;
+  // The boot hook runs before cloud-init creates the image's other users.
+  launch.ssh = {"root", seed.ssh.private_key};
+  launch.replaces = history.replaces;
+  LaunchRequest& request = launch.request;
+  request.token = seed.token;
+  request.image = overflow.image;
+  request.type = overflow.types[history.choice / cloud.subnets.size() % overflow.types.size()];
+  request.subnet = cloud.subnets[history.choice % cloud.subnets.size()];
+  request.security_group = cloud.security_group;
+  request.spot = overflow.spot;
+  request.tags = {
+      {"Name", instance.name.value}, {owner_tag, identity.owner}, {launch_tag, seed.token}};
+  request.user_data =
+      cloud_user_data({instance.name, seed.token, instance.address, order.networks,
+                       seed.tunnel.private_key, identity.gateway.public_key, launch.ssh.user,
+                       seed.ssh.public_key, cloud.timeout, instance.cloud_init});
+  return launch;
+}
+
+LaunchCall needed_call(const CloudLaunch& launch, const LaunchProgress& progress) {
+  if (launch.phase == LaunchPhase::terminated) return LaunchCall::none;
+  if (launch.id.empty()) {
+    return !launch.is_ending() || progress.may_exist ? LaunchCall::launch : LaunchCall::none;
+  }
+  const bool terminates = launch.is_ending() && !progress.termination_accepted;
+  return terminates ? LaunchCall::terminate : LaunchCall::none;
+}
+
+LaunchUpdate take_launch_reply(const CloudLaunch& launch, const CloudReply& reply,
+                               LaunchProgress& progress, std::int64_t wall_seconds) {
+  const auto end = [&](Cause cause) {
+    // A listing may have found the instance while this call was under way.
+    if (!launch.id.empty()) return LaunchUpdate{launch};
+    return end_launch(launch, LaunchPhase::terminated, cause, reply.text, wall_seconds);
+  };
+  switch (reply.error) {
+    case CloudError::none:
+      progress.may_exist = true;
+      if (reply.instances.empty()) break;
+      if (!launch.id.empty() && reply.instances.front().id != launch.id) break;
+      return take_sighting(launch, reply.instances.front(), wall_seconds);
+    case CloudError::unknown:
+      progress.may_exist = true;
+      break;
+    case CloudError::refused:
+      if (progress.may_exist) break;
+      return end(Cause::refused);
+    case CloudError::throttled:
+      break;
+    case CloudError::no_capacity:
+      return end(Cause::no_capacity);
+    case CloudError::terminated:
+      return end(Cause::halted);
+  }
+  return {launch};
+}
+
+LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
+                           std::int64_t wall_seconds) {
+  CloudLaunch next = launch;
+  if (next.id.empty()) {
+    next.id = seen.id;
+    next.launched_at = wall_seconds;
+    next.request.user_data.clear();
+    next.phase = std::max(next.phase, LaunchPhase::launched);
+  }
+  if (next.zone.empty()) next.zone = seen.zone;
+  // A pending instance may not have its public address yet.
+  if (seen.state == State::running && !seen.endpoint.empty()) next.endpoint = seen.endpoint;
+  if (seen.state == State::pending || seen.state == State::running) return {next};
+  const std::string text = seen.id + " was stopped or terminated outside of Cierzo" +
+                           (seen.reason.empty() ? "" : " (" + seen.reason + ")");
+  const bool is_gone = seen.state == State::terminated;
+  return end_launch(next, is_gone ? LaunchPhase::terminated : LaunchPhase::terminating,
+                    Cause::halted, text, wall_seconds);
+}
+
+LaunchUpdate take_listing(const CloudLaunch& launch, const std::vector<CloudInstance>& listed,
+                          LaunchProgress& progress, Time now, std::int64_t wall_seconds) {
+  const auto seen =
+      std::ranges::find_if(listed, [&](auto& one) { return belongs_to(one, launch); });
+  if (seen != listed.end()) {
+    progress.unlisted_since.reset();
+    progress.may_exist = true;
+    // The request is repeated if it has had no effect.
+    if (seen->state == State::running) progress.termination_accepted = false;
+    return take_sighting(launch, *seen, wall_seconds);
+  }
+  if (!progress.unlisted_since) progress.unlisted_since = now;
+  const Duration unlisted = now - *progress.unlisted_since;
+  if (unlisted < listing_delay_max) return {launch};
+  const bool is_purged = launch.is_ending() && unlisted >= 2 * listing_delay_max;
+  return end_launch(
+      launch, is_purged ? LaunchPhase::terminated : LaunchPhase::terminating, Cause::halted,
+      "the cloud has not listed it for " + format_duration((is_purged ? 2 : 1) * listing_delay_max),
+      wall_seconds);
+}
+
+void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::size_t choices,
+                     bool served, Time now) {
+  if (update.cause == Cause::none) return;
+  if (update.cause == Cause::no_capacity && ++history.choice < choices) return;
+  history.choice = 0;
+  if (update.cause == Cause::halted && served) {  // Such as an interrupted spot instance.
+    history.failures = 0;
+    return;
+  }
+  ++history.failures;
+  history.error = update.text;
+  if (update.cause == Cause::no_capacity) {
+    history.error = "no instance type has capacity in any subnet: " + update.text;
+  }
+  if (update.cause != Cause::halted) {
+    history.retry_at = now + backoff(history.failures);
+  } else if (history.failures > 1) {
+    const int steps = std::min(history.failures - 2, useless_retry_steps);
+    history.retry_at = now + useless_retry_first * (1 << (2 * steps));
+  }
+}
+
+std::vector<CloudInstance> find_orphans(const std::vector<CloudInstance>& listed,
+                                        const std::string& owner,
+                                        const std::map<InstanceName, CloudLaunch>& launches) {
+  std::vector<CloudInstance> orphans;
+  for (const CloudInstance& seen : listed) {
+    if (owner.empty() || seen.owner != owner || seen.state == State::terminated) continue;
+    const auto accounts_for_it = [&](const auto& entry) {
+      return entry.second.phase != LaunchPhase::terminated && belongs_to(seen, entry.second);
+    };
+    if (std::ranges::none_of(launches, accounts_for_it)) orphans.push_back(seen);
+  }
+  return orphans;
+}
+
+Duration call_backoff(int errors, double jitter) {
+  const Duration full = std::min<Duration>(std::chrono::seconds(1 << std::clamp(errors - 1, 0, 6)),
+                                           std::chrono::minutes(1));
+  return std::chrono::duration_cast<Duration>(full * (1 - jitter / 2));
+}
+
+}  // namespace cierzo

@@ -1,0 +1,96 @@
+// The life of a launch (rule 26): what to request, which call is due, and what a reply proves. The
+// leader's cloud controller stores the results and makes the calls. Pure.
+#pragma once
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "resources/cloud/driver.hpp"
+#include "resources/model/instance.hpp"
+
+namespace cierzo {
+
+// EC2 documents "a few minutes" until a new instance is listed. A launch that no listing has shown
+// for this long is given up, and after twice this time it counts as terminated and purged.
+inline constexpr Duration listing_delay_max = std::chrono::minutes(5);
+
+// An instance that is lost sooner counts as a failure, so that a guest which powers itself off is
+// not launched and billed without a pause.
+inline constexpr Duration useful_lifetime = std::chrono::minutes(10);
+
+// The planner's decision to run an instance in a cloud.
+struct LaunchOrder {
+  Instance instance;
+  RoleName role;
+  Overflow overflow;
+  std::vector<std::string> networks;  // The CIDRs of its resource's addresses.
+  std::string reason;
+};
+
+// The unique values of a new launch.
+struct LaunchSeed {
+  std::string token;
+  Incarnation incarnation;
+  CloudKey tunnel, ssh;
+};
+
+// Returns the record to store before the first call. `history.choice` selects the type and the
+// subnet: all subnets with the first type, then all with the second, and so on.
+[[nodiscard]] CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud,
+                                      const CloudIdentity& identity, const LaunchHistory& history,
+                                      const LaunchSeed& seed);
+
+// What one leader knows about a launch beyond its record.
+struct LaunchProgress {
+  // False only if this leader created the record, and no call for it can have had an effect.
+  bool may_exist = true;
+  bool calling = false;
+  bool termination_accepted = false;
+  int errors = 0;  // Consecutive failed calls.
+  Time next_call{};
+  std::optional<Time> unlisted_since;
+  std::string error;
+};
+
+enum class LaunchCall { none, launch, terminate };
+
+// Returns the call that the stored record needs. A launch that is no longer wanted is repeated if
+// its outcome is unknown, because only that yields the ID to terminate.
+[[nodiscard]] LaunchCall needed_call(const CloudLaunch& launch, const LaunchProgress& progress);
+
+// The new state of a launch, and why it has ended against the planner's will.
+struct LaunchUpdate {
+  enum class Cause { none, no_capacity, refused, halted };
+  CloudLaunch launch;
+  Cause cause = Cause::none;
+  std::string text{};
+};
+
+// These take what the cloud has said. `wall_seconds` counts from 1970.
+[[nodiscard]] LaunchUpdate take_launch_reply(const CloudLaunch& launch, const CloudReply& reply,
+                                             LaunchProgress& progress, std::int64_t wall_seconds);
+[[nodiscard]] LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
+                                         std::int64_t wall_seconds);
+// `listed` is a complete listing of the launch's cloud.
+[[nodiscard]] LaunchUpdate take_listing(const CloudLaunch& launch,
+                                        const std::vector<CloudInstance>& listed,
+                                        LaunchProgress& progress, Time now,
+                                        std::int64_t wall_seconds);
+
+// Updates the history after a launch has ended. `choices` is the number of pairs of type and
+// subnet. `served` says whether the guest has answered and has existed for useful_lifetime.
+void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::size_t choices,
+                     bool served, Time now);
+
+// Returns the listed instances that have this owner and that no record accounts for. `launches`
+// must be from the committed catalog, and must have been read after the listing arrived.
+[[nodiscard]] std::vector<CloudInstance> find_orphans(
+    const std::vector<CloudInstance>& listed, const std::string& owner,
+    const std::map<InstanceName, CloudLaunch>& launches);
+
+// Returns the pause after consecutive failed calls: from 1 s, doubling up to a minute. `jitter`
+// (0 to 1) shortens it by up to half, so that many callers do not return together.
+[[nodiscard]] Duration call_backoff(int errors, double jitter);
+
+}  // namespace cierzo
