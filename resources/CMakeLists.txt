@@ -6,14 +6,16 @@ find_package(OpenSSL REQUIRED COMPONENTS Crypto)
 # Pure libraries: no clock, thread, socket or log. Only schema/type_loader.cpp reads files.
 cierzo_library(common common DEPENDS manifests LINKS OpenSSL::Crypto)
 cierzo_library(autoscale_policy autoscale DEPENDS common)
-cierzo_library(model model model/storage HOT DEPENDS autoscale_policy)
+cierzo_library(model model model/cloud model/storage HOT DEPENDS autoscale_policy)
 cierzo_library(guest guest DEPENDS model LINKS nlohmann_json::nlohmann_json)
+cierzo_library(cloud cloud DEPENDS guest)
 cierzo_library(domain_xml domain_xml DEPENDS model LINKS pugixml::pugixml)
 cierzo_library(storage storage HOT DEPENDS model)
 cierzo_library(desired desired DEPENDS domain_xml)
-cierzo_library(schema schema DEPENDS desired)
+cierzo_library(schema schema schema/cloud DEPENDS cloud desired)
 cierzo_library(scheduler scheduler HOT DEPENDS desired storage)
-cierzo_library(reconciler reconciler reconciler/steps reconciler/replication HOT DEPENDS desired scheduler)
+cierzo_library(reconciler reconciler reconciler/steps reconciler/cloud reconciler/replication
+  HOT DEPENDS cloud desired scheduler)
 
 if(CIERZO_PURE_ONLY)
   return()
@@ -22,6 +24,7 @@ endif()
 # Drivers: they use the operating system, the hypervisor or the guest.
 pkg_check_modules(LIBVIRT REQUIRED IMPORTED_TARGET libvirt libvirt-qemu)
 pkg_check_modules(LIBSSH REQUIRED IMPORTED_TARGET libssh)
+pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.75)
 cierzo_library(os os DEPENDS common)
 cierzo_library(ssh guest/ssh DEPENDS guest os LINKS PkgConfig::LIBSSH)
 cierzo_library(local_storage storage/local DEPENDS guest os storage)
@@ -30,6 +33,8 @@ cierzo_library(rbd_storage storage/rbd DEPENDS local_storage LINKS nlohmann_json
 cierzo_library(libvirt providers/libvirt providers/libvirt/replication
   DEPENDS domain_xml rbd_storage replica_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
+cierzo_library(ec2 providers/ec2 DEPENDS cloud LINKS PkgConfig::CURL pugixml::pugixml)
+cierzo_library(wireguard providers/wireguard DEPENDS cloud ssh LINKS OpenSSL::Crypto)
 if(CIERZO_TESTS)
   cierzo_library(fake_provider providers/fake DEPENDS guest storage)
 endif()

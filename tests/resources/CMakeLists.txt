@@ -2,6 +2,7 @@ find_package(rapidcheck REQUIRED)
 cierzo_test(resources_test . domain_xml model reconciler schema storage
   DEPENDS guest schema status test_support LINKS rapidcheck)
 if(NOT CIERZO_PURE_ONLY)
-  cierzo_test(provider_test providers storage/local storage/rbd storage/replica DEPENDS fake_provider libvirt schema)
+  cierzo_test(provider_test cloud providers storage/local storage/rbd storage/replica
+    DEPENDS ec2 fake_provider libvirt schema)
   cierzo_test(guest_test guest DEPENDS libvirt)
 endif()

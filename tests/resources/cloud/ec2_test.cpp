@@ -1,0 +1,154 @@
+// What the EC2 driver concludes from responses that the emulator of `tests/run cloud` never gives.
+#include <gtest/gtest.h>
+
+#include <deque>
+
+#include "resources/cloud/lifecycle.hpp"
+#include "resources/cloud/user_data.hpp"
+#include "resources/providers/ec2/driver.hpp"
+
+namespace cierzo::ec2 {
+namespace {
+
+using State = CloudInstance::State;
+
+Response error(long status, const std::string& code, const std::string& message = "text") {
+  return {status, "<?xml version=\"1.0\"?><Response><Errors><Error><Code>" + code +
+                      "</Code><Message>" + message + "</Message></Error></Errors></Response>"};
+}
+
+Response page(const std::string& instances, const std::string& next = {}) {
+  return {200,
+          "<DescribeInstancesResponse xmlns=\"http://ec2.amazonaws.com/doc/2016-11-15/\">"
+          "<reservationSet><item><instancesSet>" +
+              instances +
+              "</instancesSet></item></reservationSet>"
+              "<nextToken>" +
+              next + "</nextToken></DescribeInstancesResponse>"};
+}
+
+std::string item(const std::string& id, const std::string& state, const std::string& more = {}) {
+  return "<item><instanceId>" + id + "</instanceId><instanceState><name>" + state +
+         "</name></instanceState>" + more + "</item>";
+}
+
+class Ec2Driver : public testing::Test {
+ protected:
+  Ec2Driver() { cloud.credentials = {"AKIAKEY", "the-secret", ""}; }
+
+  CloudReply launch(Response response) {
+    responses = {std::move(response)};
+    return driver.launch(cloud, {});
+  }
+
+  Cloud cloud;
+  std::deque<Response> responses;
+  std::vector<Parameters> requests;
+  Driver driver{[this](const Cloud&, const Parameters& parameters) {
+    requests.push_back(parameters);
+    Response next = responses.at(0);
+    responses.pop_front();
+    return next;
+  }};
+};
+
+TEST_F(Ec2Driver, OnlyACertainRefusalSaysThatNothingWasLaunched) {
+  EXPECT_EQ(launch({0, {}, "connection refused", false}).error, CloudError::refused);
+  EXPECT_EQ(launch(error(400, "InvalidParameterValue")).error, CloudError::refused);
+  EXPECT_EQ(launch({0, {}, "timeout", true}).error, CloudError::unknown);
+  EXPECT_EQ(launch(error(500, "InternalError")).error, CloudError::unknown);
+  EXPECT_EQ(launch(error(400, "IdempotentParameterMismatch")).error, CloudError::unknown);
+  EXPECT_EQ(launch({502, "<html>Bad gateway</html>"}).error, CloudError::unknown);
+  EXPECT_EQ(launch({200, "<RunInstancesResponse><instancesSet>"}).error, CloudError::unknown);
+  EXPECT_EQ(launch({200, "<RunInstancesResponse/>"}).error, CloudError::unknown);
+}
+
+TEST_F(Ec2Driver, CapacityThrottlingAndATerminatedTokenAreRecognized) {
+  EXPECT_EQ(launch(error(500, "InsufficientInstanceCapacity")).error, CloudError::no_capacity);
+  EXPECT_EQ(launch(error(400, "Unsupported")).error, CloudError::no_capacity);
+  EXPECT_EQ(launch(error(503, "RequestLimitExceeded")).error, CloudError::throttled);
+  EXPECT_EQ(launch(error(400, "IdempotentInstanceTerminated")).error, CloudError::terminated);
+}
+
+TEST_F(Ec2Driver, NotFoundIsNoProofOfATermination) {
+  responses = {error(400, "InvalidInstanceID.NotFound")};
+  EXPECT_EQ(driver.terminate(cloud, "i-1").error, CloudError::unknown);
+}
+
+TEST_F(Ec2Driver, AnErrorThatQuotesTheCredentialsDoesNotPassThemOn) {
+  const std::string text = launch(error(401, "AuthFailure", "AKIAKEY:the-secret is wrong")).text;
+  EXPECT_EQ(text.find("AKIAKEY"), text.npos) << text;
+  EXPECT_EQ(text.find("the-secret"), text.npos) << text;
+}
+
+TEST_F(Ec2Driver, AListingIsCompleteOrFails) {
+  const std::string addresses = "<privateIpAddress>10.0.0.5</privateIpAddress>";
+  responses = {page(item("i-1", "running", addresses + "<ipAddress>192.0.2.1</ipAddress>"), "more"),
+               page(item("i-2", "running", addresses) + item("i-3", "stopped"))};
+  const CloudReply all = driver.list(cloud, "owner");
+  ASSERT_EQ(all.instances.size(), 3U);
+  EXPECT_EQ(all.instances[0].endpoint, "192.0.2.1");
+  EXPECT_EQ(all.instances[1].endpoint, "10.0.0.5");
+  EXPECT_EQ(all.instances[2].state, State::halted);
+  EXPECT_EQ(requests.back().back(), (std::pair<std::string, std::string>{"NextToken", "more"}));
+
+  responses = {page(item("i-1", "running"), "more"), error(500, "InternalError")};
+  EXPECT_FALSE(driver.list(cloud, "owner").ok());
+  responses = {{200, "<html>Please log in</html>"}};
+  EXPECT_FALSE(driver.list(cloud, "owner").ok());
+}
+
+TEST(CloudUserData, TheLargestThatAManifestMayHaveFitsIntoTheLimit) {
+  GuestSettings guest{{std::string(63, 'n')},
+                      std::string(32, 't'),
+                      "192.168.100.100",
+                      std::vector<std::string>(16, "192.168.100.100/24"),
+                      std::string(44, 'k'),
+                      std::string(44, 'g'),
+                      "root",
+                      std::string(100, 's'),
+                      cloud_timeout_default,
+                      {}};
+  guest.own.user_data.assign(own_user_data_max, '#');
+  EXPECT_LE(cloud_user_data(guest).size(), cloud_user_data_max);
+}
+
+TEST(CloudLifecycle, AnInstanceThatTheCloudHasForgottenIsCutOffBeforeItCountsAsTerminated) {
+  CloudLaunch launch;
+  launch.id = "i-1";
+  launch.phase = LaunchPhase::launched;
+  LaunchProgress progress;
+  const auto phase_after = [&](Duration time) {
+    launch = take_listing(launch, {}, progress, time, 1).launch;
+    return launch.phase;
+  };
+  constexpr Duration second = std::chrono::seconds(1);
+  EXPECT_EQ(phase_after(second), LaunchPhase::launched);
+  EXPECT_EQ(phase_after(listing_delay_max), LaunchPhase::launched);
+  EXPECT_EQ(phase_after(listing_delay_max + second), LaunchPhase::terminating);
+  EXPECT_EQ(phase_after(2 * listing_delay_max), LaunchPhase::terminating);
+  EXPECT_EQ(phase_after(2 * listing_delay_max + second), LaunchPhase::terminated);
+}
+
+TEST(CloudLifecycle, ARefusalDoesNotSpeakForAnEarlierLeadersCall) {
+  const CloudReply refusal{CloudError::refused, "denied"};
+  LaunchProgress inherited, own;
+  own.may_exist = false;
+  EXPECT_EQ(take_launch_reply({}, refusal, inherited, 1).launch.phase, LaunchPhase::requested);
+  EXPECT_EQ(take_launch_reply({}, refusal, own, 1).launch.phase, LaunchPhase::terminated);
+}
+
+TEST(CloudLifecycle, ASecondInstanceOfOneTokenIsAnOrphan) {
+  CloudLaunch launch;
+  launch.request.token = "token";
+  const std::vector<CloudInstance> listed = {{"i-1", State::running, "us", "token"},
+                                             {"i-2", State::running, "us", "token"}};
+  EXPECT_TRUE(find_orphans(listed, "us", {{{"a"}, launch}}).empty());
+  launch.id = "i-1";
+  const auto orphans = find_orphans(listed, "us", {{{"a"}, launch}});
+  ASSERT_EQ(orphans.size(), 1U);
+  EXPECT_EQ(orphans[0].id, "i-2");
+}
+
+}  // namespace
+}  // namespace cierzo::ec2
