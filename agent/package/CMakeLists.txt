@@ -66,7 +66,8 @@ systemd | systemd-standalone-tmpfiles, tzdata")
 # qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
 cpio, e2fsprogs, kmod, lz4")
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ceph-common, fence-agents, qemu-block-extra")
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ceph-common, fence-agents, iproute2, qemu-block-extra, \
+wireguard-go, wireguard-tools")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "")
 foreach(script postinst prerm postrm templates)
   list(APPEND CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/${script})
