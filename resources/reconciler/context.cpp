@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "resources/model/cloud/view.hpp"
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/backoff.hpp"
 
@@ -80,10 +81,10 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
   const auto* resume = std::get_if<Resume>(&work);
   const bool exempt = despite_maintenance || urgent || (resume && resume->generation != 0);
   if (!exempt && (cluster.maintenance || host.maintenance)) {
-    const std::string what = cluster.maintenance ? "the cluster" : "host " + host.name;
+    if (cluster.maintenance) return {ReasonCode::maintenance, cluster_maintenance_text};
     return {ReasonCode::maintenance,
-            what + " is in maintenance. To end it, run: agentctl maintenance off" +
-                (cluster.maintenance ? "" : " " + host.name)};
+            "host " + host.name + " is in maintenance. To end it, run: agentctl maintenance off " +
+                host.name};
   }
   if (const auto& failures = cluster.action_failures; !failures.empty()) {
     const auto failure = failures.find(action_key(instance, on, work));
@@ -106,6 +107,17 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
 
 Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
                        bool despite_maintenance) {
+  if (on == HostId{}) {
+    if (const auto* stop = std::get_if<StopVm>(&work)) {
+      const bool is_repair = stop->grace == Duration::zero();
+      return terminate({instance,
+                        is_repair ? Termination::Cause::unhealthy : Termination::Cause::unwanted,
+                        std::move(reason)});
+    }
+    on = cluster.cloud.gateway;
+    // The maintenance of the gateway's host does not concern the instances behind it.
+    despite_maintenance = despite_maintenance || !cluster.maintenance;
+  }
   if (Reason why = obstacle(instance, on, work, despite_maintenance); !why.empty()) {
     return wait(instance, why.code, std::move(why.text));
   }
@@ -116,6 +128,15 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   if (loads_host(work)) ++ledger().of(on)->actions;
   plan.actions.push_back({instance, on, std::move(work), std::move(reason)});
   return Decision(Decision::Kind::act);
+}
+
+Decision Context::terminate(Termination termination) {
+  const InstanceName instance = termination.instance;
+  if (cluster.maintenance) return wait(instance, ReasonCode::maintenance, cluster_maintenance_text);
+  const std::string text = "terminating " + describe_launch(cluster.cloud.launches.at(instance)) +
+                           ": " + termination.reason;
+  plan.cloud.terminations.push_back(std::move(termination));
+  return wait(instance, ReasonCode::cloud_termination, text);
 }
 
 Decision Context::wait(const InstanceName& instance, ReasonCode code, std::string text) {

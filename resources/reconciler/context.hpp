@@ -12,6 +12,9 @@
 
 namespace cierzo::reconciler {
 
+inline constexpr const char* cluster_maintenance_text =
+    "the cluster is in maintenance. To end it, run: agentctl maintenance off";
+
 // The result of a step: pass, act or wait. Only a Context makes the last two, and it has then added
 // them to the plan. They convert to true, and no further step may run for the instance.
 class [[nodiscard]] Decision {
@@ -63,9 +66,12 @@ class Context {
   [[nodiscard]] Subject subject(std::size_t resource, std::size_t which) const;
 
   // Adds an action to the plan. The instance waits instead if the host does not answer (rule 18) or
-  // is in maintenance, if a concurrency limit is reached, or if the action is backing off.
+  // is in maintenance, if a concurrency limit is reached, or if the action is backing off. For a
+  // cloud instance `on` is zero: the action goes to the gateway, and a StopVm becomes terminate().
   Decision emit(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
                 bool despite_maintenance = false);
+  // Gives up the instance's launch, which must exist.
+  Decision terminate(Termination termination);
   // Returns why emit() would make the instance wait; empty when it would not.
   [[nodiscard]] Reason obstacle(const InstanceName& instance, HostId on, const ActionSpec& work,
                                 bool despite_maintenance = false);

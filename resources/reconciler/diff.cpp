@@ -113,6 +113,11 @@ std::string policy_text(const Resource& resource, const RoleName& role) {
   return found == resource.autoscale.end() ? "off" : to_string(found->second);
 }
 
+std::string overflow_text(const Resource& resource, const RoleName& role) {
+  const auto found = resource.overflow.find(role);
+  return found == resource.overflow.end() ? "off" : to_string(found->second);
+}
+
 std::vector<std::string> details_of_new(const Resource& resource) {
   std::vector<std::string> lines;
   for (const auto& [role, slots] : resource.slots) {
@@ -121,6 +126,9 @@ std::vector<std::string> details_of_new(const Resource& resource) {
                     listed(images(slots)));
     if (resource.autoscale.contains(role)) {
       lines.push_back(role.value + ".autoscale: " + policy_text(resource, role));
+    }
+    if (resource.overflow.contains(role)) {
+      lines.push_back(role.value + ".overflow: " + overflow_text(resource, role));
     }
   }
   const bool overridden = std::ranges::any_of(resource.attributes, [](const auto& attribute) {
@@ -159,6 +167,8 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
                                 (before.count != after.count || before.scaled != after.scaled);
     if (counts_changed) details.compare(role.value, count(before), count(after));
     details.compare(role.value + ".autoscale", policy_text(before, role), policy_text(after, role));
+    details.compare(role.value + ".overflow", overflow_text(before, role),
+                    overflow_text(after, role));
   }
   // This list only sets the order. The other built-in attributes follow the placement rules.
   for (const char* name :
@@ -275,6 +285,19 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
     to.effects.push_back("VMs that are already outdated will also be restarted, one at a time");
 }
 
+void add_cloud_effects(const Resource* before, const Resource& after, Difference& to) {
+  if (after.ensure != Ensure::running) return;
+  for (const auto& [role, overflow] : after.overflow) {
+    if (before && before->ensure == Ensure::running &&
+        overflow_text(*before, role) == to_string(overflow)) {
+      continue;
+    }
+    to.effects.push_back("Up to " + many(static_cast<std::size_t>(overflow.max), "instance") +
+                         " of " + role.value + " will be launched and billed in cloud " +
+                         overflow.cloud + (overflow.only ? "" : " when the hosts are full"));
+  }
+}
+
 // Local and replicated disks are the same files on the VM's host.
 bool is_same_storage_kind(Disk a, Disk b) {
   return a == b || (!storage_traits(a).survives_host_loss && !storage_traits(b).survives_host_loss);
@@ -295,9 +318,9 @@ bool has_disk_of_other_image(const ClusterState& cluster, const Instance& instan
 }  // namespace
 
 Difference difference(const DesiredResource* before, const DesiredResource& after) {
-  if (!before) return {details_of_new(*after.resource), {}};
-  Difference made{details_of(*before, after), {}};
-  add_effects(*before, after, made);
+  Difference made{before ? details_of(*before, after) : details_of_new(*after.resource), {}};
+  if (before) add_effects(*before, after, made);
+  add_cloud_effects(before ? before->resource.get() : nullptr, *after.resource, made);
   return made;
 }
 

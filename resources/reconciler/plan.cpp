@@ -3,6 +3,8 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "resources/reconciler/cloud/gateway.hpp"
+#include "resources/reconciler/cloud/overflow.hpp"
 #include "resources/reconciler/context.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/failover.hpp"
@@ -55,6 +57,8 @@ struct When {
     no_vm = unknown | absent,
     running = silent | answering,
     always = unwanted | no_vm | paused | halted | running,
+    on_host = 128,  // No situation. It makes a step skip the instances that are in a cloud.
+    running_on_host = running | on_host,
   };
 };
 
@@ -103,23 +107,26 @@ constexpr Step step_table[] = {
     {When::no_vm, stateless<request_fencing>},
     {When::always, maintain_replica},
     {When::always, stateless<await_command>},
+    {When::always, stateless<follow_launch>},
     {When::always, stateless<finish_migration>},
     {When::always, stateless<stop_duplicate>},
     {When::always, stateless<promote_replica>},
     {When::always, stateless<restore_disk>},
     // The VM is stopped or made to run.
     {When::unwanted, [](Steps& x, auto& s) { return x.shutdown.stop(s); }},
+    {When::unwanted, [](Steps& x, auto& s) { return await_termination(x.ctx, s.name); }},
     {When::unknown, stateless<await_host>},
-    {When::absent, [](Steps& x, auto& s) { return start_vm(x.ctx, x.images, s); }},
+    {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
     {When::paused, stateless<resume_vm>},
     {When::halted, stateless<remove_halted_vm>},
     // A running VM is moved or restarted on purpose.
-    {When::running, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
+    {When::running_on_host, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
     {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
-    {When::running, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
+    {When::running_on_host, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
     // A replica is made while the guest boots.
-    {When::running, [](Steps& x, auto& s) { return x.redundancy.rebuild(s); }},
+    {When::running_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild(s); }},
     // The guest is provisioned and kept healthy.
+    {When::silent, stateless<await_cloud_guest>},
     {When::silent, stateless<await_guest>},
     {When::answering, stateless<configure_network>},
     {When::answering, stateless<set_health_checks>},
@@ -133,10 +140,10 @@ constexpr Step step_table[] = {
     {When::answering, stateless<report_member_backoff>},
     {When::answering, stateless<report_missing_outputs>},
     // Housekeeping follows once the instance serves.
-    {When::running, [](Steps& x, auto& s) { return x.images.spread(s); }},
-    {When::running, stateless<remove_stale_disk>},
+    {When::running_on_host, [](Steps& x, auto& s) { return x.images.spread(s); }},
+    {When::running_on_host, stateless<remove_stale_disk>},
     // An instance that needs nothing now reports the work that is still to come.
-    {When::running, stateless<report_evacuation>},
+    {When::running_on_host, stateless<report_evacuation>},
     {When::running, [](Steps& x, auto& s) { return x.update.report(s); }},
     {When::running, stateless<report_pending_join>},
     {When::running, [](Steps& x, auto& s) { return x.redundancy.report(s); }},
@@ -150,10 +157,13 @@ void plan_resource(Steps& steps, std::size_t resource) {
   }
   record_outputs(steps.ctx, resource);
   steps.ctx.reservations.begin_resource();
-  for (const std::size_t which : steps.dependencies.placement_order(desired)) {
+  std::vector<std::size_t> order = steps.dependencies.placement_order(desired);
+  place_overflow_last(steps.ctx, resource, order);
+  for (const std::size_t which : order) {
     const Subject s = steps.ctx.subject(resource, which);
     const When::Bits situation = situation_of(s);
     for (const Step& step : step_table) {
+      if ((step.when & When::on_host) != 0 && s.copies.launch) continue;
       if ((step.when & situation) != 0 && step.decide(steps, s)) break;
     }
     steps.redundancy.finish(s);
@@ -172,6 +182,8 @@ Plan make_plan(const ClusterState& cluster) {
   ctx.reservations.release_homes();
   close_breakers(ctx);
   collect_garbage(ctx);  // It comes before the starts, because it frees capacity.
+  plan_gateway(ctx);
+  collect_launches(ctx);
   std::optional<int> priority;
   for (const std::size_t resource : by_priority(cluster.desired)) {
     if (const int own = cluster.desired[resource].resource->priority; own != priority) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "resources/cloud/lifecycle.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/reason.hpp"
 
@@ -54,6 +55,24 @@ struct DiskRedundancy {
   bool blocked = false;               // It stays degraded until the cluster changes.
 };
 
+// The planner's decision to give a cloud instance back.
+struct Termination {
+  // `unhealthy`: the next instance is its one replacement. `silent`: it never served, or no longer.
+  enum class Cause { unwanted, unhealthy, silent };
+  InstanceName instance;
+  Cause cause = Cause::unwanted;
+  std::string reason;
+};
+
+// Changes to the launches, which the leader stores before it calls a cloud. (rule 26)
+struct CloudPlan {
+  std::vector<LaunchOrder> launches;
+  std::vector<Termination> terminations;
+  std::vector<InstanceName> finished;  // Terminated and cut off, so their records can be deleted.
+  bool gateway_ready = false;          // Nothing is launched without a gateway.
+  std::string gateway_problem;         // Why no host can be the gateway; usually empty.
+};
+
 struct Plan {
   // The actions to send now, in order, at most one per instance. The leader assigns the new
   // incarnations when it issues the commands.
@@ -80,6 +99,7 @@ struct Plan {
   std::vector<DiskRedundancy> redundancy;
   // ClusterState::move has ended or cannot begin, so it is to be deleted from the catalog.
   bool move_over = false;
+  CloudPlan cloud;
 };
 
 // The same state always gives the same plan. Nothing is done to an unknown instance, and no

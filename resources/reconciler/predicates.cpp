@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 
 namespace cierzo {
@@ -44,13 +45,24 @@ bool ends_service(const ActionSpec& work) {
   return script->kind == ScriptKind::stop || script->kind == ScriptKind::drain;
 }
 
+std::string outdated_settings(const ClusterState& cluster, const DesiredResource& desired,
+                              const Instance& instance, const Observed& vm) {
+  const Resource& resource = *desired.resource;
+  if (const CloudLaunch* launch = vm.host == HostId{} ? find_launch(cluster, vm.name) : nullptr) {
+    return launch_difference(cluster, resource, instance, *launch);
+  }
+  const auto* overflow = find_overflow(resource, instance);
+  if (overflow && overflow->second.only) return "its role runs only in the cloud";
+  return spec_difference(vm.spec_digest, instance.spec_digest);
+}
+
 std::string restart_reason(const ClusterState& cluster, const DesiredResource& desired,
                            const Instance& instance, const Observed& vm) {
   if (desired.resource->update == Update::manual) return {};
   // A recovered catalog may be older than the VMs, so the resource must be applied first. (rule 22)
   const auto& recovered = cluster.recovered;
   if (recovered && !recovered->settled.contains(desired.resource->name)) return {};
-  const std::string differs = spec_difference(vm.spec_digest, instance.spec_digest);
+  const std::string differs = outdated_settings(cluster, desired, instance, vm);
   return differs.empty() ? differs : "outdated: " + differs;
 }
 

@@ -54,6 +54,11 @@ namespace cierzo {
 // True when the action ends the instance's service.
 [[nodiscard]] bool ends_service(const ActionSpec& work);
 
+// Returns how a VM's settings differ from the declared ones; empty when they do not.
+[[nodiscard]] std::string outdated_settings(const ClusterState& cluster,
+                                            const DesiredResource& desired,
+                                            const Instance& instance, const Observed& vm);
+
 // Returns why a running VM needs a rolling update; empty when it does not.
 [[nodiscard]] std::string restart_reason(const ClusterState& cluster,
                                          const DesiredResource& desired, const Instance& instance,

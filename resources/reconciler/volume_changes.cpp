@@ -6,6 +6,7 @@
 #include <set>
 
 #include "resources/common/units.hpp"
+#include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/scheduler/placement.hpp"
 
@@ -88,6 +89,7 @@ std::string take_disk_space(const Instance* was, const Instance& now, const Stat
   const std::uint64_t after = declared_disk_bytes(now);
   if (after <= before || !storage_traits(now.disk).copied_on_migration) return {};
   const Copies copies = index.copies(now);
+  if (copies.launch) return {};
   if (!copies.live.empty() || !copies.disks.empty()) {
     FreeCapacity& home = *ledger.of((copies.live.empty() ? copies.disks : copies.live)[0]->host);
     if (!disk_space_problem(home, after - before).empty()) {
@@ -153,7 +155,7 @@ std::vector<std::string> find_space_shortages(const std::vector<DesiredResource>
     });
     std::set<RoleName> reported;
     for (const Instance& now : after.instances) {
-      if (declared_disk_bytes(now) == 0) continue;
+      if (declared_disk_bytes(now) == 0 || needs_cloud(*after.resource, now)) continue;
       const Instance* was =
           before == cluster.desired.end() ? nullptr : find_declared(*before, now.name);
       const std::string why = take_disk_space(was, now, index, ledger);

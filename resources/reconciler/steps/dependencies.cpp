@@ -4,6 +4,7 @@
 #include <numeric>
 #include <set>
 
+#include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/steps/outputs.hpp"
 
 namespace cierzo::reconciler {
@@ -25,6 +26,15 @@ bool is_ready(const Subject& s) {
 }
 
 bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
+  if (!s.vm && find_overflow(*s.desired.resource, s.instance)) {
+    const CloudLaunch* launch = s.copies.launch;
+    if (launch) {
+      const bool is_new = launch->endpoint.empty() || ctx.plan.cloud.gateway_ready;
+      return launch->is_ending() || !is_new || ctx.cluster.cloud.launch_errors.contains(s.name);
+    }
+    const auto is_its = [&](const LaunchOrder& order) { return order.instance.name == s.name; };
+    if (std::ranges::any_of(ctx.plan.cloud.launches, is_its)) return false;
+  }
   if (!s.vm) {
     const auto is_its_start = [&](const Action& action) {
       return std::holds_alternative<StartVm>(action.work) && action.instance == s.name;
@@ -38,7 +48,8 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
   const auto fails = [](const Failure& failure) { return failure.count >= failures_before_failed; };
   const bool boots = vm.network_digest.empty() && ctx.cluster.now - vm.since < boot_timeout;
   const auto breaker = ctx.cluster.breakers.find({s.name, role});
-  return ctx.index.host(vm.host)->maintenance || (!vm.guest_answers && !boots) ||
+  const HostView* host = ctx.index.host(vm.host);  // A cloud instance has none.
+  return (host && host->maintenance) || (!vm.guest_answers && !boots) ||
          seen.health == Health::failing || fails(seen.start) || fails(vm.configure) ||
          fails(vm.resume) || (breaker != ctx.cluster.breakers.end() && !breaker->second.reset);
 }

@@ -23,7 +23,8 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   const std::string restarted = failing + "; restarted " + times(seen.restarts);
   const char* const on_new_disk = vm.new_disk ? ", also on a new disk" : "";
   const bool restarts_left = role.start && seen.restarts < restarts_max;
-  if (!restarts_left && vm.resets < resets_max) {
+  // A cloud instance is replaced without a reset, which would take about as long.
+  if (!restarts_left && vm.resets < resets_max && !s.copies.launch) {
     return ctx.emit(s.name, vm.host, ResetVm{vm.incarnation},
                     role.start ? restarted + " without success" : failing);
   }

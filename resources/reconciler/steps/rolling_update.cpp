@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/steps/evacuation.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
@@ -47,6 +48,7 @@ std::string obstacle_besides_image(Context& ctx, const Subject& s) {
 
 // Returns why the host could not restart the VM. The other instances do not wait for such a VM.
 std::string restart_obstacle(Context& ctx, const Subject& s) {
+  if (s.copies.launch || needs_cloud(*s.desired.resource, s.instance)) return {};
   std::string why = obstacle_besides_image(ctx, s);
   if (!why.empty()) return why;
   why = cannot_take(capacity_without(ctx, *s.vm), s.instance).text;
@@ -54,9 +56,26 @@ std::string restart_obstacle(Context& ctx, const Subject& s) {
 }
 
 bool lacks_only_image(Context& ctx, const Subject& s) {
-  return may_copy_image(s.instance) &&
+  return may_copy_image(s.instance) && !needs_cloud(*s.desired.resource, s.instance) &&
          !ctx.index.host(s.vm->host)->images.contains(s.instance.image) &&
          obstacle_besides_image(ctx, s).empty();
+}
+
+// True when an absent instance can be launched. Its predecessor may have been terminated for this
+// update, and leaves no trace. A launch that fails holds the update only while the role has other
+// cloud instances, which could not be replaced either.
+bool awaits_launch(const Context& ctx, const Subject& s) {
+  const auto* overflow = find_overflow(*s.desired.resource, s.instance);
+  if (!overflow) return false;
+  const CloudState& cloud = ctx.cluster.cloud;
+  const auto count = std::ranges::count_if(cloud.launches, [&](const auto& entry) {
+    return entry.second.resource == s.instance.resource && entry.second.role == overflow->first &&
+           !entry.second.id.empty();
+  });
+  const auto history = cloud.history.find(s.name);
+  const bool fails = !ctx.plan.cloud.gateway_problem.empty() ||
+                     (history != cloud.history.end() && history->second.failures > 0);
+  return count < overflow->second.max && (count > 0 || !fails);
 }
 
 // Returns why the update waits for this instance; empty when it does not. It requeues for the time
@@ -65,9 +84,10 @@ std::string await_health(Context& ctx, const Subject& s) {
   const InFlight* command = ctx.index.in_flight(s.name);
   if (!s.vm) {
     if (!s.copies.unknown.empty()) return s.copies.unknown;
+    if (find_launch(ctx.cluster, s.name)) return "being terminated";
     // A new instance has never served, and may be waiting for the capacity that the update frees.
-    const bool is_new =
-        s.copies.disks.empty() && s.copies.tried.empty() && !s.copies.lost && !command;
+    const bool is_new = s.copies.disks.empty() && s.copies.tried.empty() && !s.copies.lost &&
+                        !command && !awaits_launch(ctx, s);
     return is_new ? "" : "not started yet";
   }
   const Observed& vm = *s.vm;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "resources/desired/desired.hpp"
+#include "resources/model/spec.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 
@@ -126,8 +127,9 @@ bool is_in_warm_pool(const DesiredResource& desired, const Observed& vm) {
     const RoleType* type = desired.type->role(role.first);
     return !role.second.configured_digest.empty() && !(type && type->warm_start);
   };
-  return std::ranges::count(desired.warm, vm.name) > 0 && vm.checks_digest.empty() &&
-         !is_taken_down(vm) && std::ranges::none_of(vm.roles, has_started);
+  return vm.host != HostId{} && std::ranges::count(desired.warm, vm.name) > 0 &&
+         vm.checks_digest.empty() && !is_taken_down(vm) &&
+         std::ranges::none_of(vm.roles, has_started);
 }
 
 bool is_kept_warm(const Context& ctx, const DesiredResource& desired, const Observed& vm) {
@@ -143,6 +145,22 @@ bool is_kept_warm(const Context& ctx, const DesiredResource& desired, const Obse
   const bool hangs = !vm.guest_answers && needs_guest(desired, instance) &&
                      ctx.cluster.now >= vm.since + warm_boot_timeout(instance);
   return vm.run == RunState::running && !hangs;
+}
+
+bool fits_in_place_of_warm_vm(Context& ctx, const Instance& instance) {
+  for (const DesiredResource& desired : ctx.cluster.desired) {
+    for (const InstanceName& name : desired.warm) {
+      for (const Observed* vm : ctx.index.observed(name)) {
+        const HostView& host = *ctx.index.host(vm->host);
+        if (!StateIndex::answers(host) || !is_kept_warm(ctx, desired, *vm)) continue;
+        FreeCapacity capacity = *ctx.ledger().of(vm->host);
+        const Size size = size_of(vm->spec_digest);
+        capacity.give_back(size.memory_kib, size.vcpus);
+        if (pool_rank(instance, host) && cannot_take(capacity, instance).text.empty()) return true;
+      }
+    }
+  }
+  return false;
 }
 
 void plan_warm_pools(Context& ctx) {

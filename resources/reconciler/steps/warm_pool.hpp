@@ -17,6 +17,9 @@ namespace cierzo::reconciler {
 [[nodiscard]] bool is_kept_warm(const Context& ctx, const DesiredResource& desired,
                                 const Observed& vm);
 
+// True when evicting one warm VM makes room for the instance.
+[[nodiscard]] bool fits_in_place_of_warm_vm(Context& ctx, const Instance& instance);
+
 // Starts, pauses and evicts the warm VMs. Call it after all desired instances were decided on.
 void plan_warm_pools(Context& ctx);
 

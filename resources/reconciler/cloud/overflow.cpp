@@ -1,0 +1,314 @@
+#include "resources/reconciler/cloud/overflow.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "resources/model/cloud/view.hpp"
+#include "resources/model/network.hpp"
+#include "resources/reconciler/cloud/gateway.hpp"
+#include "resources/reconciler/steps/scale_in.hpp"
+#include "resources/reconciler/steps/start.hpp"
+#include "resources/reconciler/steps/warm_pool.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+// The time for a cloud to boot an instance and install WireGuard, after which that is a problem.
+constexpr Duration cloud_boot_timeout = std::chrono::minutes(5);
+
+std::string launch_error(const Context& ctx, const InstanceName& name) {
+  const CloudState& cloud = ctx.cluster.cloud;
+  if (const auto own = cloud.launch_errors.find(name); own != cloud.launch_errors.end()) {
+    return own->second;
+  }
+  const auto listing = cloud.cloud_errors.find(cloud.launches.at(name).cloud);
+  return listing == cloud.cloud_errors.end() ? "" : listing->second;
+}
+
+// Only full hosts are a reason to pay for an instance. A missing image is an error to fix.
+bool lacks_host(const Blocked& blocked) {
+  const ReasonCode code = blocked.reason.code;
+  return !blocked.waiting &&
+         (code == ReasonCode::insufficient_capacity || code == ReasonCode::no_eligible_host ||
+          code == ReasonCode::affinity_unsatisfied);
+}
+
+// A VM that is starting may be counted twice, by its command and by its host's report, and one that
+// is stopping is about to free its memory. Either is over long before a cloud instance could serve.
+bool is_capacity_changing(const Context& ctx, const Instance& instance) {
+  return std::ranges::any_of(ctx.cluster.in_flight, [&](const InFlight& command) {
+    const auto& work = command.action.work;
+    const HostView* host = ctx.index.host(command.action.on);
+    return (std::holds_alternative<StartVm>(work) || std::holds_alternative<StopVm>(work)) &&
+           host && StateIndex::answers(*host) && pool_rank(instance, *host);
+  });
+}
+
+std::vector<std::string> networks_of(const Context& ctx, const Resource& resource) {
+  std::vector<NetworkConfig> known;
+  for (const HostView& host : ctx.cluster.hosts) {
+    for (const std::string& cidr : host.networks) {
+      if (std::ranges::count(known, cidr, &NetworkConfig::cidr) == 0) {
+        known.push_back({{}, cidr, {}, {}, {}});
+      }
+    }
+  }
+  std::set<std::string> used;
+  for (const auto& [role, slots] : resource.slots) {
+    for (const Slot& slot : slots) {
+      if (const NetworkConfig* network = network_of(known, slot.address))
+        used.insert(network->cidr);
+    }
+  }
+  return {used.begin(), used.end()};
+}
+
+// Instances that are being terminated count too, because they are still billed.
+Decision respect_max(Context& ctx, const Subject& s, const RoleName& role, const Overflow& overflow,
+                     const std::string& prefix) {
+  int kept = 0, leaving = 0;
+  for (const auto& [name, launch] : ctx.cluster.cloud.launches) {
+    if (launch.resource != s.instance.resource || launch.role != role) continue;
+    ++(launch.is_ending() || s.desired.surplus.contains(name) ? leaving : kept);
+  }
+  for (const LaunchOrder& order : ctx.plan.cloud.launches) {
+    if (order.instance.resource == s.instance.resource && order.role == role) ++kept;
+  }
+  if (kept + leaving < overflow.max) return Decision::pass();
+  const std::string full =
+      "the role has reached overflow.max (" + std::to_string(overflow.max) + ")";
+  if (kept >= overflow.max) {
+    return ctx.block(s.name, ReasonCode::insufficient_capacity, prefix + full);
+  }
+  return ctx.wait(s.name, ReasonCode::cloud_termination,
+                  full + "; waiting for another instance to be terminated");
+}
+
+// `shortage` is why no host can take the instance; it is empty if none was tried.
+Decision order_launch(Context& ctx, const Subject& s, const std::string& shortage) {
+  const auto& [role, overflow] = *find_overflow(*s.desired.resource, s.instance);
+  const CloudState& cloud = ctx.cluster.cloud;
+  const std::string prefix = shortage.empty() ? "" : shortage + "; ";
+  if (const Decision decision = await_termination(ctx, s.name)) return decision;
+  if (!cloud.clouds.contains(overflow.cloud)) {
+    return ctx.block(s.name, ReasonCode::cloud_error,
+                     prefix + "there is no cloud " + overflow.cloud +
+                         ". Add it with: agentctl cloud add " + overflow.cloud);
+  }
+  if (ctx.cluster.maintenance) {
+    return ctx.wait(s.name, ReasonCode::maintenance, cluster_maintenance_text);
+  }
+  if (ctx.mass_failure.on && s.copies.lost_unconfirmed) {
+    return ctx.block(s.name, ReasonCode::mass_failure, ctx.mass_failure.reason);
+  }
+  if (const Decision decision = respect_max(ctx, s, role, overflow, prefix)) return decision;
+  const auto found = cloud.history.find(s.name);
+  if (found != cloud.history.end() && found->second.overflow == overflow &&
+      found->second.retry_at > ctx.cluster.now) {
+    const LaunchHistory& history = found->second;
+    ctx.requeue(history.retry_at);
+    return ctx.block(s.name, ReasonCode::cloud_error,
+                     "launch in cloud " + overflow.cloud + " failed " + times(history.failures) +
+                         ", retrying in " + format_duration(history.retry_at - ctx.cluster.now) +
+                         ": " + history.error);
+  }
+  if (!ctx.plan.cloud.gateway_problem.empty()) {
+    return ctx.block(s.name, ReasonCode::cloud_error, ctx.plan.cloud.gateway_problem);
+  }
+  if (const HostView* gateway = ctx.index.host(cloud.gateway)) {
+    const std::string why =
+        why_cannot_connect(*gateway, cloud.clouds.at(overflow.cloud), s.instance.address);
+    if (!why.empty()) {
+      return ctx.block(s.name, ReasonCode::cloud_error,
+                       prefix + "the cloud gateway " + gateway->name + " " + why +
+                           ", and one host must connect all cloud instances");
+    }
+  }
+  const std::string reason = !shortage.empty() ? "no host has the capacity"
+                             : overflow.only   ? "its role runs only in the cloud"
+                                               : "the hosts' capacity is reserved for failover";
+  ctx.plan.cloud.launches.push_back(
+      {s.instance, role, overflow, networks_of(ctx, *s.desired.resource), reason});
+  return ctx.wait(s.name, ReasonCode::cloud_launch, "launching in cloud " + overflow.cloud);
+}
+
+// A host may return with the paused VM that the launch has replaced. (rule 16)
+Decision stop_replaced_vm(Context& ctx, const Subject& s) {
+  for (const Observed* seen : ctx.index.observed(s.name)) {
+    if (seen->presence != Presence::present || !StateIndex::answers(*ctx.index.host(seen->host))) {
+      continue;
+    }
+    return ctx.emit(s.name, seen->host, StopVm{seen->incarnation, Duration::zero(), true},
+                    "superseded by " + describe_launch(*s.copies.launch), true);
+  }
+  return Decision::pass();
+}
+
+// The instance's own timer does not help if only its SSH server has failed.
+Decision terminate_if_silent(Context& ctx, const CloudLaunch& launch, const Observed& vm) {
+  const auto cloud = ctx.cluster.cloud.clouds.find(launch.cloud);
+  if (vm.guest_answers || cloud == ctx.cluster.cloud.clouds.end()) return Decision::pass();
+  const Time until = vm.since + cloud->second.timeout;
+  if (ctx.cluster.now < until) {
+    ctx.requeue(until);
+    return Decision::pass();
+  }
+  return ctx.terminate(
+      {launch.instance, Termination::Cause::silent,
+       "its guest has not responded for " + format_duration(cloud->second.timeout)});
+}
+
+Decision await_connection(Context& ctx, const CloudLaunch& launch) {
+  const InstanceName& name = launch.instance;
+  if (launch.endpoint.empty()) {
+    const std::string error = launch_error(ctx, name);
+    const std::string text = "launching in cloud " + launch.cloud;
+    return error.empty() ? ctx.wait(name, ReasonCode::cloud_launch, text)
+                         : ctx.block(name, ReasonCode::cloud_error, text + ": " + error);
+  }
+  const std::string& problem = ctx.plan.cloud.gateway_problem;
+  if (!problem.empty()) return ctx.block(name, ReasonCode::cloud_error, problem);
+  const HostView* gateway = ctx.index.host(ctx.cluster.cloud.gateway);
+  if (gateway && !StateIndex::answers(*gateway)) {
+    return ctx.wait(name, ReasonCode::host_unreachable,
+                    "waiting for the cloud gateway: " + why_unreachable(*gateway));
+  }
+  return ctx.wait(name, ReasonCode::cloud_launch, "waiting for the cloud gateway");
+}
+
+Decision collect_launch(Context& ctx, const CloudLaunch& launch) {
+  const auto& all = ctx.cluster.desired;
+  const auto desired = std::ranges::find(
+      all, launch.resource, [](const DesiredResource& one) { return one.resource->name; });
+  const InstanceName& name = launch.instance;
+  const bool is_known = desired != all.end();
+  if (is_known && std::ranges::count(desired->instances, name, &Instance::name) > 0) {
+    return Decision::pass();
+  }
+  if (launch.is_ending()) return await_termination(ctx, name);
+  if (ctx.cluster.unreadable.contains(launch.resource)) return Decision::pass();
+  if (!is_known || !desired->surplus.contains(name)) {
+    return ctx.terminate({name, Termination::Cause::unwanted, "no longer declared"});
+  }
+  const Instance& surplus = desired->surplus.at(name);
+  const Observed& vm = ctx.cluster.cloud.vms.at(name);
+  if (vm.presence == Presence::present) {
+    if (const InFlight* command = ctx.index.in_flight(name)) {
+      return ctx.wait(name, ReasonCode::action_in_progress, ctx.describe_progress(command->action));
+    }
+    if (const Decision decision = terminate_if_silent(ctx, launch, vm)) return decision;
+    const auto resource = static_cast<std::size_t>(desired - all.begin());
+    if (const Decision decision = scale_in(ctx, resource, surplus, vm)) return decision;
+  } else if (!launch.endpoint.empty() && desired->resource->ensure == Ensure::running) {
+    return await_connection(ctx, launch);  // It may have work to finish.
+  }
+  return ctx.terminate({name, Termination::Cause::unwanted, surplus_reason(*desired, surplus)});
+}
+
+}  // namespace
+
+void place_overflow_last(const Context& ctx, std::size_t resource,
+                         std::vector<std::size_t>& order) {
+  const DesiredResource& desired = ctx.cluster.desired[resource];
+  if (desired.resource->overflow.empty()) return;
+  std::ranges::stable_partition(order, [&](std::size_t which) {
+    return !find_overflow(*desired.resource, desired.instances[which]) &&
+           !ctx.index.copies(resource, which).right();
+  });
+}
+
+Decision start_or_launch(Context& ctx, ImageDistribution& images, const Subject& s) {
+  for (const auto& [name, vm] : ctx.cluster.cloud.vms) {
+    if (ctx.cluster.cloud.launches.at(name).address != s.instance.address) continue;
+    return ctx.wait(s.name, ReasonCode::cloud_termination,
+                    "waiting for " + name.value + " to release the address " + s.instance.address);
+  }
+  const Resource& resource = *s.desired.resource;
+  if (needs_cloud(resource, s.instance)) return order_launch(ctx, s, {});
+  const Decision decision = start_vm(ctx, images, s);
+  if (decision.acts() || !find_overflow(resource, s.instance) ||
+      !lacks_host(ctx.plan.blocked.back())) {
+    return decision;
+  }
+  if (ctx.plan.blocked.back().reason.code == ReasonCode::insufficient_capacity &&
+      fits_in_place_of_warm_vm(ctx, s.instance)) {
+    return decision;
+  }
+  const std::string shortage = std::move(ctx.plan.blocked.back().reason.text);
+  ctx.plan.blocked.pop_back();
+  if (is_capacity_changing(ctx, s.instance)) {
+    return ctx.wait(s.name, ReasonCode::cloud_launch, "waiting for other VMs to start or stop");
+  }
+  return order_launch(ctx, s, shortage);
+}
+
+Decision follow_launch(Context& ctx, const Subject& s) {
+  const CloudLaunch* launch = s.copies.launch;
+  if (!launch) return Decision::pass();
+  if (const Decision decision = stop_replaced_vm(ctx, s)) return decision;
+  if (launch->is_ending()) return await_termination(ctx, s.name);
+  if (s.vm) return terminate_if_silent(ctx, *launch, *s.vm);
+  const Resource& resource = *s.desired.resource;
+  if (resource.ensure != Ensure::running) {
+    const bool absent = resource.ensure == Ensure::absent;
+    return ctx.terminate({s.name, Termination::Cause::unwanted,
+                          absent ? "its resource is being deleted" : "its resource is stopped"});
+  }
+  // An instance that has never been connected need not wait for a rolling update.
+  const std::string differs = launch_difference(ctx.cluster, resource, s.instance, *launch);
+  if (launch->endpoint.empty() && !differs.empty()) {
+    return ctx.terminate({s.name, Termination::Cause::unwanted, "outdated: " + differs});
+  }
+  return await_connection(ctx, *launch);
+}
+
+Decision await_cloud_guest(Context& ctx, const Subject& s) {
+  if (!s.copies.launch) return Decision::pass();
+  const Observed& vm = *s.vm;
+  if (!vm.guest_error.empty()) {
+    return ctx.block(s.name, ReasonCode::guest_unresponsive, vm.guest_error);
+  }
+  const Duration silence = ctx.cluster.now - vm.since;
+  if (vm.network_digest.empty() && silence < cloud_boot_timeout) {
+    ctx.requeue(vm.since + cloud_boot_timeout);
+    return ctx.wait(s.name, ReasonCode::guest_booting,
+                    "waiting for the guest to boot (" + format_duration(silence) + " so far)");
+  }
+  return ctx.block(
+      s.name, ReasonCode::guest_unresponsive,
+      "the guest has not responded through the tunnel for " + format_duration(silence) +
+          ". Check that the security group allows UDP port " + std::to_string(tunnel_port) +
+          " from " + ctx.index.host_name(ctx.cluster.cloud.gateway) + " to " +
+          s.copies.launch->endpoint + ", and read the console output of " +
+          describe_launch(*s.copies.launch));
+}
+
+Decision await_termination(Context& ctx, const InstanceName& name) {
+  const CloudLaunch* launch = find_launch(ctx.cluster, name);
+  if (!launch || !launch->is_ending()) return Decision::pass();
+  if (launch->phase == LaunchPhase::terminated) {
+    return ctx.wait(name, ReasonCode::cloud_termination,
+                    "disconnecting " + describe_launch(*launch) + " from the gateway");
+  }
+  const std::string text = "waiting for the termination of " + describe_launch(*launch);
+  const std::string error = launch_error(ctx, name);
+  return error.empty() ? ctx.wait(name, ReasonCode::cloud_termination, text)
+                       : ctx.block(name, ReasonCode::cloud_error, text + ": " + error);
+}
+
+void collect_launches(Context& ctx) {
+  const CloudState& cloud = ctx.cluster.cloud;
+  for (const auto& [name, launch] : cloud.launches) {
+    if (launch.phase == LaunchPhase::terminated && !cloud.vms.contains(name)) {
+      ctx.plan.cloud.finished.push_back(name);
+    }
+    // Garbage collection may have decided on a VM or disk that the instance has left on a host.
+    const auto is_its = [&launch = launch](auto& entry) {
+      return entry.instance == launch.instance;
+    };
+    if (std::ranges::any_of(ctx.plan.actions, is_its)) continue;
+    (void)collect_launch(ctx, launch);
+  }
+}
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,32 @@
+// The steps that are particular to instances in a cloud. While the gateway reports on one, the
+// ordinary steps provision, repair, drain and stop it. (rules 26, 27)
+#pragma once
+#include <vector>
+
+#include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/image_distribution.hpp"
+
+namespace cierzo::reconciler {
+
+// Moves the instances without a VM that must run on a host to the front, so that a role which can
+// overflow does not take their capacity.
+void place_overflow_last(const Context& ctx, std::size_t resource, std::vector<std::size_t>& order);
+
+// Starts an absent instance on a host or, if none has the capacity, orders its launch.
+Decision start_or_launch(Context& ctx, ImageDistribution& images, const Subject& s);
+
+// Decides on a cloud instance that is not connected or has been silent for too long, and destroys
+// the VMs that it has replaced. Passes for an instance that is not in a cloud.
+Decision follow_launch(Context& ctx, const Subject& s);
+
+// Explains the wait for a cloud instance's guest. Passes for an instance that is not in a cloud.
+Decision await_cloud_guest(Context& ctx, const Subject& s);
+
+// Makes a stopped instance wait until the cloud has confirmed its termination.
+Decision await_termination(Context& ctx, const InstanceName& name);
+
+// Scales in or terminates the launches of instances that are not declared, and lists the finished
+// launches.
+void collect_launches(Context& ctx);
+
+}  // namespace cierzo::reconciler
