@@ -74,6 +74,13 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.vm }} has not been in sync for an hour"
           description: "Its sync is slow or keeps failing. See: agentctl describe {{ $labels.vm }}"
+      - alert: CierzoCloudUnreachable
+        expr: min by (cloud) (cierzo_cloud_up) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cloud {{ $labels.cloud }} has not answered for 10 minutes"
+          description: "No instance can be launched or terminated there. See: agentctl cloud list"
       - alert: CierzoNotConverged
         expr: max by (state) (cierzo_resources{state=~"converging|degraded|failed"}) > 0
         for: 15m

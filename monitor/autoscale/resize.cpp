@@ -60,6 +60,44 @@ void rank_unready_last(const ClusterState& cluster, std::size_t resource, const 
   }
 }
 
+// Returns the cloud instances that a scale-in gives back first. One that runs a queue's jobs is not
+// among them, because a drain would end the jobs at its deadline.
+std::set<std::string> find_borrowed(const ClusterState& cluster, const DesiredResource& desired,
+                                    const RoleName& role, const Loads& loads) {
+  std::set<std::string> borrowed = cloud_addresses(cluster, desired.resource->name);
+  const auto known = loads.find(role);
+  if (desired.resource->autoscale.at(role).kind != PolicyKind::queue || known == loads.end()) {
+    return borrowed;
+  }
+  std::erase_if(borrowed, [&](const std::string& address) {
+    const auto load = known->second.find(address);
+    return load == known->second.end() || load->second > 0;
+  });
+  return borrowed;
+}
+
+// Adds instances that skip the hosts, whose remaining capacity is reserved for failover.
+void grow_in_cloud(const ClusterState& cluster, std::size_t index, const RoleName& role,
+                   int recommended, const CapacityShortage& before, const Loads& loads,
+                   Resized& best) {
+  while (best.count < recommended) {
+    Resource grown = best.resource;
+    const Type& type = *cluster.desired[index].type;
+    if (!scale(grown, type, {{role.value, best.count + 1}}, loads).empty()) return;
+    const std::set<int> old = wanted_positions(best.resource, role);
+    const std::set<int> now = wanted_positions(grown, role);
+    for (const Slot& slot : grown.slots.at(role)) {
+      if (now.contains(slot.position) && !old.contains(slot.position)) {
+        grown.in_cloud.insert(slot.address);
+      }
+    }
+    best.limit = growth_obstacle(cluster, index, grown, before);
+    if (!best.limit.empty()) return;
+    best.resource = std::move(grown);
+    ++best.count;
+  }
+}
+
 }  // namespace
 
 Resized resize_role(const ClusterState& cluster, const ResourceName& resource, const RoleName& role,
@@ -75,9 +113,11 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
   }
   Loads loads = loads_of(cluster, resource);
   if (recommended < current) rank_unready_last(cluster, index, role, loads);
+  const std::set<std::string> borrowed = find_borrowed(cluster, *desired, role, loads);
   const auto scaled_to = [&](int count) {
     Resized made{*desired->resource, count};
-    const auto errors = scale(made.resource, *desired->type, {{role.value, count}}, loads);
+    const auto errors =
+        scale(made.resource, *desired->type, {{role.value, count}}, loads, borrowed);
     if (!errors.empty()) made = {*desired->resource, current, manifests::join(errors, "; ")};
     return made;
   };
@@ -102,6 +142,9 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
     }
   }
   best.limit = std::move(limit);
+  if (desired->resource->overflow.contains(role)) {
+    grow_in_cloud(cluster, index, role, recommended, before, loads, best);
+  }
   return best;
 }
 

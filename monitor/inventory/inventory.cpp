@@ -8,6 +8,24 @@ namespace {
 
 void age_to_time(Failure& failure, Time now) { failure.last = now - failure.last; }
 
+void ages_to_times(Observed& seen, Time now) {
+  seen.since = now - seen.since;
+  age_to_time(seen.start, now);
+  age_to_time(seen.configure, now);
+  age_to_time(seen.resume, now);
+  age_to_time(seen.leave.failure, now);
+  age_to_time(seen.replication, now);
+  for (Joined& joined : seen.joined) age_to_time(joined.failure, now);
+  for (auto& [role, observed] : seen.roles) {
+    age_to_time(observed.start, now);
+    age_to_time(observed.stop, now);
+    age_to_time(observed.drain, now);
+    observed.drain_since = now - observed.drain_since;
+    observed.last_restart = now - observed.last_restart;
+    observed.passing_since = now - observed.passing_since;
+  }
+}
+
 }  // namespace
 
 void Inventory::take(const Report& report, Time now) {
@@ -20,22 +38,9 @@ void Inventory::take(const Report& report, Time now) {
   for (ImageCopy& copy : known.report.copies) age_to_time(copy.failure, now);
   for (Observed& seen : known.report.instances) {
     seen.host = report.host;  // A host can report only on itself.
-    seen.since = now - seen.since;
-    age_to_time(seen.start, now);
-    age_to_time(seen.configure, now);
-    age_to_time(seen.resume, now);
-    age_to_time(seen.leave.failure, now);
-    age_to_time(seen.replication, now);
-    for (Joined& joined : seen.joined) age_to_time(joined.failure, now);
-    for (auto& [role, observed] : seen.roles) {
-      age_to_time(observed.start, now);
-      age_to_time(observed.stop, now);
-      age_to_time(observed.drain, now);
-      observed.drain_since = now - observed.drain_since;
-      observed.last_restart = now - observed.last_restart;
-      observed.passing_since = now - observed.passing_since;
-    }
+    ages_to_times(seen, now);
   }
+  for (Observed& seen : known.report.gateway.guests) ages_to_times(seen, now);
   known_[report.host] = std::move(known);
 }
 
@@ -119,6 +124,7 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
       view.replication_problem = report->replication_problem;
       view.replicas = report->replicas;
       view.pool = report->pool;
+      view.gateway = report->gateway;
       // The other hosts have a current view of the pool.
       if (view.state != HostState::online)
         std::erase_if(view.retained, std::mem_fn(&RetainedDisk::pooled));

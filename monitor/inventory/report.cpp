@@ -128,6 +128,7 @@ std::string report_digest(const Report& report) {
   input.add(report.migrates, report.migration_problem, report.software);
   for (const Replica& replica : report.replicas) input.add(replica);
   if (!report.replication_problem.empty()) input.add(report.replication_problem);
+  if (report.gateway.open) input.add_all(report.gateway.guests);
   return input.digest();
 }
 

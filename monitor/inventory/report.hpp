@@ -71,6 +71,7 @@ struct Report {
   std::vector<Replica> replicas;       // By instance and generation.
   std::string software;                // The version of the agent, for display: "0.1.0".
   PoolContents pool{};
+  GatewayReport gateway{};
 
   [[nodiscard]] PollError poll_error() const { return {hypervisor_error, disks_unreadable}; }
 };

@@ -193,6 +193,26 @@ void add_autoscaling(Exposition& out, const AutoscaleStatuses& roles) {
           [](Status status) { return status.problem.empty() ? 0 : 1; });
 }
 
+void add_clouds(Exposition& out, const CloudState& state) {
+  const std::vector<CloudStatus> clouds = cloud_status(state);
+  out.family("cloud_instances", "gauge", "Instances that exist or may exist in a cloud.");
+  for (const auto& one : clouds) out.sample(one.instances, {{"cloud", one.cloud->name}});
+  out.family("cloud_instance_hours_total", "counter", "Instance-hours used in a cloud.");
+  for (const auto& one : clouds) out.sample(one.hours, {{"cloud", one.cloud->name}});
+  out.family("cloud_up", "gauge", "0 if the last listing of a cloud failed, otherwise 1.");
+  for (const auto& one : clouds) out.sample(one.error.empty(), {{"cloud", one.cloud->name}});
+  out.family("cloud_instance_info", "gauge", "Always 1. The labels say where an instance runs.");
+  for (const auto& [name, launch] : state.launches) {
+    if (launch.id.empty() || launch.phase == LaunchPhase::terminated) continue;
+    out.sample(1, {{"resource", launch.resource.value},
+                   {"vm", name.value},
+                   {"cloud", launch.cloud},
+                   {"id", launch.id},
+                   {"instance_type", launch.request.type},
+                   {"zone", launch.zone}});
+  }
+}
+
 void add_leader(Exposition& out, const MetricsRegistry& registry) {
   const auto by_action = [&out](const char* name, const char* help, const auto& counts) {
     out.family(name, "counter", help);

@@ -45,5 +45,7 @@ void add_leader(Exposition& out, const MetricsRegistry& registry);
 // Adds the output of the guests' metrics scripts, and the state of the autoscaled roles.
 void add_guest_metrics(Exposition& out, const std::vector<ResourceStatus>& status);
 void add_autoscaling(Exposition& out, const AutoscaleStatuses& roles);
+// Adds the clouds, and where each cloud instance runs.
+void add_clouds(Exposition& out, const CloudState& state);
 
 }  // namespace cierzo

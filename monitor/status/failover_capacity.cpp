@@ -4,6 +4,7 @@
 #include <map>
 
 #include "resources/common/text.hpp"
+#include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/scheduler/replica_placement.hpp"
@@ -50,6 +51,10 @@ class LossSimulation {
   [[nodiscard]] bool has_choice(const Instance& instance) const;
   [[nodiscard]] bool can_fetch_image(const Instance& instance) const;
   Placement find(const Placed& placed);
+  [[nodiscard]] const std::pair<const RoleName, Overflow>* overflow_of(const Placed& placed) const {
+    return find_overflow(*cluster_.desired[placed.resource].resource, *placed.instance);
+  }
+  bool put_in_cloud(const Placed& placed);
   void add_replicated(const Placed& placed, HostId primary, bool is_new);
   Reason promote(const Instance& instance, std::map<HostId, FreeCapacity>& capacities);
   Reason lose(const std::vector<HostView*>& hosts);
@@ -64,6 +69,7 @@ class LossSimulation {
   std::map<HostId, std::vector<Placed>> placed_;
   // The only host on which a replicated instance can restart; null if none has the capacity.
   std::map<const Instance*, const HostView*> replica_hosts_;
+  std::map<std::pair<std::size_t, RoleName>, int> in_cloud_;  // By resource and role.
   std::size_t evaluations_ = 0;
   CapacityShortage shortage_;
 };
@@ -104,6 +110,12 @@ Placement LossSimulation::find(const Placed& placed) {
   Placement placement = place(request, ledger_);
   if (!placement.host && can_fetch_image(instance)) placement.host = place_copy(request, ledger_);
   return placement;
+}
+
+// Counts the instance against its role's `overflow.max`. Returns false if it cannot overflow.
+bool LossSimulation::put_in_cloud(const Placed& placed) {
+  const auto* overflow = overflow_of(placed);
+  return overflow && ++in_cloud_[{placed.resource, overflow->first}] <= overflow->second.max;
 }
 
 // A running instance without a replica does not count, because its own status reports that.
@@ -153,6 +165,10 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
     return;
   }
   const Placed placed{resource, &instance};
+  if (copies.launch) {
+    (void)put_in_cloud(placed);
+    return;
+  }
   std::optional<HostId> on;
   if (const Action* start = index_.in_flight<StartVm>(instance.name)) {
     on = start->on;
@@ -183,9 +199,17 @@ bool LossSimulation::settle() {
     }
   }
   if (missing.size() * cluster_.hosts.size() > evaluations_max) return false;
+  std::ranges::stable_partition(missing, [&](const Placed& one) { return !overflow_of(one); });
   for (const Placed& placed : missing) {
-    const Placement placement = find(placed);
+    const bool skips_hosts =
+        needs_cloud(*cluster_.desired[placed.resource].resource, *placed.instance);
+    Placement placement = skips_hosts ? Placement{} : find(placed);
     const HostView* host = placement.host;
+    if (!host && put_in_cloud(placed)) continue;
+    if (!host && overflow_of(placed)) {
+      append(placement.reason,
+             {ReasonCode::insufficient_capacity, "the role has reached overflow.max"});
+    }
     if (!host) {  // The instance's own status reports that.
       ++shortage_.unplaced;
       shortage_.why_unplaced = placement.reason;
@@ -239,6 +263,8 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
   std::map<HostId, FreeCapacity> for_promotions;
   Reason reason;
   for (const Placed& placed : moving) {
+    // It can fail over to the cloud, up to the limit that the administrator has chosen.
+    if (overflow_of(placed)) continue;
     // The result is unknown until all hosts have reported on the image.
     if (!has_choice(*placed.instance) || !awaited(*placed.instance, ledger_).empty()) continue;
     if (is_replicated(*placed.instance)) {

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "resources/common/text.hpp"
+#include "resources/model/cloud/view.hpp"
 #include "resources/model/restart_policy.hpp"
-#include "resources/model/spec.hpp"
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
@@ -44,6 +44,7 @@ class Reporter {
     status.state = state_of(*desired.type, status);
     status.reason_code = reason_code_of(status);
     add_scale_in(desired, status);
+    add_terminations(status);
     status.scale = scale_of(*desired.resource, *desired.type);
     return status;
   }
@@ -95,7 +96,40 @@ class Reporter {
       row.reason = planned_for(row);
       if (row.reason.empty())
         row.reason = {ReasonCode::scale_in, reconciler::surplus_reason(desired, surplus)};
+      if (copy->host == HostId{}) add_launch(row);
       status.instances.push_back(std::move(row));
+    }
+  }
+
+  // Adds the resource's other launches. It is not stopped while one of them may be billed.
+  void add_terminations(ResourceStatus& status) {
+    for (const auto& [name, launch] : cluster_.cloud.launches) {
+      if (launch.resource != status.name ||
+          std::ranges::count(status.instances, name, &InstanceStatus::name) > 0) {
+        continue;
+      }
+      InstanceStatus& row = status.instances.emplace_back(
+          InstanceStatus{name, {launch.role}, launch.address, {}, InstanceState::stopping});
+      row.reason = planned_for(row);
+      add_launch(row);
+      if (status.state != ResourceState::stopped) continue;
+      status.state = ResourceState::converging;
+      status.reason_code = row.reason.code;
+    }
+  }
+
+  // Shows the cloud in place of a host. The phase of the launch gives the state of an instance that
+  // the gateway does not report on.
+  void add_launch(InstanceStatus& status) const {
+    const CloudLaunch& launch = cluster_.cloud.launches.at(status.name);
+    status.host.reset();
+    status.cloud = cloud_place(cluster_.cloud, launch);
+    status.incarnation = launch.incarnation;
+    const ReasonCode code = status.reason.code;
+    if (launch.is_ending() || code == ReasonCode::cloud_termination) {
+      status.state = InstanceState::stopping;
+    } else if (launch.endpoint.empty() || code == ReasonCode::cloud_launch) {
+      status.state = InstanceState::starting;
     }
   }
 
@@ -190,6 +224,7 @@ class Reporter {
              {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
     if (storage_traits(instance.disk).replicated) add_redundancy(copy, status);
+    if (copies.launch || (!status.host && find_launch(cluster_, instance.name))) add_launch(status);
     return status;
   }
 
@@ -236,7 +271,8 @@ class Reporter {
     const DesiredDigests& wanted = desired.wanted[which];
     if (desired.resource->ensure != Ensure::running) return InstanceState::stopping;
     if (!copy.guest_answers) {
-      if (!needs_guest(desired, instance)) return InstanceState::running;
+      // Only a cloud instance's guest can show that its tunnel works.
+      if (!needs_guest(desired, instance) && copy.host != HostId{}) return InstanceState::running;
       return copy.network_digest.empty() ? InstanceState::booting : InstanceState::unknown;
     }
     if (is_taken_down(copy) && !restart_reason(cluster_, desired, instance, copy).empty())
@@ -326,7 +362,7 @@ class Reporter {
         add(ReasonCode::health_check_failed, check_of(name) + " is failing: " + brief(seen.error));
       }
     }
-    const std::string differs = spec_difference(copy->spec_digest, instance.spec_digest);
+    const std::string differs = outdated_settings(cluster_, desired, instance, *copy);
     const bool manual = restart_reason(cluster_, desired, instance, *copy).empty();
     const bool restarts_now = work && ends_service(*work) && !manual && leaves == leaving_.end();
     if (!differs.empty() && !restarts_now) {
@@ -337,6 +373,7 @@ class Reporter {
       add(ReasonCode::outdated,
           "its host is no longer in its pool; it moves when it is rebalanced or replaced");
     }
+    if (copy->host == HostId{}) return reason;
     if (const std::string why = affinity_.against(instance, copy->host); !why.empty()) {
       add(ReasonCode::affinity_violated,
           index_.host_name(copy->host) + " " + why + ". To fix it, run: agentctl rebalance");

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "monitor/status/cloud_status.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/reason.hpp"
 #include "resources/reconciler/plan.hpp"
@@ -60,6 +61,7 @@ struct InstanceStatus {
   std::vector<CircuitBreaker> breakers{};      // The open ones, in the order of its roles.
   std::optional<DiskRedundancy> redundancy{};  // Set once it has a replicated disk.
   std::map<RoleName, MetricValues> metrics{};  // Only for roles that report some.
+  std::optional<CloudPlace> cloud{};           // Set for a cloud instance, which has no `host`.
 };
 
 // The size of a role that has several slots or does not use all of its slots.

@@ -62,6 +62,19 @@ tests:
             exp_annotations:
               summary: "The disk of slow has not been in sync for an hour"
               description: "Its sync is slow or keeps failing. See: agentctl describe slow"
+  - name: a cloud does not answer
+    interval: 1m
+    input_series:
+      - {series: 'cierzo_cloud_up{instance="node1", cloud="aws"}', values: '1x5 0x20'}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: CierzoCloudUnreachable}
+      - eval_time: 18m
+        alertname: CierzoCloudUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, cloud: aws}
+            exp_annotations:
+              summary: "Cloud aws has not answered for 10 minutes"
+              description: "No instance can be launched or terminated there. See: agentctl cloud list"
   - name: all agents down
     interval: 10s
     input_series:
