@@ -98,6 +98,15 @@ struct Revision {
 [[nodiscard]] std::optional<CircuitBreaker> decode_breaker(std::string_view bytes,
                                                            std::string& error);
 
+// The clouds, and the instances in them.
+[[nodiscard]] std::string encode_cloud(const Cloud& cloud);
+[[nodiscard]] std::optional<Cloud> decode_cloud(std::string_view bytes, std::string& error);
+[[nodiscard]] std::string encode_cloud_identity(const CloudIdentity& identity);
+[[nodiscard]] std::optional<CloudIdentity> decode_cloud_identity(std::string_view bytes,
+                                                                 std::string& error);
+[[nodiscard]] std::string encode_launch(const CloudLaunch& launch);
+[[nodiscard]] std::optional<CloudLaunch> decode_launch(std::string_view bytes, std::string& error);
+
 // ---- Records in the state database, outside the catalog
 [[nodiscard]] std::string encode_record(const election::Record& record);
 [[nodiscard]] std::optional<election::Record> decode_record(std::string_view bytes,

@@ -350,6 +350,8 @@ MigrateVm get(const wire::MigrateVm& from, Checker& check) {
 
 void put(const Replicate& from, wire::Action& to) { *to.mutable_replicate() = codec::put(from); }
 
+void put(const SetGateway& from, wire::Action& to) { *to.mutable_set_gateway() = codec::put(from); }
+
 ActionSpec work_of(const wire::Action& from, Checker& check) {
   using Case = wire::Action::WorkCase;
   switch (from.work_case()) {
@@ -382,6 +384,8 @@ ActionSpec work_of(const wire::Action& from, Checker& check) {
       return get(from.restore_disk(), check);
     case Case::kReplicate:
       return codec::get(from.replicate(), check);
+    case Case::kSetGateway:
+      return codec::get(from.set_gateway(), check);
     case Case::WORK_NOT_SET:
       break;
   }

@@ -141,6 +141,12 @@ ReplicationRecord get(const wire::ReplicationRecord& from, Checker& check);
 void put_policies(const Resource& from, wire::ResourceRecord& to);
 void get_policies(const wire::ResourceRecord& from, Resource& to, Checker& check);
 
+// codec_cloud.cpp
+wire::SetGateway put(const SetGateway& from);
+SetGateway get(const wire::SetGateway& from, Checker& check);
+void put_overflow(const Resource& from, wire::ResourceRecord& to);
+void get_overflow(const wire::ResourceRecord& from, Resource& to, Checker& check);
+
 // codec_tunnel.cpp
 void put(const TunnelPart& from, wire::Envelope& envelope);
 TunnelPart get(const wire::TunnelPart& from, Checker& check);

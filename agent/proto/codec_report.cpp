@@ -362,6 +362,10 @@ void put(const Report& report, wire::Envelope& envelope) {
   for (const InstanceName& name : report.pool.disks) to.add_pool_disks(name.value);
   if (report.pool.free_bytes) to.set_pool_free_bytes(*report.pool.free_bytes);
   to.set_software(report.software);
+  if (!report.gateway.supported) return;
+  to.mutable_gateway()->set_open(report.gateway.open);
+  for (const Observed& guest : report.gateway.guests)
+    *to.mutable_gateway()->add_guests() = put(guest);
 }
 
 Report get(const wire::Report& from, Checker& check) {
@@ -379,6 +383,10 @@ Report get(const wire::Report& from, Checker& check) {
     check.require(unfinished.has_id() && unfinished.has_action(),
                   "report: a part of a command is missing");
     to.unfinished.push_back({get(unfinished.id(), check), get(unfinished.action(), check)});
+  }
+  to.gateway = {from.has_gateway(), from.gateway().open()};
+  for (const wire::Observed& guest : from.gateway().guests()) {
+    to.gateway.guests.push_back(get(guest, check));
   }
   to.polled = !from.not_polled();
   to.hypervisor_answers = from.hypervisor_answers();

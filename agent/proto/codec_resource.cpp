@@ -118,6 +118,7 @@ wire::ResourceRecord put(const Resource& resource) {
   to.set_ensure(put(resource.ensure));
   put_roles(resource, to);
   codec::put_policies(resource, to);
+  codec::put_overflow(resource, to);
   codec::put_vm_settings(resource, to);
   to.set_first_mac(resource.first_mac);
   to.set_update_manually(resource.update == Update::manual);
@@ -139,6 +140,7 @@ Resource get(const wire::ResourceRecord& from, Checker& check) {
   to.ensure = get(from.ensure(), check);
   get_roles(from, to, check);
   codec::get_policies(from, to, check);
+  codec::get_overflow(from, to, check);
   codec::get_vm_settings(from, to, check, "resource: a host of the pool is too long");
   to.first_mac = check.name(from.first_mac(), "resource: mac too long");
   to.update = from.update_manually() ? Update::manual : Update::rolling;

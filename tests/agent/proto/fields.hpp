@@ -155,7 +155,7 @@ inline constexpr int count<Unfinished> = 2;
 template <>
 inline constexpr int count<HostCapacity> = 8;
 template <>
-inline constexpr int count<Report> = 30;
+inline constexpr int count<Report> = 31;
 template <>
 inline constexpr int count<Hello> = 4;
 template <>
@@ -181,7 +181,7 @@ inline constexpr int count<CloudInit> = 2;
 template <>
 inline constexpr int count<Ssh> = 2;
 template <>
-inline constexpr int count<Resource> = 19;  // The base class counts as one field.
+inline constexpr int count<Resource> = 21;  // The base class counts as one field.
 template <>
 inline constexpr int count<RoleRules> = 3;
 template <>
@@ -192,6 +192,14 @@ template <>
 inline constexpr int count<AutoscalePolicy> = 13;
 template <>
 inline constexpr int count<PauseVm> = 1;
+template <>
+inline constexpr int count<Overflow> = 6;
+template <>
+inline constexpr int count<GatewayPeer> = 8;
+template <>
+inline constexpr int count<SetGateway> = 3;
+template <>
+inline constexpr int count<GatewayReport> = 3;
 template <>
 inline constexpr int count<Move> = 4;
 template <>
@@ -231,7 +239,8 @@ auto all(T& x) {
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, Resource>) {
     return std::tie(settings_of(x), x.name, x.type, x.type_digest, x.ensure, x.slots, x.count,
                     x.scaled, x.spared, x.leaving, x.first_mac, x.update, x.rules, x.priority,
-                    x.revision, x.attributes, x.secrets, x.default_disk, x.autoscale);
+                    x.revision, x.attributes, x.secrets, x.default_disk, x.autoscale, x.overflow,
+                    x.in_cloud);
   // `repairs` is not sent.
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
@@ -293,6 +302,11 @@ auto all(T& x) {
            z6] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
                     z4, z5, z6);
+  } else if constexpr (n == 31) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
+           z6, z7, z8] = x;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
+                    z4, z5, z6, z7, z8);
   } else {
     static_assert(n == 30);
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,

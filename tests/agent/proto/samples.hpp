@@ -68,6 +68,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(RemoveDisk{});
   add_work(ResetVm{});
   add_work(PauseVm{});
+  add_work(SetGateway{});
   add_work(Resume{});
   add_work(Configure{});
   add_work(RunScript{});
@@ -77,7 +78,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(MigrateVm{});
   add_work(RestoreDisk{});
   add_work(Replicate{});
-  static_assert(std::variant_size_v<ActionSpec> == 14, "a new kind of action: add it above");
+  static_assert(std::variant_size_v<ActionSpec> == 15, "a new kind of action: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});

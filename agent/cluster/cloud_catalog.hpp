@@ -1,0 +1,28 @@
+// The catalog's entries for clouds.
+//
+//   cloud/NAME             Cloud
+//   cloud-identity         CloudIdentity
+//   cloud-launch/INSTANCE  CloudLaunch
+//   cloud-usage/NAME       the instance-seconds of the cloud's former launches, in decimal
+#pragma once
+#include <string>
+
+#include "election/catalog/catalog.hpp"
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+inline constexpr const char* cloud_identity_key = "cloud-identity";
+[[nodiscard]] inline std::string cloud_key(const std::string& name) { return "cloud/" + name; }
+[[nodiscard]] inline std::string launch_key(const InstanceName& name) {
+  return "cloud-launch/" + name.value;
+}
+[[nodiscard]] inline std::string cloud_usage_key(const std::string& name) {
+  return "cloud-usage/" + name;
+}
+
+// Returns the members of CloudState that the catalog has. `complete` becomes false if an entry
+// cannot be decoded, such as one from a later version.
+[[nodiscard]] CloudState read_clouds(const election::Catalog& catalog, bool& complete);
+
+}  // namespace cierzo
