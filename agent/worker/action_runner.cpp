@@ -96,7 +96,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const ResetVm& reset);
   void begin(const PauseVm& pause);
   void begin(const Resume& resume);
-  void begin(const Configure& configure);
+  void begin(Configure configure);
   void begin(const RunScript& run);
   void begin(const SetHealthChecks& checks);
   // The worker has the failure counters, and clears them when this action ends.
@@ -104,6 +104,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void begin(const CopyImage& copy) { finish(context_.copy_image(copy)); }
   void begin(const MigrateVm& migrate) { context_.migrate(migrate, finisher()); }
   void begin(const Replicate& step) { context_.replicate(step, finisher()); }
+  void begin(const SetGateway& settings) { context_.set_gateway(settings, finisher()); }
 
   void register_with_guard(const StartVm& start);
   void undo(const StartVm& start, std::function<void()> then);
@@ -327,7 +328,8 @@ void ActionRunner::set_clock(const Resume& resume, Time give_up) {
       });
 }
 
-void ActionRunner::begin(const Configure& configure) {
+void ActionRunner::begin(Configure configure) {
+  if (context_.in_cloud) configure.network = NetworkBy::cloud_init;
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});
   const NetworkConfig* network = network_of(context_.networks, configure.address);

@@ -41,7 +41,10 @@ struct ActionContext {
   std::function<void(const MigrateVm&, std::function<void(Outcome)>)> migrate;
   // Performs a step of replication, and calls back when it has ended.
   std::function<void(const Replicate&, std::function<void(Outcome)>)> replicate;
-  GuestDisks disks;  // Those of the instance's VM on this host.
+  // Opens, changes or closes the cloud gateway, and calls back when that is done.
+  std::function<void(const SetGateway&, std::function<void(Outcome)>)> set_gateway;
+  GuestDisks disks;       // Those of the instance's VM on this host.
+  bool in_cloud = false;  // The guest is a cloud instance behind this host's gateway.
 };
 
 // `done` is called exactly once, possibly before this function returns.

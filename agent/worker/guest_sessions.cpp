@@ -14,6 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr const char* cloud_console_text = "only the cloud has the console of a cloud instance";
 constexpr int commands_max = 16;  // Concurrent exec commands; each polls a guest agent.
 constexpr Duration exec_timeout_default = 60s;  // Applies if the request has no time limit.
 constexpr Duration logs_limit = 10s;            // For reading the logs in the guest.
@@ -125,7 +126,9 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
   api::LogsView view;
   view.set_instance(name.value);
   view.set_host(host_);
-  if (!request.role().empty()) return script_logs(request, std::move(view), answer);
+  if (worker_.is_cloud_guest(name)) view.set_warning(cloud_console_text);
+  if (!request.role().empty() || worker_.is_cloud_guest(name))
+    return script_logs(request, std::move(view), answer);
   std::optional<std::uint64_t> from;
   const auto mark = request.offsets().find("console");
   if (mark != request.offsets().end()) from = api::to_integer(mark->second);
@@ -185,6 +188,10 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
 
 void GuestSessions::console(const InstanceName& name, const api::ConsoleRequest& request,
                             const api::Answer& answer) {
+  if (worker_.is_cloud_guest(name)) {
+    return answer(
+        api::refused(cloud_console_text, {}, "use: agentctl exec " + name.value + " -- COMMAND"));
+  }
   if (request.session().empty()) return open_console(name, request.force(), answer);
   if (!is_open(name, request.session())) return answer(session_lost(name));
   sessions_.at(name).last_request = executor_.now();

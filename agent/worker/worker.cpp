@@ -34,6 +34,9 @@ Action without_secrets(Action action) {
     migrate->instance.cloud_init = {};
   } else if (auto* replicate = std::get_if<Replicate>(&action.work)) {
     replicate->key.clear();
+  } else if (auto* gateway = std::get_if<SetGateway>(&action.work)) {
+    gateway->private_key.clear();
+    for (GatewayPeer& peer : gateway->peers) peer.ssh = {};
   }
   return action;
 }
@@ -95,7 +98,8 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
       migrator_(deps_.executor, deps_.drivers.migration, config_.tunnel, deps_.peers, *this),
       replicator_(deps_.executor, deps_.drivers.replication, *this),
       storage_(deps_.executor, deps_.drivers.storage, config_.self, config_.name, config_.retention,
-               *this, deps_.events) {
+               *this, deps_.events),
+      gateway_(deps_.executor, config_.gateway, deps_.guard, *this) {
   // An earlier process's commands count as unfinished until a poll shows their effects.
   for (const Command& command : config_.unfinished) {
     unfinished_.emplace(command.id, without_secrets(command.action));
@@ -131,6 +135,11 @@ void Worker::start() {
     }
   }
   poll();
+}
+
+void Worker::retire() {
+  retired_ = true;
+  gateway_.close();
 }
 
 election::CommandContext Worker::context() const {
@@ -179,6 +188,12 @@ void Worker::command(const Command& command) {
   report_soon();
 }
 
+// Returns the cloud instance in whose guest the action works, or null. Other actions for that name
+// concern what it has left on this host.
+LocalInstance* Worker::cloud_guest_of(const Action& action) {
+  return loads_host(action.work) ? nullptr : gateway_.find(action.instance);
+}
+
 void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   if (queue.empty()) return;
   const auto found = locals_.find(name);
@@ -190,10 +205,12 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
       std::holds_alternative<MigrateVm>(command.action.work)) {
     found->second.started.reset();  // The VM's exit is expected, so it is not counted as a crash.
   }
+  LocalInstance* const in_cloud = cloud_guest_of(command.action);
+  LocalInstance& subject = in_cloud ? *in_cloud : found->second;
   const auto* run = std::get_if<RunScript>(&command.action.work);
-  if (run != nullptr && run->kind == ScriptKind::start && found->second.watch &&
-      found->second.watch->role_failing(run->role)) {
-    found->second.restarted[run->role] = deps_.executor.now();
+  if (run != nullptr && run->kind == ScriptKind::start && subject.watch &&
+      subject.watch->role_failing(run->role)) {
+    subject.restarted[run->role] = deps_.executor.now();
   }
   ActionContext action_context;
   action_context.executor = &deps_.executor;
@@ -206,12 +223,14 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     return election::check_at_begin(header(command), context(), config_.mutations) ==
            election::CommandVerdict::accepted;
   };
-  action_context.watch = [this, name]() -> std::shared_ptr<GuestMonitor> {
+  action_context.in_cloud = in_cloud != nullptr;
+  action_context.watch = [this, name, cloud_watch = in_cloud ? in_cloud->watch : nullptr] {
+    if (cloud_watch) return cloud_watch;
     const auto local = locals_.find(name);
     return local == locals_.end() ? nullptr : local->second.watch;
   };
-  if (const auto known = locals_.find(name); known != locals_.end() && known->second.vm) {
-    const VmMetadata& metadata = known->second.vm->metadata;
+  if (subject.vm) {
+    const VmMetadata& metadata = subject.vm->metadata;
     action_context.disks = {metadata.disk_bytes != 0, metadata.volumes};
   }
   action_context.copy_image = [this](const CopyImage& copy) { return copier_.begin(copy); };
@@ -220,6 +239,12 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     migrator_.begin(id, migrate, may_begin, std::move(done));
   };
   action_context.replicate = std::bind_front(&Replicator::perform, &replicator_, name);
+  action_context.set_gateway = [this, may_begin = action_context.may_begin](
+                                   const SetGateway& settings,
+                                   const std::function<void(Outcome)>& done) {
+    gateway_.set(
+        settings, [this, may_begin] { return !retired_ && may_begin(); }, done);
+  };
   deps_.log.info(to_string(command.action, "this host"));
   perform(
       command.action, std::move(action_context),
@@ -230,7 +255,9 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
                           const ActionResult& result) {
   Local& local = locals_[name];
   if (!result.refused) {
-    local.note_outcome(command.action, result.outcome, deps_.executor.now());
+    LocalInstance* const in_cloud = cloud_guest_of(command.action);
+    (in_cloud ? *in_cloud : local)
+        .note_outcome(command.action, result.outcome, deps_.executor.now());
     if (result.outcome.ok() && supersedes_migration(command.action)) migrator_.forget(name);
   }
   CommandResult answer;
@@ -483,6 +510,7 @@ void Worker::report_soon() {
     changed_pending_ = false;
     changed_at_ = deps_.executor.now();
     for (auto& [name, local] : locals_) local.note_health();
+    gateway_.note_health();
     deps_.owner.report_changed();
   }));
 }
@@ -495,6 +523,7 @@ void Worker::ask_images(std::vector<std::string> paths) {
 }
 
 std::shared_ptr<GuestMonitor> Worker::guest(const InstanceName& name, std::string& why) const {
+  if (const LocalInstance* in_cloud = gateway_.find(name)) return in_cloud->watch;
   const auto found = locals_.find(name);
   if (found == locals_.end() || !found->second.vm) {
     why = "has no VM on this host";
@@ -555,6 +584,7 @@ Report Worker::report() const {
   report.storage = storage_.identities();
   report.retained = storage_.retained();
   report.pool = poll.disks.pool;
+  report.gateway = gateway_.report(config_.self);
   report.software = CIERZO_VERSION;
   return report;
 }

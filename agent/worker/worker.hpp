@@ -20,6 +20,7 @@
 #include "agent/runtime/log_sink.hpp"
 #include "agent/store/store.hpp"
 #include "agent/worker/action_runner.hpp"
+#include "agent/worker/cloud_gateway.hpp"
 #include "agent/worker/image_transfer.hpp"
 #include "agent/worker/instance_state.hpp"
 #include "agent/worker/migrator.hpp"
@@ -49,6 +50,7 @@ struct WorkerConfig {
   MigrationTunnel* tunnel = nullptr;  // Without it there is no live migration.
   std::string name{};                 // The name of this host.
   RetentionPolicy retention{};
+  GatewayDriver* gateway = nullptr;  // Without it this host cannot be the cloud gateway.
 };
 
 // The parts of the agent that a worker needs.
@@ -86,8 +88,8 @@ class Worker final : private MigratorOwner {
   void event(const VmEvent& event);
   // Call when the guard has paused or resumed VMs, or its health has changed.
   void guard_changed();
-  // Refuses all further commands, because the agent is stopping.
-  void retire() { retired_ = true; }
+  // Refuses all further commands, and closes the cloud gateway, because the agent is stopping.
+  void retire();
   // Sets the absolute paths of further images that the report should cover.
   void ask_images(std::vector<std::string> paths);
   // These handle the messages of other hosts.
@@ -99,6 +101,10 @@ class Worker final : private MigratorOwner {
   // that follows the instance's name, such as "is paused".
   [[nodiscard]] std::shared_ptr<GuestMonitor> guest(const InstanceName& name,
                                                     std::string& why) const;
+
+  [[nodiscard]] bool is_cloud_guest(const InstanceName& name) const {
+    return gateway_.find(name) != nullptr;
+  }
 
   // Returns the current report. Its times are ages.
   [[nodiscard]] Report report() const;
@@ -134,6 +140,7 @@ class Worker final : private MigratorOwner {
   void note_run(const InstanceName& name, Local& local);
   void note_disk(const InstanceName& name, Local& local);
   void update_monitor(const InstanceName& name, Local& local);
+  [[nodiscard]] LocalInstance* cloud_guest_of(const Action& action);
   void run_next(const InstanceName& name, std::deque<Queued>& queue);
   void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
   void end_command(Stamp id);
@@ -147,6 +154,7 @@ class Worker final : private MigratorOwner {
   Migrator migrator_;
   Replicator replicator_;
   StorageMonitor storage_;
+  CloudGateway gateway_;
   std::map<InstanceName, Local> locals_;
   std::map<Stamp, Action> unfinished_;
   std::vector<Ended> ended_;

@@ -1,0 +1,136 @@
+#include "agent/worker/cloud_gateway.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace cierzo {
+namespace {
+
+constexpr Duration gateway_call_deadline = std::chrono::seconds(60);
+// The guard ends the gateway in time. This only notices it, and covers hosts without a guard.
+constexpr Duration gateway_check_every = std::chrono::milliseconds(100);
+
+Outcome gateway_lease_ended() {
+  return {FailureKind::other, "the host lease ended during the setup of the gateway"};
+}
+
+}  // namespace
+
+CloudGateway::~CloudGateway() {
+  for (auto& [name, guest] : guests_) guest.watch->stop();
+  if (driver_) driver_->close();
+}
+
+// Any failure closes the gateway, whose state would be unknown.
+void CloudGateway::abort(const std::function<void(Outcome)>& done, const Outcome& outcome) {
+  close();
+  done(outcome);
+}
+
+// Runs `then` if the work succeeds.
+void CloudGateway::call(std::function<Outcome()> work, const std::function<void(Outcome)>& done,
+                        std::function<void()> then) {
+  offload<Outcome>(executor_, gateway_name.value, gateway_call_deadline, std::move(work),
+                   lifetime_.bind([this, done, then = std::move(then),
+                                   closings = closings_](const std::optional<Outcome>& result) {
+                     Outcome outcome = result.value_or(
+                         Outcome{FailureKind::timeout, "the setup of the gateway timed out"});
+                     if (outcome.ok() && closings != closings_) outcome = gateway_lease_ended();
+                     outcome.ok() ? then() : abort(done, outcome);
+                   }));
+}
+
+void CloudGateway::set(const SetGateway& settings, const std::function<bool()>& may_begin,
+                       const std::function<void(Outcome)>& done) {
+  if (!driver_) return done({FailureKind::other, "this host cannot be a cloud gateway"});
+  if (!settings.open) {
+    // Removing the peers is complete when it returns, and the end of the process is not.
+    return call([driver = driver_] { return driver->connect({}); },
+                [done](const Outcome&) { done({}); },
+                [this, done] {
+                  close();
+                  done({});
+                });
+  }
+  // The guard gets the process before it has a peer. It kills a process with `dma` instead of
+  // pausing it, because the kernel forwards packets without that process.
+  const auto open = [driver = driver_, &guard = guard_] {
+    GatewayProcess process;
+    const Outcome outcome = driver->open(process);
+    return outcome.ok() ? guard.manage({gateway_name, {process.pid, process.started, true}})
+                        : outcome;
+  };
+  mapping_id_ = guard_.mapping_id();
+  call(open, done, [this, settings, may_begin, done] {
+    if (!may_begin()) return abort(done, gateway_lease_ended());
+    call([driver = driver_, settings] { return driver->connect(settings); }, done,
+         [this, settings, done] {
+           open_ = true;
+           monitor(settings.peers);
+           if (!std::exchange(checking_, true)) check();
+           done({});
+         });
+  });
+}
+
+void CloudGateway::close() {
+  if (!driver_) return;
+  ++closings_;
+  driver_->close();
+  if (std::exchange(open_, false)) monitor({});
+}
+
+void CloudGateway::check() {
+  // A guard with new shared memory does not know the process. The leader opens the gateway again.
+  const bool is_guarded = guard_.deadline() > executor_.now() && guard_.mapping_id() == mapping_id_;
+  if (open_ && (!is_guarded || !driver_->is_open())) close();
+  checking_ = open_;
+  if (checking_) executor_.after(gateway_check_every, lifetime_.bind([this] { check(); }));
+}
+
+void CloudGateway::monitor(const std::vector<GatewayPeer>& peers) {
+  std::erase_if(guests_, [&](const auto& entry) {
+    const LocalInstance& guest = entry.second;
+    const bool is_gone = std::ranges::count(peers, guest.watched, &GatewayPeer::incarnation) == 0;
+    if (is_gone) guest.watch->stop();
+    return is_gone;
+  });
+  for (const GatewayPeer& peer : peers) {
+    LocalInstance& guest = guests_[peer.instance];
+    VmMetadata& metadata = guest.vm.emplace().metadata;
+    metadata.incarnation = guest.watched = peer.incarnation;
+    metadata.spec_digest = peer.endpoint;
+    if (guest.watch) continue;
+    guest.since = executor_.now();
+    guest.watch = std::make_shared<GuestMonitor>(executor_, driver_->guests(), peer.instance,
+                                                 [this] { reports_.report_soon(); });
+    guest.watch->start();
+  }
+  reports_.report_soon();
+}
+
+LocalInstance* CloudGateway::find(const InstanceName& name) {
+  const auto found = guests_.find(name);
+  return found == guests_.end() ? nullptr : &found->second;
+}
+
+const LocalInstance* CloudGateway::find(const InstanceName& name) const {
+  const auto found = guests_.find(name);
+  return found == guests_.end() ? nullptr : &found->second;
+}
+
+void CloudGateway::note_health() {
+  for (auto& [name, guest] : guests_) guest.note_health();
+}
+
+GatewayReport CloudGateway::report(HostId self) const {
+  GatewayReport made{driver_ != nullptr, open_};
+  for (const auto& [name, guest] : guests_) {
+    Observed& seen = made.guests.emplace_back(guest.observe(nullptr, executor_.now()));
+    seen.name = name;
+    seen.host = self;
+  }
+  return made;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,54 @@
+// This host's part as the cloud gateway: it performs SetGateway, and monitors the guests behind the
+// tunnel as the worker monitors those of its VMs. Nothing of it survives the agent or the host
+// lease. Main loop only. (rule 27)
+#pragma once
+#include <functional>
+#include <map>
+
+#include "agent/guard/client/guard.hpp"
+#include "agent/runtime/lifetime.hpp"
+#include "agent/worker/instance_state.hpp"
+#include "agent/worker/report_trigger.hpp"
+#include "resources/cloud/gateway_driver.hpp"
+#include "resources/common/executor.hpp"
+
+namespace cierzo {
+
+class CloudGateway {
+ public:
+  // Without a `driver` this host cannot be the gateway. All arguments must outlive this object.
+  CloudGateway(Executor& executor, GatewayDriver* driver, Guard& guard, ReportTrigger& reports)
+      : executor_(executor), driver_(driver), guard_(guard), reports_(reports) {}
+  ~CloudGateway();
+
+  // `may_begin` checks the command's term and lease (rule 17). `done` is called once.
+  void set(const SetGateway& settings, const std::function<bool()>& may_begin,
+           const std::function<void(Outcome)>& done);
+  // Ends the gateway at once, and fails a set() that is in progress.
+  void close();
+
+  // Returns the state of a connected cloud instance, or null.
+  [[nodiscard]] LocalInstance* find(const InstanceName& name);
+  [[nodiscard]] const LocalInstance* find(const InstanceName& name) const;
+  void note_health();
+  [[nodiscard]] GatewayReport report(HostId self) const;  // Its times are ages.
+
+ private:
+  void call(std::function<Outcome()> work, const std::function<void(Outcome)>& done,
+            std::function<void()> then);
+  void abort(const std::function<void(Outcome)>& done, const Outcome& outcome);
+  void monitor(const std::vector<GatewayPeer>& peers);
+  void check();
+
+  Executor& executor_;
+  GatewayDriver* const driver_;
+  Guard& guard_;
+  ReportTrigger& reports_;
+  std::map<InstanceName, LocalInstance> guests_;
+  bool open_ = false, checking_ = false;
+  unsigned closings_ = 0;
+  std::uint64_t mapping_id_ = 0;  // The guard's, when it got the process.
+  Lifetime lifetime_;
+};
+
+}  // namespace cierzo
