@@ -219,6 +219,7 @@ void EventRecorder::record_instance(const InstanceStatus& instance) {
   if (!is_noteworthy(is_new ? std::nullopt : std::optional(before), now, code)) return;
   std::string text = instance.name.value + ": " + to_string(now.state);
   if (instance.host) text += " on " + leader_.host_name(*instance.host);
+  if (instance.cloud) text += " in cloud " + instance.cloud->cloud;
   if (now.bad_health || (before.bad_health && instance.health == Health::passing)) {
     text += ", health check " + to_string(instance.health);
   }

@@ -148,6 +148,9 @@ std::vector<InstanceName> Leader::possible_instances(HostId host) const {
     for (const Unfinished& unfinished : report->unfinished)
       names.insert(unfinished.action.instance);
   }
+  // Commands for the gateway and its guests start nothing on the host.
+  names.erase(gateway_name);
+  for (const auto& [name, vm] : cluster_.cloud.vms) names.erase(name);
   return {names.begin(), names.end()};
 }
 

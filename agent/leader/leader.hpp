@@ -61,6 +61,10 @@ class Leader {
   [[nodiscard]] bool is_active() const { return !ended_ && deps_.election.may_act(); }
   // Calls Controller::tick().
   void tick();
+  // Plans again, because something that a controller observes has changed.
+  void converge_soon();
+  // Returns an incarnation for a VM that no command starts. (rule 16)
+  [[nodiscard]] Incarnation next_incarnation() { return dispatcher_.next_incarnation(); }
 
   void catalog_changed(const election::Catalog& catalog);
   // Takes a host's report. A report of another term or one that a newer report has overtaken is
@@ -98,6 +102,8 @@ class Leader {
   [[nodiscard]] Duration maintenance_left(HostId host) const;
   // Returns the number of unfinished commands, as of the last plan.
   [[nodiscard]] std::size_t commands_in_flight() const { return cluster_.in_flight.size(); }
+  // Returns the clouds and their instances, as of the last plan.
+  [[nodiscard]] const CloudState& clouds() const { return cluster_.cloud; }
   // Returns the undeclared VMs and disks that date from before a cluster recovery. (rule 22)
   [[nodiscard]] const std::set<Kept>& kept() const;
   // Returns the state of the autoscaled roles. Only their controller changes it.
@@ -113,7 +119,6 @@ class Leader {
   void update_images_wanted();
   void request_report(HostId host);
   void observe(ClusterState& cluster) const;
-  void converge_soon();
   void converge();
   void requeue(const Plan& plan);
   [[nodiscard]] Time now() const { return deps_.executor.now(); }

@@ -8,6 +8,7 @@
 #include "agent/config/config.hpp"
 #include "agent/leader/controller.hpp"
 #include "agent/leader/controllers/autoscale_host.hpp"
+#include "agent/leader/controllers/cloud_host.hpp"
 #include "election/node.hpp"
 #include "monitor/events/event_sink.hpp"
 #include "resources/common/executor.hpp"
@@ -25,6 +26,7 @@ struct ControllerContext {
   EventSink& events;
   std::string boot;     // The ID of this boot of the host.
   std::string process;  // The ID of this run of the agent.
+  CloudHost cloud{};
 
   [[nodiscard]] Time now() const { return executor.now(); }
 };
@@ -45,5 +47,8 @@ struct ControllerContext {
 // Scales the roles that have `autoscale`, and keeps Leader::autoscaling() up to date.
 [[nodiscard]] std::unique_ptr<Controller> make_autoscale_controller(
     const ControllerContext& context, Leader& leader, AutoscaleHost host);
+// Launches and terminates cloud instances, and fills in ClusterState::cloud. (rule 26)
+[[nodiscard]] std::unique_ptr<Controller> make_cloud_controller(const ControllerContext& context,
+                                                                Leader& leader);
 
 }  // namespace cierzo

@@ -31,6 +31,11 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
       if (!cluster.disk_records.contains(replica.instance)) instances_left.insert(replica.instance);
     }
   }
+  std::set<ResourceName> in_cloud;
+  for (const auto& [name, launch] : cluster.cloud.launches) {
+    instances_left.insert(name);
+    in_cloud.insert(launch.resource);
+  }
   for (const InFlight& flight : cluster.in_flight) instances_left.insert(flight.action.instance);
   for (const HostView& host : cluster.hosts) {
     if (host.state == HostState::online)
@@ -43,7 +48,7 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
     const auto is_left = [&](const Instance& one) { return instances_left.contains(one.name); };
     const bool none_left =
         std::none_of(desired.instances.begin(), desired.instances.end(), is_left);
-    if (desired.resource->ensure == Ensure::absent && none_left) {
+    if (desired.resource->ensure == Ensure::absent && none_left && !in_cloud.contains(name)) {
       changes.push_back({resource_key(name), std::nullopt});
       for (const auto& [key, outputs] : desired.outputs) {
         changes.push_back({outputs_key(key), std::nullopt});

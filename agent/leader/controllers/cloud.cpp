@@ -1,0 +1,435 @@
+// Cloud overflow (rule 26): stores the launches and terminations that the planner orders, makes the
+// calls that the stored records need, and sweeps instances that have no record.
+// resources/cloud/lifecycle.hpp decides what each reply means.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "agent/cluster/cloud_catalog.hpp"
+#include "agent/leader/controllers/controllers.hpp"
+#include "agent/leader/leader.hpp"
+#include "agent/runtime/clock.hpp"
+#include "resources/cloud/lifecycle.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/model/cloud/view.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+// The time between two listings of a cloud. One call covers all of its instances.
+constexpr Duration list_while_changing = 1s, list_while_running = 10s, list_while_idle = 60s;
+// A change that has taken this long is unlikely to end in the next second.
+constexpr Duration quick_listing_time = 2min;
+// A new record has up to 16 KB of user data, and the catalog's size is limited.
+constexpr std::ptrdiff_t requests_max = 16;
+
+class CloudController final : public Controller {
+ public:
+  CloudController(const ControllerContext& context, Leader& leader)
+      : context_(context), leader_(leader), host_(context.cloud) {}
+
+  void catalog_changed(const election::Catalog& catalog) override {
+    CloudState next = read_clouds(catalog, complete_);
+    // Corrected settings deserve an attempt at once.
+    if (next.clouds != stored_.clouds) {
+      history_.clear();
+      for (auto& [name, poll] : polls_) poll.next = poll.pause_until = {};
+      for (auto& [name, progress] : progress_) progress.next_call = {};
+    }
+    if (next.launches != stored_.launches) changed_at_ = context_.now();
+    stored_ = std::move(next);
+    std::erase_if(polls_,
+                  [this](const auto& entry) { return !stored_.clouds.contains(entry.first); });
+  }
+
+  // The planner acts on a change only once it is stored. A new launch counts at once, or the
+  // instance could meanwhile be started on a host.
+  void observe(ClusterState& cluster) const override {
+    if (stored_.clouds.empty() && cluster.cloud.clouds.empty()) return;
+    CloudState& state = cluster.cloud = stored_;
+    for (const auto& [name, change] : changes_) {
+      if (change.launch) state.launches.emplace(name, *change.launch);
+    }
+    state.history = history_;
+    for (const auto& [name, launch] : state.launches) {
+      const auto progress = progress_.find(launch.request.token);
+      if (progress == progress_.end() || progress->second.error.empty()) continue;
+      state.launch_errors[name] = progress->second.error;
+    }
+    for (const auto& [name, poll] : polls_) {
+      if (!poll.error.empty()) state.cloud_errors[name] = poll.error;
+    }
+    state.wall_seconds = wall_time();
+    derive_cloud_vms(cluster);
+  }
+
+  void after_plan(const ClusterState& cluster, const Plan& plan) override {
+    if (stored_.clouds.empty()) return;
+    for (const auto& [name, vm] : cluster.cloud.vms) {
+      if (vm.guest_answers) answered_.insert(cluster.cloud.launches.at(name).request.token);
+    }
+    for (const InstanceName& name : plan.cloud.finished) {
+      if (find_unchanged(name)) changes_[name] = {};
+    }
+    for (const Termination& termination : plan.cloud.terminations) terminate(termination);
+    for (const LaunchOrder& order : plan.cloud.launches) {
+      if (plan.cloud.gateway_ready && complete_) request(order);
+    }
+    std::erase_if(history_, [&](const auto& entry) { return !is_wanted(cluster, entry.first); });
+    tick();
+  }
+
+  void tick() override {
+    if (stored_.clouds.empty() || !stored_.identity || !leader_.is_active()) return;
+    for (const auto& [name, launch] : stored_.launches) make_call(launch);
+    for (const auto& [name, cloud] : stored_.clouds) list(cloud);
+    store_changes();  // It comes last, because a commit replaces `stored_`.
+  }
+
+ private:
+  // A record that is waiting to be stored. Without a launch it is a deletion.
+  struct Change {
+    std::optional<CloudLaunch> launch{};
+    std::string event{};  // Emitted when it is committed.
+  };
+  struct Poll {
+    bool listing = false;
+    Time last{}, next = Time{};
+    Time pause_until{};  // The cloud has throttled a call, so all calls wait.
+    int errors = 0, throttled = 0;
+    std::string error;
+    std::set<std::string> swept;  // The IDs that the last sweep terminated.
+  };
+
+  [[nodiscard]] std::int64_t wall_time() const {
+    return host_.wall_seconds ? host_.wall_seconds() : wall_seconds();
+  }
+
+  [[nodiscard]] Duration pause_after(int errors) const {
+    const double jitter =
+        static_cast<double>(std::hash<std::string>{}(host_.random_id()) % 100) / 100;
+    return call_backoff(errors, jitter);
+  }
+
+  static bool is_wanted(const ClusterState& cluster, const InstanceName& name) {
+    return std::ranges::any_of(cluster.desired, [&](const DesiredResource& desired) {
+      return desired.resource->ensure == Ensure::running && !desired.resource->overflow.empty() &&
+             std::ranges::count(desired.instances, name, &Instance::name) > 0;
+    });
+  }
+
+  // Returns the stored record, unless a change of it is pending. A record changes one step at a
+  // time. What is dropped meanwhile comes again with the next plan, listing or call.
+  [[nodiscard]] const CloudLaunch* find_unchanged(const InstanceName& name) const {
+    const auto found = stored_.launches.find(name);
+    return found == stored_.launches.end() || changes_.contains(name) ? nullptr : &found->second;
+  }
+
+  // Returns the instance's history under the settings that its role has now.
+  LaunchHistory& history_of(const InstanceName& name, const Overflow& overflow) {
+    LaunchHistory& history = history_[name];
+    if (history.overflow != overflow) history = {overflow};
+    return history;
+  }
+
+  // ---- Decisions of the planner
+
+  void request(const LaunchOrder& order) {
+    const InstanceName& name = order.instance.name;
+    const auto cloud = stored_.clouds.find(order.overflow.cloud);
+    const auto requested = std::ranges::count_if(stored_.launches, [](const auto& entry) {
+      return entry.second.phase == LaunchPhase::requested;
+    });
+    if (cloud == stored_.clouds.end() || !stored_.identity || stored_.launches.contains(name) ||
+        changes_.contains(name) || requested + std::ssize(changes_) >= requests_max) {
+      return;
+    }
+    const LaunchSeed seed{sha256(host_.random_id()).substr(0, 32), leader_.next_incarnation(),
+                          host_.drivers.make_tunnel_key(), host_.drivers.make_ssh_key()};
+    const CloudLaunch launch = make_launch(order, cloud->second, *stored_.identity,
+                                           history_of(name, order.overflow), seed);
+    progress_[seed.token].may_exist = false;
+    changes_[name] = {launch,
+                      fmt::format("launch {} in cloud {} as {} in {}: {}", name.value, launch.cloud,
+                                  launch.request.type, launch.request.subnet, order.reason)};
+  }
+
+  void terminate(const Termination& termination) {
+    const CloudLaunch* stored = find_unchanged(termination.instance);
+    if (!stored || stored->is_ending()) return;
+    LaunchUpdate update{*stored, LaunchUpdate::Cause::none, termination.reason};
+    update.launch.phase = LaunchPhase::terminating;
+    if (termination.cause == Termination::Cause::silent) update.cause = LaunchUpdate::Cause::halted;
+    if (LaunchHistory* history = note_end(update)) {
+      history->replaces = termination.cause == Termination::Cause::unhealthy;
+    }
+    changes_[termination.instance] = {
+        update.launch, fmt::format("terminate {} ({}): {}", termination.instance.value,
+                                   describe_launch(*stored), termination.reason)};
+  }
+
+  // Updates the instance's history, and returns it. Returns null if its role no longer overflows.
+  LaunchHistory* note_end(const LaunchUpdate& update) {
+    const CloudLaunch& launch = update.launch;
+    const auto desired = leader_.desired().resources().find(launch.resource);
+    if (desired == leader_.desired().resources().end()) return nullptr;
+    const auto& roles = desired->second.resource->overflow;
+    const auto overflow = roles.find(launch.role);
+    const auto cloud = stored_.clouds.find(launch.cloud);
+    if (overflow == roles.end() || cloud == stored_.clouds.end()) return nullptr;
+    LaunchHistory& history = history_of(launch.instance, overflow->second);
+    const bool served = answered_.contains(launch.request.token) &&
+                        std::chrono::seconds(seconds_used(launch, wall_time())) >= useful_lifetime;
+    note_launch_end(history, update, overflow->second.types.size() * cloud->second.subnets.size(),
+                    served, context_.now());
+    return &history;
+  }
+
+  // ---- Calls
+
+  // Makes a call on a thread. An overdue one has an unknown outcome.
+  template <class Call, class Done>
+  void call(const Cloud& cloud, const std::string& subject, Call work, Done done) {
+    const auto driver = host_.drivers.providers.find(cloud.provider);
+    offload<CloudReply>(
+        context_.executor, "cloud " + subject, 2 * cloud_call_limit,
+        [found = driver == host_.drivers.providers.end() ? nullptr : driver->second, cloud, work] {
+          if (found) return work(*found, cloud);
+          return CloudReply{CloudError::refused, "the leader has no driver for " + cloud.provider};
+        },
+        lifetime_.bind([this, name = cloud.name, done](const std::optional<CloudReply>& result) {
+          if (!leader_.is_active()) return done(CloudReply{CloudError::unknown, "no leader lease"});
+          const CloudReply reply =
+              result.value_or(CloudReply{CloudError::unknown, "the call did not return in time"});
+          Poll& poll = polls_[name];
+          poll.throttled = reply.error == CloudError::throttled ? poll.throttled + 1 : 0;
+          if (poll.throttled > 0) poll.pause_until = context_.now() + pause_after(poll.throttled);
+          done(reply);
+          tick();
+        }));
+  }
+
+  void make_call(const CloudLaunch& launch) {
+    const auto cloud = stored_.clouds.find(launch.cloud);
+    LaunchProgress& progress = progress_[launch.request.token];
+    if (progress.calling || changes_.contains(launch.instance) || cloud == stored_.clouds.end())
+      return;
+    const LaunchCall needed = needed_call(launch, progress);
+    if (needed == LaunchCall::none && launch.phase == LaunchPhase::terminating &&
+        launch.id.empty()) {
+      LaunchUpdate never_launched{launch};
+      never_launched.launch.phase = LaunchPhase::terminated;
+      return take(launch, never_launched);
+    }
+    const Time due = std::max(progress.next_call, polls_[launch.cloud].pause_until);
+    if (needed == LaunchCall::none || context_.now() < due) return;
+    progress.calling = true;
+    call(
+        cloud->second, launch.request.token,
+        [launch, needed](CloudDriver& driver, const Cloud& to) {
+          return needed == LaunchCall::launch ? driver.launch(to, launch.request)
+                                              : driver.terminate(to, launch.id);
+        },
+        [this, name = launch.instance, token = launch.request.token,
+         needed](const CloudReply& reply) { take_reply(name, token, needed, reply); });
+  }
+
+  void take_reply(const InstanceName& name, const std::string& token, LaunchCall made,
+                  const CloudReply& reply) {
+    const auto found = stored_.launches.find(name);
+    if (found == stored_.launches.end() || found->second.request.token != token) return;
+    const CloudLaunch& launch = found->second;
+    LaunchProgress& progress = progress_[token];
+    progress.calling = false;
+    LaunchUpdate update{launch};
+    if (made == LaunchCall::launch) {
+      update = take_launch_reply(launch, reply, progress, wall_time());
+    } else if (reply.ok()) {
+      progress.termination_accepted = true;
+      if (!reply.instances.empty())
+        update = take_sighting(launch, reply.instances.front(), wall_time());
+    }
+    const bool is_retried = !reply.ok() && update.launch.phase != LaunchPhase::terminated;
+    progress.errors = is_retried ? progress.errors + 1 : 0;
+    progress.next_call = is_retried ? context_.now() + pause_after(progress.errors) : Time{};
+    const std::string error = is_retried ? reply.text : "";
+    if (std::exchange(progress.error, error) != error) leader_.converge_soon();
+    if (progress.errors == 1)
+      context_.events.add("cloud", name.value, name.value + ": " + reply.text);
+    take(launch, update);
+  }
+
+  // Queues the change, if there is one and no other is pending.
+  void take(const CloudLaunch& before, const LaunchUpdate& update) {
+    const CloudLaunch& after = update.launch;
+    const InstanceName& name = before.instance;
+    if (after == before || changes_.contains(name)) return;
+    std::string event;
+    if (update.cause != LaunchUpdate::Cause::none) {
+      (void)note_end(update);
+      event = (after.id.empty() ? "failed to launch " + name.value + " in cloud " + after.cloud
+                                : name.value + " is lost in cloud " + after.cloud) +
+              ": " + update.text;
+    } else if (after.phase == LaunchPhase::terminated && !after.id.empty()) {
+      event = name.value + ": " + describe_launch(after) + " is terminated";
+      if (progress_[after.request.token].unlisted_since) {
+        event = name.value + ": " + describe_launch(after) + " counts as terminated, because " +
+                update.text + ". The cloud has not confirmed this; check that the instance is gone";
+      }
+    } else if (before.id.empty() && !after.id.empty()) {
+      event = name.value + " is " + describe_launch(after);
+    }
+    changes_[name] = {after, std::move(event)};
+  }
+
+  // ---- Listings
+
+  [[nodiscard]] Duration listing_interval(const std::string& cloud) const {
+    Duration interval = list_while_idle;
+    for (const auto& [name, launch] : stored_.launches) {
+      if (launch.cloud != cloud) continue;
+      const bool is_changing = launch.phase != LaunchPhase::terminated &&
+                               (launch.endpoint.empty() || launch.is_ending()) &&
+                               context_.now() < changed_at_ + quick_listing_time;
+      interval = std::min(interval, is_changing ? list_while_changing : list_while_running);
+    }
+    return interval;
+  }
+
+  void list(const Cloud& cloud) {
+    Poll& poll = polls_[cloud.name];
+    const bool is_new = poll.next == Time{};
+    const Time due =
+        is_new ? Time{} : std::max(poll.next, poll.last + listing_interval(cloud.name));
+    if (poll.listing || context_.now() < std::max(due, poll.pause_until)) return;
+    poll.listing = true;
+    call(
+        cloud, "list " + cloud.name,
+        [owner = stored_.identity->owner](CloudDriver& driver, const Cloud& to) {
+          return driver.list(to, owner);
+        },
+        [this, name = cloud.name](const CloudReply& reply) { take_list(name, reply); });
+  }
+
+  void take_list(const std::string& name, const CloudReply& reply) {
+    const auto cloud = stored_.clouds.find(name);
+    if (cloud == stored_.clouds.end()) return;
+    Poll& poll = polls_[name];
+    poll.listing = false;
+    poll.last = context_.now();
+    poll.errors = reply.ok() ? 0 : poll.errors + 1;
+    poll.next = poll.last + (reply.ok() ? Duration::zero() : pause_after(poll.errors));
+    if (!leader_.is_active() || reply.error == CloudError::throttled) return;
+    if (poll.error.empty() != reply.ok()) {
+      context_.events.add(
+          "cloud", name,
+          "cloud " + name + (reply.ok() ? " is reachable again" : ": " + reply.text));
+    }
+    if (std::exchange(poll.error, reply.text) != reply.text) leader_.converge_soon();
+    for (const auto& [instance, launch] : stored_.launches) {
+      if (launch.cloud != name) continue;
+      LaunchProgress& progress = progress_[launch.request.token];
+      if (!reply.ok()) progress.unlisted_since.reset();
+      if (!reply.ok()) continue;
+      take(launch, take_listing(launch, reply.instances, progress, context_.now(), wall_time()));
+    }
+    if (reply.ok() && complete_) sweep(cloud->second, reply.instances, poll);
+  }
+
+  // This leader held its lease after the listing arrived, so it knows the record of every instance
+  // that an earlier call can have launched.
+  void sweep(const Cloud& cloud, const std::vector<CloudInstance>& listed, Poll& poll) {
+    const std::set<std::string> before = std::exchange(poll.swept, {});
+    for (const CloudInstance& orphan :
+         find_orphans(listed, stored_.identity->owner, stored_.launches)) {
+      poll.swept.insert(orphan.id);
+      const bool is_new = !before.contains(orphan.id);
+      if (is_new) {
+        context_.events.add("cloud", cloud.name,
+                            "terminate " + orphan.id + " in cloud " + cloud.name +
+                                ": it has this cluster's tag, but is not in the catalog");
+      }
+      call(
+          cloud, orphan.id,
+          [id = orphan.id](CloudDriver& driver, const Cloud& to) {
+            return driver.terminate(to, id);
+          },
+          [this, name = cloud.name, id = orphan.id, is_new](const CloudReply& reply) {
+            if (reply.ok() || !is_new) return;
+            context_.events.add("cloud", name, "failed to terminate " + id + ": " + reply.text);
+          });
+    }
+  }
+
+  // ---- The catalog
+
+  void store_changes() {
+    if (writing_ || changes_.empty()) return;
+    std::vector<election::CatalogChange> batch;
+    std::vector<InstanceName> names;
+    std::map<std::string, std::int64_t> used;
+    for (const auto& [name, change] : changes_) {
+      names.push_back(name);
+      batch.push_back({launch_key(name), std::nullopt});
+      if (change.launch) {
+        batch.back().value = encode_launch(*change.launch);
+      } else {
+        const CloudLaunch& ended = stored_.launches.at(name);
+        used.try_emplace(ended.cloud, stored_.seconds_used[ended.cloud]).first->second +=
+            seconds_used(ended, wall_time());
+      }
+    }
+    for (const auto& [cloud, seconds] : used) {
+      batch.push_back({cloud_usage_key(cloud), std::to_string(seconds)});
+    }
+    writing_ = true;
+    context_.catalog.write(std::move(batch),
+                           lifetime_.bind([this, names](WriteOutcome outcome, const std::string&) {
+                             // After `busy` the next tick tries again. Other failures end the term.
+                             writing_ = false;
+                             if (outcome == WriteOutcome::committed) finish_changes(names);
+                           }));
+  }
+
+  void finish_changes(const std::vector<InstanceName>& names) {
+    catalog_changed(context_.node.committed());
+    for (const InstanceName& name : names) {
+      const std::string event = changes_.extract(name).mapped().event;
+      if (!event.empty()) context_.events.add("cloud", name.value, event);
+    }
+    std::set<std::string> tokens;
+    for (const auto& [name, launch] : stored_.launches) tokens.insert(launch.request.token);
+    for (const auto& [name, change] : changes_) {
+      if (change.launch) tokens.insert(change.launch->request.token);
+    }
+    std::erase_if(progress_, [&](const auto& entry) { return !tokens.contains(entry.first); });
+    std::erase_if(answered_, [&](const std::string& token) { return !tokens.contains(token); });
+    leader_.converge_soon();  // The calls follow the plan, which may no longer want them.
+  }
+
+  const ControllerContext& context_;
+  Leader& leader_;
+  const CloudHost& host_;
+  CloudState stored_;     // The committed catalog.
+  bool complete_ = true;  // All of its cloud entries could be read.
+  std::map<InstanceName, Change> changes_;
+  bool writing_ = false;
+  Time changed_at_{};                               // The last change of a record.
+  std::map<std::string, LaunchProgress> progress_;  // By token.
+  std::set<std::string> answered_;                  // The tokens whose guest has answered.
+  std::map<InstanceName, LaunchHistory> history_;
+  std::map<std::string, Poll> polls_;  // By cloud.
+  Lifetime lifetime_;
+};
+
+}  // namespace
+
+std::unique_ptr<Controller> make_cloud_controller(const ControllerContext& context,
+                                                  Leader& leader) {
+  return std::make_unique<CloudController>(context, leader);
+}
+
+}  // namespace cierzo
