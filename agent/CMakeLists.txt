@@ -42,7 +42,8 @@ cierzo_library(telemetry telemetry DEPENDS leader metrics)
 add_subdirectory(ui)
 cierzo_library(api api api/handlers DEPENDS leader metrics status ui worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
-cierzo_library(agent . DEPENDS guard_client http libvirt net store telemetry EXCEPT main.cpp SEPARATE daemon.cpp)
+cierzo_library(agent . DEPENDS ec2 guard_client http libvirt net store telemetry wireguard
+  EXCEPT main.cpp SEPARATE daemon.cpp)
 add_executable(agentd main.cpp)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 

@@ -47,7 +47,15 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       guard_(deps_.executor, deps_.guard, election_, worker_, telemetry_),
       reports_(deps_.executor, election_, worker_, deps_.network),
       leadership_({deps_.executor, hosts_, deps_.network, catalog_, events_, telemetry_},
-                  {deps_.executor, config_, node_, catalog_, events_, boot_, process_},
+                  {deps_.executor,
+                   config_,
+                   node_,
+                   catalog_,
+                   events_,
+                   boot_,
+                   process_,
+                   {deps_.clouds, [this] { return deps_.process.random_id(); },
+                    deps_.autoscale.wall_seconds}},
                   deps_.run_fence_agent, deps_.autoscale, election::disabled_clause(mutations_)),
       api_backend_({config_, deps_, mutations_, process_, election_, hosts_, leadership_, worker_,
                     guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_}),
@@ -89,6 +97,7 @@ WorkerConfig Agent::worker_config() const {
   worker.tunnel = deps_.tunnel;
   worker.name = config_.name;
   worker.retention = config_.retention;
+  worker.gateway = deps_.gateway;
   return worker;
 }
 

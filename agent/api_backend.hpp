@@ -65,6 +65,7 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
   std::int64_t wall_seconds() const override;
   std::string random_id() override { return parts_.dependencies.process.random_id(); }
   std::string random_secret() override { return random_id() + random_id(); }
+  CloudDrivers cloud_drivers() const override { return parts_.dependencies.clouds; }
   void hand_over(HostId successor) override { parts_.election.hand_over(successor); }
   Stamp stored_stamp() const override { return node_.local_view().stamp; }
   std::optional<election::RecoveryRefusal> check_recovery(

@@ -22,8 +22,12 @@
 #include "agent/store/sqlite_store.hpp"
 #include "agent/telemetry/event_hooks.hpp"
 #include "agent/worker/socket_tunnel.hpp"
+#include "resources/guest/ssh/session.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/providers/ec2/driver.hpp"
 #include "resources/providers/libvirt/factory.hpp"
+#include "resources/providers/wireguard/gateway.hpp"
+#include "resources/providers/wireguard/keys.hpp"
 
 namespace cierzo {
 namespace {
@@ -66,6 +70,11 @@ SocketTunnelConfig tunnel_config(const Config& config) {
           [uri = config.hypervisor] { return hypervisor_socket(uri); }};
 }
 
+CloudKey make_ssh_key_pair() {
+  SshKey key = make_ssh_key();
+  return {std::move(key.private_key), std::move(key.public_key)};
+}
+
 std::unique_ptr<Guard> make_guard(const Config& config, const std::string& boot) {
   if (config.guard.require) {
     return std::make_unique<GuardClient>(
@@ -88,6 +97,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
                [this](const std::string& reason) { stop_after_store_failure(reason); }),
         events_(config.state, events_kept_max, [](const std::string& line) { log::warning(line); }),
         drivers_(make_libvirt_drivers(provider_config(config))),
+        gateway_(wireguard::make_gateway(config.networks, config.state + "/cloud-ssh")),
         guard_(make_guard(config, boot_)),
         executor_(io),
         hooks_(executor_, hook_directory(config.hooks)),
@@ -141,8 +151,11 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   }
 
   AgentDependencies dependencies() {
-    return {executor_, store_,   *drivers_, *guard_, *this,
-            *this,     &tunnel_, &events_,  &hooks_, run_fence};
+    AgentDependencies made{executor_, store_,   *drivers_, *guard_, *this,
+                           *this,     &tunnel_, &events_,  &hooks_, run_fence};
+    made.clouds = {{{"ec2", &ec2_}}, wireguard::make_key_pair, make_ssh_key_pair};
+    made.gateway = gateway_.get();
+    return made;
   }
 
   bool send(HostId to, const PeerMessage& message) override { return transport_.send(to, message); }
@@ -190,6 +203,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   SqliteStore store_;
   EventStore events_;
   const std::shared_ptr<const HostDrivers> drivers_;
+  ec2::Driver ec2_;
+  const std::unique_ptr<GatewayDriver> gateway_;
   const std::unique_ptr<Guard> guard_;
   AsioExecutor executor_;  // Declared after the drivers, so its threads end first.
   EventHooks hooks_;

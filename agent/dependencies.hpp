@@ -11,6 +11,8 @@
 #include "agent/store/store.hpp"
 #include "agent/worker/migration_tunnel.hpp"
 #include "election/membership/members.hpp"
+#include "resources/cloud/driver.hpp"
+#include "resources/cloud/gateway_driver.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/providers/drivers.hpp"
 
@@ -51,6 +53,8 @@ struct AgentDependencies {
   EventHooks* hooks = nullptr;            // Without it no hooks run.
   FenceRun run_fence_agent{};             // Without it no host is fenced.
   AutoscaleHost autoscale{};
+  CloudDrivers clouds{};             // Without them no cloud can be added.
+  GatewayDriver* gateway = nullptr;  // Without it this host cannot be the cloud gateway.
 };
 
 }  // namespace cierzo

@@ -17,6 +17,7 @@
 #include "election/node.hpp"
 #include "monitor/events/event_log.hpp"
 #include "monitor/status/status.hpp"
+#include "resources/cloud/driver.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/common/outcome.hpp"
 #include "resources/model/network.hpp"
@@ -81,6 +82,9 @@ class LocalHost {
   // These return values that never repeat and cannot be guessed.
   [[nodiscard]] virtual std::string random_id() = 0;
   [[nodiscard]] virtual std::string random_secret() = 0;
+
+  // Returns the drivers for clouds. They live as long as the agent.
+  [[nodiscard]] virtual CloudDrivers cloud_drivers() const { return {}; }
 
   // Gives up the leadership in favor of another voter.
   virtual void hand_over(HostId successor) = 0;

@@ -61,6 +61,12 @@ void promote_disk(const Call&, Leader&, const DiskRequest&);
 void purge_retained_disk(const Call&, const DiskRequest&);
 std::optional<InstanceHost> locate_retained_disk(const Call&, Leader&);
 
+// clouds.cpp
+void list_clouds(const Call&, Leader&);
+void verify_cloud(const Call&, Leader&, const CloudRequest&);
+void add_cloud(const Call&, Leader&, const CloudRequest&);
+void remove_cloud(const Call&, Leader&);
+
 // hosts.cpp
 void drain_host(const Call&, Leader&, const DrainRequest&);
 void rebalance_cluster(const Call&, Leader&, const RebalanceRequest&);
@@ -154,6 +160,14 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<promote_disk>},
     {"POST", "/v1/disks/purge", "Delete a retained disk.", Role::operating, ServedBy::instance_host,
      Mutates::yes, adapt<purge_retained_disk>, Query::none, locate_retained_disk},
+    {"GET", "/v1/clouds", "List the clouds and their use.", Role::reader, ServedBy::leader,
+     Mutates::no, adapt<list_clouds>},
+    {"POST", "/v1/clouds", "Add or change a cloud, without verifying it.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<add_cloud>},
+    {"POST", "/v1/cloud-check", "Verify a cloud's settings with a dry run.", Role::operating,
+     ServedBy::leader, Mutates::no, adapt<verify_cloud>},
+    {"DELETE", "/v1/clouds/{name}", "Remove an unused cloud.", Role::operating, ServedBy::leader,
+     Mutates::yes, adapt<remove_cloud>},
     {"POST", "/v1/hosts/drain", "Drain or undrain a host.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<drain_host>},
     {"POST", "/v1/rebalance", "Plan a rebalancing, or start its next move.", Role::operating,

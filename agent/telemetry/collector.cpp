@@ -94,6 +94,7 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   add_leader(out, registry_);
   add_guest_metrics(out, registry_.status());
   add_autoscaling(out, leader->autoscaling());
+  add_clouds(out, leader->clouds());
   return out.text();
 }
 

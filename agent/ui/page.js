@@ -110,6 +110,12 @@ function summarize(status, self) {
       problems.push({key: host.name, tone, title: `${host.name} ${host.state === "online" ? word : "is " + word}`, text: reason});
     }
   }
+  for (const cloud of status.clouds || []) {
+    const tone = cloud.problem ? "warn" : "ok", title = "Cloud " + cloud.name;
+    const use = `${cloud.region}, ${cloud.instance_hours.toFixed(2)} instance-hours used${cloud.gateway ? ", gateway on " + cloud.gateway : ""}`;
+    hosts.set("cloud:" + cloud.name, {key: "cloud " + cloud.name, tone, title, reason: cloud.problem || use, vms: []});
+    if (cloud.problem) problems.push({key: "cloud " + cloud.name, tone, title: title + " needs attention", text: cloud.problem});
+  }
   const nowhere = {key: "nowhere", tone: local ? "unseen" : "busy", vms: [],
     title: local ? "Host unknown" : "Not on any host"};
   for (const resource of status.resources) {
@@ -171,7 +177,7 @@ function draw_host(item) {
       make("b", {}, vm.short), icon(vm.tone), make("small", {}, vm.tone === "ok" ? vm.of : vm.word))));
   });
   if (vms.length) card.append(list);
-  else if (tone === "ok") card.append(make("p", {class: "none"}, host.witness ? "Witness: votes, but runs no VMs." : "No VMs."));
+  else if (tone === "ok") card.append(make("p", {class: "none"}, host?.witness ? "Witness: votes, but runs no VMs." : "No VMs."));
   return card;
 }
 
@@ -349,6 +355,7 @@ function details_of(kind, name) {
     const vm = resource.instances.find((one) => one.name === name);
     if (vm) {
       return [["State", vm.state], ["Health", vm.health], ["Reason", vm.reason], ["Host", vm.host], ["Address", vm.address],
+        ["Cloud instance", vm.cloud?.id && `${vm.cloud.id}, ${vm.cloud.type} in ${vm.cloud.zone}, ${vm.cloud.hours.toFixed(2)} hours`],
         ["Replicated disk", describe_disk(vm.replication)], ["Roles", vm.roles.join(", ")], ["Load", vm.load], ["Resource", `${resource.name} (${resource.type})`]];
     }
   }

@@ -12,6 +12,7 @@
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/desired/secrets.hpp"
+#include "resources/model/cloud/view.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/volume_changes.hpp"
@@ -40,6 +41,25 @@ void check_addresses(const Resource& resource, const Places& places,
       errors.push_back(place + resource.type + "." + resource.name.value + "." + role.value + ": " +
                        slot.address + " " + why);
     }
+  }
+}
+
+// An import or a rollback, which has a revision, only gets a warning: its clouds can be added
+// later.
+void check_clouds(const Resource& resource, const Places& places, bool is_restored,
+                  const CloudState& state, Declared& made) {
+  if (resource.ensure == Ensure::absent) return;
+  std::vector<std::string> names;
+  for (const auto& [name, cloud] : state.clouds) names.push_back(name);
+  for (const auto& [role, overflow] : resource.overflow) {
+    if (state.clouds.contains(overflow.cloud)) continue;
+    const auto near = manifests::nearest(overflow.cloud, names);
+    (is_restored ? made.warnings : made.errors)
+        .push_back((places.title.empty() ? "" : places.title + ": ") + resource.type + "." +
+                   resource.name.value + "." + role.value + ".overflow.cloud: there is no cloud '" +
+                   overflow.cloud + "'; " +
+                   (near ? "did you mean '" + *near + "'?"
+                         : "add it with: agentctl cloud add " + overflow.cloud));
   }
 }
 
@@ -116,7 +136,8 @@ void image_warnings(const DesiredResource& desired, const std::vector<HostView>&
   if (desired.resource->ensure != Ensure::running) return;
   std::set<std::string> checked;
   for (const Instance& instance : desired.instances) {
-    if (!checked.insert(instance.image).second) continue;
+    if (needs_cloud(*desired.resource, instance) || !checked.insert(instance.image).second)
+      continue;
     const std::string difference = image_difference(hosts, instance.image);
     if (!difference.empty()) warnings.push_back(difference + "; see: agentctl images");
     std::set<std::string> known;
@@ -329,6 +350,8 @@ Declared declared(const Declarations& request, const Desired& desired,
                             changed.name.value);
     }
     check_addresses(changed, *places, cluster_addresses, made.errors);
+    const auto requested = std::ranges::find(request.resources, changed.name, &Resource::name);
+    check_clouds(changed, *places, requested->revision != 0, cluster.cloud, made);
     all[changed.name] = {&changed, places};
   }
   // A deleted resource keeps its addresses while its VMs may still run. On a host whose agent is

@@ -11,6 +11,12 @@ namespace {
 // Returns the host that runs the instance, or else the one that has its newest disk and console.
 std::optional<HostId> host_of(const InstanceStatus& instance, const ClusterState& cluster) {
   if (instance.host) return instance.host;
+  if (instance.cloud) {
+    const auto vm = cluster.cloud.vms.find(instance.name);
+    const bool connected =
+        vm != cluster.cloud.vms.end() && vm->second.presence == Presence::present;
+    return connected ? std::optional(cluster.cloud.gateway) : std::nullopt;
+  }
   std::optional<HostId> found;
   Incarnation newest;
   for (const Observed& seen : cluster.observed) {

@@ -96,13 +96,15 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
   const Resource& before = *found->resource;
   Resource resource = before;
   const auto& roles = request.roles();
-  std::vector<std::string> errors = cierzo::scale(
-      resource, *found->type, {roles.begin(), roles.end()}, loads_of(leader.cluster(), name));
+  const ClusterState cluster = leader.cluster();
+  std::vector<std::string> errors =
+      cierzo::scale(resource, *found->type, {roles.begin(), roles.end()}, loads_of(cluster, name),
+                    cloud_addresses(cluster, name));
   if (before.ensure == Ensure::absent) errors = {before.name.value + " is being deleted"};
   if (!errors.empty()) return call.answer(refused("nothing was changed", std::move(errors)));
   const DesiredResource scaled =
       make_desired(std::make_shared<const Resource>(resource), found->type);
-  if (auto renamed = find_renamed_stateful(*found, scaled, leader.cluster()); !renamed.empty()) {
+  if (auto renamed = find_renamed_stateful(*found, scaled, cluster); !renamed.empty()) {
     return call.answer(
         refused("nothing was changed", std::move(renamed),
                 "to scale anyway, set count in the manifest and run: agentctl apply --new-disks"));

@@ -46,8 +46,10 @@ void get_status(const Call& call) {
     return call.reply(view);
   }
   ClusterState now = leader->cluster();
+  const Plan planned = cierzo::plan(now);
   append(*view.mutable_resources(),
-         resource_rows(cierzo::status(now, cierzo::plan(now)), call.cluster.hosts()));
+         resource_rows(cierzo::status(now, planned), call.cluster.hosts()));
+  append(*view.mutable_clouds(), cloud_rows(now, planned));
   add_autoscale_rows(leader->autoscaling(), WithHistory::no, *view.mutable_resources());
   const Reason reserve = missing_failover_capacity(std::move(now));
   view.set_failover_capacity(reserve.text);

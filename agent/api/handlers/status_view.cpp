@@ -1,5 +1,6 @@
 #include "agent/api/handlers/status_view.hpp"
 
+#include <algorithm>
 #include <variant>
 
 #include "agent/proto/json.hpp"
@@ -75,6 +76,20 @@ Enum from_word(bool (*parse)(const std::string&, Enum*), const std::string& word
   Enum value{};
   parse(word, &value);
   return value;
+}
+
+std::string cloud_as_host(const std::string& cloud) { return "cloud:" + cloud; }
+
+void add_cloud_place(const CloudPlace& place, api::InstanceRow& to) {
+  to.set_host(cloud_as_host(place.cloud));
+  api::CloudInstanceRow& row = *to.mutable_cloud();
+  row.set_cloud(place.cloud);
+  row.set_id(place.id);
+  row.set_type(place.type);
+  row.set_zone(place.zone);
+  row.set_endpoint(place.endpoint);
+  row.set_spot(place.spot);
+  row.set_hours(place.hours);
 }
 
 std::string count_of(std::size_t count, const std::string& what) {
@@ -235,6 +250,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       for (const RoleName& role : instance.roles) made.add_roles(role.value);
       made.set_address(instance.address);
       if (instance.host) made.set_host(name_of(*instance.host, hosts));
+      if (instance.cloud) add_cloud_place(*instance.cloud, made);
       made.set_state(from_word(api::InstanceState::Value_Parse, to_string(instance.state)));
       made.set_health(from_word(api::InstanceHealth::Value_Parse, to_string(instance.health)));
       if (instance.incarnation) made.set_incarnation(to_string(*instance.incarnation));
@@ -262,6 +278,28 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
   return rows;
 }
 
+std::vector<api::CloudRow> cloud_rows(const ClusterState& cluster, const Plan& plan) {
+  std::vector<api::CloudRow> rows;
+  const auto gateway = std::ranges::find(cluster.hosts, cluster.cloud.gateway, &HostView::id);
+  for (const CloudStatus& status : cloud_status(cluster.cloud)) {
+    const Cloud& cloud = *status.cloud;
+    api::CloudRow& row = rows.emplace_back();
+    row.set_name(cloud.name);
+    row.set_provider(cloud.provider);
+    row.set_region(cloud.region);
+    row.set_endpoint(cloud.endpoint);
+    api::append(*row.mutable_subnets(), cloud.subnets);
+    row.set_security_group(cloud.security_group);
+    api::append(*row.mutable_gateways(), cloud.gateways);
+    row.set_timeout_s(std::chrono::duration<double>(cloud.timeout).count());
+    if (gateway != cluster.hosts.end()) row.set_gateway(gateway->name);
+    row.set_instances(status.instances);
+    row.set_instance_hours(status.hours);
+    row.set_problem(status.error.empty() ? plan.cloud.gateway_problem : status.error);
+  }
+  return rows;
+}
+
 api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts) {
   api::PlanView view;
   for (const Action& action : plan.actions) {
@@ -272,15 +310,36 @@ api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts) {
     row.set_reason(action.reason);
     row.set_text(to_string(action, row.host()));
   }
+  std::set<InstanceName> acted_on;
+  for (const LaunchOrder& order : plan.cloud.launches) {
+    api::ActionRow& row = *view.add_actions();
+    row.set_action("launch");
+    row.set_instance(order.instance.name.value);
+    row.set_host(cloud_as_host(order.overflow.cloud));
+    row.set_reason(order.reason);
+    row.set_text("launch " + row.instance() + " in cloud " + order.overflow.cloud +
+                 ", where it is billed: " + order.reason);
+    acted_on.insert(order.instance.name);
+  }
+  for (const Termination& termination : plan.cloud.terminations) {
+    api::ActionRow& row = *view.add_actions();
+    row.set_action("terminate");
+    row.set_instance(termination.instance.value);
+    row.set_reason(termination.reason);
+    row.set_text("terminate the cloud instance " + row.instance() + ": " + termination.reason);
+    acted_on.insert(termination.instance);
+  }
   for (const Blocked& blocked : plan.blocked) {
+    if (acted_on.contains(blocked.instance)) continue;
     api::BlockedRow& row = *view.add_blocked();
     row.set_instance(blocked.instance.value);
     row.set_waiting(blocked.waiting);
     row.set_reason(blocked.reason.text);
     row.set_reason_code(to_string(blocked.reason.code));
   }
-  view.set_summary(count_of(plan.actions.size(), "action") + " now, " +
-                   count_of(plan.blocked.size(), "instance") + " waiting");
+  view.set_summary(count_of(plan.actions.size() + acted_on.size(), "action") + " now, " +
+                   count_of(static_cast<std::size_t>(view.blocked_size()), "instance") +
+                   " waiting");
   if (plan.actions.empty() && plan.blocked.empty()) view.set_summary("nothing to do");
   return view;
 }

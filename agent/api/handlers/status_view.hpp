@@ -46,4 +46,7 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error);
 [[nodiscard]] std::string to_string(HostState state);
 [[nodiscard]] api::DesiredState::Value desired_state(Ensure ensure);
 
+// `plan` must be plan(cluster).
+[[nodiscard]] std::vector<api::CloudRow> cloud_rows(const ClusterState& cluster, const Plan& plan);
+
 }  // namespace cierzo

@@ -51,7 +51,14 @@ std::string show_instance(const api::InstanceRow& instance, const Style& style) 
   }
   out += line("roles", join(instance.roles(), ", "), style);
   out += line("address", instance.address(), style);
-  return out + line("host", instance.host().empty() ? "none" : instance.host(), style);
+  out += line("host", instance.host().empty() ? "none" : instance.host(), style);
+  if (!instance.has_cloud() || instance.cloud().id().empty()) return out;
+  const api::CloudInstanceRow& cloud = instance.cloud();
+  return out + line("cloud",
+                    fmt::format("{}, {}{} in {}{}, {:.2f} hours", cloud.id(),
+                                cloud.spot() ? "spot " : "", cloud.type(), cloud.zone(),
+                                prefixed(" at ", cloud.endpoint()), cloud.hours()),
+                    style);
 }
 
 std::string show_instances(const api::ResourceRow& resource, const Style& style) {

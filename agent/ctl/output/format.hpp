@@ -25,6 +25,7 @@ struct Style {
 [[nodiscard]] std::string show_rebalance(const api::RebalanceView& view);
 [[nodiscard]] std::string show_disks(const api::DisksView& view);
 [[nodiscard]] std::string show_images(const api::ImagesView& view);
+[[nodiscard]] std::string show_clouds(const api::CloudsView& view);
 [[nodiscard]] std::string show_plan(const api::PlanView& view);
 [[nodiscard]] std::string show_confirmed(const api::ConfirmView& view);
 [[nodiscard]] std::string show_recovery(const api::RecoverView& view);

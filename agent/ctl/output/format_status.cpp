@@ -27,6 +27,16 @@ std::string hosts_line(const api::StatusView& view) {
   return "hosts:  " + (parts.empty() ? "unknown" : join(parts, ", ")) + "\n";
 }
 
+std::string cloud_lines(const api::StatusView& view) {
+  std::string out;
+  for (const api::CloudRow& cloud : view.clouds()) {
+    out += fmt::format("cloud {}: {}, {:.2f} instance-hours used{}\n", cloud.name(),
+                       counted(cloud.instances(), "instance"), cloud.instance_hours(),
+                       prefixed(", gateway on ", cloud.gateway()));
+  }
+  return out;
+}
+
 // Shows the intended conditions of hosts, such as maintenance.
 std::string host_notes(const api::StatusView& view, const Style& style) {
   std::string out;
@@ -156,6 +166,23 @@ std::string leader_line(const api::StatusView& view) {
                      api::to_integer(view.leader().term()));
 }
 
+std::string show_clouds(const api::CloudsView& view) {
+  if (view.clouds().empty()) return "no clouds; add one with: agentctl cloud add NAME\n";
+  std::vector<Row> rows;
+  for (const api::CloudRow& cloud : view.clouds()) {
+    rows.push_back({{cloud.name()},
+                    {cloud.region()},
+                    {join(cloud.subnets(), ",")},
+                    {cloud.gateway().empty() ? "-" : cloud.gateway()},
+                    {std::to_string(cloud.instances())},
+                    {fmt::format("{:.2f}", cloud.instance_hours())}});
+    if (!cloud.problem().empty()) rows.push_back({{cloud.problem()}});
+  }
+  return table({{"CLOUD"}, {"REGION"}, {"SUBNETS"}, {"GATEWAY"}, {"INSTANCES"}, {"HOURS"}}, rows,
+               false) +
+         "instances of this cluster have the tag " + view.tag() + "\n";
+}
+
 std::string banner(const api::StatusView& view) {
   std::string out;
   for (const std::string& text : {view.mass_failure(), view.maintenance()}) {
@@ -166,7 +193,7 @@ std::string banner(const api::StatusView& view) {
 
 std::string show_status(const api::StatusView& view, const Style& style) {
   std::string out = banner(view) + leader_line(view) + hosts_line(view) + host_notes(view, style) +
-                    show_problems(find_problems(view), style);
+                    cloud_lines(view) + show_problems(find_problems(view), style);
   if (view.resources().empty()) {
     return out + "\nno resources; create one with: agentctl apply FILE\n";
   }

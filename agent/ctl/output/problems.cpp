@@ -113,7 +113,8 @@ Problem instance_problem(const std::string& resource,
                      ? "lower vm_mem or vm_ncpu in the manifest, stop other VMs, or add a host"
                      : placement_advice(first.reason_code());
   if (!problem.hint.empty()) return problem;
-  const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent;
+  const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent &&
+                    parse_reason_code(first.reason_code()) != ReasonCode::cloud_error;
   problem.hint =
       std::string(runs ? "see: agentctl logs " : "see: agentctl describe ") + first.name();
   return problem;
@@ -166,8 +167,10 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
   if (is_unhealthy(instance)) return true;
   // An instance that only waits, for other instances or for a host to delete its disk, is fine.
   const ReasonCode code = parse_reason_code(instance.reason_code());
+  if (code == ReasonCode::cloud_error) return true;
+  if (code == ReasonCode::guest_unresponsive && instance.has_cloud()) return true;
   const bool waits =
-      code == ReasonCode::waiting_for_dependency ||
+      code == ReasonCode::waiting_for_dependency || code == ReasonCode::cloud_launch ||
       (code == ReasonCode::host_unreachable && resource.ensure() == api::DesiredState::absent);
   const bool degraded = resource.state() == api::ResourceState::degraded ||
                         resource.state() == api::ResourceState::failed;
@@ -178,6 +181,10 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
 std::vector<Problem> find_problems(const api::StatusView& view) {
   std::vector<Problem> found;
   add_hosts(view, found);
+  for (const api::CloudRow& cloud : view.clouds()) {
+    if (!cloud.problem().empty())
+      found.push_back({"cloud " + cloud.name() + ": " + cloud.problem(), {}});
+  }
   for (const api::ResourceRow& resource : view.resources()) {
     std::vector<std::pair<std::string, std::string>>
         order;  // The keys of `groups` in order of appearance.

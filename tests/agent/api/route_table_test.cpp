@@ -29,7 +29,9 @@ TEST(RouteTable, IsConsistent) {
 TEST(RouteTable, OnlyKnownPostsAreReads) {
   for (const Route& route : route_table) {
     if (route.method == "GET" || route.mutates == Mutates::yes) continue;
-    EXPECT_TRUE(route.path == "/v1/plan" || route.path.ends_with("/logs")) << route.path;
+    EXPECT_TRUE(route.path == "/v1/plan" || route.path == "/v1/cloud-check" ||
+                route.path.ends_with("/logs"))
+        << route.path;
   }
 }
 

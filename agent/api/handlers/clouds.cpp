@@ -1,0 +1,199 @@
+// Lists, verifies, adds and removes clouds. No response has a credential.
+#include <algorithm>
+#include <sstream>
+
+#include "agent/api/handlers/changes.hpp"
+#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/cluster/cloud_catalog.hpp"
+#include "manifests/ascii.hpp"
+#include "manifests/join.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/common/text.hpp"
+
+namespace cierzo::api {
+namespace {
+
+// A forwarded request is given up after 10 s.
+constexpr Duration cloud_check_limit = std::chrono::seconds(9);
+constexpr double cloud_timeout_max_s = 7 * 24 * 3600;
+
+bool is_cloud_identifier(const std::string& text) {
+  return text.size() <= 64 && manifests::consists_of(text, "abcdefghijklmnopqrstuvwxyz0123456789-");
+}
+
+// True for text that can be part of a URL or of an HTTP header.
+bool is_printable_word(const std::string& text) {
+  return text.size() <= 4096 &&
+         std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
+}
+
+Cloud cloud_of(const CloudRequest& request) {
+  const CloudRow& row = request.cloud();
+  Cloud cloud;
+  cloud.name = row.name();
+  if (!row.provider().empty()) cloud.provider = row.provider();
+  cloud.region = row.region();
+  cloud.endpoint =
+      row.endpoint().empty() ? "https://ec2." + row.region() + ".amazonaws.com" : row.endpoint();
+  cloud.subnets.assign(row.subnets().begin(), row.subnets().end());
+  cloud.security_group = row.security_group();
+  cloud.credentials = {request.access_key_id(), request.secret_access_key(),
+                       request.session_token()};
+  cloud.gateways.assign(row.gateways().begin(), row.gateways().end());
+  if (row.timeout_s() != 0) {
+    cloud.timeout =
+        std::chrono::seconds(to_integer(std::clamp(row.timeout_s(), 0.0, cloud_timeout_max_s)));
+  }
+  return cloud;
+}
+
+std::vector<std::string> find_setting_errors(const Call& call, const Cloud& cloud) {
+  std::vector<std::string> errors;
+  const auto require = [&](bool holds, const std::string& error) {
+    if (!holds) errors.push_back(error);
+  };
+  const auto require_identifier = [&](const std::string& what, const std::string& text) {
+    require(is_cloud_identifier(text),
+            what + " must consist of lowercase letters, digits and hyphens, got '" + text + "'");
+  };
+  require_identifier("the name", cloud.name);
+  require(call.host.cloud_drivers().providers.contains(cloud.provider),
+          "there is no driver for the provider '" + cloud.provider + "'");
+  require_identifier("the region", cloud.region);
+  const std::string& url = cloud.endpoint;
+  require((url.starts_with("https://") || url.starts_with("http://")) && is_printable_word(url) &&
+              url.find_first_of("@?") == url.npos,
+          "the endpoint must be a URL such as https://ec2.eu-west-1.amazonaws.com");
+  require(!cloud.subnets.empty(), "at least one subnet is required");
+  for (const std::string& subnet : cloud.subnets) require_identifier("a subnet's ID", subnet);
+  require_identifier("the security group's ID", cloud.security_group);
+  const CloudCredentials& keys = cloud.credentials;
+  require(!keys.key_id.empty() && !keys.secret.empty() &&
+              is_printable_word(keys.key_id + keys.secret) && is_printable_word(keys.session_token),
+          "the credentials need an access key ID and a secret access key, without spaces");
+  require(cloud.timeout >= cloud_timeout_min,
+          "the timeout must be at least " + format_duration(cloud_timeout_min));
+  const std::vector<HostFacts> hosts = call.cluster.hosts();
+  for (const std::string& name : cloud.gateways) {
+    require(std::ranges::count(hosts, name, &HostFacts::name) > 0,
+            "the gateway '" + name + "' is not a host of this cluster");
+  }
+  return errors;
+}
+
+// Returns the resources that overflow to the cloud or still have instances in it.
+std::set<std::string> users_of(const ClusterState& cluster, const std::string& cloud) {
+  std::set<std::string> names;
+  for (const DesiredResource& desired : cluster.desired) {
+    for (const auto& [role, overflow] : desired.resource->overflow) {
+      if (overflow.cloud == cloud) names.insert(desired.resource->name.value);
+    }
+  }
+  for (const auto& [name, launch] : cluster.cloud.launches) {
+    if (launch.cloud == cloud) names.insert(launch.resource.value);
+  }
+  return names;
+}
+
+std::vector<std::string> find_change_errors(const ClusterState& cluster, const Cloud& cloud) {
+  std::vector<std::string> errors;
+  // Such a host could become the leader, and would start a second VM for each cloud instance.
+  for (const HostView& host : cluster.hosts) {
+    if (!host.inventory_known || host.gateway.supported) continue;
+    errors.push_back(host.name + " runs a version without cloud support; upgrade it first");
+  }
+  const auto stored = cluster.cloud.clouds.find(cloud.name);
+  const bool has_instances = std::ranges::any_of(
+      cluster.cloud.launches, [&](const auto& entry) { return entry.second.cloud == cloud.name; });
+  if (has_instances && stored != cluster.cloud.clouds.end() &&
+      (stored->second.region != cloud.region || stored->second.provider != cloud.provider)) {
+    errors.push_back("it has instances in " + stored->second.region +
+                     ", so its region cannot change; add the other region under another name");
+  }
+  return errors;
+}
+
+// Returns the cloud, or answers the call with its errors.
+std::optional<Cloud> admit_cloud(const Call& call, const ClusterState& cluster,
+                                 const CloudRequest& request) {
+  Cloud cloud = cloud_of(request);
+  std::vector<std::string> errors = find_setting_errors(call, cloud);
+  if (errors.empty()) errors = find_change_errors(cluster, cloud);
+  if (errors.empty()) return cloud;
+  call.answer(refused("cloud " + cloud.name + " was not stored", std::move(errors)));
+  return std::nullopt;
+}
+
+}  // namespace
+
+void list_clouds(const Call& call, Leader& leader) {
+  const ClusterState cluster = leader.cluster();
+  CloudsView view;
+  append(*view.mutable_clouds(), cloud_rows(cluster, cierzo::plan(cluster)));
+  if (cluster.cloud.identity) view.set_tag(owner_tag + ("=" + cluster.cloud.identity->owner));
+  call.reply(view);
+}
+
+void verify_cloud(const Call& call, Leader& leader, const CloudRequest& request) {
+  const ClusterState cluster = leader.cluster();
+  const std::optional<Cloud> cloud = admit_cloud(call, cluster, request);
+  if (!cloud) return;
+  const std::string owner = cluster.cloud.identity ? cluster.cloud.identity->owner : "dry-run";
+  offload<CloudReply>(
+      call.executor, "cloud check " + cloud->name, cloud_check_limit,
+      [driver = call.host.cloud_drivers().providers.at(cloud->provider), cloud, owner] {
+        return driver->verify(*cloud, owner);
+      },
+      [answer = call.answer, cloud](const std::optional<CloudReply>& reply) {
+        if (!reply || !reply->ok()) {
+          const std::string late = cloud->endpoint + " did not answer in time";
+          return answer(
+              refused("cloud " + cloud->name + " was not stored, because its dry run failed",
+                      {reply ? reply->text : late}));
+        }
+        ApplyAnswer verified = accepted_answer();
+        std::istringstream warnings(reply->text);
+        for (std::string line; std::getline(warnings, line);) verified.add_warnings(line);
+        if (cloud->endpoint.starts_with("http://")) {
+          verified.add_warnings(
+              "the endpoint is not encrypted, so others can read the tunnel keys");
+        }
+        answer({200, to_json(verified)});
+      });
+}
+
+void add_cloud(const Call& call, Leader& leader, const CloudRequest& request) {
+  const ClusterState cluster = leader.cluster();
+  const std::optional<Cloud> cloud = admit_cloud(call, cluster, request);
+  if (!cloud) return;
+  const auto stored = cluster.cloud.clouds.find(cloud->name);
+  const bool is_new = stored == cluster.cloud.clouds.end();
+  if (!is_new && stored->second == *cloud) {
+    return call.reply(accepted_answer(cloud->name, ChangeKind::unchanged));
+  }
+  std::vector<election::CatalogChange> changes = {{cloud_key(cloud->name), encode_cloud(*cloud)}};
+  if (entries_under(call.cluster.committed(), cloud_identity_key).empty()) {
+    const CloudIdentity identity{sha256(call.host.random_id()).substr(0, 24),
+                                 call.host.cloud_drivers().make_tunnel_key()};
+    changes.push_back({cloud_identity_key, encode_cloud_identity(identity)});
+  }
+  write_changes(call, std::move(changes),
+                accepted_answer(cloud->name, is_new ? ChangeKind::created : ChangeKind::changed));
+}
+
+void remove_cloud(const Call& call, Leader& leader) {
+  const ClusterState cluster = leader.cluster();
+  const std::string& name = call.target.name;
+  if (!cluster.cloud.clouds.contains(name)) {
+    return call.reply(accepted_answer(name, ChangeKind::unchanged));
+  }
+  if (const auto users = users_of(cluster, name); !users.empty()) {
+    return call.answer(refused("cloud " + name + " is used by " + manifests::join(users, ", "), {},
+                               "remove `overflow` from their manifests, or delete them"));
+  }
+  store_changes(call, {{cloud_key(name), std::nullopt}, {cloud_usage_key(name), std::nullopt}},
+                to_json(accepted_answer(name, ChangeKind::removed)));
+}
+
+}  // namespace cierzo::api

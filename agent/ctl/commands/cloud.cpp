@@ -1,0 +1,179 @@
+// agentctl cloud add, list and remove.
+#include <cstdlib>
+#include <map>
+#include <sstream>
+
+#include "agent/ctl/api_client.hpp"
+#include "agent/ctl/manifest_loader.hpp"
+#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+constexpr std::size_t credentials_bytes_max = 64 * 1024;
+
+struct CloudOptions {
+  std::string name, region, endpoint, security_group, credentials;
+  std::string profile = "default";
+  std::vector<std::string> subnets, gateways;
+  std::chrono::seconds timeout{0};
+};
+
+std::string without_blanks(const std::string& text) {
+  const std::size_t first = text.find_first_not_of(" \t\r");
+  return first == text.npos ? "" : text.substr(first, text.find_last_not_of(" \t\r") + 1 - first);
+}
+
+// Returns the settings of a profile in the format of ~/.aws/credentials. Settings before the first
+// profile belong to all.
+std::map<std::string, std::string> read_profile(const std::string& text,
+                                                const std::string& profile) {
+  std::map<std::string, std::string> settings;
+  std::istringstream lines(text);
+  bool applies = true;
+  for (std::string line; std::getline(lines, line);) {
+    line = without_blanks(line);
+    if (line.starts_with('[')) applies = line == "[" + profile + "]";
+    const std::size_t equals = line.find('=');
+    if (!applies || equals == line.npos) continue;
+    settings[without_blanks(line.substr(0, equals))] = without_blanks(line.substr(equals + 1));
+  }
+  return settings;
+}
+
+// Credentials are never arguments, which every user of the host could read.
+void read_credentials(Context& context, const CloudOptions& options, api::CloudRequest& request) {
+  const auto variable = [](const char* name) {
+    const char* value = std::getenv(name);
+    return std::string(value ? value : "");
+  };
+  std::map<std::string, std::string> settings = {
+      {"aws_access_key_id", variable("AWS_ACCESS_KEY_ID")},
+      {"aws_secret_access_key", variable("AWS_SECRET_ACCESS_KEY")},
+      {"aws_session_token", variable("AWS_SESSION_TOKEN")}};
+  if (!options.credentials.empty()) {
+    std::string error;
+    const auto text = read_text(options.credentials, context.in, credentials_bytes_max, error);
+    if (!text) throw Refusal{exit_failed, options.credentials + ": " + error};
+    settings = read_profile(*text, options.profile);
+  }
+  request.set_access_key_id(settings["aws_access_key_id"]);
+  request.set_secret_access_key(settings["aws_secret_access_key"]);
+  request.set_session_token(settings["aws_session_token"]);
+  if (!request.access_key_id().empty() && !request.secret_access_key().empty()) return;
+  if (options.credentials.empty()) {
+    throw Refusal{exit_usage, "credentials are required",
+                  "use --credentials FILE, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"};
+  }
+  throw Refusal{exit_failed,
+                options.credentials + ": the profile '" + options.profile +
+                    "' lacks aws_access_key_id or aws_secret_access_key",
+                "use the format of ~/.aws/credentials, and select another profile with --profile"};
+}
+
+// Accepts both repeated options and lists with commas.
+std::vector<std::string> split_lists(const std::vector<std::string>& lists) {
+  std::vector<std::string> all;
+  for (const std::string& list : lists) {
+    std::istringstream words(list);
+    for (std::string word; std::getline(words, word, ',');) all.push_back(word);
+  }
+  return all;
+}
+
+int run_cloud_add(Context& context, const CloudOptions& options) {
+  api::CloudRequest request;
+  api::CloudRow& cloud = *request.mutable_cloud();
+  cloud.set_name(options.name);
+  cloud.set_region(options.region);
+  cloud.set_endpoint(options.endpoint);
+  api::append(*cloud.mutable_subnets(), split_lists(options.subnets));
+  cloud.set_security_group(options.security_group);
+  api::append(*cloud.mutable_gateways(), split_lists(options.gateways));
+  cloud.set_timeout_s(static_cast<double>(options.timeout.count()));
+  read_credentials(context, options, request);
+  context.messages() << "verifying cloud " << options.name << " with a dry run" << std::endl;
+  const api::ApplyAnswer verified = api_post(context, "/v1/cloud-check", request);
+  api::ApplyAnswer stored = api_post(context, "/v1/clouds", request);
+  *stored.mutable_warnings() = verified.warnings();
+  print_warnings(context, stored.warnings());
+  print(context, stored,
+        "cloud " + options.name + ": " + api::word(stored.changes(0).change()) + "\n");
+  return exit_done;
+}
+
+int run_cloud_list(Context& context) {
+  return print_answer(context, api_get<api::CloudsView>(context, "/v1/clouds"), show_clouds);
+}
+
+int run_cloud_remove(Context& context, const CloudOptions& options) {
+  const auto answer = value_or_throw(ask_view<api::ApplyAnswer>(
+      context, "DELETE", "/v1/clouds/" + encode_path_segment(options.name)));
+  print(context, answer,
+        changes_nothing(answer.changes()) ? "there is no cloud " + options.name + "\n"
+                                          : "cloud " + options.name + ": removed\n");
+  return exit_done;
+}
+
+const Registration cloud_group({.name = "cloud",
+                                .summary = "Manage the clouds that roles can overflow to"});
+
+std::vector<Option> declare_cloud_add(CloudOptions& options) {
+  return {
+      Option("NAME", &options.name, "Name for `overflow.cloud` in manifests").require(),
+      Option("--region REGION", &options.region, "EC2 region, such as eu-west-1").require(),
+      Option("--subnet ID", &options.subnets, "Subnet; repeat it for more zones").require(),
+      Option("--security-group ID", &options.security_group,
+             "Security group that allows UDP port 51820 from the hosts")
+          .require(),
+      Option("--credentials FILE", &options.credentials,
+             "File like ~/.aws/credentials, or - for standard input")
+          .show_default("AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"),
+      Option("--profile NAME", &options.profile, "Profile in that file").show_default("default"),
+      Option("--endpoint URL", &options.endpoint, "EC2 API endpoint").show_default("the region's"),
+      Option("--gateway HOST", &options.gateways, "Host that may be the VPN gateway; repeatable")
+          .show_default("any host"),
+      Option("--instance-timeout TIME", &options.timeout,
+             "An instance terminates itself after this time without the cluster")
+          .accept_time("smh")
+          .show_default("15m")};
+}
+
+const Registration cloud_add_subcommand(
+    {.name = "cloud add",
+     .category = Category::cluster,
+     .position = 200,
+     .summary = "Add an Amazon EC2 region, or change its settings",
+     .description = R"(
+Verifies the settings with a dry run, and stores them with the credentials in
+the catalog. Nothing is launched until a role with `overflow` needs it. To
+rotate the credentials, run it again with all options.
+)",
+     .examples = {"agentctl cloud add aws --region eu-west-1 --subnet subnet-0a1b --security-group "
+                  "sg-0c2d"}},
+    declare_cloud_add, run_cloud_add);
+
+const Registration cloud_list_subcommand({.name = "cloud list",
+                                          .category = Category::cluster,
+                                          .position = 210,
+                                          .summary = "List the clouds and the instance-hours used",
+                                          .examples = {"agentctl cloud list"}},
+                                         run_cloud_list);
+
+std::vector<Option> declare_cloud_remove(CloudOptions& options) {
+  return {Option("NAME", &options.name, "Name of the cloud").require()};
+}
+
+const Registration cloud_remove_subcommand({.name = "cloud remove",
+                                            .category = Category::cluster,
+                                            .position = 220,
+                                            .summary = "Remove a cloud and its credentials",
+                                            .description = R"(
+It refuses while a resource overflows to the cloud or has instances in it.
+)",
+                                            .examples = {"agentctl cloud remove aws"}},
+                                           declare_cloud_remove, run_cloud_remove);
+
+}  // namespace
+}  // namespace cierzo::ctl
