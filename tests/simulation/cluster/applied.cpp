@@ -47,8 +47,10 @@ Applied read(const std::string& manifest) {
       names.insert(instance.name);
       if (has_local_data(instance)) made.stateful.insert(instance.name);
     }
-    for (const auto& [role, policy] : read.resource->autoscale) {
-      for (const Slot& slot : read.resource->slots.at(role)) {
+    for (const auto& [role, slots] : read.resource->slots) {
+      if (!read.resource->autoscale.contains(role) && !read.resource->overflow.contains(role))
+        continue;
+      for (const Slot& slot : slots) {
         made.autoscaled.insert(instance_name(read.resource->name, role, slot.position));
       }
     }

@@ -78,11 +78,16 @@ guard::Generation SimulatedGuard::stopped_under(const InstanceName& name) const 
   return lives ? processes_[which].stopped_under : 0;
 }
 
+bool SimulatedGuard::is_gateway(const Slot& slot) const {
+  return gateway && slot.name == gateway_name && slot.process.pid == gateway->pid;
+}
+
 void SimulatedGuard::forget_ended() {
   const auto vms = hypervisor_.vms();
   for (std::size_t i = slots_.size(); i-- > 0;) {
     const auto vm = vms.find(slots_[i].name);
     if (vm != vms.end() && vm->second.process == slots_[i].process) continue;
+    if (is_gateway(slots_[i])) continue;
     slots_.erase(slots_.begin() + static_cast<std::ptrdiff_t>(i));
     processes_.erase(processes_.begin() + static_cast<std::ptrdiff_t>(i));
   }
@@ -99,6 +104,7 @@ Outcome SimulatedGuard::manage(const ManagedVm& vm) {
     guard::Process process;
     process.ignore = vm.ignore;
     process.shared = vm.shared;
+    process.dma = vm.process.dma;
     processes_.push_back(process);
     enforce();
   }
@@ -146,6 +152,7 @@ void SimulatedGuard::enforce() {
       const Order order = processes_[i].order;
       if (order != Order::none) ++changes_;
       const auto& [name, process] = slots_[i];
+      if (order == Order::kill && is_gateway(slots_[i])) gateway->close();
       if (order == Order::kill) hypervisor_.kill(name, process);
       if (order == Order::stop) hypervisor_.set_stopped(name, process, true);
       if (order == Order::resume) hypervisor_.set_stopped(name, process, false);

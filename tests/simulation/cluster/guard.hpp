@@ -6,6 +6,7 @@
 
 #include "agent/guard/client/guard.hpp"
 #include "resources/providers/fake/provider.hpp"
+#include "tests/simulation/cluster/cloud/fake_cloud.hpp"
 #include "tests/simulation/cluster/process.hpp"
 #include "tests/simulation/cluster/timeline.hpp"
 #include "tests/simulation/random.hpp"
@@ -29,6 +30,8 @@ class SimulatedGuard : public Guard {
   void boot();  // The host boots with empty shared memory.
   void kill();  // The shared memory remains.
   void start();
+
+  FakeCloud::Gateway* gateway = nullptr;  // That of the agent's last run.
 
   [[nodiscard]] const guard::LeaseState& lease_state() const { return lease_state_; }
 
@@ -58,6 +61,7 @@ class SimulatedGuard : public Guard {
   void enforce();
   void schedule_pass(Time clock);
   void forget_ended();
+  [[nodiscard]] bool is_gateway(const Slot& slot) const;
   [[nodiscard]] std::size_t find(const InstanceName& name) const;
 
   Timeline& timeline_;

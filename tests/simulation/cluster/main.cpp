@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "agent/runtime/log.hpp"
+#include "tests/simulation/cluster/cloud/overflow_run.hpp"
 #include "tests/simulation/cluster/cluster.hpp"
 #include "tests/simulation/cluster/crowd.hpp"
 #include "tests/simulation/cluster/directed.hpp"
@@ -28,6 +29,7 @@ constexpr const char* usage =
     "                     (repeatable)\n"
     "  --hit-leaders 1    Run small clusters whose leader fails during an operation\n"
     "  --recoveries 1     Run small clusters that lose quorum and are recovered\n"
+    "  --clouds 1         Run small clusters that overflow to a faulty cloud\n"
     "  --mutations 1      Run the directed schedule of each mutation\n"
     "  --crowd INSTANCES  Run a scale test with this many instances, ten per host\n";
 
@@ -91,6 +93,12 @@ Tally recover(std::uint64_t seed, const Arguments& arguments) {
   return judge(recovery, run(recovery), arguments.single);
 }
 
+Tally overflow(std::uint64_t seed, const Arguments& arguments) {
+  OverflowRun schedule = overflow_run_of(seed);
+  configure(schedule.cluster, arguments);
+  return judge(schedule, run(schedule), arguments.single);
+}
+
 int run_scale_test(const Arguments& arguments) {
   const std::uint64_t instances = arguments.numbers.at("--crowd");
   Crowd crowd;
@@ -107,19 +115,21 @@ int run_scale_test(const Arguments& arguments) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const Arguments arguments = parse_arguments(
-      argc, argv, usage, 500, {"--crowd", "--hit-leaders", "--recoveries", "--mutations"},
-      [](const std::string& rule) {
-        return rule == mass_failure_rule || rule == arrival_rule ||
-               guard::mutation_named(rule).has_value();
-      });
+  const Arguments arguments =
+      parse_arguments(argc, argv, usage, 500,
+                      {"--clouds", "--crowd", "--hit-leaders", "--recoveries", "--mutations"},
+                      [](const std::string& rule) {
+                        return rule == mass_failure_rule || rule == arrival_rule ||
+                               guard::mutation_named(rule).has_value();
+                      });
   log::start(log::Level::error);  // The trace has the agents' events, with virtual times.
   if (arguments.numbers.contains("--crowd")) return run_scale_test(arguments);
   if (arguments.numbers.contains("--mutations")) return show_cluster_mutations() ? 0 : 2;
   const bool leaders = arguments.numbers.contains("--hit-leaders");
   const bool recoveries = arguments.numbers.contains("--recoveries");
+  const bool clouds = arguments.numbers.contains("--clouds");
   const auto began = std::chrono::steady_clock::now();
-  const auto schedule = leaders ? hit_leader : recoveries ? recover : live;
+  const auto schedule = leaders ? hit_leader : recoveries ? recover : clouds ? overflow : live;
   const Tally totals =
       run_seeds(arguments, [&](std::uint64_t seed) { return schedule(seed, arguments); });
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
@@ -128,7 +138,7 @@ int main(int argc, char** argv) {
       "%llu of %llu schedules failed; %.1f s, %llu events, slowest to heal %.1f s (seed %llu)",
       number(totals.failed), number(arguments.seeds), took.count(), number(totals.events),
       static_cast<double>(totals.slowest_ms) / 1000, number(totals.slowest_seed));
-  if (!leaders && !recoveries) {
+  if (schedule == live) {
     std::printf(
         "; %llu hosts, %llu faults, %llu writes acknowledged, %llu mass failures, %llu hosts "
         "confirmed lost, members changed %llu times, %llu replicas promoted",

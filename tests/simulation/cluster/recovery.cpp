@@ -144,11 +144,11 @@ class RecoveryRun {
   Time healed_{};
 };
 
-// Adds a fault and its repair for a surviving host. Guards are never killed, because a dead
-// leader's late heartbeat could then keep the host from joining. See "Cluster recovery" in
-// LEADERSHIP.md.
-void add_fault(Random& random, HostId host, std::vector<PlannedFault>& faults) {
-  const Duration at = random.between(0ms, recovery_fault_period);
+}  // namespace
+
+void add_passing_fault(Random& random, HostId host, Duration period,
+                       std::vector<PlannedFault>& faults) {
+  const Duration at = random.between(0ms, period);
   const Duration until = at + random.between(5ms, 4s);
   const auto add = [&](Fault begins, Fault ends) {
     faults.push_back({at, std::move(begins)});
@@ -173,8 +173,6 @@ void add_fault(Random& random, HostId host, std::vector<PlannedFault>& faults) {
       return faults.push_back({at, fault::HangHypervisor{host, until - at}});
   }
 }
-
-}  // namespace
 
 Recovery recovery_of(std::uint64_t seed) {
   Random random(seed * 2 + 1);
@@ -212,7 +210,8 @@ Recovery recovery_of(std::uint64_t seed) {
   for (std::uint32_t id = cluster.voters + 1; id <= cluster.hosts; ++id)
     others.push_back(HostId{id});
   for (std::uint64_t i = random.below(7); i > 0; --i) {
-    add_fault(random, others[random.below(others.size())], recovery.faults);
+    add_passing_fault(random, others[random.below(others.size())], recovery_fault_period,
+                      recovery.faults);
   }
   if (random.chance(0.4)) {
     cluster.replicates = true;

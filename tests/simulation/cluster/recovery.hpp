@@ -31,6 +31,12 @@ struct Recovery {
   std::vector<PlannedFault> faults;  // Faults of the other hosts, timed from the loss.
 };
 
+// Adds a fault of the host that begins within `period`, and its repair. Guards are never killed,
+// because a dead leader's late heartbeat could then keep the host from joining. See "Cluster
+// recovery" in LEADERSHIP.md.
+void add_passing_fault(Random& random, HostId host, Duration period,
+                       std::vector<PlannedFault>& faults);
+
 // Derives the whole run from the seed.
 [[nodiscard]] Recovery recovery_of(std::uint64_t seed);
 [[nodiscard]] std::string to_string(const Recovery& recovery);

@@ -2,6 +2,7 @@
 
 #include <time.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <utility>
 
@@ -69,7 +70,10 @@ Simulator::Simulator(ClusterOptions options)
                 [this](const std::string& what) { checker_.fail(now(), what); }),
       mass_failure_watch_(options_.hosts + options_.spare, surely_away_after(options_),
                           [this](const std::string& what) { checker_.fail(now(), what); }),
-      data_([this](const std::string& what) { checker_.fail(now(), what); }) {
+      data_([this](const std::string& what) { checker_.fail(now(), what); }),
+      cloud_(
+          options_.seed, [this] { return now(); },
+          [this](const std::string& what) { checker_.fail(now(), what); }) {
   if (options_.migrates) {
     options_.hypervisor.reach = [this](const std::string& way) {
       const auto to = ways_.reach(way);
@@ -185,10 +189,27 @@ void Simulator::check(Host& host) {
   const bool changed =
       std::exchange(host.changes, host.hypervisor->changes()) != host.hypervisor->changes();
   if (changed) promises_.check(now(), host.index, *host.hypervisor);
+  const FakeCloud::Gateway* gateway = host.guard->gateway;
+  const std::size_t peers = gateway ? gateway->peers.size() : 0;
+  if ((std::exchange(host.peers, peers) != peers || changed) && cloud_.launches() > 0)
+    check_cloud();
   if (!host.machine.frozen && (changed || now() - host.written >= write_every)) {
     host.written = now();
     data_.check(host.index, *host.hypervisor);
   }
+}
+
+void Simulator::check_cloud() {
+  const auto counts = [this](HostId id) {
+    return !host_of(id).machine.frozen && now() >= host_of(id).counts_from;
+  };
+  cloud_.check(counts, [&](const InstanceName& name) {
+    return std::ranges::any_of(hosts_, [&](const auto& host) {
+      const auto vms = host->hypervisor->vms();
+      const auto vm = vms.find(name);
+      return counts(host->id) && vm != vms.end() && vm->second.runs;
+    });
+  });
 }
 
 void Simulator::check_reasons(const Leader& leader) {
@@ -413,6 +434,22 @@ Simulator::Reply Simulator::apply(HostId at, const std::string& manifest, const 
   }
   for (const std::string& error : asked.errors) checker_.fail(now(), "manifest: " + error);
   return request(at, "POST", to, asked.body);
+}
+
+Simulator::Reply Simulator::add_cloud(HostId at, Duration timeout, const std::string& name,
+                                      const std::string& gateway) {
+  api::CloudRequest asked;
+  api::CloudRow& row = *asked.mutable_cloud();
+  row.set_name(name);
+  if (!gateway.empty()) row.add_gateways(gateway);
+  row.set_region("eu-west-1");
+  row.add_subnets("subnet-a");
+  row.add_subnets("subnet-b");
+  row.set_security_group("sg-1");
+  row.set_timeout_s(std::chrono::duration<double>(timeout).count());
+  asked.set_access_key_id("the-key-id");
+  asked.set_secret_access_key("the-secret-key");
+  return request(at, "POST", "/v1/clouds", api::to_json(asked));
 }
 
 // ---- Looking

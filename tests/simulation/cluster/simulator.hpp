@@ -104,6 +104,10 @@ class Simulator {
   // Like agentctl scale. Surplus instances may lose their disks.
   Reply scale(HostId at, const std::string& resource, const api::ScaleRequest& wanted);
 
+  // Like `agentctl cloud add aws`, with the subnets subnet-a and subnet-b.
+  Reply add_cloud(HostId at, Duration timeout = cloud_timeout_default,
+                  const std::string& name = "aws", const std::string& gateway = {});
+
   // ---- Inspection
   [[nodiscard]] std::optional<HostId> leader() const;                // The ready leader.
   [[nodiscard]] std::size_t hosts() const { return hosts_.size(); }  // Includes the spares.
@@ -119,6 +123,7 @@ class Simulator {
   [[nodiscard]] SimulatedGuard& guard(HostId host) { return *host_of(host).guard; }
   [[nodiscard]] const Agent* agent(HostId host) const { return host_of(host).agent.get(); }
   [[nodiscard]] Agent* agent(HostId host) { return host_of(host).agent.get(); }
+  [[nodiscard]] FakeCloud& cloud() { return cloud_; }
   [[nodiscard]] ClusterChecker& checker() { return checker_; }
   [[nodiscard]] Promises& promises() { return promises_; }
   [[nodiscard]] DataChecker& data() { return data_; }
@@ -182,6 +187,8 @@ class Simulator {
     Traffic traffic{};
     std::uint64_t forwarded = 0;  // The last event that was forwarded.
     std::uint64_t changes = 0;    // The hypervisor's change counter at the last check.
+    std::size_t peers = 0;        // Those of its gateway at the last check.
+    Time counts_from{};           // Its guard has had the time to act since the last thaw.
     Time written{};               // When its applications last wrote.
     std::unique_ptr<FakeProvider> hypervisor;
     std::unique_ptr<SimulatedGuard> guard;
@@ -199,6 +206,7 @@ class Simulator {
   [[nodiscard]] std::optional<HostId> resolve(HostId host);
   void step();
   void check(Host& host);
+  void check_cloud();
   void check_reasons(const Leader& leader);
   [[nodiscard]] bool is_recorded(const InstanceName& name, HostId host) const;
   [[nodiscard]] FakeProvider* reach_replica(const Host& from, const std::string& address);
@@ -233,6 +241,7 @@ class Simulator {
   Promises promises_;
   MassFailureWatch mass_failure_watch_;
   DataChecker data_;
+  FakeCloud cloud_;
   Time reasons_checked_{}, replicas_checked_{};
   std::map<ResourceName, int> without_reason_;  // Consecutive checks without a reason.
   void note_confirmed(const std::vector<std::string>& names);

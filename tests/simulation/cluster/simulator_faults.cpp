@@ -105,6 +105,8 @@ void Simulator::start_agent(Host& host) {
   dependencies.autoscale.wall_seconds = [this] {
     return 1767571200 + now() / std::chrono::seconds(1);
   };
+  dependencies.clouds = cloud_.drivers();
+  dependencies.gateway = host.guard->gateway = &cloud_.add_gateway(host.id);
   host.agent =
       std::make_unique<Agent>(config(host), host.boot, std::move(dependencies), options_.mutations);
   host.agent->start();
@@ -123,6 +125,7 @@ void Simulator::kill_agent(Host& host) {
   host.process->ended = now();
   host.hypervisor->listen({});
   host.hypervisor->replication().forget_links();
+  host.guard->gateway->agent_ended = true;
   host.agent.reset();
   host.tunnel.reset();
   ways_.lose(host.id);
@@ -164,6 +167,7 @@ void Simulator::thaw_host(Host& host) {
   host.machine.frozen_in_all += now() - host.machine.frozen_since;
   // Its VMs may run for an instant before its guard does. (S2)
   const Duration excused = host.machine.clock.true_length(options_.timing.guard_delay);
+  host.counts_from = now() + excused;
   timeline_.at(now() + excused, host.index, [this, &host, thaws = ++host.thaws] {
     if (thaws == host.thaws && !host.machine.frozen) checker_.counts_again(now(), host.index);
   });
