@@ -84,6 +84,29 @@ std::set<HostId> hosts_of(const std::string& names) {
   return hosts;
 }
 
+// Changes the fake cloud; see README.md.
+std::string disturb_cloud(FakeCloud& cloud, const test::Command& command) {
+  const std::string& what = command.words.at(0);
+  const std::set<std::string> rest(command.words.begin() + 1, command.words.end());
+  CloudFaults& faults = cloud.faults;
+  const std::map<std::string, std::function<void()>> changes = {
+      {"heals", [&] { faults = {}; }},
+      {"unreachable", [&] { faults.unreachable = true; }},
+      {"loses-replies", [&] { faults.lost_replies = 1; }},
+      {"throttles", [&] { faults.throttling = 1; }},
+      {"hides", [&] { faults.invisible = parse_duration(command.option("for")); }},
+      {"lacks", [&] { faults.full = rest; }},
+      {"denies", [&] { faults.denied = rest; }},
+      {"blocks-tunnel", [&] { faults.tunnel_blocked = true; }},
+      {"interrupts", [&] { cloud.interrupt({command.words.at(1)}); }},
+      {"readdresses", [&] { cloud.readdress({command.words.at(1)}); }},
+      {"has-stray", [&] { cloud.add_stray(command.option("ours") == "yes"); }},
+      {"lacks-wireguard", [&] { cloud.without_wireguard = hosts_of(command.option("on")); }},
+  };
+  changes.at(what)();
+  return {};
+}
+
 // Returns options without random faults or delays, so that the transcript is reproducible.
 ClusterOptions options_of(const test::Command& command) {
   ClusterOptions options;
@@ -132,6 +155,7 @@ std::string Scenario::do_command(const test::Command& command) {
   if (command.keyword == "show-vms") return take_log() + show_vms();
   if (command.keyword == "script") return script(command);
   if (command.keyword == "metrics") return metrics(command);
+  if (command.keyword == "cloud") return take_log() + disturb_cloud(cluster_->cloud(), command);
   if (command.keyword == "program-prints") {
     program_prints_ = command.words.at(0);
     return take_log();
@@ -224,6 +248,10 @@ std::string Scenario::begin(const test::Command& command) {
   for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
     cluster_->provider(HostId{id})
         .set_script({}, ScriptPurpose::Kind::start, {"head"}, {0, "url=http://head/\nticket=t"});
+  }
+  if (const std::string timeout = command.option("cloud"); !timeout.empty()) {
+    (void)await_response(cluster_->add_cloud(HostId{1}, parse_duration(timeout)), "cloud add");
+    has_cloud_ = true;
   }
   std::istringstream resources(command.option("resources"));
   for (std::string name; std::getline(resources, name, ',');) {
@@ -397,6 +425,8 @@ std::string Scenario::script(const test::Command& command) {
         .set_script({command.option("in")}, kinds.at(command.words.at(1)), {command.words.at(2)},
                     result);
   }
+  cluster_->cloud().guests().set_script({command.option("in")}, kinds.at(command.words.at(1)),
+                                        {command.words.at(2)}, result);
   return take_log();
 }
 
@@ -425,6 +455,8 @@ std::string Scenario::metrics(const test::Command& command) {
         .set_script({command.option("in")}, ScriptPurpose::Kind::metrics, {command.words.at(0)},
                     result);
   }
+  cluster_->cloud().guests().set_script({command.option("in")}, ScriptPurpose::Kind::metrics,
+                                        {command.words.at(0)}, result);
   return take_log();
 }
 
@@ -446,7 +478,7 @@ std::string Scenario::show_vms() const {
     if (line.back() == ';') line.pop_back();
     text += line + "\n";
   }
-  return text;
+  return has_cloud_ ? text + cluster_->cloud().describe() : text;
 }
 
 std::string Scenario::never_prints(const std::string& text) const {
@@ -622,6 +654,15 @@ std::string Scenario::agentctl(const test::Command& command) {
     api::append(*confirmed.mutable_hosts(), hosts);
     return await_response(
         cluster_->request(at, "POST", "/v1/confirm-lost", api::to_json(confirmed)), subcommand);
+  }
+  if (subcommand == "cloud" && command.words.at(1) == "add") {  // cloud add NAME gateway=HOST
+    return await_response(cluster_->add_cloud(at, cloud_timeout_default, command.words.at(2),
+                                              command.option("gateway")),
+                          subcommand);
+  }
+  if (subcommand == "cloud") {  // cloud remove NAME
+    return await_response(cluster_->request(at, "DELETE", "/v1/clouds/" + command.words.at(2)),
+                          subcommand);
   }
   if (subcommand == "host") return host_change(command);
   if (subcommand == "disk") return disk(command);

@@ -48,6 +48,7 @@ class Scenario {
   [[nodiscard]] HostId target_host(const test::Command& command) const;
 
   std::unique_ptr<Simulator> cluster_;
+  bool has_cloud_ = false;
   bool stateful_ = true;
   Time began_{};
   std::string only_;  // The kinds of events to print, with commas. Empty prints all.

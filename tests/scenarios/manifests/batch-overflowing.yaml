@@ -1,0 +1,9 @@
+torque:
+  batch:
+    ensure: running
+    head: {ip: 10.2.0.10, image: mini.qcow2, pool: node3}
+    compute:
+      ips: 10.2.0.11-10.2.0.14
+      image: mini.qcow2
+      count: 3
+      overflow: {cloud: aws, max: 2, image: ami-1, types: [large]}
