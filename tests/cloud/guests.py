@@ -1,0 +1,95 @@
+"""Boots the guest of an emulated EC2 instance with its user data.
+
+Each guest is on a private network of its own, behind QEMU's NAT. Only UDP port 51820 of its public
+address is forwarded, as by a security group.
+
+The image `ami-debian` is a Debian cloud image with the real cloud-init. The others are the small
+test images, which boot ten times as fast. They get WireGuard, an SSH server and a fake cloud-init
+that runs the boot hook.
+"""
+
+import email
+import pathlib
+import re
+import shutil
+import subprocess
+
+import yaml
+
+from harness.cluster import BUILD
+from harness.network import run
+
+IMAGES = {"ami-debian": "cloud", "ami-mini": "mini", "ami-web": "web", "ami-sge": "sge"}
+MODULES = BUILD / "cloud" / "modules"
+PROGRAMS = ("/usr/sbin/dropbear", "/usr/bin/wg")
+FAKE_CLOUD_INIT = """\
+#!/bin/sh
+until [ -e /sys/class/net/eth0 ]; do sleep 0.05; done
+ip address add 10.0.2.15/24 dev eth0
+ip link set eth0 up
+ip route add default via 10.0.2.2
+mkdir -p /etc/dropbear /run/cloud-init
+chmod 700 /root
+sh /boothook
+dropbear -R -s
+touch /run/cloud-init/result.json
+"""
+
+
+def additions(directory, user_data):
+    """Returns an initramfs archive with everything that a small image lacks."""
+    hook = next(part.get_payload() for part in email.message_from_bytes(user_data).walk()
+                if part.get_content_type() == "text/cloud-boothook")
+    root = directory / "root"
+    libraries = {path for program in PROGRAMS
+                 for path in re.findall(r"=> (/\S+)", run("ldd", program)) if "/libc.so" not in path}
+    files = {path: pathlib.Path(path).read_bytes() for path in (*PROGRAMS, *libraries)}
+    files |= {f"/lib/modules/{module.name}": module.read_bytes() for module in MODULES.glob("*.ko")}
+    files |= {"/boothook": hook.encode(), "/etc/boot.d/zz-cloud-init": FAKE_CLOUD_INIT.encode(),
+              "/usr/bin/cloud-init": b"#!/bin/sh\n",
+              "/usr/sbin/qemu-ga": b"#!/bin/sh\nexec sleep 1000000\n"}
+    for path, content in files.items():
+        inside = root / path.lstrip("/")
+        inside.parent.mkdir(parents=True, exist_ok=True)
+        inside.write_bytes(content)
+        inside.chmod(0o755)
+    names = "\n".join(sorted(str(path.relative_to(root)) for path in root.rglob("*")))
+    archive = subprocess.run(["cpio", "--create", "--quiet", "--format=newc", "--owner=0:0"],
+                             cwd=root, input=names.encode(), capture_output=True, check=True).stdout
+    shutil.rmtree(root)
+    return archive
+
+
+def seed_disk(directory, user_data):
+    """Returns a NoCloud seed, which stands in for EC2's metadata service."""
+    (directory / "user-data").write_bytes(user_data)
+    (directory / "meta-data").write_text(f"instance-id: {directory.name}\n", encoding="utf-8")
+    seed = directory / "seed.img"
+    run("mformat", "-C", "-f", "1440", "-v", "CIDATA", "-i", str(seed), "::")
+    run("mcopy", "-i", str(seed), str(directory / "user-data"), str(directory / "meta-data"), "::")
+    return seed
+
+
+def boot(cluster, directory, image, address, user_data):
+    """Starts QEMU, which ends when the guest powers off. The console is `directory`/console."""
+    directory.mkdir(parents=True)
+    base = cluster.images / f"{IMAGES[image]}.qcow2"
+    sidecar = yaml.safe_load(pathlib.Path(f"{base}.yaml").read_text(encoding="utf-8"))
+    disk, initrd = directory / "disk.qcow2", cluster.images / sidecar["initrd"]
+    run("qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", str(base), str(disk))
+    if image == "ami-debian":
+        more = ["-m", "640", "-drive", f"file={seed_disk(directory, user_data)},format=raw,if=virtio"]
+    else:
+        (directory / "initrd").write_bytes(initrd.read_bytes() + additions(directory, user_data))
+        initrd = directory / "initrd"
+        # The image waits for the port of its guest agent.
+        more = ["-m", "256", "-device", "virtio-serial", "-chardev", "null,id=agent",
+                "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0"]
+    return subprocess.Popen(
+        ["qemu-system-x86_64", "-nodefaults", "-display", "none",
+         "-accel", "kvm" if cluster.virtualization == "kvm" else "tcg",
+         "-kernel", cluster.images / sidecar["kernel"], "-initrd", initrd,
+         "-append", sidecar["cmdline"], "-serial", f"file:{directory}/console",
+         "-drive", f"file={disk},if=virtio", "-device", "virtio-rng-pci",
+         "-nic", f"user,model=virtio-net-pci,ipv6=off,hostfwd=udp:{address}:51820-:51820", *more],
+        stdin=subprocess.DEVNULL)
