@@ -133,8 +133,7 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
 Decision Context::terminate(Termination termination) {
   const InstanceName instance = termination.instance;
   if (cluster.maintenance) return wait(instance, ReasonCode::maintenance, cluster_maintenance_text);
-  const std::string text = "terminating " + describe_launch(cluster.cloud.launches.at(instance)) +
-                           ": " + termination.reason;
+  const std::string text = "terminating " + describe_launch(cluster.cloud.launches.at(instance));
   plan.cloud.terminations.push_back(std::move(termination));
   return wait(instance, ReasonCode::cloud_termination, text);
 }

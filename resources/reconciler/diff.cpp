@@ -287,14 +287,27 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
 
 void add_cloud_effects(const Resource* before, const Resource& after, Difference& to) {
   if (after.ensure != Ensure::running) return;
+  for (const auto& [role, was] : before ? before->overflow : decltype(after.overflow){}) {
+    if (!after.overflow.contains(role)) {
+      to.effects.push_back("The cloud instances of " + role.value +
+                           " will be terminated, even if no host has the capacity to replace them");
+    } else if (const Overflow& now = after.overflow.at(role);
+               now.image != was.image || now.spot != was.spot || now.cloud != was.cloud) {
+      to.effects.push_back("The cloud instances of " + role.value +
+                           " will be terminated and replaced, one at a time");
+    }
+  }
   for (const auto& [role, overflow] : after.overflow) {
     if (before && before->ensure == Ensure::running &&
         overflow_text(*before, role) == to_string(overflow)) {
       continue;
     }
-    to.effects.push_back("Up to " + many(static_cast<std::size_t>(overflow.max), "instance") +
-                         " of " + role.value + " will be launched and billed in cloud " +
-                         overflow.cloud + (overflow.only ? "" : " when the hosts are full"));
+    const auto slots = after.slots.find(role);
+    const std::size_t most = std::min(static_cast<std::size_t>(overflow.max),
+                                      slots == after.slots.end() ? 0 : slots->second.size());
+    to.effects.push_back("Up to " + many(most, "instance") + " of " + role.value +
+                         " will be launched and billed in cloud " + overflow.cloud +
+                         (overflow.only ? "" : " when the hosts are full"));
   }
 }
 

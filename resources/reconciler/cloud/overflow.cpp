@@ -33,6 +33,18 @@ bool lacks_host(const Blocked& blocked) {
           code == ReasonCode::affinity_unsatisfied);
 }
 
+// A VM that is larger than every host is more likely a typo than a reason to pay.
+bool exceeds_every_host(const Context& ctx, const Instance& instance) {
+  bool has_pool = false;
+  for (const HostView& host : ctx.cluster.hosts) {
+    if (!pool_rank(instance, host)) continue;
+    const std::uint64_t memory = host.capacity.memory_total_kib;
+    if (!StateIndex::answers(host) || instance.memory_kib <= memory) return false;
+    has_pool = true;
+  }
+  return has_pool;
+}
+
 // A VM that is starting may be counted twice, by its command and by its host's report, and one that
 // is stopping is about to free its memory. Either is over long before a cloud instance could serve.
 bool is_capacity_changing(const Context& ctx, const Instance& instance) {
@@ -78,7 +90,8 @@ Decision respect_max(Context& ctx, const Subject& s, const RoleName& role, const
   const std::string full =
       "the role has reached overflow.max (" + std::to_string(overflow.max) + ")";
   if (kept >= overflow.max) {
-    return ctx.block(s.name, ReasonCode::insufficient_capacity, prefix + full);
+    return ctx.block(s.name, ReasonCode::insufficient_capacity,
+                     prefix + full + ", which you can raise");
   }
   return ctx.wait(s.name, ReasonCode::cloud_termination,
                   full + "; waiting for another instance to be terminated");
@@ -227,7 +240,7 @@ Decision start_or_launch(Context& ctx, ImageDistribution& images, const Subject&
   if (needs_cloud(resource, s.instance)) return order_launch(ctx, s, {});
   const Decision decision = start_vm(ctx, images, s);
   if (decision.acts() || !find_overflow(resource, s.instance) ||
-      !lacks_host(ctx.plan.blocked.back())) {
+      !lacks_host(ctx.plan.blocked.back()) || exceeds_every_host(ctx, s.instance)) {
     return decision;
   }
   if (ctx.plan.blocked.back().reason.code == ReasonCode::insufficient_capacity &&
