@@ -108,7 +108,7 @@ std::vector<std::string> find_change_errors(const ClusterState& cluster, const C
       cluster.cloud.launches, [&](const auto& entry) { return entry.second.cloud == cloud.name; });
   if (has_instances && stored != cluster.cloud.clouds.end() &&
       (stored->second.region != cloud.region || stored->second.provider != cloud.provider)) {
-    errors.push_back("it has instances in " + stored->second.region +
+    errors.push_back("the cloud has instances in " + stored->second.region +
                      ", so its region cannot change; add the other region under another name");
   }
   return errors;

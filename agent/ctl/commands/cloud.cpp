@@ -7,6 +7,8 @@
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/subcommand.hpp"
+#include "manifests/join.hpp"
+#include "resources/model/cloud/launch.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -17,7 +19,8 @@ struct CloudOptions {
   std::string name, region, endpoint, security_group, credentials;
   std::string profile = "default";
   std::vector<std::string> subnets, gateways;
-  std::chrono::seconds timeout{0};
+  std::chrono::seconds timeout =
+      std::chrono::duration_cast<std::chrono::seconds>(cloud_timeout_default);
 };
 
 std::string without_blanks(const std::string& text) {
@@ -82,7 +85,35 @@ std::vector<std::string> split_lists(const std::vector<std::string>& lists) {
   return all;
 }
 
+// An omitted option returns to its default, which must not go unnoticed.
+std::string show_cloud_changes(const api::CloudsView& before, const api::CloudsView& after,
+                               const std::string& name) {
+  const auto settings = [&](const api::CloudsView& view) -> std::map<std::string, std::string> {
+    for (const api::CloudRow& row : view.clouds()) {
+      if (row.name() != name) continue;
+      return {
+          {"--region", row.region()},
+          {"--endpoint", row.endpoint()},
+          {"--subnet", manifests::join(row.subnets(), ",")},
+          {"--security-group", row.security_group()},
+          {"--gateway", row.gateways().empty() ? "any host" : manifests::join(row.gateways(), ",")},
+          {"--instance-timeout", std::to_string(api::to_integer(row.timeout_s())) + "s"}};
+    }
+    return {};
+  };
+  std::map<std::string, std::string> now = settings(after);
+  std::string text;
+  for (const auto& [option, was] : settings(before)) {
+    if (now[option] != was) text += "  " + option + ": " + was + " -> " + now[option] + "\n";
+  }
+  return text;
+}
+
 int run_cloud_add(Context& context, const CloudOptions& options) {
+  if (options.timeout < cloud_timeout_min) {
+    throw Refusal{exit_usage, "--instance-timeout must be at least 30s",
+                  "it cannot be turned off, because a lost instance would be billed forever"};
+  }
   api::CloudRequest request;
   api::CloudRow& cloud = *request.mutable_cloud();
   cloud.set_name(options.name);
@@ -95,11 +126,14 @@ int run_cloud_add(Context& context, const CloudOptions& options) {
   read_credentials(context, options, request);
   context.messages() << "verifying cloud " << options.name << " with a dry run" << std::endl;
   const api::ApplyAnswer verified = api_post(context, "/v1/cloud-check", request);
+  const auto before = api_get<api::CloudsView>(context, "/v1/clouds");
   api::ApplyAnswer stored = api_post(context, "/v1/clouds", request);
   *stored.mutable_warnings() = verified.warnings();
   print_warnings(context, stored.warnings());
   print(context, stored,
-        "cloud " + options.name + ": " + api::word(stored.changes(0).change()) + "\n");
+        "cloud " + options.name + ": " + api::word(stored.changes(0).change()) + "\n" +
+            show_cloud_changes(before, api_get<api::CloudsView>(context, "/v1/clouds"),
+                               options.name));
   return exit_done;
 }
 
@@ -135,7 +169,7 @@ std::vector<Option> declare_cloud_add(CloudOptions& options) {
       Option("--gateway HOST", &options.gateways, "Host that may be the VPN gateway; repeatable")
           .show_default("any host"),
       Option("--instance-timeout TIME", &options.timeout,
-             "An instance terminates itself after this time without the cluster")
+             "An instance terminates itself after this time without the cluster; at least 30s")
           .accept_time("smh")
           .show_default("15m")};
 }
