@@ -71,6 +71,11 @@ void request_verification(const Call&, Leader&, const BackupRequest&);
 void restore_backup(const Call&, Leader&, const BackupRequest&);
 void request_pruning(const Call&, Leader&, const BackupRequest&);
 void cancel_backup_job(const Call&, Leader&, const BackupRequest&);
+// clouds.cpp
+void list_clouds(const Call&, Leader&);
+void verify_cloud(const Call&, Leader&, const CloudRequest&);
+void add_cloud(const Call&, Leader&, const CloudRequest&);
+void remove_cloud(const Call&, Leader&);
 
 // hosts.cpp
 void drain_host(const Call&, Leader&, const DrainRequest&);
@@ -183,6 +188,14 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<request_pruning>},
     {"POST", "/v1/backups/cancel", "Cancel a backup job.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<cancel_backup_job>},
+    {"GET", "/v1/clouds", "List the clouds and their use.", Role::reader, ServedBy::leader,
+     Mutates::no, adapt<list_clouds>},
+    {"POST", "/v1/clouds", "Add or change a cloud, without verifying it.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<add_cloud>},
+    {"POST", "/v1/cloud-check", "Verify a cloud's settings with a dry run.", Role::operating,
+     ServedBy::leader, Mutates::no, adapt<verify_cloud>},
+    {"DELETE", "/v1/clouds/{name}", "Remove an unused cloud.", Role::operating, ServedBy::leader,
+     Mutates::yes, adapt<remove_cloud>},
     {"POST", "/v1/hosts/drain", "Drain or undrain a host.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<drain_host>},
     {"POST", "/v1/rebalance", "Plan a rebalancing, or start its next move.", Role::operating,

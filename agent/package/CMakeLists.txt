@@ -67,7 +67,8 @@ systemd | systemd-standalone-tmpfiles, tzdata")
 # Backups need restic, nbdcopy from libnbd-bin, and virsh to thaw a guest if the agent dies.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
 restic, libnbd-bin, libvirt-clients, cpio, e2fsprogs, kmod, lz4")
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ceph-common, fence-agents, openssh-client, qemu-block-extra")
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ceph-common, fence-agents, iproute2, openssh-client, \
+qemu-block-extra, wireguard-go, wireguard-tools")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "")
 foreach(script postinst prerm postrm templates)
   list(APPEND CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/${script})

@@ -99,6 +99,13 @@ groups:
         annotations:
           summary: "No recent backup of {{ $labels.resource }} is known to work"
           description: "Run: agentctl backup verify {{ $labels.resource }}"
+      - alert: CierzoCloudUnreachable
+        expr: min by (cloud) (cierzo_cloud_up) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cloud {{ $labels.cloud }} has not answered for 10 minutes"
+          description: "No instance can be launched or terminated there. See: agentctl cloud list"
       - alert: CierzoNotConverged
         expr: max by (state) (cierzo_resources{state=~"converging|degraded|failed"}) > 0
         for: 15m

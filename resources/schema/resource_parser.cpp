@@ -15,6 +15,7 @@
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/autoscale_settings.hpp"
 #include "resources/schema/backup/settings.hpp"
+#include "resources/schema/cloud/overflow_settings.hpp"
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
 #include "resources/schema/inline_roles.hpp"
@@ -86,6 +87,7 @@ class ResourceReader {
     warn_of_colocated_roles(context);
     if (!manifests::has_errors(diagnostics_)) check_autoscaled_vms(context);
     if (backup_) resource_.backup = read_backup_settings(*backup_, context);
+    if (!manifests::has_errors(diagnostics_)) check_overflow_vms(context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
     ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};
@@ -130,6 +132,7 @@ class ResourceReader {
       }
       if (!values.vm.empty()) overrides_[role_name] = std::move(values.vm);
       if (values.autoscale) autoscale_[role_name] = std::move(*values.autoscale);
+      if (values.overflow) resource_.overflow[role_name] = std::move(*values.overflow);
       for (auto& [name, text] : values.attributes) {
         store(entry.key + "." + name, role->attributes.at(name), std::move(text));
       }
