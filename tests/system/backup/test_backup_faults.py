@@ -110,7 +110,9 @@ def test_a_backup_is_canceled_for_a_live_migration(cluster, store):
 
 def test_a_power_cut_during_a_backup_leaves_a_lock_that_can_be_removed(cluster, store):
     job_id = begin(cluster, *SLOW, step="storing the root disk")
-    cluster.wait_until(lambda: any((cluster.directory / "nas" / "locks").iterdir()), 30, "a lock")
+    # The pipe holds the first bytes, and restic takes its lock before it reads more.
+    cluster.wait_until(lambda: backups.job(cluster, job_id)["done_bytes"] > 4 << 20, 30,
+                       "restic has its lock")
     (host := store.primary()).power_cut()
     assert_interrupted(cluster, job_id, f"{host.name} was lost")
     assert f"db backup {job_id} of db failed" in (scratch() / "failures").read_text("utf-8")
