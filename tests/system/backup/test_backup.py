@@ -1,6 +1,7 @@
 """A running VM is backed up and verified on schedule, and restored in place.
 
-The tests use one VM with a replicated disk and a volume, and run in this order.
+The tests use one VM with a replicated disk and a volume, and run in this order. The
+verification runs during the restore, which saves time.
 """
 
 import socket
@@ -36,21 +37,27 @@ def running_store(cluster, listener):
         post_backup="echo lost | tee /store/table >/data/created")
 
 
-def test_the_policy_makes_a_backup_and_verifies_it_in_isolation(cluster, store, listener):
+def test_the_policy_backs_up_the_running_vm(cluster, store):
     pid = store.pid()
+    cluster.wait_until(lambda: store.summary()["last_id"] or store.summary()["problems"],
+                       backups.SECONDS, "a backup is complete", poll=0.3)
+    assert store.summary()["problems"] == []
+    assert (store.pid(), store.disk()["state"], store.read()) == (pid, "in_sync", "lost")
+
+
+def test_a_restore_brings_the_data_back_and_retains_the_replaced_disk(cluster, store):
+    backup(cluster, "restore", "db", "--yes")
+    assert store.read() == "saved"
+    assert len(samples.retained_disks(cluster, store.name)) >= 1
+
+
+def test_the_policy_verifies_the_backup_in_isolation(cluster, store, listener):
     cluster.wait_until(lambda: store.summary()["verified_at"] or store.summary()["problems"],
                        backups.SECONDS, "a backup is verified", poll=0.3)
     assert store.summary()["problems"] == []
     assert "the last verified one is" in cluster.agentctl(cluster.leader(), "status")
-    listener.accept()[0].close()
+    for _ in range(2):  # The VM has started twice.
+        listener.accept()[0].close()
     with pytest.raises(BlockingIOError):  # The test VM has tried as well.
         listener.accept()
     assert backups.leftovers(cluster) == []
-    assert (store.pid(), store.disk()["state"]) == (pid, "in_sync")
-
-
-def test_a_restore_brings_the_data_back_and_retains_the_replaced_disk(cluster, store):
-    assert store.read() == "lost"
-    backup(cluster, "restore", "db", "--yes")
-    assert store.read() == "saved"
-    assert len(samples.retained_disks(cluster, store.name)) >= 1
