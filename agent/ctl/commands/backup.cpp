@@ -9,6 +9,7 @@
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/wait.hpp"
 #include "agent/runtime/clock.hpp"
+#include "resources/backup/policy.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/model/image.hpp"
 
@@ -286,6 +287,10 @@ void set_password(Context& context, const BackupOptions& options, api::Repositor
 
 int run_repo_add(Context& context, const BackupOptions& options) {
   api::RepositoryChange change = repository_change("add", options);
+  std::string invalid;
+  if (normalize_repository_url(options.url, invalid).empty()) {
+    throw Refusal{exit_failed, invalid, "for NFS or SMB, mount it on every host and give the path"};
+  }
   change.set_url(options.url);
   set_password(context, options, change);
   for (const char* name :
@@ -523,9 +528,10 @@ const Registration repo_add_subcommand(
      .summary = "Create a repository, or add an existing one",
      .description = R"(
 The password comes from --password-file or RESTIC_PASSWORD. Otherwise one is
-generated and printed once. Keep it outside the cluster. The credentials for S3
-come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Repeat the command to
-change the stored password, the credentials or the rate.
+generated and printed. Keep it outside the cluster. The credentials for S3 come
+from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Repeat the command to change
+the credentials or the rate. The stored password stays, unless you give another
+one that the repository accepts.
 )",
      .examples = {"agentctl backup repo add nas /mnt/nas/backups"}},
     declare_repo_add, run_repo_add);
