@@ -137,6 +137,7 @@ struct Node::State {
 
   // reconfiguration.cpp
   void load_members();
+  void write_members(CatalogDelta& delta, const Members& written) const;
   void update_members_from_catalog();
   [[nodiscard]] bool learn_members(const Configuration& received);
   void use_members(Stamp as_of, Members in_force);
@@ -282,5 +283,8 @@ struct Node::State {
   Output out;
   Time next = Time::max();
 };
+
+// Returns the membership that a catalog holds. Its text is empty if the catalog has none.
+Configuration configuration_in(const Catalog& catalog, const Stamp& version = {});
 
 }  // namespace cierzo::election

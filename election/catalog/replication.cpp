@@ -40,14 +40,13 @@ void Node::State::restamp(Time now) {
   // The cluster's first leader stores the timing and the members of its configuration file.
   if (catalog.entries.count(timing_key) == 0) delta.changes.push_back({timing_key, encode(timing)});
   if (catalog.entries.count(members_key) == 0)
-    delta.changes.push_back({members_key, encode(Members(members.all(), {}, delta.stamp))});
+    write_members(delta, Members(members.all(), {}, delta.stamp));
   // This leader was elected by a membership that is newer than the newest catalog. Commit that
   // change like any other uncommitted write, because dropping it could remove this leader's vote.
   if (members_as_of > catalog.stamp)
-    delta.changes.push_back(
-        {members_key, encode(Members(members.all(), members.before(), delta.stamp))});
+    write_members(delta, Members(members.all(), members.before(), delta.stamp));
   if (members.changing() && is_disabled(Mutation::rule_23_committed_first))
-    delta.changes.push_back({members_key, encode(finished(members, delta.stamp))});
+    write_members(delta, finished(members, delta.stamp));
   begin_batch(now, std::move(delta), {});
 }
 

@@ -22,8 +22,13 @@ struct Member {
   // The agent's address and public key. Both are opaque here, except that a computer with a
   // different key is a different voter. (rule 22)
   std::string address{}, key{};
-  bool leaving = false;  // The unfinished change removes this member.
+  bool leaving = false;                       // The unfinished change removes this member.
+  std::vector<std::string> more_addresses{};  // For the redundant links 1, 2, ... Opaque too.
   bool operator==(const Member&) const = default;
+
+  // The address of each link, beginning with link 0. A list to set must not be empty.
+  std::vector<std::string> addresses() const;
+  void set_addresses(const std::vector<std::string>& all);
 };
 
 // The members, ordered by ID, and their quorum.
@@ -73,13 +78,23 @@ inline constexpr const char* members_key = "cluster/members";
 std::string encode(const Members& members);
 std::optional<Members> decode_members(const std::string& text);
 
+// The catalog entry of Member::more_addresses, with one line per host that has any. It is separate
+// because agents without redundant links reject any addition to the members' entry. They may also
+// change the members without it, so a line applies only while its ID and first address match.
+inline constexpr const char* links_key = "cluster/links";
+std::string encode_links(const Members& members);
+
 // A membership as one host sends it to another. The one from the newer catalog wins. (rule 23)
 struct Configuration {
-  Stamp as_of;       // The stamp of the catalog that holds it. Zero for the configuration file.
-  Stamp version;     // Members::version()
-  std::string text;  // encode(Members), or empty if the receiver has this version.
+  Stamp as_of;          // The stamp of the catalog that holds it. Zero for the configuration file.
+  Stamp version;        // Members::version()
+  std::string text;     // encode(Members), or empty if the receiver has this version.
+  std::string links{};  // encode_links(), if there is a text.
   bool operator==(const Configuration&) const = default;
 };
+
+// Decodes the text and the links. Links that do not apply are ignored.
+std::optional<Members> members_of(const Configuration& configuration);
 
 // Validates a membership change and returns one message per error. At most one voter may be added
 // and at most one removed.

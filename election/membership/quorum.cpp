@@ -62,6 +62,17 @@ std::vector<HostId> voters_missing(const std::vector<Member>& all,
 
 }  // namespace
 
+std::vector<std::string> Member::addresses() const {
+  std::vector<std::string> all{address};
+  all.insert(all.end(), more_addresses.begin(), more_addresses.end());
+  return all;
+}
+
+void Member::set_addresses(const std::vector<std::string>& all) {
+  address = all.front();
+  more_addresses.assign(all.begin() + 1, all.end());
+}
+
 Members::Members(std::vector<Member> members, std::vector<HostId> before, Stamp version)
     : all_(std::move(members)), before_(std::move(before)), version_(version) {
   std::sort(all_.begin(), all_.end(), [](const Member& a, const Member& b) { return a.id < b.id; });
@@ -160,6 +171,36 @@ std::optional<Members> decode_members(const std::string& text) {
   }
   if (!validate(all).empty()) return std::nullopt;
   return Members(std::move(all), std::move(before), version);
+}
+
+std::string encode_links(const Members& members) {
+  std::string text;
+  for (const Member& member : members.all()) {
+    if (member.more_addresses.empty()) continue;
+    text += std::to_string(member.id.value);
+    for (const std::string& address : member.addresses()) text += ' ' + word(address);
+    text += '\n';
+  }
+  return text;
+}
+
+std::optional<Members> members_of(const Configuration& configuration) {
+  const auto members = decode_members(configuration.text);
+  if (!members || configuration.links.empty()) return members;
+  std::vector<Member> all = members->all();
+  std::istringstream in(configuration.links);
+  for (std::string whole; std::getline(in, whole);) {
+    std::istringstream line(whole);
+    HostId id;
+    std::vector<std::string> addresses;
+    line >> id.value;
+    for (std::string address; line >> address;) addresses.push_back(unword(address));
+    for (Member& member : all) {
+      if (member.id == id && !addresses.empty() && member.address == addresses.front())
+        member.set_addresses(addresses);
+    }
+  }
+  return Members(std::move(all), members->before(), members->version());
 }
 
 std::vector<std::string> validate(const std::vector<Member>& members) {

@@ -23,15 +23,30 @@ constexpr int change_leases = 10;
 constexpr int leaving_leases = 2;
 }  // namespace
 
+Configuration configuration_in(const Catalog& catalog, const Stamp& version) {
+  const auto entry = [&catalog](const char* key) {
+    const auto found = catalog.entries.find(key);
+    return found == catalog.entries.end() ? std::string() : found->second;
+  };
+  return {catalog.stamp, version, entry(members_key), entry(links_key)};
+}
+
+void Node::State::write_members(CatalogDelta& delta, const Members& written) const {
+  delta.changes.push_back({members_key, encode(written)});
+  if (std::string links = encode_links(written); !links.empty()) {
+    delta.changes.push_back({links_key, std::move(links)});
+  } else if (catalog.entries.count(links_key) > 0) {
+    delta.changes.push_back({links_key, std::nullopt});
+  }
+}
+
 // Loads the newest membership at startup: from the record, the catalog or the configuration file.
 void Node::State::load_members() {
   voter = members.is_voter(config.self) && members.key(config.self) == config.key;
-  const auto entry = catalog.entries.find(members_key);
-  if (entry != catalog.entries.end()) {
-    if (auto known = decode_members(entry->second)) use_members(catalog.stamp, std::move(*known));
-  }
+  if (auto known = members_of(configuration_in(catalog)))
+    use_members(catalog.stamp, std::move(*known));
   if (record.members.as_of > members_as_of) {
-    if (auto known = decode_members(record.members.text))
+    if (auto known = members_of(record.members))
       use_members(record.members.as_of, std::move(*known));
   }
   out = {};  // The initial membership is not a change to report.
@@ -39,13 +54,13 @@ void Node::State::load_members() {
 
 // Adopts the membership of the changed catalog, unless this host has learned a newer one.
 void Node::State::update_members_from_catalog() {
-  const auto entry = catalog.entries.find(members_key);
-  if (entry == catalog.entries.end() || catalog.stamp < members_as_of) return;
+  if (catalog.entries.count(members_key) == 0 || catalog.stamp < members_as_of) return;
   if (record.members.as_of != Stamp{}) {
     record.members = {};
     record_changed = true;
   }
-  if (auto known = decode_members(entry->second)) use_members(catalog.stamp, std::move(*known));
+  if (auto known = members_of(configuration_in(catalog)))
+    use_members(catalog.stamp, std::move(*known));
 }
 
 // Adopts a newer membership. Returns false if its text is needed but missing or invalid.
@@ -56,7 +71,7 @@ bool Node::State::learn_members(const Configuration& received) {
     members_as_of = received.as_of;
     return true;
   }
-  auto known = decode_members(received.text);
+  auto known = members_of(received);
   if (!known) return false;
   record.members = received;
   record_changed = true;
@@ -104,8 +119,8 @@ void Node::State::apply_members_to_leadership(const Members& former) {
 
 // Omits the text if the receiver already has this version.
 Configuration Node::State::configuration(const Stamp& peer_version) const {
-  const bool same = peer_version == members.version();
-  return {members_as_of, members.version(), same ? std::string() : encode(members)};
+  if (peer_version == members.version()) return {members_as_of, members.version(), {}};
+  return {members_as_of, members.version(), encode(members), encode_links(members)};
 }
 
 // Returns when this host may stand. A leaving voter defers to the others, but must be able to lead,
@@ -181,7 +196,7 @@ void Node::State::begin_change(Time now) {
   }
   lead->change.reset();
   ++lead->sequence;
-  delta.changes.push_back({members_key, encode(then)});
+  write_members(delta, then);
   for (const Member& member : then.all()) {
     if (members.is_member(member.id) && members.key(member.id) == member.key) continue;
     delta.changes.push_back({stopped_key(member.id), std::nullopt});
@@ -210,7 +225,7 @@ bool Node::State::finish_change(Time now, std::vector<WriteId>& writes) {
     return false;
   }
   CatalogDelta delta{false, catalog.stamp, {lead->term, ++lead->sequence}, {}};
-  delta.changes.push_back({members_key, encode(finished(members, delta.stamp))});
+  write_members(delta, finished(members, delta.stamp));
   for (const Member& member : members.all())
     if (member.leaving) lead->removed_hosts.push_back(member.id);
   begin_batch(now, std::move(delta), std::exchange(writes, {}));
@@ -226,10 +241,8 @@ void Node::State::members_committed() {
 
 void Node::State::send_members(HostId host) {
   if (lead->phase != Phase::ready || lead->members_version == Stamp{}) return;
-  const auto entry = lead->committed.entries.find(members_key);
-  if (entry == lead->committed.entries.end()) return;
-  send(host, MembersNews{lead->term,
-                         {lead->committed.stamp, lead->members_version, entry->second},
+  if (lead->committed.entries.count(members_key) == 0) return;
+  send(host, MembersNews{lead->term, configuration_in(lead->committed, lead->members_version),
                          former_clusters(lead->committed)});
 }
 

@@ -102,7 +102,7 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
   for (auto entry = catalog.entries.lower_bound(settled_prefix);
        entry != catalog.entries.end() && entry->first.starts_with(settled_prefix); ++entry)
     delta.changes.push_back({entry->first, std::nullopt});
-  delta.changes.push_back({members_key, encode(Members(std::move(all), {}, delta.stamp))});
+  write_members(delta, Members(std::move(all), {}, delta.stamp));
   change_catalog(delta);
   retry_at = now;
   emit(ClusterRecovered{former, record.cluster, true});
@@ -160,8 +160,9 @@ void Node::State::call_former_members(Time now) {
   // cluster may have a wrong address for this host.
   const bool with_text = lead->calls++ % calls_per_text == 0;
   const MembersNews call{lead->term,
-                         {lead->committed.stamp, lead->members_version,
-                          with_text ? lead->committed.entries.at(members_key) : std::string()},
+                         with_text
+                             ? configuration_in(lead->committed, lead->members_version)
+                             : Configuration{lead->committed.stamp, lead->members_version, {}},
                          former_clusters(lead->committed)};
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
