@@ -4,6 +4,7 @@
 #include <sstream>
 #include <utility>
 
+#include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/number.hpp"
 #include "resources/common/ipv4.hpp"
@@ -131,6 +132,16 @@ ValueError parse_backup_text(Resource& to, const std::string& text) {
   return {};
 }
 
+ValueError parse_imported_from(Resource& to, const std::string& text) {
+  std::string shape = text;
+  std::ranges::replace_if(
+      shape, [](char c) { return manifests::is_digit(c) || (c >= 'a' && c <= 'f'); }, '0');
+  if (!text.empty() && shape != "00000000-0000-0000-0000-000000000000")
+    return "must be the UUID of a libvirt VM, as `agentctl import` prints it";
+  to.imported_from = text;
+  return {};
+}
+
 // The channel has no member of its own: it is SSH exactly if there is an SSH user.
 std::string print_channel(const VmSettings& from) {
   return from.ssh.user.empty() ? "agent" : "ssh as " + from.ssh.user;
@@ -218,6 +229,10 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "volumes"},
       {.name = "backup", .summary = "Backup policy: `{to: REPOSITORY, every: 1h}`",
        .resource = {[](const Resource& resource) { return resource.backup; }, parse_backup_text},
+       .if_empty = "none"},
+      {.name = "imported_from", .summary = "UUID of the libvirt VM that `apply` copies",
+       .resource = {[](const Resource& resource) { return resource.imported_from; },
+                    parse_imported_from},
        .if_empty = "none"},
   };
   // clang-format on

@@ -15,6 +15,8 @@
 #include "resources/model/capacity.hpp"
 #include "resources/model/cloud/launch.hpp"
 #include "resources/model/instance.hpp"
+#include "resources/model/network.hpp"
+#include "resources/model/storage/original_vm.hpp"
 
 namespace cierzo {
 
@@ -131,6 +133,7 @@ struct Observed {
   ReplicaLink link;
   Failure replication;  // Failed links since the last one that lasted.
   Time since{};         // When `run` or `guest_answers` last changed, on the leader's clock.
+  Reachability reachability{};
 };
 
 // An image transfer to the reporting host, which is in progress or has failed.
@@ -203,14 +206,16 @@ struct HostView : HostFacts {
   std::vector<std::string> images_asked;
   HostDrain drain = HostDrain::no;
   bool maintenance = false;  // The host is monitored, but gets no actions.
-  // The contents of the images in the image directory, as far as the host has read them.
+  // The contents of the images in the image directory, as far as the host has read them. An entry
+  // that `images` lacks is a file that no VM can use, and has only a `problem`.
   std::map<std::string, ImageContent> contents;
   std::vector<ImageCopy> copies;      // By image.
   std::vector<std::string> networks;  // CIDRs such as "10.77.0.0/16". Empty allows any address.
   // Whether the host supports live migration, and optionally why it does not.
   bool migrates = false;
   std::string migration_problem;
-  StorageIdentities storage;           // For the external disks that the leader has asked about.
+  // For the external disks and the requirements (instance.hpp) that the leader has asked about.
+  StorageIdentities storage;
   std::vector<RetainedDisk> retained;  // Its retention area.
   // Whether the host supports replicated disks, and optionally why it does not.
   bool replicates = false;
@@ -218,6 +223,10 @@ struct HostView : HostFacts {
   std::vector<Replica> replicas;  // By instance and generation.
   PoolContents pool{};
   GatewayReport gateway{};
+  // As reported, except that a silent gateway is a fault if it answers another host.
+  std::vector<NetworkState> network_states{};
+  bool isolates_seats = true;           // An older agent would ignore Instance::isolation.
+  std::vector<OriginalVm> originals{};  // Those that the leader has asked about.
 };
 
 // A command that was sent and is not known to have finished. It counts as executed. (rule 17)

@@ -32,7 +32,7 @@ struct ImageContent {
   std::vector<ImageFile> files;
   std::string cmdline;     // The kernel's command line.
   std::uint32_t mode = 0;  // The permissions of the disk file, such as 0644.
-  std::string problem;     // Why the image cannot be copied; empty if it can.
+  std::string problem;     // Why the image cannot be copied or used; usually empty.
   bool operator==(const ImageContent&) const = default;
 };
 

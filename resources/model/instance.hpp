@@ -2,6 +2,7 @@
 #pragma once
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,15 @@
 #include "resources/model/type.hpp"
 
 namespace cierzo {
+
+// The addresses of a lab that a seat's VM may and may not exchange packets with. (LABS.md)
+struct SeatIsolation {
+  // The VMs of its own seat, including itself. Empty means that the VM is not isolated.
+  std::vector<std::string> allowed{};
+  // The address ranges of the labs, as "FIRST-LAST". `allowed` takes precedence.
+  std::vector<std::string> blocked{};
+  bool operator==(const SeatIsolation&) const = default;
+};
 
 // Its settings are those of the resource, with the overrides of its roles applied.
 struct Instance : VmSettings {
@@ -22,8 +32,19 @@ struct Instance : VmSettings {
   std::string spec_digest;  // The settings that only a restart can change (spec.hpp).
   bool stateful = false;    // Its disk has data that exists nowhere else.
   std::vector<ExternalDisk> external_disks{};
+  // What its domain template needs from a host, sorted. Each is "needs:KIND:VALUE"; see
+  // domain_xml/requirements.hpp.
+  std::vector<std::string> requirements{};
+  std::string seat{};  // Slot::seat
+  SeatIsolation isolation{};
   bool operator==(const Instance&) const = default;
 };
+
+// Hosts are asked about requirements together with the sources of external disks. An answer has one
+// of these prefixes, and then a phrase that follows the host's name, such as "lacks the file
+// /a.iso". Any other answer, such as that of an older agent, does not keep the VM from the host.
+inline constexpr std::string_view requirement_prefix = "needs:";
+inline constexpr std::string_view unmet_prefix = "unmet: ", warning_prefix = "warning: ";
 
 // True when a VM with a local disk is restarted elsewhere and finds its external disks there. It is
 // then fenced like a VM on a shared disk: pausing it does not release them. (rule 14)

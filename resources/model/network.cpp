@@ -21,6 +21,23 @@ std::uint32_t mask_of(int prefix) {
   return prefix == 0 ? 0 : ~std::uint32_t{0} << (32 - prefix);  // A shift by 32 is undefined.
 }
 
+template <class Network>
+const Network* narrowest_network(const std::vector<Network>& networks, std::string_view address) {
+  const auto wanted = parse_ipv4(address);
+  if (!wanted) return nullptr;
+  const Network* best = nullptr;
+  int best_prefix = -1;
+  for (const auto& network : networks) {
+    const auto cidr = read_cidr(network.cidr);
+    if (!cidr || (*wanted & mask_of(cidr->prefix)) != cidr->address) continue;
+    if (cidr->prefix > best_prefix) {
+      best = &network;
+      best_prefix = cidr->prefix;
+    }
+  }
+  return best;
+}
+
 }  // namespace
 
 std::optional<Cidr> read_cidr(std::string_view text) {
@@ -35,19 +52,17 @@ std::optional<Cidr> read_cidr(std::string_view text) {
 
 const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
                                 std::string_view address) {
-  const auto wanted = parse_ipv4(address);
-  if (!wanted) return nullptr;
-  const NetworkConfig* best = nullptr;
-  int best_prefix = -1;
-  for (const auto& network : networks) {
-    const auto cidr = read_cidr(network.cidr);
-    if (!cidr || (*wanted & mask_of(cidr->prefix)) != cidr->address) continue;
-    if (cidr->prefix > best_prefix) {
-      best = &network;
-      best_prefix = cidr->prefix;
-    }
-  }
-  return best;
+  return narrowest_network(networks, address);
+}
+
+const NetworkState& state_of_network(const std::vector<NetworkState>& states,
+                                     std::string_view address) {
+  static const NetworkState without_fault;
+  // Placement asks for every pair of a VM and a host, and faults are rare.
+  const auto is_fine = [](const NetworkState& one) { return one.fault.empty() && !one.suspect; };
+  if (std::ranges::all_of(states, is_fine)) return without_fault;
+  const NetworkState* state = narrowest_network(states, address);
+  return state ? *state : without_fault;
 }
 
 std::string address_error(const ClusterAddresses& cluster, std::string_view address) {

@@ -21,6 +21,35 @@ struct NetworkConfig {
   std::string bridge;            // The host's bridge for the guests' interfaces.
   std::string gateway;           // May be empty.
   std::vector<std::string> dns;  // Empty keeps the guests' own setting.
+  bool probe = true;             // The host checks the VMs and the gateway with ARP probes.
+};
+
+struct BridgePort {  // The host's end of a VM's interface, and its bridge.
+  std::string interface, bridge;
+  std::string mac{};  // That of the guest's end.
+};
+
+// `unconfirmed`: it has yet to be probed, or has been silent only briefly. `not_probed`: there is
+// no gateway, it is this host, or the bridge cannot be probed.
+enum class GatewayState { not_probed, answers, unconfirmed, silent };
+
+// The connection of one host to a guest network. (monitor/health/network_health.hpp)
+struct NetworkState {
+  std::string cidr;
+  // Why clients cannot reach the host's VMs, such as "the uplink eth1 of the bridge br1 is down".
+  std::string fault{};
+  GatewayState gateway = GatewayState::not_probed;
+  // A probe has failed recently, so failing health checks may be the network's fault.
+  bool suspect = false;
+  bool operator==(const NetworkState&) const = default;
+};
+
+// The result of a host's probes of one of its VMs. It is empty if nothing is wrong.
+struct Reachability {
+  std::string address{};  // The probed address. The rest is void if the VM is to have another.
+  std::string fault{};    // Why the VM cannot be reached there, and what to do.
+  bool suspect = false;   // A probe has failed recently, or is pending after a failed health check.
+  bool operator==(const Reachability&) const = default;
 };
 
 struct Cidr {
@@ -35,6 +64,10 @@ struct Cidr {
 // is none or the address is malformed.
 [[nodiscard]] const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
                                               std::string_view address);
+
+// Like network_of(). The result has no fault if no element contains the address.
+[[nodiscard]] const NetworkState& state_of_network(const std::vector<NetworkState>& states,
+                                                   std::string_view address);
 
 // The guest networks and the host addresses of a cluster.
 struct ClusterAddresses {

@@ -40,12 +40,16 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::cloud_error, "cloud_error"},
     {ReasonCode::no_eligible_host, "no_eligible_host"},
     {ReasonCode::insufficient_capacity, "insufficient_capacity"},
+    {ReasonCode::requirement_unmet, "requirement_unmet"},
     {ReasonCode::image_missing, "image_missing"},
     {ReasonCode::image_path_missing, "image_path_missing"},
     {ReasonCode::affinity_unsatisfied, "affinity_unsatisfied"},
     {ReasonCode::unknown_pool_host, "unknown_pool_host"},
+    {ReasonCode::network_fault, "network_fault"},
+    {ReasonCode::image_unusable, "image_unusable"},
     {ReasonCode::storage_mismatch, "storage_mismatch"},
     {ReasonCode::disk_unavailable, "disk_unavailable"},
+    {ReasonCode::original_active, "original_active"},
     {ReasonCode::data_in_use, "data_in_use"},
     {ReasonCode::circuit_breaker_open, "circuit_breaker_open"},
     {ReasonCode::mass_failure, "mass_failure"},
@@ -66,7 +70,7 @@ static_assert(names_every_reason_in_order());
 
 int helpfulness(ReasonCode code) {
   if (includes_advice(code)) return 3;
-  if (code >= ReasonCode::image_missing && code <= ReasonCode::unknown_pool_host) return 2;
+  if (code >= ReasonCode::requirement_unmet && code <= ReasonCode::unknown_pool_host) return 2;
   return code == ReasonCode::none ? 0 : 1;
 }
 

@@ -48,14 +48,18 @@ enum class ReasonCode {
   // No host can take the instance.
   no_eligible_host,  // None of the following codes applies.
   insufficient_capacity,  // A host lacks memory or CPUs.
+  requirement_unmet,  // The hosts lack something that the domain template needs.
   image_missing,  // The hosts lack an image of the images directory, and none lacks capacity.
   image_path_missing,  // The same for an image with an absolute path, which is never copied.
   affinity_unsatisfied,  // An affinity or anti-affinity rule excludes a host.
   unknown_pool_host,  // The pool names a host that is not in the cluster.
 
   // The text ends with what the administrator can do: see includes_advice().
+  network_fault,  // Clients cannot reach the VM.
+  image_unusable,  // A host has the file, but no VM can boot from it.
   storage_mismatch,  // A host has other storage than the instance has written to.
   disk_unavailable,  // A stateful instance waits for the disk that has its data.
+  original_active,  // The VM that it was imported from runs, or can start by itself.
   data_in_use,  // A surplus instance keeps its disk, because another one may need the data.
   circuit_breaker_open,
   mass_failure,  // Mass-failure protection prevents the failover. (rule 19)
@@ -85,7 +89,7 @@ struct Reason {
 
 // True when a text with this code already says what to do, so that a client adds no advice.
 [[nodiscard]] constexpr bool includes_advice(ReasonCode code) {
-  return code >= ReasonCode::storage_mismatch && code <= ReasonCode::affinity_violated;
+  return code >= ReasonCode::network_fault && code <= ReasonCode::affinity_violated;
 }
 
 // Appends `more` after a semicolon. The first code stays, unless `more` has a code that helps more:

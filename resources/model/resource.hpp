@@ -52,6 +52,7 @@ struct Slot {
   std::string address;  // A canonical IPv4 address.
   std::string image;    // An absolute path, or a file name in the host's image directory.
   int position = 1;
+  std::string seat{};  // In a lab, the user whose VM it is. It names the VM instead of `position`.
   auto operator<=>(const Slot&) const = default;
 };
 
@@ -129,6 +130,11 @@ struct Resource : VmSettings {
   std::set<std::string> in_cloud{};
   // The backup policy in the form of print_backup_policy(); empty if there is none.
   std::string backup{};
+  // The leader deletes it once its client stops renewing it (controllers/temporary.cpp), and keeps
+  // no history of it. The VM of an image build is such a resource.
+  bool temporary = false;
+  // The UUID of the libvirt domain that its VM is a copy of (OriginalVm). Usually empty.
+  std::string imported_from{};
   bool operator==(const Resource&) const = default;
 };
 

@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "manifests/join.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/attribute_table.hpp"
@@ -73,6 +74,11 @@ std::string spec_digest(const Instance& instance) {
     const std::string value = digest_value(*field.attribute, instance);
     if (value != field.omitted) digest += field_prefix(field.key) + value;
   }
+  // The blocked ranges are left out, so that a lab can grow without a restart (LABS.md).
+  if (const auto& allowed = instance.isolation.allowed; !allowed.empty()) {
+    const std::string addresses = sha256_of({instance.address, manifests::join(allowed, " ")});
+    digest += field_prefix("isolation") + addresses.substr(0, 8);
+  }
   return digest + field_prefix("image") + instance.image;
 }
 
@@ -107,8 +113,8 @@ std::string spec_difference(std::string_view running, std::string_view wanted) {
   const auto compare = [&](std::string_view key, std::string_view omitted) {
     if (field_value(running, key, omitted) == field_value(wanted, key, omitted)) return;
     if (!text.empty()) text += ", ";
-    if (key == "volumes") {
-      text += "volumes changed";
+    if (key == "volumes" || key == "isolation") {
+      text.append(key).append(" changed");
       return;
     }
     const auto shown = [&](std::string_view digest) {
@@ -118,6 +124,7 @@ std::string spec_difference(std::string_view running, std::string_view wanted) {
     text += fmt::format("{} {} -> {}", key, shown(running), shown(wanted));
   };
   for (const DigestField& field : digest_fields()) compare(field.key, field.omitted.value_or(""));
+  compare("isolation", "");
   compare("image", "");
   return text;
 }

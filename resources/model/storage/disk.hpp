@@ -111,6 +111,7 @@ struct DiskRecord {
   std::string restore;
   HostId restore_host;
   ReplicationRecord replication{};
+  bool reset = false;  // An administrator wants the disk retained and replaced by a new one.
   bool operator==(const DiskRecord&) const = default;
 };
 
