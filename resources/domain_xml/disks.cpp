@@ -2,11 +2,9 @@
 
 #include <pugixml.hpp>
 #include <sstream>
-#include <stdexcept>
 #include <string_view>
 
 #include "resources/domain_xml/nodes.hpp"
-#include "resources/domain_xml/template.hpp"
 
 namespace cierzo {
 namespace {
@@ -115,18 +113,8 @@ std::vector<ExternalDisk> find_external_disks(const Instance& instance) {
   const bool shared = !storage_traits(instance.disk).managed;
   if (shared) disks.push_back({instance.image, false});
   if (storage_traits(instance.disk).pooled) disks.push_back({pool_source, true});
-  if (instance.domain_template.empty()) return disks;
-  // Only the host knows the UUID and the path of a local disk. Both differ for each VM.
-  const std::string& name = instance.name.value;
-  const PlaceholderValues values = placeholder_values(
-      instance, "UUID-of-" + name, shared ? instance.image : "disks/" + name + ".qcow2");
   pugi::xml_document document;
-  try {
-    const std::string xml = fill_placeholders(instance.domain_template, values);
-    if (!document.load_buffer(xml.data(), xml.size())) return disks;
-  } catch (const std::invalid_argument&) {
-    return disks;
-  }
+  if (!load_template(instance, document)) return disks;
   add_devices(document.document_element().child("devices"), disks);
   add_command_line(document.document_element(), disks);
   return disks;

@@ -6,10 +6,11 @@
 
 #include "resources/common/digest.hpp"
 #include "resources/domain_xml/ceph.hpp"
+#include "resources/domain_xml/interfaces.hpp"
 #include "resources/domain_xml/nodes.hpp"
+#include "resources/domain_xml/port_filter.hpp"
 #include "resources/domain_xml/sanitize.hpp"
 #include "resources/domain_xml/template.hpp"
-#include "resources/model/network.hpp"
 
 namespace cierzo {
 namespace {
@@ -31,14 +32,20 @@ constexpr const char* built_in_template = R"(<domain>
   </devices>
 </domain>)";
 
-// Derives a version 5 UUID from the name and the incarnation, so that one start always gives the
-// same XML and two starts never share a UUID. With the host's secret the UUID cannot be guessed,
-// and a guest can prove its identity with it.
+// The label is part of every UUID, and must not change.
 std::string uuid_of(const DomainInput& input) {
-  const Incarnation& i = input.incarnation;
-  return uuid_from_digest(sha256_of(
-      {"cierzo domain" + input.secret, input.instance.name.value, std::to_string(i.term.counter),
-       std::to_string(i.term.owner.value), std::to_string(i.sequence)}));
+  return uuid_from_digest(
+      sha256_of({"cierzo instance", input.instance.name.value, input.identity}));
+}
+
+// A type that cannot be mapped stays, so that libvirt's error names it.
+void set_machine_type(xml_node domain, const MachineTypes& types) {
+  const xml_node type = domain.child("os").child("type");
+  const auto supported = types.find(type.attribute("arch").value());
+  if (supported == types.end()) return;
+  const std::string chosen =
+      choose_machine_type(type.attribute("machine").value(), supported->second);
+  if (!chosen.empty()) set_attribute(type, "machine", chosen);
 }
 
 // Only the leader starts VMs (rule 13). A VM that powers off or crashes must disappear, or a stop
@@ -76,6 +83,7 @@ void set_disk(xml_node devices, const DomainInput& input) {
   xml_node driver = child(disk, "driver");
   set_attribute(driver, "name", "qemu");
   set_attribute(driver, "type", input.disk_format);
+  if (input.disk_format != "qcow2") remove_all(driver, "metadata_cache");
   if (input.ceph) convert_to_rbd(disk, *input.ceph);
   if (!disk.child("target")) {
     set_attribute(disk.append_child("target"), "dev", "vda");
@@ -152,22 +160,6 @@ void prepare_for_replica(xml_node devices, const DomainInput& input) {
   }
 }
 
-// Gives the first interface the instance's MAC address. libvirt generates the others.
-void set_interfaces(xml_node devices, const DomainInput& input) {
-  xml_node first = devices.child("interface");
-  if (!first) {
-    // libvirt's own error would be about the MTU of ''.
-    if (input.bridge.empty()) throw std::invalid_argument(no_network(input.instance.address));
-    first = devices.append_child("interface");
-    set_attribute(first, "type", "bridge");
-    set_attribute(first.append_child("source"), "bridge", input.bridge);
-    set_attribute(first.append_child("model"), "type", "virtio");
-    set_attribute(first.append_child("rom"), "enabled", "no");  // No network boot.
-  }
-  for (xml_node interface : devices.children("interface")) remove_all(interface, "mac");
-  set_attribute(first.append_child("mac"), "address", input.instance.mac);
-}
-
 void set_guest_agent(xml_node devices) {
   constexpr const char* name = "org.qemu.guest_agent.0";
   for (xml_node channel : devices.children("channel")) {
@@ -235,6 +227,8 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   if (metadata.external_disks) set_attribute(node, "external_disks", "yes");
   if (metadata.disk_bytes > 0)
     set_attribute(node, "disk_bytes", std::to_string(metadata.disk_bytes));
+  if (!metadata.address.empty()) set_attribute(node, "address", metadata.address);
+  if (metadata.port_filter) write_port_filter(node, *metadata.port_filter);
   for (const auto& [name, volume] : metadata.volumes) {
     xml_node entry = node.append_child((prefix + "volume").c_str());
     set_attribute(entry, "name", name);
@@ -256,7 +250,8 @@ void set_metadata(xml_node domain, const DomainInput& input) {
   fill_metadata(node,
                 {instance.name, instance.resource, instance.roles, input.incarnation,
                  instance.spec_digest, instance.on_isolation, instance.disk, input.new_disk,
-                 fails_over_with_external_disks(instance), instance.disk_bytes, instance.volumes},
+                 fails_over_with_external_disks(instance), instance.disk_bytes, instance.volumes,
+                 instance.address, port_filter_of(instance)},
                 prefix);
 }
 
@@ -285,6 +280,7 @@ std::string domain_xml(const DomainInput& input) {
   set_text(domain, "uuid", uuid);
   set_size(domain, input.instance);
   set_lifecycle(domain);
+  set_machine_type(domain, input.machine_types);
   set_virtualization(domain, input.virtualization);
   if (input.kernel) set_kernel(domain, *input.kernel);
   set_nvram(domain, input.nvram_path);
@@ -293,7 +289,8 @@ std::string domain_xml(const DomainInput& input) {
   for (const VolumeDisk& volume : input.volumes) add_volume(devices, volume, input);
   if (storage_traits(input.instance.disk).replicated) prepare_for_replica(devices, input);
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
-  set_interfaces(devices, input);
+  set_interfaces(devices, input, uuid);
+  if (port_filter_of(input.instance)) name_seat_port(devices, input.instance.name, input.bridge);
   set_guest_agent(devices);
   set_console(devices, input.console_log);
   set_metadata(domain, input);
@@ -328,6 +325,8 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
   metadata.new_disk = is("new_disk", "yes");
   metadata.external_disks = is("external_disks", "yes");
   metadata.disk_bytes = node.attribute("disk_bytes").as_ullong();
+  metadata.address = node.attribute("address").value();
+  metadata.port_filter = read_port_filter(node);
   for (const xml_node& entry : node.children()) {
     if (local_name(entry) == "role") metadata.roles.push_back(RoleName{entry.child_value()});
     if (local_name(entry) != "volume") continue;

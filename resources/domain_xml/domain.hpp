@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "resources/domain_xml/requirements.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/vm_metadata.hpp"
@@ -19,14 +20,18 @@ struct DomainInput {
       disk_format;             // The overlay (qcow2), or the shared image (qcow2 or raw).
   std::string nvram_path;      // The UEFI variables, if the template uses UEFI.
   std::string seed_path;       // The cloud-init seed; empty if there is none.
-  std::string bridge;          // Used if the template has no interface.
+  std::string bridge;          // That of the instance's network. If empty, the template decides.
   std::string virtualization;  // "kvm" or "qemu", whichever this host supports.
-  // A secret of the host that makes the VM's UUID unguessable. It may be empty.
-  std::string secret;
+  // An unguessable text that lasts as long as the instance's disk, and is the same on every host.
+  // The UUID and the MAC addresses of further interfaces are derived from it.
+  std::string identity;
   std::string console_log;  // The serial console's log file; empty keeps the template's console.
   std::optional<DirectKernel> kernel;
   std::vector<VolumeDisk> volumes{};
   std::optional<CephLogin> ceph{};  // With it, the paths of the disks are "POOL/IMAGE".
+  long bridge_mtu = 1500;
+  bool open_vswitch = false;     // The bridge is not a Linux bridge.
+  MachineTypes machine_types{};  // If empty, the template's machine type stays.
 };
 
 // Cierzo's element in a domain's metadata. Domains without it are never touched.

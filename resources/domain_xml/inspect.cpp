@@ -13,9 +13,9 @@ std::vector<BridgePort> bridge_ports(const std::string& xml) {
        document.document_element().child("devices").children("interface")) {
     const std::string name = one.child("target").attribute("dev").value();
     const std::string bridge = one.child("source").attribute("bridge").value();
-    // Open vSwitch ports are not attached like bridge ports.
-    if (!name.empty() && !bridge.empty() && !one.child("virtualport"))
-      plugs.push_back({name, bridge});
+    // Open vSwitch ports and ports with a VLAN tag are not attached like plain bridge ports.
+    if (!name.empty() && !bridge.empty() && !one.child("virtualport") && !one.child("vlan"))
+      plugs.push_back({name, bridge, one.child("mac").attribute("address").value()});
   }
   return plugs;
 }

@@ -3,11 +3,10 @@
 #include <string>
 #include <vector>
 
+#include "resources/model/network.hpp"
+
 namespace cierzo {
 
-struct BridgePort {  // The host's end of a VM's interface, and its bridge.
-  std::string interface, bridge;
-};
 [[nodiscard]] std::vector<BridgePort> bridge_ports(const std::string& xml);
 
 // True unless the XML shows the guest agent's channel as disconnected. Calls to a disconnected

@@ -7,6 +7,7 @@
 
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/nodes.hpp"
+#include "resources/lab/isolation.hpp"
 
 namespace cierzo {
 namespace {
@@ -53,8 +54,12 @@ void copy_interface_sources(xml_node devices, xml_node destination) {
       throw std::invalid_argument(
           "the VM has more network interfaces than its definition on the destination");
     replace_child(interface, other, "source");
+    // Only the bridges of the two hosts may differ in kind.
+    if (!other.child("virtualport")) remove_all(interface, "virtualport");
+    if (!interface.child("virtualport")) replace_child(interface, other, "virtualport");
     set_attribute(interface, "type", other.attribute("type").value());
     interface.remove_child("target");  // The destination names its own tap device.
+    if (target_of(other).starts_with(seat_port_prefix)) replace_child(interface, other, "target");
     other = other.next_sibling("interface");
   }
 }

@@ -2,7 +2,10 @@
 
 #include <pugixml.hpp>
 #include <sstream>
+#include <stdexcept>
 #include <string_view>
+
+#include "resources/domain_xml/template.hpp"
 
 namespace cierzo {
 
@@ -23,6 +26,10 @@ void set_attribute(xml_node node, const char* name, const std::string& value) {
   pugi::xml_attribute attribute = node.attribute(name);
   if (!attribute) attribute = node.append_attribute(name);
   attribute.set_value(value.c_str());
+}
+
+bool has_value(xml_node node, const char* name, std::string_view value) {
+  return node.attribute(name).value() == value;
 }
 
 void remove_all(xml_node parent, const char* name) {
@@ -48,6 +55,35 @@ pugi::xml_node own_disk(pugi::xml_node devices) {
     first = order;
   }
   return own;
+}
+
+bool load_template(const Instance& instance, pugi::xml_document& document) {
+  if (instance.domain_template.empty()) return false;
+  // The UUID and the path of a local disk differ for each VM.
+  const std::string& name = instance.name.value;
+  const PlaceholderValues values = placeholder_values(
+      instance, "UUID-of-" + name,
+      storage_traits(instance.disk).managed ? "disks/" + name + ".qcow2" : instance.image);
+  try {
+    const std::string xml = fill_placeholders(instance.domain_template, values);
+    return document.load_buffer(xml.data(), xml.size());
+  } catch (const std::invalid_argument&) {
+    return false;
+  }
+}
+
+std::uint64_t page_size_kib(xml_node page) {
+  const std::uint64_t size = page.attribute("size").as_ullong();
+  switch (page.attribute("unit").as_string("k")[0] | 0x20) {  // In lower case.
+    case 'b':
+      return size >> 10;
+    case 'm':
+      return size << 10;
+    case 'g':
+      return size << 20;
+    default:
+      return size;
+  }
 }
 
 std::string uuid_from_digest(std::string hex) {

@@ -1,10 +1,15 @@
 // Helpers for editing a domain's XML. Only this directory uses them.
 #pragma once
+#include <cstdint>
 #include <string>
+#include <string_view>
+
+#include "resources/model/instance.hpp"
 
 namespace pugi {
+class xml_document;
 class xml_node;
-}
+}  // namespace pugi
 
 namespace cierzo {
 
@@ -13,6 +18,7 @@ pugi::xml_node child(pugi::xml_node parent, const char* name);
 // Replaces the content of that child with the text.
 void set_text(pugi::xml_node parent, const char* name, const std::string& text);
 void set_attribute(pugi::xml_node node, const char* name, const std::string& value);
+bool has_value(pugi::xml_node node, const char* name, std::string_view value);  // An attribute.
 void remove_all(pugi::xml_node parent, const char* name);
 
 // The node as indented text, without an XML declaration.
@@ -21,6 +27,13 @@ std::string printed(pugi::xml_node node);
 // The boot disk, which the instance's disk replaces: the first in the boot order or, without one,
 // the first that is no CD-ROM or floppy. A null node when there is none.
 pugi::xml_node own_disk(pugi::xml_node devices);
+
+// Parses the instance's template, with stand-ins for the values that only its host knows. Returns
+// false if there is none or it is invalid.
+bool load_template(const Instance& instance, pugi::xml_document& document);
+
+// Returns the size of a <page> of <hugepages>; 0 for a null node.
+std::uint64_t page_size_kib(pugi::xml_node page);
 
 // Makes a version 5 UUID from the hexadecimal digits of a SHA-256 digest.
 std::string uuid_from_digest(std::string hex);

@@ -38,7 +38,10 @@ void sanitize_graphics(xml_node graphics) {
 }
 
 void sanitize_device(xml_node device) {
-  remove_all(device, "alias");
+  // Other elements may refer to an alias that the user has chosen.
+  if (!attribute_text(device.child("alias"), "name").starts_with("ua-"))
+    remove_all(device, "alias");
+  remove_all(device.child("source"), "seclabel");
   const std::string_view kind = device.name();
   if (kind == "interface") {
     sanitize_interface(device);
@@ -49,10 +52,42 @@ void sanitize_device(xml_node device) {
     if (attribute_text(device, "type") == "pty") remove_all(device, "source");
   } else if (kind == "graphics") {
     sanitize_graphics(device);
+  } else if (kind == "vsock" && device.child("cid")) {
+    device.child("cid").remove_attribute("address");
+    set_attribute(device.child("cid"), "auto", "yes");
   } else if (kind == "disk") {
     remove_all(device, "backingStore");
     remove_all(device, "mirror");
     for (xml_node source : device.children("source")) source.remove_attribute("index");
+  }
+}
+
+// Distributions install QEMU under different names, and libvirt finds that of the host.
+void remove_distribution_emulator(xml_node devices) {
+  const std::string_view path = devices.child_value("emulator");
+  for (const char* known : {"/usr/bin/kvm", "/usr/bin/kvm-spice", "/usr/bin/qemu",
+                            "/usr/bin/qemu-kvm", "/usr/libexec/qemu-kvm"}) {
+    if (path == known) return remove_all(devices, "emulator");
+  }
+}
+
+// Removes the NUMA cells and everything that refers to them.
+void remove_numa(xml_node domain) {
+  // virtiofs needs shared memory, which the cells may have specified.
+  if (domain.child("cpu").child("numa").find_child_by_attribute("cell", "memAccess", "shared")) {
+    set_attribute(child(child(domain, "memoryBacking"), "access"), "mode", "shared");
+  }
+  domain.child("cpu").remove_child("numa");
+  // Without cells there is one page size. The smallest fits every memory size.
+  xml_node pages = domain.child("memoryBacking").child("hugepages");
+  while (const xml_node second = pages.child("page").next_sibling("page")) {
+    const xml_node first = pages.child("page");
+    pages.remove_child(page_size_kib(second) < page_size_kib(first) ? first : second);
+  }
+  pages.child("page").remove_attribute("nodeset");
+  for (xml_node device : domain.child("devices").children()) {
+    remove_all(device.child("target"), "node");
+    device.child("acpi").remove_attribute("nodeset");
   }
 }
 
@@ -78,6 +113,7 @@ void remove_original_settings(xml_node domain) {
     set_attribute(domain.child("cpu"), "check", "partial");
   }
   for (xml_node device : domain.child("devices").children()) sanitize_device(device);
+  remove_distribution_emulator(domain.child("devices"));
 }
 
 void set_size(xml_node domain, const Instance& instance) {
@@ -86,29 +122,20 @@ void set_size(xml_node domain, const Instance& instance) {
     set_text(domain, name, std::to_string(instance.memory_kib));
     set_attribute(domain.child(name), "unit", "KiB");
   }
-  xml_node devices = domain.child("devices");
-  for (const char* model : {"dimm", "nvdimm", "virtio-mem"}) {
-    while (devices.remove_child(devices.find_child_by_attribute("memory", "model", model))) {
-    }
-  }
+  remove_all(domain.child("devices"), "memory");  // They all need maxMemory and NUMA cells.
+  remove_all(domain, "memtune");                  // A limit for a smaller VM would kill this one.
   remove_all(domain, "vcpus");
   set_text(domain, "vcpu", std::to_string(instance.vcpus));
-  domain.child("vcpu").remove_attribute("current");
-  domain.child("vcpu").remove_attribute("cpuset");
+  for (const char* name : {"current", "cpuset"}) domain.child("vcpu").remove_attribute(name);
+  // Automatic placement needs numad, which few hosts have.
+  if (attribute_text(domain.child("vcpu"), "placement") == "auto") {
+    domain.child("vcpu").remove_attribute("placement");
+  }
   for (const char* name : {"vcpupin", "vcpusched", "cachetune", "memorytune"}) {
     remove_all(domain.child("cputune"), name);
   }
-  xml_node cpu = domain.child("cpu");
-  cpu.remove_child("topology");
-  // virtiofs needs shared memory, which the NUMA cells may have specified.
-  const xml_node cells = cpu.child("numa");
-  if (cells.find_child_by_attribute("cell", "memAccess", "shared")) {
-    set_attribute(child(child(domain, "memoryBacking"), "access"), "mode", "shared");
-  }
-  cpu.remove_child("numa");
-  for (xml_node page : domain.child("memoryBacking").child("hugepages").children("page")) {
-    page.remove_attribute("nodeset");
-  }
+  domain.child("cpu").remove_child("topology");
+  remove_numa(domain);
 }
 
 void remove_kvm_features(xml_node domain) {

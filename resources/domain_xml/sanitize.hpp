@@ -1,5 +1,5 @@
 // Adapts a domain template to a new VM. Most templates are the `virsh dumpxml` output of another
-// VM, often a running one. Only domain.cpp uses this.
+// VM, often a running one. Only this directory uses this.
 #pragma once
 #include "resources/model/instance.hpp"
 
@@ -14,7 +14,7 @@ namespace cierzo {
 void remove_original_settings(pugi::xml_node domain);
 
 // Sets the instance's memory and vCPUs, and removes the settings that depend on the old sizes: NUMA
-// cells, memory modules, and the states and pinning of single vCPUs.
+// cells, memory modules and limits, and the states and pinning of single vCPUs.
 void set_size(pugi::xml_node domain, const Instance& instance);
 
 // Removes the features that need KVM. Without KVM, QEMU would not start with them.

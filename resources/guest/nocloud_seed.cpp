@@ -81,7 +81,9 @@ std::string json_list(const std::vector<std::string>& texts) {
 
 std::string meta_data(const Instance& instance, const std::string& disk_id,
                       const std::string& ssh_key) {
-  std::string text = "instance-id: " + json_string(disk_id) + "\n" +
+  // A seat can return with its disk and another address. cloud-init applies that only for a new ID.
+  const std::string id = instance.seat.empty() ? disk_id : disk_id + "-" + instance.address;
+  std::string text = "instance-id: " + json_string(id) + "\n" +
                      "local-hostname: " + json_string(instance.name.value) + "\n";
   auto keys = instance.cloud_init.ssh_keys;
   if (!instance.ssh.user.empty() && instance.ssh.user != "root") keys.push_back(ssh_key);

@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "resources/common/digest.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/files.hpp"
@@ -81,9 +80,6 @@ SshKey SshGuests::own_key() {
 std::string SshGuests::public_key(const Ssh& ssh) {
   return ssh.key.empty() ? own_key().public_key : public_ssh_key(ssh.key);
 }
-
-// The label is part of the digest, and so of the UUIDs. It must not change.
-std::string SshGuests::secret() { return sha256_of({"cierzo machines", own_key().private_key}); }
 
 void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
   const std::string path = directory_ + "/" + instance.name.value;

@@ -7,7 +7,7 @@
 // - host.key: this host's own private key, created on first use.
 //
 // A guest is trusted when it has the host key of its disk and reports the UUID of its VM, which is
-// derived from secret(). Both are needed: another system can take over the address, and images may
+// unguessable. Both are needed: another system can take over the address, and images may
 // be copied with their host keys. Any thread may call, and all waits are bounded.
 #pragma once
 #include <map>
@@ -36,9 +36,6 @@ class SshGuests {
 
   // Returns the public key that the guest must authorize. Throws Refused.
   [[nodiscard]] std::string public_key(const Ssh& ssh);
-  // Returns this host's permanent secret, which makes the UUIDs of its VMs unguessable. Throws
-  // Refused.
-  [[nodiscard]] std::string secret();
   // Records the login of a VM, or that it does not use SSH. Call it before the VM starts on that
   // disk. Throws Refused.
   void prepare(const Instance& instance, const std::string& disk_id);

@@ -1,0 +1,96 @@
+#include "resources/domain_xml/interfaces.hpp"
+
+#include <pugixml.hpp>
+#include <stdexcept>
+#include <string_view>
+
+#include "resources/common/digest.hpp"
+#include "resources/common/ipv4.hpp"
+#include "resources/domain_xml/nodes.hpp"
+#include "resources/model/network.hpp"
+
+namespace cierzo {
+namespace {
+
+using pugi::xml_node;
+
+bool is_on_bridge(xml_node interface, const std::string& bridge) {
+  return has_value(interface, "type", "bridge") &&
+         has_value(interface.child("source"), "bridge", bridge);
+}
+
+// Keeps what the guest sees and what protects the network, and removes the old connection.
+void move_to_bridge(xml_node interface, const std::string& bridge) {
+  if (has_value(interface, "type", "hostdev") || has_value(interface, "type", "vhostuser")) {
+    remove_all(interface, "driver");
+  }
+  for (const char* name : {"source", "target", "virtualport", "vlan", "script", "downscript", "ip",
+                           "route", "backend", "portForward"}) {
+    remove_all(interface, name);
+  }
+  interface.remove_attribute("managed");
+  set_attribute(interface, "type", "bridge");
+  set_attribute(interface.prepend_child("source"), "bridge", bridge);
+}
+
+// Removes the settings with which the interface would not reach the network.
+void fit_to_network(xml_node interface, const DomainInput& input) {
+  if (!is_on_bridge(interface, input.bridge)) move_to_bridge(interface, input.bridge);
+  if (input.open_vswitch) {
+    set_attribute(child(interface, "virtualport"), "type", "openvswitch");
+    // The port's ID is that of the original VM.
+    interface.child("virtualport").child("parameters").remove_attribute("interfaceid");
+  } else if (interface.remove_child("virtualport")) {
+    remove_all(interface, "vlan");
+  }
+  // A larger MTU loses packets, and a smaller one lowers that of the whole bridge.
+  if (interface.child("mtu").attribute("size").as_llong() != input.bridge_mtu) {
+    remove_all(interface, "mtu");
+  }
+}
+
+// A filter against spoofing must allow the instance's addresses, not those of the original VM.
+void fit_filter(xml_node filter, const Instance& instance) {
+  for (const auto& [name, value] : {std::pair{"IP", &instance.address}, {"MAC", &instance.mac}}) {
+    const xml_node parameter = filter.find_child_by_attribute("parameter", "name", name);
+    if (parameter) set_attribute(parameter, "value", *value);
+  }
+}
+
+// The first byte, 0x52, marks a locally administered unicast address.
+std::string derive_mac(const std::string& uuid, int position) {
+  const std::string digest = sha256_of({"cierzo interface", uuid, std::to_string(position)});
+  return print_mac(std::stoull("52" + digest.substr(0, 10), nullptr, 16));
+}
+
+xml_node find_or_add_primary(xml_node devices, const DomainInput& input) {
+  for (const xml_node interface : devices.children("interface")) {
+    if (is_on_bridge(interface, input.bridge)) return interface;
+  }
+  if (devices.child("interface")) return devices.child("interface");
+  // libvirt's own error would be about the MTU of ''.
+  if (input.bridge.empty()) throw std::invalid_argument(no_network(input.instance.address));
+  xml_node added = devices.append_child("interface");
+  set_attribute(added.append_child("model"), "type", "virtio");
+  set_attribute(added.append_child("rom"), "enabled", "no");  // No network boot.
+  return added;
+}
+
+}  // namespace
+
+void set_interfaces(xml_node devices, const DomainInput& input, const std::string& uuid) {
+  const xml_node primary = find_or_add_primary(devices, input);
+  if (!input.bridge.empty()) fit_to_network(primary, input);
+  if (has_value(primary.child("link"), "state", "down")) remove_all(primary, "link");
+  fit_filter(primary.child("filterref"), input.instance);
+  int position = 0;
+  for (xml_node interface : devices.children("interface")) {
+    ++position;
+    if (interface != primary && has_value(interface.child("mac"), "type", "static")) continue;
+    remove_all(interface, "mac");
+    set_attribute(interface.append_child("mac"), "address",
+                  interface == primary ? input.instance.mac : derive_mac(uuid, position));
+  }
+}
+
+}  // namespace cierzo

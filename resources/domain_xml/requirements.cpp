@@ -1,0 +1,208 @@
+#include "resources/domain_xml/requirements.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <optional>
+#include <pugixml.hpp>
+#include <string_view>
+
+#include "resources/domain_xml/nodes.hpp"
+#include "resources/domain_xml/sanitize.hpp"
+
+namespace cierzo {
+namespace {
+
+using pugi::xml_node;
+
+class RequirementList {
+ public:
+  void add_domain(xml_node domain) {
+    const xml_node os = domain.child("os"), devices = domain.child("devices");
+    const std::string machine =
+        value_of(os.child("type"), "arch") + "/" + value_of(os.child("type"), "machine");
+    if (machine != "/") add("machine", machine);
+    for (const char* name : {"kernel", "initrd", "loader"})
+      add_path("boot-file", os.child_value(name));
+    add_path("boot-file", value_of(os.child("nvram"), "template"));
+    add_path("file", os.child_value("dtb"));
+    for (const xml_node table : os.child("acpi").children("table"))
+      add_path("file", table.child_value());
+    if (const xml_node pages = domain.child("memoryBacking").child("hugepages")) {
+      add("hugepages", std::to_string(page_size_kib(pages.child("page"))));
+    }
+    const xml_node own = own_disk(devices);
+    for (const xml_node device : devices.children()) {
+      if (device != own) add_device(device, device == devices.child("interface"));
+    }
+  }
+
+  [[nodiscard]] std::vector<std::string> sorted() const { return {all_.begin(), all_.end()}; }
+
+ private:
+  static std::string value_of(xml_node node, const char* name) {
+    return node.attribute(name).value();
+  }
+  static unsigned long number_of(xml_node node, const char* name) {
+    return std::strtoul(node.attribute(name).value(), nullptr, 0);
+  }
+
+  void add(const std::string& kind, const std::string& value) {
+    if (!value.empty()) all_.insert(std::string(requirement_prefix) + kind + ":" + value);
+  }
+  void add_path(const std::string& kind, const std::string& path) {
+    if (path.starts_with('/')) add(kind, path);
+  }
+
+  void add_device(xml_node device, bool is_first_interface) {
+    const std::string_view kind = device.name();
+    const xml_node source = device.child("source"), backend = device.child("backend");
+    if (value_of(source, "startupPolicy") == "optional") return;
+    add_path("file", value_of(device.child("rom"), "file"));
+    if (kind == "interface") {
+      add_interface(device, is_first_interface ? "first-" : "");
+    } else if (kind == "hostdev") {
+      add_host_device(value_of(device, "type"), source);
+    } else if (kind == "disk" || kind == "filesystem") {
+      add_path("file", value_of(device.child("binary"), "path"));
+      const bool is_only_read = device.child("readonly") || device.child("transient") ||
+                                value_of(device, "device") == "cdrom";
+      if (!is_only_read) return;
+      for (const char* name : {"file", "dev", "dir"}) add_path("file", value_of(source, name));
+      if (source.attribute("volume"))
+        add("volume", value_of(source, "pool") + "/" + value_of(source, "volume"));
+    } else if (kind == "emulator") {
+      add("emulator", value_of(device.parent().parent(), "type") + ":" + device.child_value());
+    } else if (kind == "rng") {
+      add_path("file", backend.child_value());
+    } else if (kind == "tpm") {
+      if (value_of(backend, "type") == "emulator") add("program", "swtpm");
+      add_path("file", value_of(backend.child("device"), "path"));
+    } else if (kind == "input") {
+      for (const char* name : {"dev", "evdev"}) add_path("file", value_of(source, name));
+    } else if (kind == "parallel" || kind == "channel") {
+      if (value_of(device, "type") == "dev") add_path("file", value_of(source, "path"));
+    } else if (kind == "graphics") {
+      add_graphics(device);
+    }
+  }
+
+  void add_interface(xml_node interface, const std::string& prefix) {
+    const std::string type = value_of(interface, "type");
+    const xml_node source = interface.child("source");
+    add("filter", value_of(interface.child("filterref"), "filter"));
+    // Only the host knows whether a later interface is on the bridge, so that the first one stays.
+    for (xml_node later = interface;
+         !prefix.empty() && (later = later.next_sibling("interface"));) {
+      if (value_of(later, "type") == "bridge") return;
+    }
+    if (type == "network") add(prefix + "network", value_of(source, "network"));
+    if (type == "bridge") add(prefix + "interface", value_of(source, "bridge"));
+    if (type == "direct") add(prefix + "interface", value_of(source, "dev"));
+    if (type == "hostdev" && prefix.empty()) add_host_device("pci", source);
+  }
+
+  void add_host_device(const std::string& type, xml_node source) {
+    const xml_node at = source.child("address");
+    if (type == "pci" && at) {
+      add("pci",
+          fmt::format("{:04x}:{:02x}:{:02x}.{:x}", number_of(at, "domain"), number_of(at, "bus"),
+                      number_of(at, "slot"), number_of(at, "function")));
+    } else if (type == "usb" && source.child("vendor")) {
+      add("usb", fmt::format("{:04x}:{:04x}", number_of(source.child("vendor"), "id"),
+                             number_of(source.child("product"), "id")));
+    } else if (type == "usb" && at) {
+      add("file",
+          fmt::format("/dev/bus/usb/{:03}/{:03}", number_of(at, "bus"), number_of(at, "device")));
+    } else if (type == "mdev") {
+      add("mdev", value_of(at, "uuid"));
+    }
+  }
+
+  void add_graphics(xml_node graphics) {
+    add_path("file", value_of(graphics.child("gl"), "rendernode"));
+    const xml_node listen = graphics.child("listen");
+    add("network", value_of(listen, "network"));
+    if (listen.attribute("network")) return;
+    const std::string address = listen ? value_of(listen, "address") : value_of(graphics, "listen");
+    const bool is_numeric = address.find(':') != address.npos ||
+                            address.find_first_not_of("0123456789.") == address.npos;
+    const bool is_on_every_host =
+        address.starts_with("127.") || address == "0.0.0.0" || address == "::" || address == "::1";
+    if (is_numeric && !is_on_every_host) add("address", address);
+  }
+
+  std::set<std::string> all_;
+};
+
+// The prefixes of versioned machine types, and the names of their families.
+constexpr std::pair<std::string_view, const char*> machine_families[] = {
+    {"pc-q35-", "q35"}, {"pc-i440fx-", "pc"},    {"pc-", "pc"},
+    {"rhel", "pc"},     {"ubuntu-q35", "q35"},   {"ubuntu", "pc"},
+    {"virt-", "virt"},  {"pseries-", "pseries"}, {"s390-ccw-virtio-", "s390-ccw-virtio"}};
+
+struct MachineVersion {
+  std::string family;
+  std::optional<std::pair<int, int>> number;  // None for the type of a distribution.
+};
+
+MachineVersion version_of(const std::string& machine) {
+  for (const auto& [prefix, family] : machine_families) {
+    if (!machine.starts_with(prefix)) continue;
+    int first = 0, second = 0;
+    const bool is_upstream = prefix.ends_with('-') && std::sscanf(machine.c_str() + prefix.size(),
+                                                                  "%4d.%4d", &first, &second) == 2;
+    return {family, is_upstream ? std::optional(std::pair(first, second)) : std::nullopt};
+  }
+  return {};
+}
+
+}  // namespace
+
+std::vector<std::string> find_requirements(const Instance& instance) {
+  pugi::xml_document document;
+  if (!load_template(instance, document)) return {};
+  remove_original_settings(document.document_element());
+  set_size(document.document_element(), instance);
+  RequirementList list;
+  list.add_domain(document.document_element());
+  return list.sorted();
+}
+
+MachineTypes read_machine_types(const std::string& capabilities) {
+  MachineTypes types;
+  pugi::xml_document document;
+  if (!document.load_buffer(capabilities.data(), capabilities.size())) return types;
+  const xml_node root = document.document_element();
+  for (const xml_node guest : root.children("guest")) {
+    const xml_node architecture = guest.child("arch");
+    std::set<std::string>& names = types[architecture.attribute("name").value()];
+    for (const xml_node machine : architecture.children("machine"))
+      names.insert(machine.child_value());
+  }
+  const auto own = types.find(root.child("host").child("cpu").child_value("arch"));
+  if (own != types.end()) types[""] = own->second;
+  return types;
+}
+
+std::string choose_machine_type(const std::string& machine,
+                                const std::set<std::string>& supported) {
+  if (supported.contains(machine)) return machine;
+  const MachineVersion wanted = version_of(machine);
+  const auto is_newer = [&](const std::string& other) {
+    const MachineVersion its = version_of(other);
+    return its.family == wanted.family && its.number > wanted.number;
+  };
+  // The QEMU of some distributions has only types of their own, whose age is unknown.
+  const auto is_upstream = [](const std::string& other) {
+    return version_of(other).number.has_value();
+  };
+  if (!supported.contains(wanted.family)) return {};
+  const bool is_too_new =
+      std::ranges::any_of(supported, is_upstream) && std::ranges::none_of(supported, is_newer);
+  return is_too_new ? "" : wanted.family;
+}
+
+}  // namespace cierzo

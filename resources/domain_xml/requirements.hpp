@@ -1,0 +1,39 @@
+// What a domain template needs from a host, and the choice of its machine type. Pure.
+#pragma once
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "resources/model/instance.hpp"
+
+namespace cierzo {
+
+// Returns Instance::requirements. Writable disks are left out, because disks.hpp covers them. A
+// template that cannot be parsed has none.
+//
+//   KIND                 VALUE
+//   file, boot-file      an absolute path; an image with its own kernel needs no boot-file
+//   volume               POOL/VOLUME of libvirt
+//   network, interface   the name of a libvirt network, or of a bridge or another host interface
+//   first-network, first-interface   the same, but only on a host without configured networks
+//   emulator             kvm:PATH or qemu:PATH; only on a host with that kind of virtualization
+//   filter               the name of a libvirt network filter
+//   address              an IP address of the host
+//   pci, usb, mdev       0000:03:00.0, VENDOR:PRODUCT, or a UUID
+//   hugepages            the page size in KiB, or 0 for any
+//   program              the name of a program
+//   machine              ARCHITECTURE/MACHINE; either may be empty
+[[nodiscard]] std::vector<std::string> find_requirements(const Instance& instance);
+
+// The machine types of a host, by architecture. The key "" has those of its own architecture.
+using MachineTypes = std::map<std::string, std::set<std::string>>;
+[[nodiscard]] MachineTypes read_machine_types(const std::string& capabilities);
+
+// Returns `machine` if the host has it, and otherwise the name of its family, such as "pc" for
+// "pc-0.14" or "pc-i440fx-rhel7.6.0". Returns "" if the family is unknown, or if the type is newer
+// than all of the host's, because a guest should not go back to older hardware.
+[[nodiscard]] std::string choose_machine_type(const std::string& machine,
+                                              const std::set<std::string>& supported);
+
+}  // namespace cierzo

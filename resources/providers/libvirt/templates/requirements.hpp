@@ -1,0 +1,44 @@
+// Checks this host for the requirements of domain templates (domain_xml/requirements.hpp). Any
+// thread may call.
+#pragma once
+#include <chrono>
+#include <map>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "resources/domain_xml/requirements.hpp"
+#include "resources/model/network.hpp"
+#include "resources/providers/libvirt/connection.hpp"
+
+namespace cierzo::libvirt {
+
+// Throws Refused if libvirtd does not answer.
+[[nodiscard]] MachineTypes machine_types(const Connection& connection);
+
+class RequirementChecker {
+ public:
+  // All arguments must outlive this object. `virtualization` is "kvm" or "qemu".
+  RequirementChecker(Link& link, const std::vector<NetworkConfig>& networks,
+                     const std::string& virtualization)
+      : link_(link), networks_(networks), virtualization_(virtualization) {}
+
+  // As ComputeDriver::check_requirement(). A kind that this version does not know counts as met.
+  [[nodiscard]] std::string check(const std::string& requirement);
+
+ private:
+  struct Answer {
+    std::string text;
+    std::chrono::steady_clock::time_point expires;
+  };
+  [[nodiscard]] std::string evaluate(const std::string& requirement);
+  [[nodiscard]] std::string ask_libvirt(const std::string& kind, const std::string& value);
+
+  Link& link_;
+  const std::vector<NetworkConfig>& networks_;
+  const std::string& virtualization_;
+  std::mutex mutex_;
+  std::map<std::string, Answer> answers_;  // Those of libvirt, which are costly.
+};
+
+}  // namespace cierzo::libvirt
