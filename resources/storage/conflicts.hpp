@@ -21,7 +21,8 @@ struct DiskClaimant {
     const std::vector<DiskClaimant>& claimants, const std::vector<HostView>& hosts);
 
 // The sources whose identities hosts must report for these resources, sorted: the external disks
-// and, with `with_images` and if there are any, the base images that they must not be.
+// and, with `with_images`, what never gets a marker file. That is the requirements of domain
+// templates and, if there are external disks, the base images that they must not be.
 [[nodiscard]] std::vector<std::string> sources_to_identify(
     const std::vector<const DesiredResource*>& resources, bool with_images);
 

@@ -18,8 +18,9 @@ namespace cierzo {
 struct ImageInventory {
   // Maps the name and the path of each image to a text that changes when the image does.
   std::map<std::string, std::string> digests;
-  std::map<std::string, ImageContent> contents;  // By name, for the images that have been read.
-  bool needs_hashing = false;                    // hash_next() has work to do.
+  // By name, for the images that have been read, and with a `problem` for unusable files.
+  std::map<std::string, ImageContent> contents;
+  bool needs_hashing = false;  // hash_next() has work to do.
 };
 
 class ImageStore {
@@ -33,6 +34,8 @@ class ImageStore {
   [[nodiscard]] virtual ImageInventory list() const = 0;
   // True when there is an image at this absolute path, which may be outside that directory.
   [[nodiscard]] virtual bool has_path(const std::string& path) const = 0;
+  // Returns why no VM can use the file at this path, and what to do. Empty if it is missing.
+  [[nodiscard]] virtual std::string path_problem(const std::string& /*path*/) const { return {}; }
 
   // Hashes a few more MiB of the images without a checksum. Returns false if there are none.
   [[nodiscard]] virtual bool hash_next() = 0;

@@ -74,7 +74,7 @@ std::string describe_host(const HostView* host) {
 
 bool is_blank(const DiskRecord& record) {
   return record.host == no_host && record.next_host == no_host && !record.abandoned &&
-         record.storage.empty() && record.restore.empty() &&
+         record.storage.empty() && record.restore.empty() && !record.reset &&
          record.replication.state == ReplicationState::none;
 }
 
@@ -124,7 +124,7 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
   }
   apply_reports(instance, is_stored, record);
   end_finished_steps(record);
-  const bool needed = needs_record(instance) || !record.restore.empty() ||
+  const bool needed = needs_record(instance) || !record.restore.empty() || record.reset ||
                       replication.state != ReplicationState::none;
   return needed ? record : blank_record(instance.name);
 }
@@ -229,6 +229,7 @@ void DiskRecords::end_finished_steps(DiskRecord& record) const {
 
 // The record of a surplus instance lasts as long as the data that it points to.
 DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
+  record.reset = false;
   record.restore.clear();
   record.restore_host = no_host;
   const auto is_unreachable = [&](HostId id) {

@@ -15,6 +15,7 @@
 
 #include "manifests/print.hpp"
 #include "resources/os/files.hpp"
+#include "resources/storage/image_format.hpp"
 
 namespace cierzo {
 namespace {
@@ -86,6 +87,25 @@ std::string sidecar_text(const std::string& image, const ImageContent& content) 
   return manifests::to_yaml({std::move(fields), {}});
 }
 
+// Returns the problem of a file in the image directory. The directory also holds kernels, sidecars
+// and checksums, so a file with another name than an image's counts only if it looks like a disk.
+std::string directory_entry_problem(const fs::path& path) {
+  if (is_image_name(path.filename())) return image_file_problem(path);
+  const auto extension = path.extension();
+  std::error_code error;
+  if (extension == ".kernel" || extension == ".initrd" || !fs::is_regular_file(path, error))
+    return {};
+  const std::string header = first_bytes(path, image_header_bytes);
+  if (header.size() < image_header_bytes && extension != ".vmdk") return {};
+  const ImageFormat format = detect_image_format(header);
+  if (std::string problem = format_problem(format, path); !problem.empty()) return problem;
+  const bool has_boot_sector = header.size() >= 512 && header.substr(510, 2) == "\x55\xaa" &&
+                               fs::file_size(path, error) % 512 == 0;
+  if (format.name == "raw" && !has_boot_sector) return {};
+  return "its name does not end in .qcow2, .raw or .img. Rename it, or copy it with: " +
+         import_command(path);
+}
+
 bool is_complete(const ImageContent& content) {
   constexpr ImagePart order[] = {ImagePart::disk, ImagePart::kernel, ImagePart::initrd};
   const auto& files = content.files;
@@ -119,9 +139,37 @@ const FileImageStore::Known* FileImageStore::current(const std::string& image) c
   return identity_of(known->second.watched) == known->second.identity ? &known->second : nullptr;
 }
 
+// Maps the names of the files that no VM can use to their problems.
+std::map<std::string, std::string> FileImageStore::unusable_files() const {
+  std::unique_lock lock(mutex_);
+  const std::map<std::string, std::string> before = examined_;
+  lock.unlock();
+  std::map<std::string, std::string> examined, unusable;
+  std::error_code error;
+  for (fs::directory_iterator at(directory_, error), end; !error && at != end;
+       at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    if (name.starts_with('.') || name.ends_with(".yaml")) continue;
+    const std::string identity = file_identity(at->path()), key = identity + " " + name;
+    const auto known = before.find(key);
+    const std::string problem =
+        known == before.end() ? directory_entry_problem(at->path()) : known->second;
+    if (!identity.empty()) examined[key] = problem;
+    if (!problem.empty()) unusable[name] = problem;
+  }
+  lock.lock();
+  examined_ = std::move(examined);
+  return unusable;
+}
+
 ImageInventory FileImageStore::list() const {
   ImageInventory images;
   images.digests = disks_.images();
+  for (const auto& [name, problem] : unusable_files()) {
+    images.digests.erase(name);
+    images.digests.erase(fs::absolute(directory_ + "/" + name).lexically_normal().string());
+    images.contents[name].problem = problem;
+  }
   const std::lock_guard lock(mutex_);
   for (const auto& [name, identity] : images.digests) {
     if (name.starts_with('/')) continue;
@@ -136,6 +184,12 @@ ImageInventory FileImageStore::list() const {
 
 bool FileImageStore::has_path(const std::string& path) const {
   return path.starts_with('/') && guarded([&] { (void)disks_.find(path); }).ok();
+}
+
+std::string FileImageStore::path_problem(const std::string& path) const {
+  if (std::string problem = image_file_problem(path); !problem.empty()) return problem;
+  const Outcome outcome = guarded([&] { (void)disks_.find(path); });
+  return outcome.ok() || outcome.kind == FailureKind::not_found ? "" : outcome.text;
 }
 
 // Opens a regular file inside the image directory. It checks the descriptor's path, so that a

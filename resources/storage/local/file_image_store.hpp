@@ -30,6 +30,7 @@ class FileImageStore : public ImageStore {
 
   [[nodiscard]] ImageInventory list() const override;
   [[nodiscard]] bool has_path(const std::string& path) const override;
+  [[nodiscard]] std::string path_problem(const std::string& path) const override;
   [[nodiscard]] bool hash_next() override;
   [[nodiscard]] Outcome read(const std::string& image, const std::string& digest,
                              std::uint64_t offset, std::size_t count, std::string& bytes) override;
@@ -62,6 +63,7 @@ class FileImageStore : public ImageStore {
     Sha256 hash{};
   };
 
+  [[nodiscard]] std::map<std::string, std::string> unusable_files() const;
   [[nodiscard]] UniqueFd open_inside(const std::string& path) const;
   [[nodiscard]] Known inspect(const std::string& image) const;
   [[nodiscard]] const Known* current(const std::string& image) const;
@@ -79,8 +81,10 @@ class FileImageStore : public ImageStore {
 
   const Disks& disks_;
   const std::string directory_, digests_path_;
-  mutable std::mutex mutex_;  // Protects known_.
+  mutable std::mutex mutex_;  // Protects the next two.
   std::map<std::string, Known> known_;
+  // "IDENTITY NAME" -> problem, which is usually empty. A poll then reads no unchanged file.
+  mutable std::map<std::string, std::string> examined_;
   // Used only by the hashing thread:
   std::optional<Reading> reading_;
   std::map<std::string, std::string> digests_;  // "IDENTITY PATH" -> sha256

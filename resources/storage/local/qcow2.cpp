@@ -1,6 +1,7 @@
 #include "resources/storage/local/qcow2.hpp"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -16,6 +17,7 @@
 #include "resources/common/units.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/storage/image_format.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 #include "resources/storage/local/shared_restore.hpp"
 #include "resources/storage/local/snapshots.hpp"
@@ -37,14 +39,6 @@ constexpr std::string_view mounted_note = "/disks.mounted";  // In the state dir
 constexpr std::string_view unfinished_suffix = ".new";
 constexpr std::string_view qcow2_magic{"QFI\xfb", 4};
 
-std::string first_bytes(const std::string& path, std::size_t count) {
-  std::ifstream in(path, std::ios::binary);
-  std::string bytes(count, '\0');
-  in.read(bytes.data(), static_cast<std::streamsize>(count));
-  bytes.resize(static_cast<std::size_t>(in.gcount()));
-  return bytes;
-}
-
 std::uint64_t big_endian(std::string_view bytes) {
   std::uint64_t value = 0;
   for (const char byte : bytes) value = value << 8 | static_cast<unsigned char>(byte);
@@ -53,6 +47,41 @@ std::uint64_t big_endian(std::string_view bytes) {
 
 std::string resolved(const fs::path& directory, const std::string& path) {
   return path.empty() ? path : (directory / path).lexically_normal().string();
+}
+
+std::string new_id() { return random_hex(16); }
+
+// Refuses when the image is not the one that the disk was created on.
+void check_image(const InstanceName& name, const DiskOwner& owner, const std::string& image,
+                 const std::string& sample) {
+  const auto created_on = owner.samples.find(image);  // None: the owner file is incomplete.
+  if (created_on == owner.samples.end() || created_on->second == sample) return;
+  refuse(image + " has changed since the disk of " + name.value +
+         " was created on it; restore the original image, and give the new one a new name");
+}
+
+void note_sizes(const Instance& instance, DiskOwner& owner) {
+  owner.sized = instance.disk_bytes != 0;
+  owner.volumes.clear();
+  for (const auto& [name, volume] : instance.volumes) owner.volumes.insert(name);
+}
+
+bool is_mounted(const std::string& directory, const std::string& above) {
+  struct stat inner {};
+  struct stat outer {};
+  if (stat(directory.c_str(), &inner) != 0 || stat(above.c_str(), &outer) != 0)
+    refuse_errno(directory);
+  return inner.st_dev != outer.st_dev;
+}
+
+}  // namespace
+
+std::string first_bytes(const std::string& path, std::size_t count) {
+  std::ifstream in(path, std::ios::binary);
+  std::string bytes(count, '\0');
+  in.read(bytes.data(), static_cast<std::streamsize>(count));
+  bytes.resize(static_cast<std::size_t>(in.gcount()));
+  return bytes;
 }
 
 std::optional<DirectKernel> read_sidecar(const std::string& path) {
@@ -82,32 +111,26 @@ std::optional<DirectKernel> read_sidecar(const std::string& path) {
                       fields["cmdline"]};
 }
 
-std::string new_id() { return random_hex(16); }
-
-// Refuses when the image is not the one that the disk was created on.
-void check_image(const InstanceName& name, const DiskOwner& owner, const std::string& image,
-                 const std::string& sample) {
-  const auto created_on = owner.samples.find(image);  // None: the owner file is incomplete.
-  if (created_on == owner.samples.end() || created_on->second == sample) return;
-  refuse(image + " has changed since the disk of " + name.value +
-         " was created on it; restore the original image, and give the new one a new name");
+std::string image_file_problem(const std::string& path) {
+  std::error_code error;
+  const fs::file_status status = fs::status(path, error);
+  if (fs::is_regular_file(status)) {
+    if (::access(path.c_str(), R_OK) != 0) return "the agent cannot read it. Check its permissions";
+    return format_problem(detect_image_format(first_bytes(path, image_header_bytes)), path);
+  }
+  if (fs::is_block_file(status))
+    return "it is a block device, not a file. Copy it with: " + import_command(path);
+  if (fs::exists(status)) return "it is not a regular file. Name the disk file itself";
+  if (status.type() != fs::file_type::not_found)
+    return "it cannot be examined: " + error.message() + ". Check its file system";
+  const fs::path target = fs::read_symlink(path, error);
+  if (error) return {};
+  return "it is a symbolic link to the missing file " + target.string() + ". Restore that file";
 }
 
-void note_sizes(const Instance& instance, DiskOwner& owner) {
-  owner.sized = instance.disk_bytes != 0;
-  owner.volumes.clear();
-  for (const auto& [name, volume] : instance.volumes) owner.volumes.insert(name);
+std::string overlay_path_in(const std::string& state_directory, const InstanceName& name) {
+  return state_directory + "/disks/" + name.value + std::string(overlay_suffix);
 }
-
-bool is_mounted(const std::string& directory, const std::string& above) {
-  struct stat inner {};
-  struct stat outer {};
-  if (stat(directory.c_str(), &inner) != 0 || stat(above.c_str(), &outer) != 0)
-    refuse_errno(directory);
-  return inner.st_dev != outer.st_dev;
-}
-
-}  // namespace
 
 std::string sample_of(const std::string& path) {
   constexpr std::uint64_t parts = 16, part_bytes = 64 * 1024, first_partition = 1024 * 1024;
@@ -240,6 +263,8 @@ Image Disks::find(const std::string& name) const {
     refuse("image '" + name + "' must be a file name or an absolute path");
   }
   const std::string path = absolute ? name : images_directory_ + "/" + name;
+  if (const std::string problem = image_file_problem(path); !problem.empty())
+    refuse("cannot use the image " + name + ": " + problem);
   std::error_code error;
   if (!fs::is_regular_file(path, error)) {
     refuse(FailureKind::not_found,
@@ -269,7 +294,7 @@ std::string Disks::owner_path(const InstanceName& name) const {
 }
 
 std::string Disks::overlay_path(const InstanceName& name) const {
-  return disks_directory_ + "/" + name.value + std::string(overlay_suffix);
+  return overlay_path_in(state_directory_, name);
 }
 
 std::map<std::string, std::string> Disks::volumes(const InstanceName& name) const {

@@ -152,6 +152,19 @@ class Disks {
 // True for a valid file name of an image: *.qcow2, *.raw or *.img, without a path.
 [[nodiscard]] bool is_image_name(const std::string& name);
 
+// Returns why no VM can boot from the file, and what to do. Empty if one can, or if it is missing.
+[[nodiscard]] std::string image_file_problem(const std::string& path);
+
+// Reads the sidecar of an image (Disks::find()); none if it does not exist. Throws Refused.
+[[nodiscard]] std::optional<DirectKernel> read_sidecar(const std::string& path);
+
+// Disks::overlay_path(), for another process than the agent.
+[[nodiscard]] std::string overlay_path_in(const std::string& state_directory,
+                                          const InstanceName& name);
+
+// Returns the start of a file, or less if it is shorter or cannot be read.
+[[nodiscard]] std::string first_bytes(const std::string& path, std::size_t count);
+
 // Combines the size, modification time and inode of a file, to detect changes. Empty if it is
 // missing.
 [[nodiscard]] std::string file_identity(const std::string& path);

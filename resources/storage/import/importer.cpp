@@ -1,0 +1,297 @@
+#include "resources/storage/import/importer.hpp"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <nlohmann/json.hpp>
+#include <sstream>
+
+#include "manifests/join.hpp"
+#include "manifests/print.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/common/json.hpp"
+#include "resources/common/text.hpp"
+#include "resources/os/child.hpp"
+#include "resources/os/files.hpp"
+#include "resources/storage/image_format.hpp"
+#include "resources/storage/local/qcow2.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t import_piece_bytes = 1024 * 1024;
+constexpr std::size_t listing_bytes_max = 1024 * 1024;  // Of `qemu-img info` and `tar --list`.
+constexpr int layers_max = 4;  // A compressed disk in a compressed archive.
+constexpr std::uint64_t sector_bytes = 512;
+
+bool is_disk_member(std::string name) {
+  if (fs::path(name).filename().string().starts_with("._")) return false;  // From macOS.
+  if (name.ends_with(".gz")) name.resize(name.size() - 3);  // An OVA may compress its disks.
+  const std::string extension = fs::path(name).extension();
+  const auto known = {".vmdk", ".qcow2", ".raw", ".img", ".vdi", ".vhd", ".vhdx"};
+  return std::ranges::find(known, extension) != known.end();
+}
+
+// Any file is a raw image to QEMU, so this tells a disk from other files as far as possible.
+bool may_be_raw_disk(const StagedFile& file) {
+  const std::string start = first_bytes(file.path(), sector_bytes);
+  const auto is_text = [](char c) {
+    return (c >= ' ' && c <= '~') || c == '\n' || c == '\r' || c == '\t';
+  };
+  return file.size() % sector_bytes == 0 && !std::ranges::all_of(start, is_text);
+}
+
+// True if the file starts with a partition table, ext4, XFS or LUKS.
+bool has_known_layout(const StagedFile& file) {
+  std::string start = first_bytes(file.path(), image_header_bytes);
+  start.resize(image_header_bytes);
+  return start.substr(510, 2) == "\x55\xaa" || start.substr(0x438, 2) == "\x53\xef" ||
+         start.starts_with("XFSB") || start.starts_with("LUKS");
+}
+
+// `qemu-img check` does not compare a VDI image with the size in its header (QEMU's block/vdi.c).
+bool is_truncated_vdi(const StagedFile& file) {
+  const std::string header = first_bytes(file.path(), sector_bytes);
+  const auto field = [&](std::size_t offset) {
+    std::uint64_t value = 0;
+    for (std::size_t i = 4; i-- > 0;)
+      value = value << 8 | static_cast<unsigned char>(header.at(offset + i));
+    return value;
+  };
+  constexpr std::size_t data_offset = 0x158, block_size = 0x178, blocks_allocated = 0x184;
+  return file.size() < field(data_offset) + field(block_size) * field(blocks_allocated);
+}
+
+// Returns the last figure of `qemu-img -p`, which prints "(45.00/100%)", or an empty string.
+std::string last_percentage(std::string_view output) {
+  const std::size_t end = output.rfind('.'), begin = output.rfind('(', end);
+  if (end == output.npos || begin == output.npos) return {};
+  return std::string(output.substr(begin + 1, end - begin - 1)) + " %";
+}
+
+}  // namespace
+
+// The sink is also called while the program prints nothing.
+ImageImporter::Ended ImageImporter::run(std::vector<std::string> words, const Sink& sink,
+                                        const std::string& input) const {
+  const std::string name = words.front();
+  // The program has a process group of its own, and would outlive a killed caller.
+  words.insert(words.begin(), {"setpriv", "--no-new-privs", "--pdeathsig", "KILL"});
+  Child program(words);
+  for (std::string_view rest = input; !rest.empty();) {
+    rest.remove_prefix(program.write(rest).value_or(rest.size()));
+  }
+  program.close_input();
+  std::string piece(import_piece_bytes, '\0');
+  while (const auto count = program.read(piece)) sink(std::string_view(piece).substr(0, *count));
+  std::optional<int> status;
+  while (!(status = program.wait(std::chrono::milliseconds(100)))) sink({});
+  constexpr int not_found = 127;
+  if (*status == not_found) refuse(FailureKind::not_found, name + " is not installed");
+  return {*status, brief(program.errors())};
+}
+
+std::string ImageImporter::output_of(const std::vector<std::string>& words,
+                                     const std::string& step) const {
+  std::string output;
+  const Ended ended = run(words, [&](std::string_view bytes) {
+    output += bytes;
+    if (output.size() > listing_bytes_max) refuse(words.front() + " printed too much");
+    observer_(step, {});
+  });
+  if (ended.status != 0) refuse(step + " failed: " + ended.errors);
+  return output;
+}
+
+HashedFile ImageImporter::capture(const std::vector<std::string>& words, const std::string& step,
+                                  const std::string& input) const {
+  StagedFile file(directory_);
+  Sha256 hash;
+  const auto keep = [&](std::string_view bytes) {
+    file.append(bytes);
+    hash.add(bytes);
+    observer_(step, format_bytes(file.size()));
+  };
+  const Ended ended = run(words, keep, input);
+  if (ended.status != 0) refuse(step + " failed: " + ended.errors);
+  return {std::move(file), hash.end()};
+}
+
+void ImageImporter::read(const std::string& path, const std::string& step, const Sink& sink) const {
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
+  struct stat status {};
+  if (!file || ::fstat(file.get(), &status) != 0) refuse_errno(path);
+  if (!S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode))
+    refuse(path + " is neither a file nor a block device");
+  const off_t size = ::lseek(file.get(), 0, SEEK_END);
+  std::string piece(import_piece_bytes, '\0');
+  for (off_t done = 0;;) {
+    const ssize_t count = ::pread(file.get(), piece.data(), piece.size(), done);
+    if (count < 0 && errno == EINTR) continue;
+    if (count < 0) refuse_errno(path);
+    if (count == 0) return;
+    sink(std::string_view(piece).substr(0, static_cast<std::size_t>(count)));
+    done += count;
+    observer_(step, progress(static_cast<std::uint64_t>(done), static_cast<std::uint64_t>(size)));
+  }
+}
+
+HashedFile ImageImporter::download(const std::string& url, bool allow_http) const {
+  // The URL may contain a password or a token, so it is no argument. --disable ignores ~/.curlrc.
+  return capture(
+      {"curl", "--disable", "--silent", "--show-error", "--fail", "--location", "--globoff",
+       "--proto", allow_http ? "=http,https" : "=https", "--connect-timeout", "30", "--speed-limit",
+       "1", "--speed-time", "60", "--config", "-"},
+      "downloading", "url = " + json_string(url) + "\n");
+}
+
+HashedFile ImageImporter::copy(const std::string& path) const {
+  StagedFile file(directory_);
+  Sha256 hash;
+  read(path, "copying " + fs::path(path).filename().string(), [&](std::string_view bytes) {
+    file.append(bytes);
+    hash.add(bytes);
+  });
+  return {std::move(file), hash.end()};
+}
+
+std::string ImageImporter::sha512_of(const StagedFile& file) const {
+  return output_of({"sha512sum", file.path()}, "computing the checksum").substr(0, 128);
+}
+
+HashedFile ImageImporter::extract_disk(const StagedFile& archive) const {
+  const std::string step = "unpacking";
+  std::istringstream listing(output_of({"tar", "--list", "--file", archive.path()}, step));
+  std::vector<std::string> disks;
+  for (std::string member; std::getline(listing, member);) {
+    if (is_disk_member(member)) disks.push_back(member);
+  }
+  if (disks.empty()) refuse("the archive contains no disk image");
+  if (disks.size() > 1) {
+    refuse("the archive contains several disks: " + brief(manifests::join(disks, ", ")) +
+           ". Unpack it with tar, and import the boot disk");
+  }
+  return capture({"tar", "--extract", "--to-stdout", "--file", archive.path(), "--", disks.front()},
+                 step);
+}
+
+// `qemu-img info` opens no backing file, and detect_image_format() has refused the images for which
+// it would open a data file or extents. Every later call does open the backing file.
+void ImageImporter::verify(const StagedFile& file, const std::string& format) const {
+  const std::string step = "checking the image";
+  const auto info = nlohmann::json::parse(
+      output_of({"qemu-img", "info", "-f", format, "--output=json", file.path()}, step));
+  const auto details = info.value("/format-specific/data"_json_pointer, nlohmann::json::object());
+  std::string other = info.value("backing-filename", details.value("data-file", ""));
+  for (const auto& extent : details.value("extents", nlohmann::json::array())) {
+    if (extent.value("filename", "") != file.path()) other = extent.value("filename", "an extent");
+  }
+  if (!other.empty()) {
+    refuse("it needs the file " + json_string(other) +
+           ", and only standalone images are imported. If you trust it, make one with: qemu-img "
+           "convert -O qcow2 FILE NEW.qcow2");
+  }
+  // qemu-img would read the missing end of a truncated image as zeros.
+  if (format == "vdi" && is_truncated_vdi(file)) refuse("it is incomplete: its end is missing");
+  constexpr int only_leaks = 3, no_checks = 63;
+  const Ended checked = run({"qemu-img", "check", "-f", format, file.path()},
+                            [&](std::string_view) { observer_(step, {}); });
+  if (checked.status == 0 || checked.status == only_leaks || checked.status == no_checks) return;
+  refuse("it is damaged or truncated; fetch it again. qemu-img reports: " + checked.errors);
+}
+
+HashedFile ImageImporter::to_qcow2(HashedFile source) const {
+  using Kind = ImageFormat::Kind;
+  for (int layer = 0; layer < layers_max; ++layer) {
+    const std::string path = source.file.path();
+    const ImageFormat format = detect_image_format(first_bytes(path, image_header_bytes));
+    if (format.kind == Kind::refused) refuse("it is " + format.description + ". " + format.advice);
+    if (format.kind == Kind::tar) {
+      source = extract_disk(source.file);
+    } else if (format.kind == Kind::compressed) {
+      source = capture({format.name, "-d", "-c", "-f", path}, "decompressing");
+    } else if (format.name == "raw" && !may_be_raw_disk(source.file)) {
+      refuse("it is no disk image in any of the formats qcow2, raw, VMDK, VDI, VHD and VHDX");
+    } else {
+      if (format.name == "raw" && !has_known_layout(source.file))
+        observer_(
+            "warning: the file has no partition table or known file system, and may not be a disk",
+            {});
+      verify(source.file, format.name);
+      return format.name == "qcow2" ? std::move(source) : flatten(path, format.name);
+    }
+  }
+  refuse("it is an archive within too many other archives");
+}
+
+HashedFile ImageImporter::flatten(const std::string& path, const std::string& format) const {
+  StagedFile file(directory_);
+  const std::string step =
+      format == "qcow2" ? "copying the disk" : "converting " + format + " to qcow2";
+  std::string done;
+  const Ended ended =
+      run({"qemu-img", "convert", "-p", "-f", format, "-O", "qcow2", path, file.path()},
+          [&](std::string_view output) {
+            if (std::string now = last_percentage(output); !now.empty()) done = now;
+            require_free_space(directory_);
+            observer_(step, done);
+          });
+  if (ended.status != 0) refuse(step + " failed: " + ended.errors);
+  Sha256 hash;
+  read(file.path(), "computing the checksum", [&](std::string_view bytes) { hash.add(bytes); });
+  return {std::move(file), hash.end()};
+}
+
+void ImageImporter::install(const StagedFile& disk, const std::string& name,
+                            const std::optional<DirectKernel>& kernel) const {
+  std::vector<std::pair<std::string, StagedFile>> companions;
+  if (kernel) {
+    manifests::Hash sidecar;
+    const auto add = [&](const std::string& key, const std::string& path) {
+      companions.emplace_back(name + "." + key, copy(path).file);
+      sidecar.push_back({key, {name + "." + key, {}}, {}});
+    };
+    add("kernel", kernel->kernel);
+    if (!kernel->initrd.empty()) add("initrd", kernel->initrd);
+    if (!kernel->cmdline.empty()) sidecar.push_back({"cmdline", {kernel->cmdline, {}}, {}});
+    companions.emplace_back(name + ".yaml", StagedFile(directory_));
+    companions.back().second.append(manifests::to_yaml({std::move(sidecar), {}}));
+  }
+  for (const auto& [file_name, file] : companions) file.finish();
+  disk.finish();
+
+  // Another import of this name must not replace the kernel of an image that exists by then.
+  const UniqueFd lock(::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (lock) (void)::flock(lock.get(), LOCK_EX);
+  const std::string path = directory_ + "/" + name;
+  if (fs::exists(fs::symlink_status(path)))
+    refuse(FailureKind::already_exists, path + " already exists");
+  remove_file(path + ".yaml");  // It belongs to a deleted image.
+  for (const auto& [file_name, file] : companions) {
+    remove_file(directory_ + "/" + file_name);
+    file.link_as(file_name);
+  }
+  disk.link_as(name);
+}
+
+std::optional<DirectKernel> kernel_beside(const std::string& path) {
+  std::optional<DirectKernel> kernel = read_sidecar(fs::absolute(path).string() + ".yaml");
+  if (!kernel) return kernel;
+  const fs::path directory = fs::canonical(fs::absolute(path).parent_path());
+  for (const std::string& file : {kernel->kernel, kernel->initrd}) {
+    if (file.empty() || *fs::weakly_canonical(file).lexically_relative(directory).begin() != "..")
+      continue;
+    refuse(path + ".yaml names " + file + ", which is outside " + directory.string() +
+           "; copy that file next to the image");
+  }
+  return kernel;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,77 @@
+// Makes standalone qcow2 images from downloads, foreign formats and the disks of VMs, with curl,
+// qemu-img and the usual decompressors. All files are staged, so a failure or a kill leaves nothing
+// behind. The calls block and throw Refused. One thread uses it, and the programs end with it.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "resources/model/image.hpp"
+#include "resources/storage/import/staged_file.hpp"
+
+namespace cierzo {
+
+// A file and its SHA-256 digest.
+struct HashedFile {
+  StagedFile file;
+  std::string sha256;
+};
+
+class ImageImporter {
+ public:
+  // Called several times a second with the current step, such as "downloading", and how far it is,
+  // such as "45 %". An exception cancels the work.
+  using Observer = std::function<void(const std::string& step, const std::string& progress)>;
+
+  // The files are staged in `directory`.
+  ImageImporter(std::string directory, Observer observer)
+      : directory_(std::move(directory)), observer_(std::move(observer)) {}
+
+  // Fetches an HTTP or HTTPS URL. It follows a redirect to HTTP only with `allow_http`.
+  [[nodiscard]] HashedFile download(const std::string& url, bool allow_http) const;
+  // Copies a file or a block device. Later checks apply to the copy, which nobody else can change.
+  [[nodiscard]] HashedFile copy(const std::string& path) const;
+  [[nodiscard]] std::string sha512_of(const StagedFile& file) const;
+
+  // Unpacks and converts an untrusted file. A qcow2 image stays as it is, and so keeps its
+  // published checksum. Refuses a damaged image, and one that names other files: converting it
+  // would copy files of this host into the image.
+  [[nodiscard]] HashedFile to_qcow2(HashedFile source) const;
+
+  // Converts a trusted disk together with its backing files. QEMU's locks make it fail if a VM
+  // writes to the disk, and keep such a VM from starting meanwhile.
+  [[nodiscard]] HashedFile flatten(const std::string& path, const std::string& format) const;
+
+  // Makes the image appear in the directory, after copies of the kernel that boots it. Refuses if
+  // the name is taken.
+  void install(const StagedFile& disk, const std::string& name,
+               const std::optional<DirectKernel>& kernel = {}) const;
+
+ private:
+  struct Ended {
+    int status = 0;
+    std::string errors;
+  };
+  using Sink = std::function<void(std::string_view)>;
+
+  Ended run(std::vector<std::string> words, const Sink& sink, const std::string& input = {}) const;
+  [[nodiscard]] std::string output_of(const std::vector<std::string>& words,
+                                      const std::string& step) const;
+  [[nodiscard]] HashedFile capture(const std::vector<std::string>& words, const std::string& step,
+                                   const std::string& input = {}) const;
+  void read(const std::string& path, const std::string& step, const Sink& sink) const;
+  [[nodiscard]] HashedFile extract_disk(const StagedFile& archive) const;
+  void verify(const StagedFile& file, const std::string& format) const;
+
+  std::string directory_;
+  Observer observer_;
+};
+
+// Returns the kernel that the sidecar PATH.yaml of an image names, if there is a sidecar.
+// Refuses files outside the image's own directory.
+[[nodiscard]] std::optional<DirectKernel> kernel_beside(const std::string& path);
+
+}  // namespace cierzo
