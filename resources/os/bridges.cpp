@@ -1,36 +1,85 @@
 #include "resources/os/bridges.hpp"
 
+#include <arpa/inet.h>
+#include <ifaddrs.h>
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
+#include <memory>
 
 #include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 namespace {
 
-bool has(const std::string& interface, const char* what) {
-  std::error_code ignored;  // An error counts as "no".
-  return std::filesystem::exists("/sys/class/net/" + interface + "/" + what, ignored);
+bool change_bridge(const BridgePort& plug, unsigned long change) {
+  const unsigned index = if_nametoindex(plug.interface.c_str());
+  ifreq request{};
+  if (index == 0 || plug.bridge.size() >= sizeof request.ifr_name) return false;
+  std::memcpy(request.ifr_name, plug.bridge.c_str(), plug.bridge.size());
+  request.ifr_ifindex = static_cast<int>(index);
+  const UniqueFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  return socket && ioctl(socket.get(), change, &request) == 0;
 }
 
 }  // namespace
 
+bool has_interface_entry(const std::string& interface, const char* entry) {
+  std::error_code ignored;  // An error counts as "no".
+  return std::filesystem::exists("/sys/class/net/" + interface + "/" + entry, ignored);
+}
+
+long read_interface_number(const std::string& interface, const char* entry) {
+  std::ifstream file("/sys/class/net/" + interface + "/" + entry);
+  std::string text;
+  return std::getline(file, text) ? std::strtol(text.c_str(), nullptr, 0) : -1;
+}
+
+std::string interface_kind(const std::string& interface) {
+  std::ifstream lines("/sys/class/net/" + interface + "/uevent");
+  for (std::string line; std::getline(lines, line);) {
+    if (line.starts_with("DEVTYPE=")) return line.substr(line.find('=') + 1);
+  }
+  return {};
+}
+
+bool is_own_address(const std::string& address) {
+  in_addr v4{};
+  in6_addr v6{};
+  const int family = inet_pton(AF_INET, address.c_str(), &v4) == 1 ? AF_INET : AF_INET6;
+  ifaddrs* first = nullptr;
+  if (family == AF_INET6 && inet_pton(AF_INET6, address.c_str(), &v6) != 1) return false;
+  if (getifaddrs(&first) != 0) return false;
+  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> freed(first, &freeifaddrs);
+  for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
+    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != family) continue;
+    const bool same =
+        family == AF_INET
+            ? reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr.s_addr == v4.s_addr
+            : IN6_ARE_ADDR_EQUAL(&reinterpret_cast<const sockaddr_in6*>(one->ifa_addr)->sin6_addr,
+                                 &v6);
+    if (same) return true;
+  }
+  return false;
+}
+
 bool is_interface(const std::string& name) { return if_nametoindex(name.c_str()) != 0; }
 
+bool is_linux_bridge(const std::string& name) { return has_interface_entry(name, "bridge"); }
+
 bool attach_to_bridge(const BridgePort& plug) {
-  const unsigned index = if_nametoindex(plug.interface.c_str());
-  if (index == 0 || has(plug.interface, "master") || !has(plug.bridge, "bridge")) return false;
-  ifreq request{};
-  if (plug.bridge.size() >= sizeof request.ifr_name) return false;
-  std::memcpy(request.ifr_name, plug.bridge.c_str(), plug.bridge.size());
-  request.ifr_ifindex = static_cast<int>(index);
-  const UniqueFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  return socket && ioctl(socket.get(), SIOCBRADDIF, &request) == 0;
+  return !has_interface_entry(plug.interface, "master") && is_linux_bridge(plug.bridge) &&
+         change_bridge(plug, SIOCBRADDIF);
+}
+
+bool detach_from_bridge(const BridgePort& plug) {
+  return has_interface_entry(plug.interface, "master") && change_bridge(plug, SIOCBRDELIF);
 }
 
 }  // namespace cierzo

@@ -2,16 +2,31 @@
 #pragma once
 #include <string>
 
-#include "resources/domain_xml/inspect.hpp"
+#include "resources/model/network.hpp"
 
 namespace cierzo {
 
 // True when the host has an interface of that name. An Open vSwitch bridge has one too.
 [[nodiscard]] bool is_interface(const std::string& name);
 
+// These read the interface's directory in /sys/class/net. A number that cannot be read is -1.
+[[nodiscard]] bool has_interface_entry(const std::string& interface, const char* entry);
+[[nodiscard]] long read_interface_number(const std::string& interface, const char* entry);
+// Returns the kernel's DEVTYPE, such as "bridge" or "bond". It may be empty.
+[[nodiscard]] std::string interface_kind(const std::string& interface);
+
+// True when an interface of the host has this IPv4 or IPv6 address.
+[[nodiscard]] bool is_own_address(const std::string& address);
+
 // Reattaches an interface that is on no bridge, and returns true if it did. Recreating a bridge, as
 // `systemctl restart networking` does, silently disconnects its VMs. libvirt repairs that only when
 // it starts.
 [[nodiscard]] bool attach_to_bridge(const BridgePort& plug);
+
+// True for a Linux bridge, whose frames pass the `bridge` family of nftables.
+[[nodiscard]] bool is_linux_bridge(const std::string& name);
+
+// Takes the interface off its bridge, and returns true if it did.
+[[nodiscard]] bool detach_from_bridge(const BridgePort& plug);
 
 }  // namespace cierzo

@@ -36,6 +36,7 @@ struct PolledVm {
   Arrival arrival = Arrival::no;  // Set for a migrated VM until renew() is called for it.
   bool disk_fails = false;        // The hypervisor paused it because its disk is full or failing.
   ReplicaLink link{};
+  std::vector<BridgePort> ports{};  // Its interfaces on Linux bridges.
 };
 
 // The state of a host at one moment.
@@ -63,6 +64,7 @@ struct HostPoll {
   int cpus_used = 0;
   std::set<std::string> bridges_missing;  // Bridges of configured networks that do not exist.
   std::vector<std::string> repairs;       // One sentence for each problem that the poll fixed.
+  std::vector<OriginalVm> originals{};    // The worker adds them from hold_originals().
 };
 
 // A hint that the host should be polled again.
@@ -93,6 +95,15 @@ class ComputeDriver {
   virtual ~ComputeDriver() = default;
 
   [[nodiscard]] virtual HostPoll poll() = 0;
+  // Keeps the foreign VMs with these UUIDs from starting, without changing them, and releases those
+  // of earlier calls. Returns their states in the same order, without those that it cannot find
+  // out. One thread at a time may call it.
+  [[nodiscard]] virtual std::vector<OriginalVm> hold_originals(
+      const std::vector<std::string>& uuids) {
+    std::vector<OriginalVm> absent;
+    for (const std::string& uuid : uuids) absent.push_back({uuid});
+    return absent;
+  }
 
   // Creates a transient VM, paused: its CPUs do not run before run() (rule 17). Creates its disk if
   // there is none or `new_disk` is set, and retains a disk that the new one supersedes. Fails
@@ -125,6 +136,12 @@ class ComputeDriver {
                                             const RetentionReason& reason) = 0;
   [[nodiscard]] virtual Outcome restore_disk(const InstanceName& name,
                                              const RestoreDisk& restore) = 0;
+
+  // Answers whether the host meets one of Instance::requirements, in the form that instance.hpp
+  // describes. For a file it hangs as long as the storage does.
+  [[nodiscard]] virtual std::string check_requirement(const std::string& /*requirement*/) {
+    return {};
+  }
 
   // Replaces the one listener, which is called from any thread. When this returns, the previous
   // listener is no longer called. The listener may be empty.

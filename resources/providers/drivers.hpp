@@ -17,6 +17,7 @@
 namespace cierzo {
 
 class BackupDriver;
+class NetworkProbe;
 
 struct HostDrivers {
   ComputeDriver& compute;
@@ -27,7 +28,8 @@ struct HostDrivers {
   Migration* migration = nullptr;
   Console* console = nullptr;
   Replication* replication = nullptr;
-  BackupDriver* backup = nullptr;  // See backup.hpp.
+  BackupDriver* backup = nullptr;   // See backup.hpp.
+  NetworkProbe* network = nullptr;  // See network_probe.hpp.
 };
 
 }  // namespace cierzo

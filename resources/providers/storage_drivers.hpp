@@ -3,6 +3,7 @@
 #pragma once
 #include <algorithm>
 #include <map>
+#include <mutex>
 #include <utility>
 #include <vector>
 
@@ -50,6 +51,12 @@ class StorageDrivers : public HostStorage {
   }
   void set_owner(const StorageOwner& owner) override {
     for (StorageDriver* driver : all_) driver->set_owner(owner);
+    const std::lock_guard lock(mutex_);
+    cluster_id_ = owner.cluster;
+  }
+  [[nodiscard]] std::string cluster_id() const {
+    const std::lock_guard lock(mutex_);
+    return cluster_id_;
   }
   Outcome remove_pooled(const InstanceName& name, Disposal disposal,
                         const RetentionReason& reason) override {
@@ -72,6 +79,8 @@ class StorageDrivers : public HostStorage {
 
   const std::map<Disk, StorageDriver*> by_kind_;
   std::vector<StorageDriver*> all_;
+  mutable std::mutex mutex_;
+  std::string cluster_id_;
 };
 
 }  // namespace cierzo

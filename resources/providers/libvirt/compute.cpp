@@ -1,6 +1,7 @@
 #include "resources/providers/libvirt/compute.hpp"
 
 #include <chrono>
+#include <filesystem>
 #include <stdexcept>
 #include <thread>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "resources/os/bridges.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/agent_channel.hpp"
+#include "resources/storage/image_format.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -24,6 +26,20 @@ constexpr auto nudge_after = 300ms;
 // Long enough for a healthy QEMU to close its disks, far less than the 10 s that libvirt waits.
 constexpr auto kill_delay = 3s;
 constexpr auto destroy_timeout = 10s;
+
+// Returns advice if the image is in a directory that other users cannot enter, such as /root. That
+// is no proof: QEMU may run as root, or have access through its group.
+std::string private_directory_advice(const Image& image) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  const fs::path real = fs::canonical(image.path, error);
+  for (fs::path at = real.parent_path(); at.has_relative_path(); at = at.parent_path()) {
+    if ((fs::status(at, error).permissions() & fs::perms::others_exec) != fs::perms::none) continue;
+    return "\nQEMU's user cannot enter " + at.string() +
+           "; copy the image with: " + import_command(real);
+  }
+  return {};
+}
 
 }  // namespace
 
@@ -41,9 +57,37 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
       ssh_(ssh),
       console_(console),
       replication_(replication),
-      memory_(config.capacity, test_driver_) {}
+      memory_(config.capacity, test_driver_),
+      requirements_(hypervisor.link, config.networks, virtualization_) {}
 
 // ---- Poll
+
+// Keeps the VMs on their bridges, but an isolated VM only while its packet filter is in force.
+void LibvirtCompute::maintain_ports(const std::vector<DomainRow>& rows, HostPoll& poll) {
+  SeatFirewall::Filters filters;
+  for (const DomainRow& row : rows) {
+    if (test_driver_ || !row.metadata || !row.metadata->port_filter) continue;
+    filters.emplace(row.metadata->instance, *row.metadata->port_filter);
+  }
+  const SeatFirewall::State firewall = firewall_.maintain(filters);
+  if (firewall.restored && firewall.error.empty()) {
+    poll.repairs.push_back(
+        "another program had changed the nftables rules that isolate seats: "
+        "reloaded them");
+  }
+  for (const DomainRow& row : rows) {
+    const bool is_unfiltered = !firewall.error.empty() && filters.contains({row.name.domain});
+    for (const BridgePort& plug : row.plugs) {
+      if (is_unfiltered && detach_from_bridge(plug)) {
+        poll.repairs.push_back(row.name.domain +
+                               " is disconnected until it can be isolated: " + firewall.error);
+      } else if (!is_unfiltered && attach_to_bridge(plug)) {
+        poll.repairs.push_back(row.name.domain + " had lost its network: reattached " +
+                               plug.interface + " to the bridge " + plug.bridge);
+      }
+    }
+  }
+}
 
 HostPoll LibvirtCompute::poll() {
   const auto began = steady_clock::now();
@@ -71,21 +115,22 @@ HostPoll LibvirtCompute::poll() {
       if (!test_driver_ && !is_interface(network.bridge))
         poll.bridges_missing.insert(network.bridge);
     }
+    maintain_ports(rows, poll);
     ask_storage([&] { poll.unarrived = storage_.expected(); });
     for (const auto& row : rows) {
       const bool arrives = std::erase(poll.unarrived, InstanceName{row.name.domain}) > 0;
-      for (const BridgePort& plug : row.plugs) {
-        if (!attach_to_bridge(plug)) continue;
-        poll.repairs.push_back(row.name.domain + " had lost its network: reattached " +
-                               plug.interface + " to the bridge " + plug.bridge);
-      }
       if (row.metadata) {
-        poll.vms.push_back({*row.metadata, row.run, row.memory_kib, row.vcpus,
+        poll.vms.push_back({*row.metadata,
+                            row.run,
+                            row.memory_kib,
+                            row.vcpus,
                             hypervisor_.processes.process(row.name),
                             !arrives     ? Arrival::no
                             : row.coming ? Arrival::coming
                                          : Arrival::whole,
-                            row.disk_fails});
+                            row.disk_fails,
+                            {},
+                            row.plugs});
       }
     }
     hypervisor_.processes.forget_dead_except(shown);
@@ -108,12 +153,22 @@ HostPoll LibvirtCompute::poll() {
     memory_.fill(poll, hypervisor_.link, connection, rows);
   });
   if (poll.outcome.ok()) return poll;
+  firewall_.restore();  // The VMs run on without libvirtd.
   hypervisor_.domains.drop_handles();
   poll.disks_known = guarded([&] { poll.disks = storage_.list(); }).ok();
   return poll;
 }
 
 // ---- Start
+
+// The ID of a disk on the hosts has 64 random bits. A shared disk has none, and that of a disk in
+// Ceph is short, so the cluster's ID keeps theirs unguessable.
+std::string LibvirtCompute::identity_of(const Instance& instance) const {
+  const StorageTraits traits = storage_traits(instance.disk);
+  if (!traits.managed) return storage_.cluster_id() + instance.image;
+  const std::string id = storage_.of(instance.disk).disk_id(instance.name);
+  return traits.pooled || id == instance.name.value ? storage_.cluster_id() + id : id;
+}
 
 std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& image) {
   DomainInput input;
@@ -128,7 +183,16 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.ceph = disk.ceph;
   if (disk.ceph) hypervisor_.define_ceph_secret(*disk.ceph, disk.ceph_key);
   const auto* network = network_of(config_.networks, start.instance.address);
-  if (network) input.bridge = network->bridge;
+  if (network) {
+    input.bridge = network->bridge;
+    input.bridge_mtu = read_interface_number(network->bridge, "mtu");
+    input.open_vswitch = has_interface_entry(network->bridge, "mtu") &&
+                         !has_interface_entry(network->bridge, "bridge");
+  }
+  if (!test_driver_ && !start.instance.domain_template.empty()) {
+    input.machine_types = machine_types(hypervisor_.link.get());
+  }
+  hypervisor_.pending.forget(start.instance.name.value);  // The last VM may have had this UUID.
   if (start.instance.network == NetworkBy::cloud_init) {
     if (!network) refuse(no_network(start.instance.address));
     const auto& name = start.instance.name;
@@ -138,11 +202,18 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
         name, seed_files(start.instance, guest_network(*network), storage.disk_id(name), key));
   }
   ssh_.prepare(start.instance, storage.disk_id(start.instance.name));
-  if (!start.instance.ssh.user.empty()) input.secret = ssh_.secret();
+  input.identity = identity_of(start.instance);
   input.nvram_path = disk.nvram_path;
   input.virtualization = virtualization_;
   input.console_log = console_.log_path(start.instance.name);
   input.kernel = image.kernel;
+  if (const auto filter = port_filter_of(start.instance); filter && !test_driver_) {
+    if (!network) refuse(no_network(start.instance.address));
+    if (!is_linux_bridge(network->bridge)) {
+      refuse("cannot isolate the seat: " + network->bridge + " is not a Linux bridge");
+    }
+    firewall_.admit(start.instance.name, *filter);
+  }
   return domain_xml(input);
 }
 
@@ -215,7 +286,14 @@ Outcome LibvirtCompute::create(const StartVm& start) {
     StorageDriver& storage = storage_.of(start.instance.disk);
     const auto image = storage.find_image(start.instance.image);
     storage.prepare(start, image);
-    create_domain(connection, start, prepare_domain(start, image), until);
+    try {
+      create_domain(connection, start, prepare_domain(start, image), until);
+    } catch (Refused& refused) {
+      // libvirt has no error code for a file that it cannot access, but it names the file.
+      std::string& text = refused.outcome.text;
+      if (text.find(image.path) != std::string::npos) text += private_directory_advice(image);
+      throw;
+    }
     const auto made = hypervisor_.must_find(connection, name, start.incarnation);
     hypervisor_.processes.follow(made.name, start.incarnation);
     claim_disks(made, start.incarnation, Claim::created);

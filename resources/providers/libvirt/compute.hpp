@@ -9,7 +9,10 @@
 #include "resources/providers/libvirt/capacity.hpp"
 #include "resources/providers/libvirt/console.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
+#include "resources/providers/libvirt/import/originals.hpp"
+#include "resources/providers/libvirt/network/seat_firewall.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
+#include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/providers/storage_drivers.hpp"
 
 namespace cierzo::libvirt {
@@ -22,6 +25,9 @@ class LibvirtCompute : public ComputeDriver {
                  LibvirtReplication& replication);
 
   HostPoll poll() override;
+  std::vector<OriginalVm> hold_originals(const std::vector<std::string>& uuids) override {
+    return originals_.hold(hypervisor_.link, uuids);
+  }
   Outcome create(const StartVm& start) override;
   Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
                        HypervisorProcess& found) override;
@@ -34,14 +40,21 @@ class LibvirtCompute : public ComputeDriver {
   Outcome remove_disk(const InstanceName& name, Disposal disposal,
                       const RetentionReason& reason) override;
   Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
+  std::string check_requirement(const std::string& requirement) override {
+    return test_driver_ ? "" : requirements_.check(requirement);
+  }
   void listen(std::function<void(VmEvent)> listener) override;
 
-  // Returns the XML of the domain, and writes its seed and its SSH login. The disk must exist.
-  // Throws Refused.
+  // Returns the XML of the domain, writes its seed and its SSH login, and loads its packet
+  // filter. The disk must exist. Throws Refused.
   [[nodiscard]] std::string prepare_domain(const StartVm& start, const Image& image);
 
+  [[nodiscard]] bool is_test_driver() const { return test_driver_; }
+
  private:
+  [[nodiscard]] std::string identity_of(const Instance& instance) const;
   void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
+  void maintain_ports(const std::vector<DomainRow>& rows, HostPoll& poll);
   void require_no_domain(const InstanceName& name);
   void resume_cpus(const Connection& connection, const DomainFound& domain);
   [[nodiscard]] bool name_is_dying(const DomainFound& domain);
@@ -60,6 +73,9 @@ class LibvirtCompute : public ComputeDriver {
   const LibvirtConsole& console_;
   LibvirtReplication& replication_;
   HostMemory memory_;
+  RequirementChecker requirements_;
+  SeatFirewall firewall_;
+  Originals originals_;
 };
 
 }  // namespace cierzo::libvirt

@@ -11,7 +11,7 @@ namespace {
 ProcessName name_of(virDomainPtr domain) {
   std::array<char, VIR_UUID_STRING_BUFLEN> uuid{};
   virDomainGetUUIDString(domain, uuid.data());
-  return {virDomainGetName(domain), uuid.data()};
+  return {virDomainGetName(domain), uuid.data(), static_cast<int>(virDomainGetID(domain))};
 }
 
 RunState run_state_of(int state) {
@@ -116,12 +116,10 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
   for (int i = 0; i < count; ++i) {
     const virDomainPtr domain = records[i]->dom;
     const auto name = name_of(domain);
-    const int id = static_cast<int>(virDomainGetID(domain));
     auto known = known_.find(name);
-    if (known == known_.end() || known->second.id != id) {
+    if (known == known_.end()) {
       Known fresh;
       Error error;
-      fresh.id = id;
       fresh.metadata = metadata_of(domain, error);
       if (error.code == VIR_ERR_NO_DOMAIN) continue;  // It has stopped since the listing.
       if (error.code != VIR_ERR_OK) {

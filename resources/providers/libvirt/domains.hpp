@@ -68,8 +68,8 @@ class DomainList {
   void forget(const ProcessName& name);
 
   // Returns the domain from the last list, or none. It may be gone by now. This costs at most one
-  // call, where find_domain() costs three. The handle refers to the UUID, which is unique to one
-  // start, so a call never reaches a successor.
+  // call, where find_domain() costs three. The handle refers to the UUID, which a successor has
+  // too, so check that the process lives.
   [[nodiscard]] std::optional<DomainFound> listed(const Connection& connection,
                                                   const std::string& name);
   // Handles keep their connection open. Call this when it is lost, and before the link is
@@ -80,7 +80,6 @@ class DomainList {
   struct Known {
     std::shared_ptr<virDomain> handle;
     std::shared_ptr<virDomain> other;  // A handle on another connection.
-    int id = -1;                       // libvirt never reuses the ID of a run.
     std::optional<VmMetadata> metadata;
     std::uint64_t memory_kib = 0;
     int vcpus = 0;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "resources/guest/ssh/channel.hpp"
+#include "resources/providers/bridge/probe.hpp"
 #include "resources/providers/libvirt/agent_channel.hpp"
 #include "resources/providers/libvirt/backup/driver.hpp"
 #include "resources/providers/libvirt/compute.hpp"
@@ -46,8 +47,11 @@ struct Host {
   AgentChannel agent_channel{hypervisor};
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
   LibvirtBackup backup{config, hypervisor, disks, ceph, guests};
-  const HostDrivers drivers{compute,    storage,  images,       guests,
-                            &migration, &console, &replication, &backup};
+  bridge::BridgeProbe network{config.networks};
+  const HostDrivers drivers{
+      compute,      storage,    images,
+      guests,       &migration, &console,
+      &replication, &backup,    compute.is_test_driver() ? nullptr : &network};
 };
 
 }  // namespace cierzo::libvirt

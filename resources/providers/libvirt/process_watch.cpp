@@ -61,6 +61,12 @@ bool is_process_of(const std::string& command_line, const ProcessName& name) {
     const std::string& word = *std::next(at);
     return word == value || (!whole && word.starts_with(value + ","));
   };
+  // The ID appears only in the path of the domain's directory: .../domain-ID-NAME/master-key.aes
+  const auto is_of_other_start = [&](const std::string& word) {
+    return word.find("/master-key.aes") != word.npos && word.find("/domain-") != word.npos &&
+           word.find("/domain-" + std::to_string(name.id) + "-") == word.npos;
+  };
+  if (std::ranges::any_of(words, is_of_other_start)) return false;
   return follows("-name", "guest=" + name.domain, false) && follows("-uuid", name.uuid, true);
 }
 

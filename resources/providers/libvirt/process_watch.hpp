@@ -18,9 +18,11 @@
 
 namespace cierzo {
 
-// Identifies a domain's process by the name and the UUID in QEMU's command line.
+// Identifies a domain's process by what QEMU's command line has. The UUID lasts as long as the
+// disk.
 struct ProcessName {
   std::string domain, uuid;
+  int id = 0;  // libvirt's ID of the domain, which is new at each start.
   auto operator<=>(const ProcessName&) const = default;
 };
 

@@ -65,16 +65,17 @@ GuestProgress run_in_guest(GuestChannel& guests, const InstanceName& name,
   return progress;
 }
 
-// What is left to undo in the VM with this UUID. The job is always ended.
+// What is left to undo in the VM with this UUID and ID. The job is always ended.
 struct Capturer::Marker {
   std::string uuid;
+  int id = 0;  // ProcessName::id; 0 in the file of an earlier version, whose UUIDs were unique.
   bool thaw = false;
   std::vector<GuestCommand> scripts{};
 
   // The file has the scripts' secrets, and only root can read it.
   void write(const std::string& path) const {
     std::ostringstream out;
-    out << uuid << ' ' << thaw;
+    out << uuid << '/' << id << ' ' << thaw;
     for (const GuestCommand& one : scripts) {
       out << '\n' << one.log << ' ' << one.timeout.count() << ' ' << std::quoted(one.script);
       out << ' ' << one.environment.size();
@@ -87,6 +88,10 @@ struct Capturer::Marker {
     std::istringstream in(file_text(path));
     Marker marker;
     in >> marker.uuid >> marker.thaw;
+    if (const std::size_t slash = marker.uuid.find('/'); slash != std::string::npos) {
+      marker.id = std::atoi(marker.uuid.c_str() + slash + 1);
+      marker.uuid.erase(slash);
+    }
     Duration::rep timeout = 0;
     std::size_t count = 0;
     for (GuestCommand one; in >> one.log >> timeout >> std::quoted(one.script) >> count; one = {}) {
@@ -132,7 +137,7 @@ class Capturer::Capture final : public DiskCapture {
   void check() override {
     control_.check();
     if (!marker_.uuid.empty() &&
-        hypervisor_.processes.state({name_.value, marker_.uuid}) == ProcessState::dead)
+        hypervisor_.processes.state({name_.value, marker_.uuid, marker_.id}) == ProcessState::dead)
       refuse(name_.value + " stopped during the backup");
     require_free_space(directory_);
   }
@@ -161,7 +166,7 @@ class Capturer::Capture final : public DiskCapture {
     require_free_space(directory_);
     const std::string job = describe_job(connection, domain);
     if (is_guest_frozen(domain) == true) refuse(name_.value + ": " + frozen_guest_error(name_));
-    marker_ = {domain.name.uuid};
+    marker_ = {domain.name.uuid, domain.name.id};
     start_watchdog();
     const bool answers = await_guest(domain);
     if (!answers && !scripts.before.empty())
@@ -314,7 +319,8 @@ void Capturer::undo(const InstanceName& name) {
   const Marker marker = Marker::read(path);
   const auto connection = hypervisor_.link.get();
   const auto domain = hypervisor_.find(connection, name);
-  if (domain && domain->name.uuid == marker.uuid) {
+  if (domain && domain->name.uuid == marker.uuid &&
+      (marker.id == 0 || domain->name.id == marker.id)) {
     // A thaw writes to the disks, which may need the space of the job, so neither waits for the
     // other.
     const bool thawed = !marker.thaw || thaw_guest(*domain);

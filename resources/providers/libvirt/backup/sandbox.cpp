@@ -8,6 +8,7 @@
 #include "resources/providers/libvirt/agent_channel.hpp"
 #include "resources/providers/libvirt/backup/capture.hpp"
 #include "resources/providers/libvirt/backup/frame_switch.hpp"
+#include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 
 namespace cierzo::libvirt {
@@ -30,7 +31,9 @@ class LibvirtSandbox final : public Sandbox {
     DomainInput input;
     input.instance = instance;
     input.instance.disk = Disk::local;
-    input.secret = random_hex(32);  // For a UUID of its own.
+    input.identity = random_hex(32);  // libvirt refuses a second VM with the same UUID.
+    input.machine_types = machine_types(connection_);
+    input.instance.isolation = {};  // It gets no tap device.
     input.bridge = "none";
     input.virtualization =
         config_.virtualization == "auto" ? detect_virtualization() : config_.virtualization;

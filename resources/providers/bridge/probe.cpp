@@ -1,0 +1,146 @@
+#include "resources/providers/bridge/probe.hpp"
+
+#include <linux/if_bridge.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+
+#include "manifests/join.hpp"
+#include "resources/common/ipv4.hpp"
+#include "resources/os/bridges.hpp"
+#include "resources/providers/bridge/arp.hpp"
+
+namespace cierzo::bridge {
+namespace {
+
+// True for a network card, and for an interface on top of others, such as a bond or a VLAN.
+bool is_physical(const std::string& interface) {
+  const std::string kind = interface_kind(interface);
+  return kind == "bond" || kind == "vlan" || kind == "vxlan" ||
+         has_interface_entry(interface, "device");
+}
+
+// Returns the ports that are not VMs. Containers have virtual ports, which would hide the failure
+// of a physical uplink, so those count only if there is no other.
+std::set<std::string> find_uplinks(const std::string& bridge) {
+  std::set<std::string> physical, others;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at("/sys/class/net/" + bridge + "/brif", error), end;
+       !error && at != end; at.increment(error)) {
+    const std::string port = at->path().filename();
+    if (!has_interface_entry(port, "tun_flags"))
+      (is_physical(port) ? physical : others).insert(port);
+  }
+  return physical.empty() ? others : physical;
+}
+
+bool forwards(const std::string& port) {
+  return read_interface_number(port, "carrier") == 1 &&
+         read_interface_number(port, "brport/state") == BR_STATE_FORWARDING;
+}
+
+// Returns the first MAC address that the bridge has seen on a port that is not the VM's. A guest
+// with a bridge or a bond of its own answers with other addresses than those of its interfaces.
+std::optional<std::uint64_t> find_foreign_mac(std::set<std::uint64_t> macs, const ProbeTarget& vm,
+                                              const std::string& bridge) {
+  for (const BridgePort& port : vm.ports) macs.erase(parse_mac(port.mac).value_or(0));
+  if (macs.empty()) return std::nullopt;
+  std::set<long> own_ports;
+  for (const BridgePort& port : vm.ports) {
+    if (port.bridge == bridge)
+      own_ports.insert(read_interface_number(port.interface, "brport/port_no"));
+  }
+  if (own_ports.contains(-1)) return std::nullopt;  // The VM has just ended.
+  std::ifstream table("/sys/class/net/" + bridge + "/brforward", std::ios::binary);
+  for (__fdb_entry entry{}; table.read(reinterpret_cast<char*>(&entry), sizeof entry);) {
+    std::uint64_t mac = 0;
+    for (const std::uint8_t byte : entry.mac_addr) mac = mac << 8 | byte;
+    if (macs.contains(mac) && !own_ports.contains(entry.port_hi << 8 | entry.port_no)) return mac;
+  }
+  return std::nullopt;
+}
+
+// A booting guest would take a probe of its address for a conflict, and give the address up. It
+// gets ordinary requests instead, from two addresses that nobody has: guests differ in which they
+// accept.
+std::vector<std::uint32_t> senders_for(const ProbeTarget& vm, const NetworkConfig& network) {
+  constexpr std::uint32_t link_local = 0xa9fe0001;  // 169.254.0.1
+  if (!vm.may_be_booting) return {0};
+  return {link_local, read_cidr(network.cidr).value_or(Cidr{link_local}).address};
+}
+
+std::string judge_replies(const std::set<std::uint64_t>& macs, const ProbeTarget& vm,
+                          const std::string& bridge) {
+  if (macs.empty()) {
+    return "it does not answer at " + vm.address + " on the bridge " + bridge +
+           ". Check the guest's network settings with: agentctl console " + vm.instance.value;
+  }
+  const auto foreign = find_foreign_mac(macs, vm, bridge);
+  if (!foreign) return {};
+  return "another system (" + print_mac(*foreign) + ") uses its address " + vm.address +
+         ". Give one of the two another address";
+}
+
+}  // namespace
+
+std::string BridgeProbe::check_uplinks(const std::string& bridge) {
+  if (!is_interface(bridge)) return "the bridge " + bridge + " does not exist";
+  const long flags = read_interface_number(bridge, "flags");
+  if (flags >= 0 && (flags & 1) == 0) return "the bridge " + bridge + " is down";  // IFF_UP
+  const std::set<std::string> uplinks = find_uplinks(bridge);
+  std::set<std::string>& last = last_uplinks_[bridge];
+  if (std::ranges::any_of(uplinks, is_physical)) {
+    last = uplinks;
+  } else if (!last.empty() && uplinks.empty()) {
+    return "the uplink " + manifests::join(last, " and ") + " has left the bridge " + bridge +
+           " (if that is intended, restart agentd)";
+  }
+  if (uplinks.empty() || std::ranges::any_of(uplinks, forwards)) return {};
+  return "the uplink " + manifests::join(uplinks, " and ") + " of the bridge " + bridge +
+         " is down";
+}
+
+NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
+  const auto can_probe = [](const NetworkConfig* network) {
+    return network != nullptr && network->probe && interface_kind(network->bridge) == "bridge";
+  };
+  NetworkFindings result;
+  ArpRequests all;
+  std::map<std::string, ArpTarget> gateways;
+  for (const NetworkConfig& network : networks_) {
+    std::string& fault = result.networks[network.cidr].uplink_fault;
+    if (network.probe) fault = check_uplinks(network.bridge);
+    if (!request.sends_arp && fault.empty()) continue;
+    const auto gateway = parse_ipv4(network.gateway);
+    if (!gateway || !can_probe(&network) || is_own_address(network.gateway)) continue;
+    all[gateways[network.cidr] = {network.bridge, *gateway}] = {0};
+  }
+  std::map<const ProbeTarget*, ArpTarget> vms;
+  for (const ProbeTarget& vm : request.targets) {
+    const NetworkConfig* network = network_of(networks_, vm.address);
+    if (!can_probe(network) || vm.ports.empty()) continue;
+    if (std::ranges::count(vm.ports, network->bridge, &BridgePort::bridge) > 0) {
+      all[vms[&vm] = {network->bridge, parse_ipv4(vm.address).value_or(0)}] =
+          senders_for(vm, *network);
+    } else {
+      result.targets[vm.instance] = "its address " + vm.address + " belongs on the bridge " +
+                                    network->bridge + ", but it is attached to " +
+                                    vm.ports.front().bridge + ". Stop and start its resource";
+    }
+  }
+  const ArpReplies replies = send_arp_requests(all);
+  for (const auto& [cidr, target] : gateways) {
+    if (!replies.contains(target)) continue;
+    result.networks[cidr].gateway_answers = !replies.at(target).empty();
+    // The real uplink may be a port that looks like a VM's, such as the tap of a VPN.
+    if (!replies.at(target).empty()) result.networks[cidr].uplink_fault.clear();
+  }
+  for (const auto& [vm, target] : vms) {
+    if (!replies.contains(target)) continue;
+    result.targets[vm->instance] = judge_replies(replies.at(target), *vm, target.first);
+  }
+  return result;
+}
+
+}  // namespace cierzo::bridge

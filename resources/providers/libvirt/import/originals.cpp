@@ -1,0 +1,69 @@
+#include "resources/providers/libvirt/import/originals.hpp"
+
+#include <algorithm>
+
+#include "resources/domain_xml/original.hpp"
+#include "resources/os/disk_lock.hpp"
+
+namespace cierzo::libvirt {
+namespace {
+
+std::string original_disk_path(const Connection& connection, const OriginalDisk& disk) {
+  if (disk.volume.empty()) return disk.path;
+  const std::unique_ptr<virStoragePool, decltype(&virStoragePoolFree)> pool(
+      virStoragePoolLookupByName(connection.get(), disk.pool.c_str()), virStoragePoolFree);
+  const std::unique_ptr<virStorageVol, decltype(&virStorageVolFree)> volume(
+      pool ? virStorageVolLookupByName(pool.get(), disk.volume.c_str()) : nullptr,
+      virStorageVolFree);
+  const Text path(volume ? virStorageVolGetPath(volume.get()) : nullptr);
+  return path ? path.get() : "";
+}
+
+}  // namespace
+
+std::vector<OriginalVm> Originals::hold(Link& link, const std::vector<std::string>& uuids) {
+  std::erase_if(locks_,
+                [&](const auto& held) { return std::ranges::count(uuids, held.first) == 0; });
+  std::vector<OriginalVm> found;
+  for (const std::string& uuid : uuids) {
+    (void)guarded([&] {
+      if (const auto original = hold_one(link.get(), uuid)) found.push_back(*original);
+    });
+  }
+  return found;
+}
+
+std::optional<OriginalVm> Originals::hold_one(const Connection& connection,
+                                              const std::string& uuid) {
+  const Domain domain(virDomainLookupByUUIDString(connection.get(), uuid.c_str()));
+  if (!domain) {
+    if (last_error().code != VIR_ERR_NO_DOMAIN) return std::nullopt;
+    locks_.erase(uuid);
+    return OriginalVm{uuid};
+  }
+  // A running VM is not locked, or its backups could fail. It may just be failing to start, so the
+  // locks that exist stay.
+  if (virDomainIsActive(domain.get()) == 0) {
+    const Text xml(virDomainGetXMLDesc(domain.get(), VIR_DOMAIN_XML_INACTIVE));
+    if (!xml) return std::nullopt;
+    std::map<std::string, UniqueFd> locks;  // The disks may have changed.
+    for (const OriginalDisk& disk : read_original(xml.get()).disks) {
+      const std::string path = original_disk_path(connection, disk);
+      UniqueFd& held = locks_[uuid][path];
+      locks[path] = held ? std::move(held) : lock_against_writers(path);
+    }
+    locks_[uuid] = std::move(locks);
+  }
+  // The state is read after the locking, so a domain that is off stays off.
+  int state = 0, reason = 0, autostart = 0;
+  if (virDomainGetState(domain.get(), &state, &reason, 0) != 0 ||
+      virDomainGetAutostart(domain.get(), &autostart) != 0) {
+    return std::nullopt;
+  }
+  // An attempt to start it must not stop its copy. It has not run yet, and the locks will end it.
+  if (state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_STARTING_UP) return std::nullopt;
+  return OriginalVm{uuid, virDomainGetName(domain.get()), state != VIR_DOMAIN_SHUTOFF,
+                    autostart != 0};
+}
+
+}  // namespace cierzo::libvirt

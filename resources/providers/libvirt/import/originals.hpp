@@ -1,0 +1,27 @@
+// Watches the originals of imported VMs, and locks their disks so that they cannot start. It only
+// reads from libvirt. One thread at a time may use it.
+#pragma once
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "resources/model/storage/original_vm.hpp"
+#include "resources/os/unique_fd.hpp"
+#include "resources/providers/libvirt/connection.hpp"
+
+namespace cierzo::libvirt {
+
+class Originals {
+ public:
+  // See ComputeDriver::hold_originals().
+  [[nodiscard]] std::vector<OriginalVm> hold(Link& link, const std::vector<std::string>& uuids);
+
+ private:
+  [[nodiscard]] std::optional<OriginalVm> hold_one(const Connection& connection,
+                                                   const std::string& uuid);
+
+  std::map<std::string, std::map<std::string, UniqueFd>> locks_;  // By UUID and path.
+};
+
+}  // namespace cierzo::libvirt

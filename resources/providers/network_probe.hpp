@@ -1,0 +1,46 @@
+// The interface to the checks of one host's guest networks. drivers.hpp has the rules for threads.
+#pragma once
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "resources/common/ids.hpp"
+#include "resources/model/network.hpp"
+
+namespace cierzo {
+
+// A VM that should answer at an IPv4 address.
+struct ProbeTarget {
+  InstanceName instance;
+  std::string address;
+  std::vector<BridgePort> ports{};
+  bool may_be_booting = false;  // It has no guest agent that would show a reboot.
+};
+
+struct NetworkQuery {
+  bool sends_arp = false;  // Without it only the uplinks are checked, and there are no targets.
+  std::vector<ProbeTarget> targets{};
+};
+
+// The result of a single probe, which a lost packet can make wrong.
+struct NetworkFindings {
+  struct Network {
+    std::string uplink_fault{};             // As NetworkState::fault.
+    std::optional<bool> gateway_answers{};  // None if it was not probed.
+  };
+  std::map<std::string, Network> networks{};  // By CIDR.
+  // As Reachability::fault. A target that could not be probed has no entry.
+  std::map<InstanceName, std::string> targets{};
+};
+
+class NetworkProbe {
+ public:
+  virtual ~NetworkProbe() = default;
+
+  // Checks all configured networks. It blocks for about a second at most, and only one thread may
+  // call it at a time.
+  [[nodiscard]] virtual NetworkFindings probe(const NetworkQuery& request) = 0;
+};
+
+}  // namespace cierzo
