@@ -1,6 +1,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <sstream>
 
 #include "manifests/ascii.hpp"
 #include "manifests/print.hpp"
@@ -71,12 +72,22 @@ std::string flow(const Value& value) {
   return to_line(value, {"null", ": ", string_text, string_text});
 }
 
+// True for a text of several lines that a literal block (|) reproduces without further indicators.
+bool is_literal_block(const Value& value) {
+  const auto* text = value.get<std::string>();
+  if (!text || text->find('\n') + 1 >= text->size() || text->find('\n') == text->npos) return false;
+  if (text->front() == ' ' || text->front() == '\n' || text->ends_with("\n\n")) return false;
+  if (text->find(" \n") != text->npos || text->back() == ' ') return false;
+  return std::ranges::all_of(*text, [](char c) { return c == '\n' || (c >= ' ' && c <= '~'); });
+}
+
 // True for a scalar, and for a short collection that contains no other collection.
 bool fits_on_line(const Value& value) {
   const auto* array = value.get<Array>();
   const auto* hash = value.get<Hash>();
   if (array && std::ranges::any_of(*array, &Value::is_collection)) return false;
   if (hash && std::ranges::any_of(*hash, &Value::is_collection, &Entry::value)) return false;
+  if (hash && std::ranges::any_of(*hash, is_literal_block, &Entry::value)) return false;
   return !value.is_collection() || flow(value).size() <= flow_width_max;
 }
 
@@ -84,7 +95,14 @@ void append_block(std::string& out, const Value& value, std::size_t indent);
 
 // Appends the value that follows "key:" or "-", on the same line or as an indented block.
 void append_below(std::string& out, const Value& value, std::size_t indent) {
-  if (fits_on_line(value)) {
+  if (is_literal_block(value)) {
+    const std::string& text = *value.get<std::string>();
+    out += text.back() == '\n' ? " |\n" : " |-\n";
+    std::istringstream lines(text);
+    for (std::string line; std::getline(lines, line);) {
+      out += std::string(line.empty() ? 0 : indent + 2, ' ') + line + '\n';
+    }
+  } else if (fits_on_line(value)) {
     out += ' ' + flow(value) + '\n';
   } else {
     out += '\n';

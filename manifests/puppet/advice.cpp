@@ -1,29 +1,39 @@
 #include "manifests/puppet/advice.hpp"
 #include "manifests/ascii.hpp"
 
+#include <string>
 #include <utility>
 
 namespace cierzo::manifests {
 
 namespace {
 
-constexpr std::string_view no_classes =
-    "classes are not supported; declare resources at the top level";
-constexpr std::string_view no_includes =
-    "includes are not supported; declare the resource in this file, or apply several files";
-constexpr std::string_view no_conditions =
-    "conditionals are not supported; write one manifest for each case, or assign a $variable";
-constexpr std::string_view no_functions =
-    "functions are not supported; write the value or the resource directly";
-constexpr std::string_view no_types =
-    "defined types are not supported; create a directory with a type.yaml instead";
-constexpr std::string_view no_nodes =
-    "node definitions are not supported; select hosts with the attribute 'pool'";
-constexpr std::string_view no_expressions = "expressions are not supported; write a literal value";
-constexpr std::string_view no_overrides =
-    "references and overrides are not supported; set the attributes in the resource";
+// For the parts of the language that Puppet itself can evaluate.
+std::string or_real_puppet(const std::string& advice) {
+  return advice + ", or use `puppet apply` with Cierzo's module (docs/guides/puppet.md)";
+}
 
-constexpr std::pair<std::string_view, std::string_view> keywords[] = {
+const std::string no_classes =
+    or_real_puppet("classes are not supported; declare resources at the top level");
+const std::string no_includes = or_real_puppet(
+    "includes are not supported; declare the resource in this file, or apply several files");
+const std::string no_conditions = or_real_puppet(
+    "conditionals are not supported; write one manifest for each case, or assign a $variable");
+const std::string no_functions =
+    or_real_puppet("functions are not supported; write the value or the resource directly");
+const std::string no_types =
+    or_real_puppet("defined types are not supported; create a directory with a type.yaml instead");
+const std::string no_nodes =
+    or_real_puppet("node definitions are not supported; select hosts with the attribute 'pool'");
+const std::string no_expressions =
+    or_real_puppet("expressions are not supported; write a literal value");
+const std::string no_overrides = or_real_puppet(
+    "references and overrides are not supported; set the attributes in the resource");
+const std::string no_selectors =
+    or_real_puppet("selectors are not supported; write a literal value");
+const std::string no_indexing = or_real_puppet("indexing is not supported; write a literal value");
+
+const std::pair<std::string_view, std::string_view> keywords[] = {
     {"class", no_classes},       {"inherits", no_classes},   {"define", no_types},
     {"type", no_types},          {"node", no_nodes},         {"site", no_nodes},
     {"application", no_nodes},   {"include", no_includes},   {"require", no_includes},
@@ -58,13 +68,13 @@ std::string_view statement_advice(std::string_view rest) {
 }
 
 std::string_view operator_advice(std::string_view rest) {
-  if (rest.starts_with("?")) return "selectors are not supported; write a literal value";
+  if (rest.starts_with("?")) return no_selectors;
   if (rest.starts_with("(") || rest.starts_with(".")) return no_functions;
   if (rest.size() > 1 && rest[0] == '=' &&
       std::string_view(">=~").find(rest[1]) == std::string_view::npos) {
     return "chained assignments are not supported";
   }
-  if (rest.starts_with("[")) return "indexing is not supported; write a literal value";
+  if (rest.starts_with("[")) return no_indexing;
   for (const std::string_view symbol :
        {"==", "!=", "=~", "!~", "<", ">", "+", "-", "*", "/", "%"}) {
     if (rest.starts_with(symbol)) return no_expressions;

@@ -4,6 +4,7 @@
 
 #include "manifests/join.hpp"
 #include "manifests/number.hpp"
+#include "resources/desired/secrets.hpp"
 
 namespace cierzo {
 
@@ -34,6 +35,7 @@ std::optional<std::string> scalar_text(const Value& value) {
 }
 
 std::optional<std::string> attribute_text(const Value& value, const AttributeType& attribute) {
+  if (attribute.secret && scalar_text(value) == stored_secret) return stored_secret;
   const AttributeKind kind = attribute.kind;
   if (kind == AttributeKind::strings) {
     const auto* array = value.get<manifests::Array>();

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "manifests/source.hpp"
+#include "resources/desired/secrets.hpp"
 
 namespace cierzo {
 namespace {
@@ -114,6 +115,7 @@ std::string read_user_data(const Value& value, const std::string& where,
     return std::string();
   };
   const auto* path = value.get<std::string>();
+  if (path && *path == stored_secret) return *path;
   // The value may be the user data itself, with passwords, so the message does not quote it.
   if (!path || !path->starts_with('/'))
     return reject(value.at, "must be the absolute path of a file");
@@ -136,6 +138,7 @@ std::string read_private_key(const Value& value, const std::string& where,
   constexpr std::string_view unencrypted_prefix =
       "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
   const auto* path = value.get<std::string>();
+  if (path && *path == stored_secret) return *path;
   if (!path || !path->starts_with('/')) {  // The value may be the key itself, so do not quote it.
     diagnostics.push_back(manifests::error_at(
         value.at, where, "must be the absolute path of a file with a private key"));

@@ -5,6 +5,7 @@
 
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/lab/seats.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/model/resource.hpp"
 
@@ -65,7 +66,7 @@ std::map<std::string, NamedVm> vms_of(const ConflictCandidate& candidate) {
   }
   for (const auto& [role, slots] : all) {
     for (const Slot& slot : slots) {
-      NamedVm vm{names_of(resource, role) + std::to_string(slot.position), {}};
+      NamedVm vm{instance_name(resource.name, role, slot).value, {}};
       if (candidate.places) {
         const auto place = candidate.places->addresses.find(slot.address);
         if (place != candidate.places->addresses.end()) vm.place = place->second;
@@ -87,13 +88,22 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& candida
     const User owner{"the " + resource.type + " '" + resource.name.value + "'",
                      places ? places->title : std::string(), places != nullptr, being_deleted};
     if (!uses.claim("the name " + resource.name.value, owner)) continue;
+    const std::string rename = "; rename one of the resources or roles";
+    bool has_own_names = true;
     for (const auto& [role, slots] : resource.slots) {
-      uses.claim("the VM names " + names_of(resource, role) + "1, ...", owner,
-                 "; rename one of the resources or roles");
+      has_own_names &=
+          uses.claim("the VM names " + names_of(resource, role) + "1, ...", owner, rename);
+    }
+    const std::map<std::string, NamedVm> vms = vms_of(candidate);
+    // A lab has all of its addresses: new seats get them, and its packet filter blocks them.
+    for (const std::string& address : lab_addresses(resource)) {
+      if (!vms.contains(address)) uses.claim(address, owner);
     }
     const auto first_mac = parse_mac(resource.first_mac);
     std::uint64_t slot = 0;
-    for (const auto& [address, vm] : vms_of(candidate)) {
+    for (const auto& [address, vm] : vms) {
+      // The name of a seat can contain hyphens, and thus the name of another resource's role.
+      if (has_own_names) uses.claim("the VM name " + vm.name, owner, rename);
       const User user{vm.name, vm.place, places != nullptr, being_deleted};
       // A duplicate address implies a duplicate derived MAC, which is not reported again.
       if (!uses.claim(address, user) && !first_mac) continue;

@@ -8,6 +8,7 @@
 #include "manifests/ascii.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/role_overrides.hpp"
+#include "resources/desired/secrets.hpp"
 #include "resources/domain_xml/template.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/instance.hpp"
@@ -19,6 +20,8 @@
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
 #include "resources/schema/inline_roles.hpp"
+#include "resources/schema/lab/lab_parser.hpp"
+#include "resources/schema/legacy/role_files.hpp"
 #include "resources/schema/role_addresses.hpp"
 #include "resources/schema/type_fields.hpp"
 #include "resources/schema/volumes.hpp"
@@ -175,7 +178,7 @@ class ResourceReader {
     auto text = attribute_text(entry.value, attribute);
     if (!text)
       return error(entry.value.at, prefix_ + entry.key, invalid_value(entry.value, attribute));
-    if (attribute.secret) {
+    if (attribute.secret && *text != stored_secret) {
       diagnostics_.push_back(manifests::warning(
           entry.at, prefix_ + entry.key, "is a secret in plain text; keep this file private"));
     }
@@ -248,10 +251,15 @@ class ResourceReader {
     }
   }
 
-  void read_template(const Entry& entry, const std::string& path) {
-    if (!path.starts_with('/')) return reject(entry, "must be the absolute path of a file");
+  // The value is a path, or the XML itself.
+  void read_template(const Entry& entry, const std::string& value) {
+    const bool is_xml = !value.starts_with('/') && value.find('<') != value.npos;
+    const std::string path = is_xml ? "vm_domain" : value;
+    if (!is_xml && !path.starts_with('/')) {
+      return reject(entry, "must be the absolute path of a file");
+    }
     std::string reason;
-    const auto text = read_file_(path, reason);
+    const auto text = is_xml ? value : read_file_(path, reason);
     if (!text) return error(entry.value.at, prefix_ + "vm_domain", path + ": " + reason);
     const auto errors = template_errors(*text, path, prefix_ + "vm_domain");
     diagnostics_.insert(diagnostics_.end(), errors.begin(), errors.end());
@@ -455,6 +463,14 @@ class ResourceReader {
           "an absent resource must still declare its roles; otherwise run: agentctl delete " +
               resource_.name.value);
     }
+    const auto is_required = [](const RoleType& role) { return role.least > 0; };
+    if (resource_.ensure == Ensure::stopped && role_at_.empty() &&
+        std::ranges::any_of(type_.roles, is_required)) {
+      return missing(
+          declaration_.at, "ensure",
+          "a stopped resource must still declare its roles; otherwise run: agentctl stop " +
+              resource_.name.value);
+    }
     for (const RoleType& role : type_.roles) {
       const auto declared = role_at_.find(role.name);
       const std::string what = prefix_ + role.name.value;
@@ -502,7 +518,15 @@ class ResourceReader {
 
 ResourceRead read_resource(const manifests::Declaration& declaration, const Type& type,
                            const FileReader& read_file) {
-  if (!type.roles_in_manifest) return ResourceReader(declaration, type, read_file).read();
+  if (type.has_seats) return read_lab(declaration, type, read_file);
+  if (!type.roles_in_manifest) {
+    std::vector<Diagnostic> legacy;
+    const auto current = replace_legacy_attributes(declaration, type, read_file, legacy);
+    ResourceRead read = ResourceReader(current, type, read_file).read();
+    read.diagnostics.insert(read.diagnostics.end(), legacy.begin(), legacy.end());
+    manifests::sort_and_truncate(read.diagnostics);
+    return read;
+  }
   InlineRoles extracted = extract_inline_roles(declaration, type);
   ResourceRead read = ResourceReader(extracted.declaration, extracted.type, read_file).read();
   read.diagnostics.insert(read.diagnostics.end(), extracted.diagnostics.begin(),

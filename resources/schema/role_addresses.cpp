@@ -278,7 +278,10 @@ class Reader {
     for (const Word& image : images) {
       if (!is_image(image.text)) {
         error(image.at, where_,
-              "an image must be an absolute path or the name of a file, got " + shown(image));
+              "an image must be an absolute path or the name of a file, got " + shown(image) +
+                  (image.text.find("://") == std::string::npos
+                       ? ""
+                       : "; fetch it with: agentctl image import URL"));
       }
     }
     if (addresses.empty() || images.empty()) return;  // Already reported.

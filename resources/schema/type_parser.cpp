@@ -400,9 +400,10 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   type.scripts = files;
   type.scripts.erase("type.yaml");
   type.digest = digest_of(files);
-  fields.known_keys(root, "",
-                    {"type", "summary", "attributes", "roles", "layouts", "exclusive_roles",
-                     "composites", "fallback_roles", "shared_vms", "roles_in_manifest"});
+  fields.known_keys(
+      root, "",
+      {"type", "summary", "attributes", "roles", "layouts", "exclusive_roles", "composites",
+       "fallback_roles", "shared_vms", "roles_in_manifest", "has_seats"});
   if (const YamlNode* name = root.find("type")) type.name = name->text;
   if (!manifests::is_type_name(type.name)) {
     fields.error(root.at, "type", "required (a lowercase type name)");
@@ -414,6 +415,10 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   type.shared_vms = fields.boolean(root, "", "shared_vms");
   read.name = type.name;
   type.roles_in_manifest = fields.boolean(root, "", "roles_in_manifest");
+  type.has_seats = fields.boolean(root, "", "has_seats");
+  if (type.has_seats && (!type.roles_in_manifest || !files.contains("login"))) {
+    fields.error(root.at, "has_seats", "requires roles_in_manifest and a script named login");
+  }
   const YamlNode* roles = root.find("roles");
   manifests::YamlTree own_roles;  // The roles that came from a manifest.
   if (type.roles_in_manifest) {

@@ -1,0 +1,326 @@
+#include "resources/schema/export/declaration.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <sstream>
+
+#include "manifests/number.hpp"
+#include "manifests/yaml_tree.hpp"
+#include "resources/common/ipv4.hpp"
+#include "resources/common/units.hpp"
+#include "resources/desired/expand.hpp"
+#include "resources/desired/role_overrides.hpp"
+#include "resources/desired/secrets.hpp"
+#include "resources/model/attribute_table.hpp"
+#include "resources/schema/lab/lab_parser.hpp"
+
+namespace cierzo {
+namespace exported {
+namespace {
+
+using manifests::Array;
+using manifests::Hash;
+using manifests::Value;
+using manifests::YamlNode;
+
+void put(Hash& to, std::string_view key, Value value) {
+  to.push_back({std::string(key), std::move(value), {}});
+}
+
+Value integer(int number) { return {std::int64_t{number}}; }
+
+// Returns a boolean or an integer if that has the same text, so that it is printed without quotes.
+Value plain(const std::string& text) {
+  if (text == "true" || text == "false") return {text == "true"};
+  const bool negative = text.starts_with('-');
+  const auto number = manifests::parse_integer(text.substr(negative ? 1 : 0), 10, negative);
+  if (number && std::to_string(*number) == text) return {*number};
+  return {text};
+}
+
+Value real(double number) {
+  if (std::trunc(number) == number) return {static_cast<std::int64_t>(number)};
+  return {number};
+}
+
+template <class Texts>
+Value strings(const Texts& texts) {
+  Array array;
+  for (const std::string& text : texts) array.push_back({text});
+  return {std::move(array)};
+}
+
+// ---- Attributes
+
+// Adds the attributes of a type or a role that differ from their defaults.
+void put_attributes(Hash& to, const std::map<std::string, AttributeType>& attributes,
+                    const std::string& prefix, const Resource& resource) {
+  for (const auto& [name, attribute] : attributes) {
+    const auto& stored = attribute.secret ? resource.secrets : resource.attributes;
+    const auto found = stored.find(prefix + name);
+    if (attribute.generate || found == stored.end() || found->second == attribute.fallback)
+      continue;
+    const std::string& text = found->second;
+    if (attribute.secret || attribute.kind == AttributeKind::string) {
+      put(to, name, {text});
+    } else {
+      put(to, name,
+          attribute.kind == AttributeKind::strings ? strings(list_elements(text)) : plain(text));
+    }
+  }
+}
+
+// `text` is the result of print_backup_policy().
+Value backup_value(const std::string& text) {
+  Hash policy, keep;
+  Array roles;
+  std::istringstream list(text);
+  for (std::string entry; std::getline(list, entry, ',');) {
+    std::string key, value;
+    std::istringstream(entry) >> key >> value;
+    if (key == "role") {
+      roles.push_back({value});
+    } else if (key == "to" || key == "every" || key == "verify") {
+      put(policy, key, {value});
+    } else {
+      put(keep, key, plain(value));
+    }
+  }
+  if (!manifests::find(policy, "every")) put(policy, "every", plain("never"));
+  if (!keep.empty()) put(policy, "keep", {std::move(keep)});
+  if (!roles.empty()) put(policy, "roles", {std::move(roles)});
+  return {std::move(policy)};
+}
+
+// Adds a built-in attribute with the stored `text`. `vm` are the settings that it is a part of.
+void put_built_in(Hash& to, std::string_view name, const std::string& text, const VmSettings& vm) {
+  if (name == "ssh_user") {
+    put(to, "channel", plain(text.empty() ? "agent" : "ssh"));
+    if (!text.empty()) put(to, name, {text});
+  } else if (name == "volumes") {
+    Hash volumes;
+    for (const auto& [volume_name, volume] : vm.volumes) {
+      Hash fields;
+      put(fields, "size", {print_disk_size(volume.bytes)});
+      put(fields, "mount", {volume.mount});
+      put(volumes, volume_name, {std::move(fields)});
+    }
+    put(to, name, {std::move(volumes)});
+  } else if (name == "backup") {
+    put(to, name, backup_value(text));
+  } else if (name == "ssh_authorized_keys") {
+    if (vm.network == NetworkBy::cloud_init) put(to, name, strings(list_elements(text)));
+  } else if (find_built_in(name)->shown_as == ShownAs::list) {
+    put(to, name, strings(list_elements(text)));
+  } else if (!text.empty() || !find_built_in(name)->secret) {
+    // An empty secret follows from the role's `network` or `channel`.
+    put(to, name, plain(text));
+  }
+}
+
+void put_common_attributes(Hash& to, const Resource& resource, const Type& type) {
+  // Without `disk`, another cluster would replicate the local disks of stateful VMs.
+  const bool names_disk = std::ranges::any_of(expand(resource, type), [](const Instance& one) {
+    return one.stateful && one.disk == Disk::local;
+  });
+  const Resource defaults;
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    const std::string name(attribute.name), text = attribute.print(resource);
+    const bool is_hidden = type.attributes.contains(name) || type.role(RoleName{name});
+    const bool is_needed = name == "ensure" || (name == "disk" && names_disk);
+    if (is_hidden || name == "channel") continue;  // `ssh_user` brings the channel.
+    if (is_needed || text != attribute.print(defaults)) put_built_in(to, name, text, resource);
+  }
+}
+
+// ---- Roles
+
+// Joins consecutive addresses into ranges.
+Array address_ranges(const std::vector<Slot>& slots) {
+  const auto number = [&](std::size_t i) { return parse_ipv4(slots[i].address).value_or(0); };
+  Array ranges;
+  for (std::size_t first = 0, last = 0; first < slots.size(); first = ++last) {
+    while (last + 1 < slots.size() && number(last + 1) == number(last) + 1) ++last;
+    ranges.push_back({slots[first].address + (last == first ? "" : "-" + slots[last].address)});
+  }
+  return ranges;
+}
+
+void put_slots(Hash& to, const std::vector<Slot>& slots, const RoleType& role) {
+  Array ranges = address_ranges(slots);
+  // In a type such as `generic`, `ip` instead of `ips` is what limits a role to one instance.
+  put(to, role.most == 1 && slots.size() == 1 ? "ip" : "ips",
+      ranges.size() == 1 ? ranges.front() : Value{ranges});
+  std::vector<std::string> images;
+  for (const Slot& slot : slots) images.push_back(slot.image);
+  if (std::set(images.begin(), images.end()).size() == 1) {
+    put(to, "image", {images.front()});
+  } else {
+    put(to, "images", strings(images));
+  }
+}
+
+void put_rules(Hash& to, const RoleRules& rules, const RoleName& role) {
+  std::set<std::string> avoided = rules.anti_affinity;
+  if (rules.one_per_host) avoided.insert(role.value);
+  if (!avoided.empty()) {
+    put(to, "anti_affinity", rules.anti_affinity.empty() ? plain("required") : strings(avoided));
+  }
+  std::vector<std::string> followed;
+  for (const RoleName& other : rules.affinity) followed.push_back(other.value);
+  if (!followed.empty()) put(to, "affinity", strings(followed));
+}
+
+Value delay_value(Duration delay) {
+  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(delay).count();
+  if (ms % 60'000 == 0) return {std::to_string(ms / 60'000) + "m"};
+  return {ms % 1000 == 0 ? std::to_string(ms / 1000) + "s" : std::to_string(ms) + "ms"};
+}
+
+// A key that is left out would get the type's default, so the policy is written in full.
+Value autoscale_value(const AutoscalePolicy& policy, const RoleType& role) {
+  Hash to;
+  put(to, "min", integer(policy.min));
+  put(to, "max", integer(policy.max));
+  if (policy.kind == PolicyKind::program) {
+    put(to, "program", {policy.program});
+  } else {
+    put(to, policy.kind == PolicyKind::queue ? "queue" : "metric", {to_string(policy.metric)});
+    put(to, "target", real(policy.target));
+  }
+  if (policy.kind == PolicyKind::target) {
+    put(to, "headroom",
+        plain(policy.headroom ? std::to_string(std::lround(*policy.headroom * 100)) + "%"
+                              : "auto"));
+  } else if (policy.kind == PolicyKind::queue) {
+    if (policy.running) put(to, "running", {to_string(*policy.running)});
+    put(to, "high_water", real(policy.high_water));
+    put(to, "low_water", real(policy.low_water));
+  }
+  put(to, "scale_in_delay", delay_value(policy.scale_in_delay));
+  Array windows;
+  for (const TimeWindow& window : policy.time_windows) {
+    const std::string text = to_string(window);  // It ends with the time zone.
+    Hash fields;
+    put(fields, "min", integer(window.min));
+    put(fields, "when", {text.substr(0, text.rfind(' '))});
+    put(fields, "time_zone", {window.time_zone});
+    windows.push_back({std::move(fields)});
+  }
+  if (!windows.empty() || manifests::find(role.autoscale, "time_windows")) {
+    put(to, "time_windows", {std::move(windows)});
+  }
+  if (policy.warm != 0 || manifests::find(role.autoscale, "warm")) {
+    put(to, "warm", integer(policy.warm));
+  }
+  return {std::move(to)};
+}
+
+Value overflow_value(const Overflow& overflow) {
+  Hash to;
+  put(to, "cloud", {overflow.cloud});
+  put(to, "max", integer(overflow.max));
+  put(to, "image", {overflow.image});
+  put(to, "types", strings(overflow.types));
+  if (overflow.spot) put(to, "spot", {true});
+  if (overflow.only) put(to, "only", {true});
+  return {std::move(to)};
+}
+
+// Converts a part of roles_file to the form of a manifest, which has the text of each command in
+// place of the name of its script (inline_roles.hpp). The order stays, because it is in the digest.
+Value inline_value(const YamlNode& node, const Type& type) {
+  if (node.kind == YamlNode::Kind::sequence) {
+    Array array;
+    for (const YamlNode& child : node.children) array.push_back(inline_value(child, type));
+    return {std::move(array)};
+  }
+  if (node.kind != YamlNode::Kind::mapping) return plain(node.text);
+  Hash hash;
+  for (const manifests::YamlEntry& entry : node.entries) {
+    const auto script = type.scripts.find(entry.value.text);
+    if (entry.key != "run" || script == type.scripts.end()) {
+      put(hash, entry.key, inline_value(entry.value, type));
+      continue;
+    }
+    const bool has_login = type.has_seats && script->first.ends_with("-start");
+    std::string command = has_login ? declared_start(type, script->second) : script->second;
+    if (!command.empty() && command.find('\n') == command.size() - 1) command.pop_back();
+    if (node.entries.size() == 1) return {std::move(command)};
+    put(hash, entry.key, {std::move(command)});
+  }
+  return {std::move(hash)};
+}
+
+Hash role_fields(const RoleType& role, const Resource& resource, const Type& type) {
+  const RoleName& name = role.name;
+  Hash to;
+  put_slots(to, resource.slots.at(name), role);
+  const auto policy = resource.autoscale.find(name);
+  const bool is_autoscaled = policy != resource.autoscale.end();
+  if (const auto count = resource.count.find(name);
+      count != resource.count.end() && !(is_autoscaled && count->second == policy->second.min)) {
+    put(to, "count", integer(count->second));
+  }
+  if (const auto stateful = resource.attributes.find(name.value + "." + stateful_field);
+      stateful != resource.attributes.end() && is_role_override(type, stateful->first)) {
+    put(to, stateful_field, plain(stateful->second));
+  }
+  const VmSettings vm = vm_settings_of({name}, resource, type);
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    const std::string* text = find_override(resource, type, name, attribute);
+    if (text) put_built_in(to, attribute.name, *text, vm);
+  }
+  put_attributes(to, role.attributes, name.value + ".", resource);
+  if (resource.rules.contains(name)) put_rules(to, resource.rules.at(name), name);
+  if (is_autoscaled) put(to, "autoscale", autoscale_value(policy->second, role));
+  if (resource.overflow.contains(name)) {
+    put(to, "overflow", overflow_value(resource.overflow.at(name)));
+  }
+  return to;
+}
+
+// Removes the fields that the parser of labs adds to each role (lab_parser.hpp).
+void drop_seat_fields(Hash& fields, const Resource& lab) {
+  const auto image = lab.attributes.find("image");
+  std::erase_if(fields, [&](const manifests::Entry& field) {
+    return field.key == "ips" || (field.key == stateful_field && field.value == Value{true}) ||
+           (field.key == "start" && field.value == plain("")) ||
+           (field.key == "image" && image != lab.attributes.end() &&
+            field.value == Value{image->second});
+  });
+}
+
+Hash declared_attributes(const Resource& resource, const Type& type) {
+  Hash to;
+  put_common_attributes(to, resource, type);
+  put_attributes(to, type.attributes, "", resource);
+  const auto own = type.files.find(roles_file);
+  const bool is_inline = type.roles_in_manifest && own != type.files.end();
+  const auto definitions = manifests::parse_yaml_tree(is_inline ? own->second : "", roles_file);
+  Hash lab_roles;
+  for (const RoleType& role : type.roles) {
+    if (!resource.slots.contains(role.name)) continue;
+    Hash fields = role_fields(role, resource, type);
+    if (const YamlNode* definition = definitions.root.find(role.name.value)) {
+      for (const manifests::YamlEntry& entry : definition->entries) {
+        if (entry.key != "count") put(fields, entry.key, inline_value(entry.value, type));
+      }
+    }
+    if (type.has_seats) drop_seat_fields(fields, resource);
+    put(type.has_seats ? lab_roles : to, role.name.value, {std::move(fields)});
+  }
+  const Hash default_roles{{"vm", {Hash{}}}};
+  if (type.has_seats && lab_roles != default_roles) put(to, "roles", {std::move(lab_roles)});
+  return to;
+}
+
+}  // namespace
+}  // namespace exported
+
+manifests::Declaration export_declaration(const Resource& resource, const Type& type) {
+  return {resource.type, resource.name.value,
+          exported::declared_attributes(hide_secrets(resource, type), type)};
+}
+
+}  // namespace cierzo
