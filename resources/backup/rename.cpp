@@ -7,6 +7,7 @@
 #include "manifests/join.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/lab/seats.hpp"
 
 namespace cierzo {
 namespace {
@@ -39,6 +40,8 @@ std::string change_addresses(Resource& resource, const Renaming& renaming) {
   for (auto& [role, slots] : resource.slots) {
     for (Slot& slot : slots) slot.address = changed[slot.address];
   }
+  const bool moves = !renaming.addresses.empty() || !renaming.first_address.empty();
+  if (moves && is_lab(resource)) resource.attributes["ips"] = manifests::join(used, "\n");
   for (auto& [role, addresses] : resource.spared) {
     std::set<std::string> spared;
     for (const std::string& address : addresses) spared.insert(changed[address]);

@@ -10,6 +10,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/script_input.hpp"
+#include "resources/lab/seats.hpp"
 
 namespace cierzo {
 namespace {
@@ -39,6 +40,47 @@ std::string hosts_file_of(const DesiredResource& desired) {
     if (addresses.insert(instance.address).second) all.push_back(instance);
   }
   return hosts_file(all);
+}
+
+// What the guests of one seat see of their lab. Nothing in it changes with another seat.
+struct SeatScope {
+  Resource resource;
+  std::vector<Instance> instances{};
+
+  // A VM is also known by its role, so that the same instructions work on every seat.
+  [[nodiscard]] std::string hosts() const {
+    std::string text = hosts_file({});
+    for (const Instance& one : instances) {
+      text += one.address + " " + one.name.value + " " + one.roles.front().value + "\n";
+    }
+    return text;
+  }
+};
+
+SeatScope scope_of(const DesiredResource& lab, const Seat& seat) {
+  SeatScope scope{seat_view(*lab.resource, seat)};
+  for (const Instance& one : lab.instances) {
+    if (one.seat == seat.user) scope.instances.push_back(one);
+  }
+  return scope;
+}
+
+// The instance may belong to a seat that is no longer in the roster.
+SeatScope scope_of(const DesiredResource& lab, const Instance& instance) {
+  const std::vector<Seat> seats = seats_of(*lab.resource);
+  const auto found = std::ranges::find(seats, instance.seat, &Seat::user);
+  return scope_of(lab, found == seats.end() ? Seat{instance.seat} : *found);
+}
+
+ScriptInput input_of(const DesiredResource& desired, const Instance& instance,
+                     const RoleName& role) {
+  if (instance.seat.empty()) {
+    return script_input(*desired.resource, *desired.type, desired.instances, instance, role,
+                        desired.outputs);
+  }
+  const SeatScope scope = scope_of(desired, instance);
+  return script_input(scope.resource, *desired.type, scope.instances, instance, role,
+                      desired.outputs);
 }
 
 // Returns the digest of each `join` for this instance, by its role and the role that runs it.
@@ -124,34 +166,53 @@ std::string checks_digest(const Resource& resource, const Type& type, const Inst
   return bytes.empty() ? "" : sha256(bytes);
 }
 
+// The digests of what the guests of a resource, or of one seat, have in common.
+struct SharedDigests {
+  std::string hosts;
+  std::map<RoleName, std::string> roles{};
+};
+
+SharedDigests shared_digests(const DesiredResource& desired, const Resource& resource,
+                             const std::vector<Instance>& instances, const std::string& hosts) {
+  SharedDigests digests{sha256(hosts)};
+  for (const RoleType& role : desired.type->roles) {
+    digests.roles[role.name] =
+        role_inputs_digest(resource, *desired.type, instances, role.name, desired.outputs);
+  }
+  return digests;
+}
+
 }  // namespace
 
 DesiredResource make_desired(std::shared_ptr<const Resource> resource,
                              std::shared_ptr<const Type> type, std::map<RoleKey, Outputs> outputs) {
   DesiredResource desired;
+  desired.resource = resource;
+  desired.type = type;
   desired.outputs = std::move(outputs);
   desired.instances = expand(*resource, *type);
   desired.surplus = surplus_instances(*resource, *type, desired.instances);
-  desired.hosts_file = hosts_file_of(desired);
   if (resource->ensure == Ensure::running) desired.warm = warm_instances(*resource);
-  std::map<RoleName, std::string> role_digests;
-  for (const RoleType& role : type->roles) {
-    role_digests[role.name] =
-        role_inputs_digest(*resource, *type, desired.instances, role.name, desired.outputs);
+  std::map<std::string, SharedDigests> by_seat;  // Outside a lab, the seat is empty.
+  for (const Seat& seat : seats_of(*resource)) {
+    const SeatScope scope = scope_of(desired, seat);
+    by_seat[seat.user] = shared_digests(desired, scope.resource, scope.instances, scope.hosts());
   }
-  const std::string hosts_digest = sha256(desired.hosts_file);
+  if (by_seat.empty()) {
+    desired.hosts_file = hosts_file_of(desired);
+    by_seat[""] = shared_digests(desired, *resource, desired.instances, desired.hosts_file);
+  }
   for (const Instance& instance : desired.instances) {
+    SharedDigests& shared = by_seat[instance.seat];
     DesiredDigests wanted;
-    wanted.network_digest = network_digest(instance, hosts_digest);
+    wanted.network_digest = network_digest(instance, shared.hosts);
     for (const RoleName& role : instance.roles) {
-      wanted.start_digests.push_back(input_digest(role_digests[role], instance, role));
+      wanted.start_digests.push_back(input_digest(shared.roles[role], instance, role));
     }
     wanted.checks_digest = checks_digest(*resource, *type, instance, wanted.start_digests);
     wanted.join_digests = join_digests(*type, instance);
     desired.wanted.push_back(std::move(wanted));
   }
-  desired.resource = std::move(resource);
-  desired.type = std::move(type);
   return desired;
 }
 
@@ -162,9 +223,11 @@ Configure make_configure(const DesiredResource& desired, std::size_t which,
 
 Configure make_configure(const DesiredResource& desired, const Instance& instance,
                          const Incarnation& incarnation) {
-  return {incarnation,        instance.address,
-          instance.mac,       instance.name.value,
-          desired.hosts_file, network_digest(instance, sha256(desired.hosts_file)),
+  const std::string hosts =
+      instance.seat.empty() ? desired.hosts_file : scope_of(desired, instance).hosts();
+  return {incarnation,     instance.address,
+          instance.mac,    instance.name.value,
+          hosts,           network_digest(instance, sha256(hosts)),
           instance.network};
 }
 
@@ -176,8 +239,7 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
     const RoleType* role = desired.type->role(name);
     const bool cpu = reports_cpu(*desired.resource, name);
     if (!role || (!role->check && !role->metrics && !cpu)) continue;
-    const ScriptInput input = script_input(*desired.resource, *desired.type, desired.instances,
-                                           instance, name, desired.outputs);
+    const ScriptInput input = input_of(desired, instance, name);
     const auto& scripts = desired.type->scripts;
     if (const auto& check = role->check) {
       action.checks.push_back({name, scripts.at(check->script), input, check->every, check->timeout,
@@ -199,8 +261,7 @@ RunScript make_run_script(const DesiredResource& desired, const Instance& instan
   run.incarnation = incarnation;
   run.role = role;
   run.kind = kind;
-  run.input = script_input(*desired.resource, *desired.type, desired.instances, instance, role,
-                           desired.outputs);
+  run.input = input_of(desired, instance, role);
   if (kind == ScriptKind::drain) {
     run.text = desired.type->scripts.at(type.drain.value().script);
     run.timeout = type.drain->timeout;
@@ -221,8 +282,7 @@ RunScript make_member_hook(const DesiredResource& desired, const Instance& targe
   run.kind = kind;
   run.timeout = Program{}.timeout;
   run.member = member;
-  run.input = script_input(*desired.resource, *desired.type, desired.instances, target, on,
-                           desired.outputs);
+  run.input = input_of(desired, target, on);
   add_member(run.input, member, std::move(digest));
   const RoleType* role = desired.type->role(member.role);
   for (const Edge& edge : role ? role->member_of : std::vector<Edge>{}) {

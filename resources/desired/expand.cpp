@@ -6,6 +6,8 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/domain_xml/disks.hpp"
+#include "resources/domain_xml/requirements.hpp"
+#include "resources/lab/seats.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/model/spec.hpp"
 
@@ -18,6 +20,7 @@ struct DeclaredVm {
   std::map<RoleName, int> positions;  // Only the roles that currently want this VM.
   int slot = 0;                       // Index among all declared addresses.
   std::vector<RoleName> roles;        // Also the roles for which it is surplus.
+  std::string seat;
 };
 
 std::string mac_of(const Resource& resource, const std::string& address, int slot) {
@@ -47,6 +50,7 @@ std::map<std::string, DeclaredVm> vms_of(const Resource& resource, const Type& t
       }
       vm.image = slot.image;  // The last role's image wins.
       vm.roles.push_back(role.name);
+      vm.seat = slot.seat;
       if (wanted.contains(slot.position)) vm.positions[role.name] = slot.position;
     }
   }
@@ -104,6 +108,11 @@ InstanceName instance_name(const ResourceName& resource, const RoleName& role, i
   return {resource.value + "-" + host_part(role) + "-" + std::to_string(position)};
 }
 
+InstanceName instance_name(const ResourceName& resource, const RoleName& role, const Slot& slot) {
+  if (slot.seat.empty()) return instance_name(resource, role, slot.position);
+  return {resource.value + "-" + host_part(role) + "-" + slot.seat};
+}
+
 std::vector<Instance> expand(const Resource& resource, const Type& type) {
   std::vector<std::string> order;
   const std::map<std::string, DeclaredVm> vms = vms_of(resource, type, order);
@@ -113,6 +122,18 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     for (const auto& [role, position] : vm.positions) {
       last_position[role] = std::max(last_position[role], position);
     }
+  }
+  // A lab is planned seat by seat, so that a lack of capacity leaves whole seats running.
+  if (is_lab(resource)) {
+    std::ranges::stable_sort(order, {}, [&](const std::string& address) {
+      const auto& positions = vms.at(address).positions;
+      return positions.empty() ? 0 : positions.begin()->second;
+    });
+  }
+  const std::vector<std::string> blocked = isolated_ranges(resource);
+  std::map<std::string, std::vector<std::string>> seat_addresses;
+  for (const auto& [address, vm] : vms) {
+    if (!blocked.empty()) seat_addresses[vm.seat].push_back(address);
   }
   std::vector<Instance> instances;
   for (const std::string& address : order) {
@@ -130,7 +151,12 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
       instance.positions.push_back(is_declared ? declared->second : ++last_position[role.name]);
     }
     instance.resource = resource.name;
-    instance.name = instance_name(resource.name, *first, vm.positions.at(*first));
+    instance.name =
+        instance_name(resource.name, *first, Slot{{}, {}, vm.positions.at(*first), vm.seat});
+    instance.seat = vm.seat;
+    // Each seat has one VM of the role, whatever its place in the roster is.
+    if (!vm.seat.empty()) instance.positions.assign(instance.roles.size(), 1);
+    if (!blocked.empty()) instance.isolation = {seat_addresses.at(vm.seat), blocked};
     instance.address = address;
     instance.mac = mac_of(resource, address, vm.slot);
     instance.image = vm.image;
@@ -140,6 +166,7 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
         storage_traits(instance.disk).replicated ||
         is_stateful(vm.roles, instance.roles, resource, type, !instance.volumes.empty());
     instance.external_disks = find_external_disks(instance);
+    instance.requirements = find_requirements(instance);
     instances.push_back(std::move(instance));
   }
   return instances;

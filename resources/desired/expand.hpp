@@ -16,5 +16,8 @@ namespace cierzo {
 // Returns "RESOURCE-ROLE-POSITION".
 [[nodiscard]] InstanceName instance_name(const ResourceName& resource, const RoleName& role,
                                          int position);
+// The same for a slot. In a lab it returns "RESOURCE-ROLE-SEAT".
+[[nodiscard]] InstanceName instance_name(const ResourceName& resource, const RoleName& role,
+                                         const Slot& slot);
 
 }  // namespace cierzo

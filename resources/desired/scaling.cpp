@@ -10,6 +10,7 @@
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/lab/seats.hpp"
 #include "resources/model/state_index.hpp"
 
 namespace cierzo {
@@ -18,6 +19,11 @@ namespace {
 int slots_of(const Resource& resource, const RoleName& role) {
   const auto slots = resource.slots.find(role);
   return slots == resource.slots.end() ? 0 : static_cast<int>(slots->second.size());
+}
+
+bool has_seat(const Resource& lab, const RoleName& role, const std::string& seat) {
+  const auto slots = lab.slots.find(role);
+  return slots != lab.slots.end() && std::ranges::count(slots->second, seat, &Slot::seat) > 0;
 }
 
 // Returns the manifest's `count`, or none if it uses all addresses.
@@ -30,6 +36,9 @@ std::optional<int> declared_count(const Resource& resource, const RoleName& role
 // Returns why the role cannot have this many instances, or an empty string.
 std::string error_of(const Resource& resource, const Type& type, const RoleName& role, int wanted) {
   const std::string what = resource.name.value + "." + role.value;
+  if (is_lab(resource)) {
+    return what + ": a lab cannot be scaled; change its seats or its roster, and apply it";
+  }
   const int slots = slots_of(resource, role);
   const RoleType* known = type.role(role);
   if (!known || slots == 0) {
@@ -232,7 +241,8 @@ void carry_over_leaving_slots(const Resource& before, Resource& declared, const 
     for (const auto& [role, slots] : *from) {
       if (!type.role(role)) continue;
       for (const Slot& slot : slots) {
-        const bool is_named = slot.position <= slots_of(declared, role);
+        const bool is_named = slot.seat.empty() ? slot.position <= slots_of(declared, role)
+                                                : has_seat(declared, role, slot.seat);
         if (!is_named && !taken.contains(slot.address)) declared.leaving[role].push_back(slot);
       }
     }

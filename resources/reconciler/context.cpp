@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "resources/lab/seats.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/backoff.hpp"
@@ -21,6 +22,25 @@ int lowest_priority_of(const ClusterState& cluster) {
 std::string describe_failure(const std::string& what, const Failure& failure, Duration delay) {
   return what + " failed " + times(failure.count) + ", retrying in " + format_duration(delay) +
          ": " + brief(failure.error);
+}
+
+// Makes an isolated VM that is about to be created block the seats of the other labs too.
+void block_other_labs(const ClusterState& cluster, ActionSpec& work) {
+  auto* start = std::get_if<StartVm>(&work);
+  auto* migrate = std::get_if<MigrateVm>(&work);
+  Instance* instance = start ? &start->instance : migrate ? &migrate->instance : nullptr;
+  if (!instance || instance->isolation.allowed.empty()) return;
+  for (const DesiredResource& other : cluster.desired) {
+    if (!is_lab(*other.resource)) continue;
+    // The address of a removed seat may have left `ips` while its VM still runs.
+    for (const auto& [name, surplus] : other.surplus) {
+      instance->isolation.blocked.push_back(surplus.address + "-" + surplus.address);
+    }
+    if (other.resource->name == instance->resource) continue;
+    for (std::string& range : isolated_ranges(*other.resource)) {
+      instance->isolation.blocked.push_back(std::move(range));
+    }
+  }
 }
 
 }  // namespace
@@ -126,6 +146,7 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
     reservations.note_start(on, start->instance);
   }
   if (loads_host(work)) ++ledger().of(on)->actions;
+  block_other_labs(cluster, work);
   plan.actions.push_back({instance, on, std::move(work), std::move(reason)});
   return Decision(Decision::Kind::act);
 }

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "resources/common/units.hpp"
+#include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/predicates.hpp"
@@ -118,6 +119,14 @@ std::string overflow_text(const Resource& resource, const RoleName& role) {
   return found == resource.overflow.end() ? "off" : to_string(found->second);
 }
 
+std::string roster_change(const Resource& before, const Resource& after) {
+  std::set<std::string> old, now;
+  for (const Seat& seat : seats_of(before)) old.insert(seat.user);
+  for (const Seat& seat : seats_of(after)) now.insert(seat.user);
+  if (old == now) return "full names or SSH keys changed";
+  return "added: " + listed(without(now, old)) + "; removed: " + listed(without(old, now));
+}
+
 std::vector<std::string> details_of_new(const Resource& resource) {
   std::vector<std::string> lines;
   for (const auto& [role, slots] : resource.slots) {
@@ -207,6 +216,10 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
     if (!old_attributes.contains(key) && !new_attributes.contains(key)) continue;
     if (before.slots.contains(role)) old_attributes.emplace(key, storage_traits(before.disk).name);
     if (after.slots.contains(role)) new_attributes.emplace(key, storage_traits(after.disk).name);
+  }
+  if (is_lab(after) && lab_attribute(before, "roster") != lab_attribute(after, "roster")) {
+    details.lines.push_back("roster: " + roster_change(before, after));
+    old_attributes["roster"] = new_attributes["roster"];
   }
   details.compare_all(old_attributes, new_attributes, false);
   details.compare_all(before.secrets, after.secrets, true);

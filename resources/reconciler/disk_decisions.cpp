@@ -36,6 +36,15 @@ Found find_wanted(const ClusterState& cluster, const InstanceName& name) {
       names.push_back(instance.name.value);
     }
   }
+  // A similar name would be that of another user's VM.
+  for (const DesiredResource& lab : cluster.desired) {
+    const std::string prefix = lab.resource->name.value + "-";
+    if (!lab.type->has_seats || !name.value.starts_with(prefix)) continue;
+    return {nullptr,
+            nullptr,
+            {Verdict::unknown_name, "no manifest declares an instance " + name.value,
+             "to bring a removed seat back, add its user to the roster and apply the manifest"}};
+  }
   const auto near = manifests::nearest(name.value, names);
   return {nullptr,
           nullptr,
@@ -315,6 +324,7 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   }
   record.instance = name;
   record.resource = instance.resource;
+  record.reset = false;
   record.restore = id;
   record.restore_host = host->id;
   return {Verdict::changed,
@@ -322,6 +332,25 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
               "; its current disk will be retained",
           {},
           record};
+}
+
+DiskDecision request_reset(const ClusterState& cluster, const Instance& instance) {
+  const std::string& name = instance.name.value;
+  const StateIndex index(cluster);
+  DiskRecord record = DiskRecords(cluster, index).of(instance);
+  for (const ExternalDisk& disk : instance.external_disks) {
+    if (disk.source == pool_source) continue;
+    return {Verdict::refused, name + " writes to " + disk.source + ", which Cierzo cannot replace",
+            "nothing was changed"};
+  }
+  if (!record.restore.empty()) {
+    return {Verdict::refused, "disk " + record.restore + " of " + name + " is being restored",
+            "wait for that restore to finish; see: agentctl disk list " + name};
+  }
+  record.instance = instance.name;
+  record.resource = instance.resource;
+  record.reset = true;
+  return {Verdict::changed, "it gets new disks; its current disks are retained", {}, record};
 }
 
 std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId lost) {
@@ -346,7 +375,9 @@ std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId 
 HostedReplicas find_replicas_on(const ClusterState& cluster, HostId host) {
   const StateIndex index(cluster);
   HostedReplicas found;
-  for (const auto& [name, record] : cluster.disk_records) {
+  for (const auto& entry : cluster.disk_records) {
+    const InstanceName& name = entry.first;
+    const DiskRecord& record = entry.second;
     const ReplicationState state = record.replication.state;
     const bool is_current =
         state == ReplicationState::in_sync || state == ReplicationState::promoting;

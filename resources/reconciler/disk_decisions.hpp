@@ -30,6 +30,9 @@ struct DiskDecision {
 [[nodiscard]] DiskDecision request_restore(const ClusterState& cluster,
                                            const InstanceName& instance, const std::string& id);
 
+// Asks the planner to retain the instance's disks and to start it on new ones.
+[[nodiscard]] DiskDecision request_reset(const ClusterState& cluster, const Instance& instance);
+
 // The stateful instances that cannot start without this lost host.
 [[nodiscard]] std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId lost);
 

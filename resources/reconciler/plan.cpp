@@ -18,6 +18,8 @@
 #include "resources/reconciler/steps/image_distribution.hpp"
 #include "resources/reconciler/steps/live_migration.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
+#include "resources/reconciler/steps/network_faults.hpp"
+#include "resources/reconciler/steps/original.hpp"
 #include "resources/reconciler/steps/outputs.hpp"
 #include "resources/reconciler/steps/pooled_disks.hpp"
 #include "resources/reconciler/steps/provision.hpp"
@@ -56,6 +58,7 @@ struct When {
     answering = 64,  // Its VM runs, and the guest answers.
     no_vm = unknown | absent,
     running = silent | answering,
+    settled = absent | paused | running,
     always = unwanted | no_vm | paused | halted | running,
     on_host = 128,  // No situation. It makes a step skip the instances that are in a cloud.
     running_on_host = running | on_host,
@@ -72,7 +75,8 @@ When::Bits situation_of(const Subject& s) {
 // An instance that is to leave its host stays in Plan::leaving while its replica is worked on.
 Decision maintain_replica(Steps& steps, const Subject& s) {
   const Decision decision = steps.redundancy.maintain(s);
-  if (decision && s.vm && !evacuation_reason(steps.ctx, s, *s.vm).empty()) {
+  if (decision && s.vm &&
+      (!evacuation_reason(steps.ctx, s, *s.vm).empty() || has_lost_uplink(steps.ctx, s))) {
     steps.migrations.hold_turn(s);
     steps.ctx.plan.leaving.push_back(
         {s.name, s.vm->host, Leaving::State::waiting, false, "preparing its disk", true});
@@ -110,17 +114,21 @@ constexpr Step step_table[] = {
     {When::always, stateless<follow_launch>},
     {When::always, stateless<finish_migration>},
     {When::always, stateless<stop_duplicate>},
+    {When::always, stateless<reset_disk>},
     {When::always, stateless<promote_replica>},
     {When::always, stateless<restore_disk>},
     // The VM is stopped or made to run.
     {When::unwanted, [](Steps& x, auto& s) { return x.shutdown.stop(s); }},
     {When::unwanted, [](Steps& x, auto& s) { return await_termination(x.ctx, s.name); }},
     {When::unknown, stateless<await_host>},
+    {When::settled, stateless<yield_to_original>},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
     {When::paused, stateless<resume_vm>},
     {When::halted, stateless<remove_halted_vm>},
     // A running VM is moved or restarted on purpose.
     {When::running_on_host, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
+    {When::running_on_host,
+     [](Steps& x, auto& s) { return leave_faulty_network(x.ctx, x.migrations, s); }},
     {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
     {When::running_on_host, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
     // A replica is made while the guest boots.
@@ -142,6 +150,7 @@ constexpr Step step_table[] = {
     // Housekeeping follows once the instance serves.
     {When::running_on_host, [](Steps& x, auto& s) { return x.images.spread(s); }},
     {When::running_on_host, stateless<remove_stale_disk>},
+    {When::running_on_host, stateless<report_original_autostart>},
     // An instance that needs nothing now reports the work that is still to come.
     {When::running_on_host, stateless<report_evacuation>},
     {When::running, [](Steps& x, auto& s) { return x.update.report(s); }},

@@ -54,6 +54,8 @@ bool has_answered(const HostView& host, const std::string& image) {
 
 Reason image_problem(const HostView& host, const std::string& image) {
   if (host.images.contains(image)) return {};
+  if (std::string problem = unusable_image(host, image); !problem.empty())
+    return {ReasonCode::image_unusable, "cannot use the image " + image + ": " + problem};
   if (!has_answered(host, image)) {
     return {ReasonCode::waiting_for_report, "has not yet reported whether it has " + image};
   }
@@ -62,11 +64,27 @@ Reason image_problem(const HostView& host, const std::string& image) {
 }
 
 std::string network_problem(const HostView& host, const Instance& instance) {
+  if (!host.isolates_seats && !instance.isolation.allowed.empty()) {
+    return "has an agent that is too old to isolate seats";
+  }
   const auto holds = [&](const std::string& cidr) { return in_network(instance.address, cidr); };
   if (host.networks.empty() || std::ranges::any_of(host.networks, holds)) {
     return {};
   }
   return "has no network that contains " + instance.address;
+}
+
+// Returns why the host gets no further VM of the instance's network.
+std::string uplink_problem(const PlacementRequest& request, const HostView& host) {
+  const std::string& address = request.instance->address;
+  const NetworkState& state = state_of_network(host.network_states, address);
+  // A VM may restart where it was, so that a fault of all hosts does not keep it down.
+  if (request.home == host.id && !request.live_from) return {};
+  if (!state.fault.empty()) return "has a network fault: " + state.fault;
+  // When a switch restarts, its ports return one by one. That is no reason to move VMs.
+  const bool flees = request.live_from &&
+                     !state_of_network(request.live_from->network_states, address).fault.empty();
+  return flees && state.suspect ? "has recently had a network fault too" : "";
 }
 
 Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance, bool beside_kept) {
@@ -94,7 +112,7 @@ Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance, 
 
 // The sort key of an eligible host. The smallest is the best.
 using Preference =
-    std::tuple<bool, bool, int, int, std::size_t, std::uint64_t, int, std::string_view>;
+    std::tuple<bool, bool, bool, int, int, std::size_t, std::uint64_t, int, std::string_view>;
 
 Preference preference(const PlacementRequest& request, const FreeCapacity& capacity,
                       std::size_t rank) {
@@ -103,6 +121,7 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
   const int failures = failure ? failure->count : 0;
   const auto siblings = request.siblings->find(id);
   return {request.towards.has_value() && request.towards != id,
+          !state_of_network(capacity.host->network_states, request.instance->address).fault.empty(),
           request.avoid == id,
           failures < starts_before_other_host ? 0 : failures,
           siblings == request.siblings->end() ? 0 : siblings->second,
@@ -142,10 +161,10 @@ class Refusals {
     code_ = std::max(code_, why.code);
     lacks_capacity_ = lacks_capacity_ || why.code == ReasonCode::insufficient_capacity;
   }
-  // The most specific code. A missing image is not the cause while a host that has it is full.
+  // The most specific code. A missing image or file is not the cause while a host with it is full.
   [[nodiscard]] ReasonCode code() const {
     const bool lacks_image =
-        code_ == ReasonCode::image_missing || code_ == ReasonCode::image_path_missing;
+        code_ >= ReasonCode::requirement_unmet && code_ <= ReasonCode::image_path_missing;
     return lacks_image && lacks_capacity_ ? ReasonCode::insufficient_capacity : code_;
   }
   [[nodiscard]] std::string text() const {
@@ -256,8 +275,10 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
       const ReplicationState state = record.replication.state;
       // A VM that is to leave its host may need that memory for its live migration.
       const HostView* primary = index.host(record.host);
-      const bool leaves = (primary && primary->drain != HostDrain::no) ||
-                          (cluster.move && cluster.move->instance == instance.name);
+      const bool leaves =
+          (primary && primary->drain != HostDrain::no) ||
+          (primary && !state_of_network(primary->network_states, instance.address).fault.empty()) ||
+          (cluster.move && cluster.move->instance == instance.name);
       if ((has_replica(record.replication) && !leaves) || state == ReplicationState::promoting) {
         reserve_for_promotion(record.replication.replica, instance);
       }
@@ -338,7 +359,9 @@ void CapacityLedger::forget_kept() {
 
 Reason cannot_take(const FreeCapacity& capacity, const Instance& instance, bool beside_kept) {
   const HostView& host = *capacity.host;
-  Reason problem = state_problem(host).empty() ? image_problem(host, instance.image) : Reason{};
+  // Copying the image would not help a host that lacks something else.
+  const bool may_run = state_problem(host).empty() && requirement_problem(host, instance).empty();
+  Reason problem = may_run ? image_problem(host, instance.image) : Reason{};
   if (!problem.empty()) return problem;
   return cannot_take_with_image(capacity, instance, beside_kept);
 }
@@ -349,11 +372,29 @@ Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& inst
   if (Reason problem = ineligible(state_problem(host)); !problem.empty()) return problem;
   if (Reason problem = ineligible(network_problem(host, instance)); !problem.empty())
     return problem;
+  if (Reason problem = requirement_problem(host, instance); !problem.empty()) return problem;
   return capacity_problem(capacity, instance, beside_kept);
+}
+
+Reason requirement_problem(const HostView& host, const Instance& instance) {
+  for (const std::string& requirement : instance.requirements) {
+    const auto answer = host.storage.find(requirement);
+    if (answer == host.storage.end() || !answer->second.starts_with(unmet_prefix)) {
+      continue;
+    }
+    if (requirement.starts_with(std::string(requirement_prefix) + "boot-file:")) {
+      const auto content = host.contents.find(instance.image);
+      if (content == host.contents.end() || content->second.files.size() != 1) continue;
+    }
+    return {ReasonCode::requirement_unmet,
+            answer->second.substr(unmet_prefix.size()) + ", which the domain template needs"};
+  }
+  return {};
 }
 
 bool could_ever_take(const HostView& host, const Instance& instance) {
   return state_problem(host).empty() && network_problem(host, instance).empty() &&
+         requirement_problem(host, instance).empty() &&
          instance.memory_kib <= host.capacity.memory_total_kib &&
          instance.vcpus <= host.capacity.cpus_total;
 }
@@ -371,6 +412,12 @@ std::vector<std::string> awaited(const Instance& instance, const CapacityLedger&
 const ImageCopy* copy_to(const HostView& host, const std::string& image) {
   const auto found = std::ranges::find(host.copies, image, &ImageCopy::image);
   return found == host.copies.end() ? nullptr : &*found;
+}
+
+std::string unusable_image(const HostView& host, const std::string& image) {
+  const auto content = host.contents.find(image);
+  return content == host.contents.end() || host.images.contains(image) ? ""
+                                                                       : content->second.problem;
 }
 
 std::string image_difference(const std::vector<HostView>& hosts, const std::string& image) {
@@ -408,6 +455,9 @@ Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
       !storage_traits(instance.disk).managed && !capacity.host->images.contains(instance.image);
   if (why.empty() && state_problem(*capacity.host).empty() && !lacks_shared_image) {
     why = ledger.storage_problem(instance, *capacity.host, request.live_from != nullptr);
+  }
+  if (why.empty() && state_problem(*capacity.host).empty()) {
+    why = ineligible(uplink_problem(request, *capacity.host));
   }
   if (why.empty()) why = ineligible(live_problem(request, *capacity.host));
   if (why.empty() && state_problem(*capacity.host).empty()) {
@@ -451,8 +501,9 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
   using Key = std::optional<std::tuple<bool, bool, int, Preference>>;
   return best_host(instance, ledger, [&](const FreeCapacity& capacity, std::size_t rank) -> Key {
     const HostView& host = *capacity.host;
-    if (host.images.contains(instance.image) || !closed(host, &request).empty() ||
-        !live_problem(request, host).empty() ||
+    if (host.images.contains(instance.image) || !unusable_image(host, instance.image).empty() ||
+        !closed(host, &request).empty() || !live_problem(request, host).empty() ||
+        !uplink_problem(request, host).empty() ||
         !ledger.storage_problem(instance, host, request.live_from != nullptr).empty() ||
         !cannot_take_with_image(capacity, instance, request.beside_kept).empty() ||
         !disk_space_problem(capacity, ledger.disk_needed(instance, host.id)).empty() ||
@@ -473,6 +524,7 @@ const HostView* place_later(const PlacementRequest& request, const CapacityLedge
   using Key = std::optional<std::tuple<bool, bool, Preference>>;
   return best_host(instance, ledger, [&](const FreeCapacity& capacity, std::size_t rank) -> Key {
     if (!closed(*capacity.host, &request).empty() || !could_ever_take(*capacity.host, instance) ||
+        !uplink_problem(request, *capacity.host).empty() ||
         !ledger.storage_problem(instance, *capacity.host).empty() ||
         !ledger.affinity().against(instance, capacity.host->id).empty()) {
       return std::nullopt;

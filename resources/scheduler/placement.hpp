@@ -127,6 +127,10 @@ struct Placement {
 [[nodiscard]] Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& instance,
                                             bool beside_kept = false);
 
+// Returns the first of the instance's requirements that the host is known to lack; empty if there
+// is none.
+[[nodiscard]] Reason requirement_problem(const HostView& host, const Instance& instance);
+
 // Returns the open hosts of the pool that have not yet reported on the instance's image.
 [[nodiscard]] std::vector<std::string> awaited(const Instance& instance,
                                                const CapacityLedger& ledger);
@@ -138,6 +142,10 @@ struct Placement {
 // differs from the one on node1". The result is empty if no difference is known.
 [[nodiscard]] std::string image_difference(const std::vector<HostView>& hosts,
                                            const std::string& image);
+
+// Returns why no VM can boot from the host's file of that name or path, and what to do. Empty if
+// one can, or if the host has no such file.
+[[nodiscard]] std::string unusable_image(const HostView& host, const std::string& image);
 
 // Returns the instance's failed starts on that host, or nullptr.
 [[nodiscard]] const Failure* failed_start(const std::vector<const Observed*>& tried, HostId host);

@@ -224,7 +224,7 @@ void place_overflow_last(const Context& ctx, std::size_t resource,
                          std::vector<std::size_t>& order) {
   const DesiredResource& desired = ctx.cluster.desired[resource];
   if (desired.resource->overflow.empty()) return;
-  std::ranges::stable_partition(order, [&](std::size_t which) {
+  std::stable_partition(order.begin(), order.end(), [&](std::size_t which) {
     return !find_overflow(*desired.resource, desired.instances[which]) &&
            !ctx.index.copies(resource, which).right();
   });

@@ -74,17 +74,49 @@ Decision restore_disk(Context& ctx, const Subject& s) {
   return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false}, why);
 }
 
+Decision reset_disk(Context& ctx, const Subject& s) {
+  const DiskRecord& asked = ctx.ledger().records().of(s.instance);
+  if (!asked.reset || asked.replication.state == ReplicationState::promoting)
+    return Decision::pass();
+  const std::string why = "a reset of its seat was requested";
+  if (!s.copies.unknown.empty()) {
+    if (s.vm) return Decision::pass();  // It serves until the reset can be finished.
+    return ctx.wait(s.name, ReasonCode::host_unreachable, why + "; " + s.copies.unknown);
+  }
+  if (s.vm && s.vm->run == RunState::running) return take_down(ctx, s, why);
+  if (s.vm && s.vm->run == RunState::stopping) {
+    return ctx.wait(s.name, ReasonCode::action_in_progress, why);
+  }
+  if (s.vm) {
+    return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false}, why);
+  }
+  if (!s.copies.disks.empty()) {
+    return ctx.emit(s.name, s.copies.disks.front()->host, RemoveDisk{retention_of(s.instance)},
+                    why);
+  }
+  // No VM starts until the catalog has this, so a reset never takes a new disk.
+  DiskRecord& record = ctx.ledger().records().edit(s.instance);
+  record.reset = false;
+  record.abandoned = record.host != HostId{};
+  record.next_host = {};
+  return ctx.wait(s.name, ReasonCode::action_in_progress, why);
+}
+
 Decision await_storage_reports(Context& ctx, const Subject& s) {
-  if (s.instance.external_disks.empty()) return Decision::pass();
+  const std::vector<std::string>& requirements = s.instance.requirements;
+  if (s.instance.external_disks.empty() && requirements.empty()) return Decision::pass();
   for (const HostView& host : ctx.cluster.hosts) {
     if (!StateIndex::answers(host) || !pool_rank(s.instance, host)) continue;
     const ExternalDisk* disk = find_unreported(s.instance, host);
-    if (disk == nullptr) continue;
-    const auto until = ctx.cluster.storage_awaited.find(disk->source);
+    const auto unchecked = std::ranges::find_if(
+        requirements, [&](const std::string& one) { return !host.storage.contains(one); });
+    if (disk == nullptr && unchecked == requirements.end()) continue;
+    const auto until = ctx.cluster.storage_awaited.find(disk ? disk->source : *unchecked);
     if (until == ctx.cluster.storage_awaited.end() || until->second <= ctx.cluster.now) continue;
     ctx.requeue(until->second);
     return ctx.wait(s.name, ReasonCode::waiting_for_report,
-                    host.name + " has not reported on " + disk->source + " yet");
+                    host.name + " has not reported on " +
+                        (disk ? disk->source : "the needs of its template") + " yet");
   }
   return Decision::pass();
 }

@@ -19,6 +19,8 @@ bool is_ready(const Subject& s, std::size_t i) {
 }
 
 bool is_ready(const Subject& s) {
+  const Reachability* probed = s.vm ? &s.vm->reachability : nullptr;
+  if (probed && !probed->fault.empty() && probed->address == s.instance.address) return false;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
     if (!is_ready(s, i)) return false;
   }
@@ -56,7 +58,7 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
 
 Decision Dependencies::await(const Subject& s, const RoleType& role) {
   for (const RoleName& before : role.after) {
-    const auto which = first_not_ready(s.resource, before);
+    const auto which = first_not_ready(s.resource, before, s.instance.seat);
     if (!which) continue;
     return ctx_.wait(
         s.name, ReasonCode::waiting_for_dependency,
@@ -66,9 +68,9 @@ Decision Dependencies::await(const Subject& s, const RoleType& role) {
 }
 
 // A stalled instance of an `allow_partial` role is not awaited as long as another one is ready.
-std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource,
-                                                         const RoleName& role) {
-  const auto [found, added] = not_ready_.try_emplace(role);
+std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, const RoleName& role,
+                                                         const std::string& seat) {
+  const auto [found, added] = not_ready_.try_emplace({role, seat});
   std::optional<std::size_t>& first = found->second;
   if (!added) return first;
   const DesiredResource& desired = ctx_.cluster.desired[resource];
@@ -76,7 +78,7 @@ std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource,
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const auto& roles = desired.instances[which].roles;
     const auto at = std::ranges::find(roles, role);
-    if (at == roles.end()) continue;
+    if (at == roles.end() || desired.instances[which].seat != seat) continue;
     const Subject s = ctx_.subject(resource, which);
     if (is_ready(s, static_cast<std::size_t>(at - roles.begin()))) {
       one_is_ready = true;

@@ -26,8 +26,10 @@ class Dependencies {
 
   // Makes the instance wait until the roles that `role` starts after are ready.
   Decision await(const Subject& s, const RoleType& role);
-  // Returns the index of the instance that the dependents of `role` wait for, if any.
-  std::optional<std::size_t> first_not_ready(std::size_t resource, const RoleName& role);
+  // Returns the index of the instance that the dependents of `role` wait for, if any. In a lab,
+  // only the instances of their own seat count.
+  std::optional<std::size_t> first_not_ready(std::size_t resource, const RoleName& role,
+                                             const std::string& seat = {});
 
   // Returns the length of the longest chain of `after` below a role; 0 without a dependency.
   int depth(const DesiredResource& desired, const RoleName& role);
@@ -40,7 +42,7 @@ class Dependencies {
 
  private:
   Context& ctx_;
-  std::map<RoleName, std::optional<std::size_t>> not_ready_;
+  std::map<std::pair<RoleName, std::string>, std::optional<std::size_t>> not_ready_;  // And seat.
   std::map<RoleName, int> depths_;
 };
 

@@ -176,6 +176,7 @@ Decision ImageDistribution::spread(const Subject& s) {
     const bool open = host.drain == HostDrain::no && !host.maintenance;
     const bool useful = open && pool_rank(s.instance, host) && could_ever_take(host, s.instance);
     if (!useful || host.images.contains(image) || transfers().receiving.contains(host.id)) continue;
+    if (!unusable_image(host, image).empty()) continue;  // A copy never replaces a file.
     const ImageCopy* copy = copy_to(host, image);
     if (copy && ctx_.requeue_retry(copy->failure)) continue;
     const int failures = copy ? copy->failure.count : 0;

@@ -4,6 +4,7 @@
 
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
+#include "resources/reconciler/steps/network_faults.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -39,6 +40,10 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
   const std::string& inputs = s.wanted.start_digests[i];
   if (is_started(role, *s.vm, inputs)) return Decision::pass();
   const RoleObserved& seen = role_of(*s.vm, role.name);
+  if (seen.start.count > 0) {
+    const std::string failure = "start script failed: " + brief(seen.start.error);
+    if (const Decision decision = await_network(ctx, s, failure)) return decision;
+  }
   if (seen.start.count >= role.max_attempts) {
     return trip_breaker(
         ctx, s, i,

@@ -4,6 +4,7 @@
 
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
+#include "resources/reconciler/steps/network_faults.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -20,6 +21,7 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   const std::string detail = brief(seen.error);
   const std::string failing = check_of(role.name) + " failed " + times(seen.failures) +
                               (detail.empty() ? "" : ": " + detail);
+  if (const Decision decision = await_network(ctx, s, failing)) return decision;
   const std::string restarted = failing + "; restarted " + times(seen.restarts);
   const char* const on_new_disk = vm.new_disk ? ", also on a new disk" : "";
   const bool restarts_left = role.start && seen.restarts < restarts_max;

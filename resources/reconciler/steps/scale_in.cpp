@@ -134,7 +134,7 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
   Dependencies dependencies(ctx);
   // A dependency whose guest serves and only gets the new list of members is not slow.
   const auto is_slow = [&](const RoleName& before) {
-    const auto first = dependencies.first_not_ready(resource, before);
+    const auto first = dependencies.first_not_ready(resource, before, surplus.seat);
     if (!first) return false;
     const Subject s = ctx.subject(resource, *first);
     return !s.vm || s.vm->run != RunState::running || s.vm->network_digest.empty() ||
@@ -143,7 +143,7 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     for (std::size_t i = 0; i < desired.instances[which].roles.size(); ++i) {
       const RoleType& role = *desired.type->role(desired.instances[which].roles[i]);
-      if (!reads(role, surplus)) continue;
+      if (!reads(role, surplus) || desired.instances[which].seat != surplus.seat) continue;
       const Subject reader = ctx.subject(resource, which);
       const Observed* vm = reader.vm;
       const std::string& inputs = reader.wanted.start_digests[i];
@@ -205,7 +205,7 @@ const Instance* find_data_reader(const Context& ctx, std::size_t resource,
     const Instance& reader = desired.instances[which];
     for (std::size_t i = 0; i < reader.roles.size(); ++i) {
       const RoleType& role = *desired.type->role(reader.roles[i]);
-      if (!reads(role, surplus)) continue;
+      if (!reads(role, surplus) || reader.seat != surplus.seat) continue;
       const Observed* vm = ctx.index.copies(resource, which).right();
       if (!vm || !is_started(role, *vm, desired.wanted[which].start_digests[i])) return &reader;
     }

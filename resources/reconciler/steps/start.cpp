@@ -21,7 +21,9 @@ bool is_unusable(const Context& ctx, const Subject& s, const Observed& disk) {
 // A disk with data is kept even if nothing starts on it, because that may be its host's fault.
 bool must_give_up(const Context& ctx, const Subject& s, const Observed& disk) {
   if (is_abandoned(ctx.ledger().records().of(s.instance), disk)) return true;
-  return is_unusable(ctx, s, disk) && (disk.disk_unused || may_be_replaced(s.instance));
+  const bool cannot_start = is_unusable(ctx, s, disk) ||
+                            !requirement_problem(*ctx.index.host(disk.host), s.instance).empty();
+  return cannot_start && (disk.disk_unused || may_be_replaced(s.instance));
 }
 
 bool can_return_to(const FreeCapacity& capacity, const Instance& instance) {
@@ -156,6 +158,10 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
   if (ctx.ledger().records().of(s.instance).abandoned) return "an administrator abandoned its disk";
   if (old_disk) {
     if (std::string why = evacuation_reason(ctx, s, *old_disk); !why.empty()) return why;
+    const HostView& home = *ctx.index.host(old_disk->host);
+    if (const Reason lack = requirement_problem(home, s.instance); !lack.empty()) {
+      return "replaced because " + home.name + " " + lack.text;
+    }
     return is_exhausted(*old_disk)
                ? "replaced because restarts and a reset did not make it healthy"
                : "replaced because it does not start on its disk: " + brief(old_disk->start.error);

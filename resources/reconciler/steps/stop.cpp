@@ -131,11 +131,12 @@ Decision Shutdown::stop(const Subject& s) {
 
 // Returns the first instance whose service depends on the role and is not down yet, or nullptr.
 const Instance* Shutdown::find_running_dependent(const Subject& s, const RoleName& role) {
-  const auto [found, added] = running_dependents_.try_emplace(role, nullptr);
+  const auto [found, added] = running_dependents_.try_emplace({role, s.instance.seat}, nullptr);
   if (!added) return found->second;
   const int own_depth = dependencies_.depth(s.desired, role);
   for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
     const Instance& instance = s.desired.instances[which];
+    if (instance.seat != s.instance.seat) continue;
     for (const RoleName& name : instance.roles) {
       const RoleType& dependent = *s.desired.type->role(name);
       if (!dependent.after.contains(role)) continue;
@@ -154,14 +155,15 @@ const Instance* Shutdown::find_running_dependent(const Subject& s, const RoleNam
 
 // Returns the greatest depth of the resource's VMs that exist or may exist.
 int Shutdown::deepest_vm(const Subject& s) {
-  if (deepest_vm_) return *deepest_vm_;
-  int deepest = 0;
-  for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
+  const auto [found, added] = deepest_vms_.try_emplace(s.instance.seat, 0);
+  int& deepest = found->second;
+  for (std::size_t which = 0; added && which < s.desired.instances.size(); ++which) {
+    if (s.desired.instances[which].seat != s.instance.seat) continue;
     const Subject other = ctx_.subject(s.resource, which);
     if (!other.vm && other.copies.unknown.empty()) continue;
     deepest = std::max(deepest, dependencies_.depth(s.desired, other.instance));
   }
-  return deepest_vm_.emplace(deepest);
+  return deepest;
 }
 
 }  // namespace cierzo::reconciler

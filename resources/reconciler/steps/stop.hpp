@@ -42,8 +42,9 @@ class Shutdown {
 
   Context& ctx_;
   Dependencies& dependencies_;
-  std::map<RoleName, const Instance*> running_dependents_;
-  std::optional<int> deepest_vm_;
+  // Each seat of a lab stops by itself, so these are by seat.
+  std::map<std::pair<RoleName, std::string>, const Instance*> running_dependents_;
+  std::map<std::string, int> deepest_vms_;
 };
 
 }  // namespace cierzo::reconciler

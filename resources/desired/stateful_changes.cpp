@@ -1,0 +1,55 @@
+#include "resources/desired/stateful_changes.hpp"
+
+#include <algorithm>
+
+#include "manifests/join.hpp"
+#include "resources/desired/expand.hpp"
+#include "resources/desired/scaling.hpp"
+
+namespace cierzo {
+
+std::vector<std::string> find_discarded_disks(const Resource& stored, const Type& stored_type,
+                                              Resource declared, const Type& type) {
+  // The leader refuses another type, with a better message.
+  if (stored.ensure == Ensure::absent || stored.type != declared.type) return {};
+  const std::string prefix = stored.type + "." + stored.name.value + ": ";
+  if (declared.ensure == Ensure::absent) {
+    return {prefix + "the resource would be deleted with its disks"};
+  }
+  (void)carry_over_scaling(stored, declared, type);
+  const std::vector<Instance> after = expand(declared, type);
+  std::vector<std::string> removed, stateless, reimaged;
+  for (const Instance& old : expand(stored, stored_type)) {
+    if (!old.stateful || !storage_traits(old.disk).managed) continue;
+    const auto now = std::ranges::find(after, old.name, &Instance::name);
+    if (now == after.end()) {
+      removed.push_back(old.name.value);
+    } else if (!now->stateful) {
+      stateless.push_back(old.name.value);
+    } else if (now->image != old.image && !old.volumes.empty()) {
+      reimaged.push_back(old.name.value);  // Without volumes, the leader asks for --new-disks.
+    }
+  }
+  std::vector<std::string> errors;
+  if (!removed.empty()) {
+    errors.push_back(prefix +
+                     "stateful VMs would be removed, and their disks deleted after the retention "
+                     "period: " +
+                     manifests::join(removed, ", "));
+  }
+  if (!stateless.empty()) {
+    errors.push_back(prefix +
+                     "stateful VMs would become stateless, so that a failover or a repair can "
+                     "replace their disks: " +
+                     manifests::join(stateless, ", "));
+  }
+  if (!reimaged.empty()) {
+    errors.push_back(prefix +
+                     "stateful VMs would get another image, and keep only the files on their "
+                     "volumes: " +
+                     manifests::join(reimaged, ", "));
+  }
+  return errors;
+}
+
+}  // namespace cierzo

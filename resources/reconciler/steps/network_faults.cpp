@@ -1,0 +1,80 @@
+#include "resources/reconciler/steps/network_faults.hpp"
+
+#include <algorithm>
+
+#include "resources/reconciler/steps/evacuation.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+const NetworkState& network_of_vm(const StateIndex& index, const Instance& instance,
+                                  const Observed& vm) {
+  static const std::vector<NetworkState> of_cloud;
+  const HostView* host = index.host(vm.host);
+  return state_of_network(host ? host->network_states : of_cloud, instance.address);
+}
+
+bool depends_on(const Subject& s, const Instance& other) {
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    for (const RoleName& role : other.roles) {
+      if (std::ranges::count(s.role(i).after, role) > 0) return true;
+    }
+  }
+  return false;
+}
+
+// Returns the first instance whose network may have made a role of `s` fail, or nullptr.
+const Instance* find_suspect(const Context& ctx, const Subject& s) {
+  for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
+    const Subject other = ctx.subject(s.resource, which);
+    if (!other.vm) continue;
+    const NetworkState& network = network_of_vm(ctx.index, other.instance, *other.vm);
+    if (network.suspect || !network.fault.empty()) return &other.instance;
+    const Reachability& probed = other.vm->reachability;
+    if (probed.address != other.instance.address) continue;
+    if (which == s.which ? probed.suspect
+                         : !probed.fault.empty() && depends_on(s, other.instance)) {
+      return &other.instance;
+    }
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+std::string describe_network_fault(const StateIndex& index, const Instance& instance,
+                                   const Observed& vm) {
+  if (const std::string& fault = network_of_vm(index, instance, vm).fault; !fault.empty()) {
+    return "unreachable for clients: on " + index.host_name(vm.host) + ", " + fault +
+           ". Repair the network of that host";
+  }
+  const Reachability& probed = vm.reachability;
+  if (probed.fault.empty() || probed.address != instance.address) return {};
+  return "unreachable for clients: " + probed.fault;
+}
+
+bool has_lost_uplink(const Context& ctx, const Subject& s) {
+  return s.vm && !network_of_vm(ctx.index, s.instance, *s.vm).fault.empty();
+}
+
+Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Subject& s) {
+  if (!has_lost_uplink(ctx, s) || !evacuation_reason(ctx, s, *s.vm).empty())
+    return Decision::pass();
+  const LiveMigration::Attempt live =
+      migrations.migrate(s, "host " + ctx.index.host_name(s.vm->host) + " has a network fault");
+  if (live.decision) return *live.decision;
+  ctx.plan.leaving.push_back(
+      {s.name, s.vm->host, Leaving::State::blocked, false,
+       "live migration is not possible" + (live.obstacle.empty() ? "" : ": " + live.obstacle)});
+  return Decision::pass();
+}
+
+Decision await_network(Context& ctx, const Subject& s, const std::string& failure) {
+  const Instance* suspect = find_suspect(ctx, s);
+  if (suspect == nullptr) return Decision::pass();
+  return ctx.wait(s.name, ReasonCode::health_check_failed,
+                  failure + "; it is not restarted while the network of " + suspect->name.value +
+                      " may be the cause");
+}
+
+}  // namespace cierzo::reconciler

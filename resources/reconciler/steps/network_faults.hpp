@@ -1,0 +1,26 @@
+// The reaction to faults of guest networks. A VM whose host has lost the network is live-migrated,
+// or stays. It is never stopped for that, and the restart policy waits, because neither would help.
+#pragma once
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/live_migration.hpp"
+
+namespace cierzo::reconciler {
+
+// Returns why clients cannot reach the VM, and what to do; empty when nothing is known against it.
+[[nodiscard]] std::string describe_network_fault(const StateIndex& index, const Instance& instance,
+                                                 const Observed& vm);
+
+// True when the host of the instance's VM has lost its network.
+[[nodiscard]] bool has_lost_uplink(const Context& ctx, const Subject& s);
+
+// Live-migrates such a VM. It passes while the VM has to wait or stay.
+Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Subject& s);
+
+// Makes a role wait whose health check or start has failed, if the cause may be the network: its
+// own, or that of another instance of the resource, which it may depend on. `failure` says what
+// failed.
+Decision await_network(Context& ctx, const Subject& s, const std::string& failure);
+
+}  // namespace cierzo::reconciler
