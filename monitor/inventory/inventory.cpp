@@ -1,5 +1,6 @@
 #include "monitor/inventory/inventory.hpp"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
@@ -99,6 +100,24 @@ std::vector<Observed> Inventory::observed(const std::vector<HostFacts>& hosts,
   return all;
 }
 
+std::vector<NetworkState> Inventory::network_states(HostId host,
+                                                    const std::vector<HostFacts>& hosts) const {
+  const Report* report = of(host);
+  if (report == nullptr) return {};
+  std::vector<NetworkState> states = report->network_states;
+  for (NetworkState& state : states) {
+    if (!state.fault.empty() || state.gateway != GatewayState::silent) continue;
+    const NetworkState working{state.cidr, {}, GatewayState::answers, false};
+    const auto other = std::ranges::find_if(hosts, [&](const HostFacts& one) {
+      const Report* its = one.state == HostState::online ? of(one.id) : nullptr;
+      return its != nullptr && std::ranges::count(its->network_states, working) > 0;
+    });
+    if (other == hosts.end()) continue;
+    state.fault = "the gateway of " + state.cidr + " answers " + other->name + " but not this host";
+  }
+  return states;
+}
+
 std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) const {
   std::vector<HostView> views;
   views.reserve(hosts.size());
@@ -116,15 +135,18 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
       view.contents = report->contents;
       view.copies = report->copies;
       view.networks = report->networks;
+      view.isolates_seats = report->isolates_seats;
       view.migrates = report->migrates;
       view.migration_problem = report->migration_problem;
       view.storage = report->storage;
       view.retained = report->retained;
       view.replicates = report->replicates;
       view.replication_problem = report->replication_problem;
+      view.originals = report->originals;
       view.replicas = report->replicas;
       view.pool = report->pool;
       view.gateway = report->gateway;
+      view.network_states = network_states(host.id, hosts);
       // The other hosts have a current view of the pool.
       if (view.state != HostState::online)
         std::erase_if(view.retained, std::mem_fn(&RetainedDisk::pooled));

@@ -37,6 +37,10 @@ class Inventory {
                                                std::vector<Observed> recycled = {}) const;
   [[nodiscard]] std::vector<HostView> views(const std::vector<HostFacts>& hosts) const;
 
+  // Returns the host's guest networks. A silent gateway is a fault if it answers an online host.
+  [[nodiscard]] std::vector<NetworkState> network_states(HostId host,
+                                                         const std::vector<HostFacts>& hosts) const;
+
  private:
   struct Known {
     Report report;  // Its ages are converted to the leader's clock.

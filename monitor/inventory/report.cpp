@@ -98,6 +98,8 @@ class DigestInput {
     add_all(seen.joined);
     // A digest is unchanged without replication, so hosts of two versions agree on it.
     if (seen.link != ReplicaLink{}) add(seen.link, seen.replication);
+    const Reachability& probed = seen.reachability;
+    if (probed != Reachability{}) add(probed.address, probed.fault, probed.suspect);
   }
 
   std::string text_;
@@ -129,6 +131,13 @@ std::string report_digest(const Report& report) {
   for (const Replica& replica : report.replicas) input.add(replica);
   if (!report.replication_problem.empty()) input.add(report.replication_problem);
   if (report.gateway.open) input.add_all(report.gateway.guests);
+  for (const NetworkState& state : report.network_states) {
+    // A working network is left out, so hosts of two versions agree on the digest.
+    if (state.fault.empty() && !state.suspect && state.gateway <= GatewayState::answers) continue;
+    input.add(state.cidr, state.fault, state.gateway, state.suspect);
+  }
+  for (const OriginalVm& vm : report.originals)
+    input.add(vm.uuid, vm.name, vm.running, vm.autostart);
   return input.digest();
 }
 

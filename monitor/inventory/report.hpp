@@ -64,7 +64,8 @@ struct Report {
   std::string migration_problem;  // Optionally, why it does not.
   std::vector<Observed>
       instances;  // Sorted by name. All times are ages, because clocks differ between hosts.
-  StorageIdentities storage;           // For the external disks that a leader has asked about.
+  // For the external disks and the requirements (instance.hpp) that a leader has asked about.
+  StorageIdentities storage;
   std::vector<RetainedDisk> retained;  // The oldest first.
   bool replicates = false;             // It supports replicated disks. The digest omits this.
   std::string replication_problem;     // Optionally, why it does not.
@@ -72,6 +73,9 @@ struct Report {
   std::string software;                // The version of the agent, for display: "0.1.0".
   PoolContents pool{};
   GatewayReport gateway{};
+  std::vector<NetworkState> network_states{};  // Empty if the host cannot probe its networks.
+  bool isolates_seats = true;           // False only from an older agent. The digest omits this.
+  std::vector<OriginalVm> originals{};  // Those that a leader has asked about, by UUID.
 
   [[nodiscard]] PollError poll_error() const { return {hypervisor_error, disks_unreadable}; }
 };

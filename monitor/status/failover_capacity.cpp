@@ -42,6 +42,8 @@ class LossSimulation {
   // `try_all` it goes on to the other losses, which completes shortage().
   Reason first_without_capacity(std::size_t number, bool try_all = false);
   [[nodiscard]] const CapacityShortage& shortage() const { return shortage_; }
+  // Loses these hosts for good, instead of settle() and first_without_capacity().
+  std::vector<LossEffect> lose_for_good(const std::set<HostId>& lost);
 
  private:
   using OnHosts = std::map<HostId, int>;
@@ -60,6 +62,13 @@ class LossSimulation {
   Reason lose(const std::vector<HostView*>& hosts);
   Reason describe_shortage(const std::vector<HostView*>& hosts, const std::vector<Placed>& unplaced,
                            const Reason& reason) const;
+  [[nodiscard]] HostId host_of(const Placed& placed) const;
+  [[nodiscard]] bool is_gone(HostId id) const {
+    return !index_.host(id) || index_.host(id)->state == HostState::lost;
+  }
+  void fail_over(const Placed& placed, LossEffect& effect);
+  void fail_over_to_replica(const Placed& placed, std::map<HostId, FreeCapacity>& capacities,
+                            LossEffect& effect);
 
   ClusterState& cluster_;
   StateIndex index_;
@@ -148,7 +157,7 @@ Reason LossSimulation::promote(const Instance& instance,
   FreeCapacity& capacity =
       capacities.try_emplace(host->id, for_return(*ledger_.of(host->id))).first->second;
   const Reason why = cannot_take(capacity, instance);
-  if (why.code == ReasonCode::insufficient_capacity) {
+  if (why.code == ReasonCode::insufficient_capacity || why.code == ReasonCode::requirement_unmet) {
     return {why.code, "its replica is on " + host->name + ", which " + why.text};
   }
   capacity.take(instance.memory_kib, instance.vcpus);
@@ -199,7 +208,8 @@ bool LossSimulation::settle() {
     }
   }
   if (missing.size() * cluster_.hosts.size() > evaluations_max) return false;
-  std::ranges::stable_partition(missing, [&](const Placed& one) { return !overflow_of(one); });
+  std::stable_partition(missing.begin(), missing.end(),
+                        [&](const Placed& one) { return !overflow_of(one); });
   for (const Placed& placed : missing) {
     const bool skips_hosts =
         needs_cloud(*cluster_.desired[placed.resource].resource, *placed.instance);
@@ -271,7 +281,7 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
       const Reason why = promote(*placed.instance, for_promotions);
       if (!why.empty() && unplaced.empty()) reason = why;
       if (!why.empty()) unplaced.push_back(placed);
-      if (!why.empty()) ++shortage_.unprotected;
+      if (why.code == ReasonCode::insufficient_capacity) ++shortage_.unprotected;
       continue;
     }
     const Placement placement = find(placed);
@@ -293,6 +303,107 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
   }
   for (HostView* host : hosts) host->state = HostState::online;
   return lack;
+}
+
+// Returns the host that runs the instance or has its disk; zero if there is none.
+HostId LossSimulation::host_of(const Placed& placed) const {
+  const Instance& instance = *placed.instance;
+  const Observed* vm = index_.may_run(instance.name);
+  if (vm) return vm->host;
+  return has_local_data(instance) ? ledger_.records().of(instance).host : HostId{};
+}
+
+void LossSimulation::fail_over(const Placed& placed, LossEffect& effect) {
+  const Instance& instance = *placed.instance;
+  if (!fails_over(instance)) {
+    effect.kind = LossEffect::Kind::unavailable;
+    effect.reason = "its only disk is on " + effect.host;
+    return;
+  }
+  const bool keeps_disk = storage_traits(instance.disk).survives_host_loss;
+  effect.kind = keeps_disk ? LossEffect::Kind::restart : LossEffect::Kind::replace;
+  const Placement placement = find(placed);
+  if (placement.host) {
+    ledger_.take(placement.host->id, instance);
+    put(placed, placement.host->id, 1);
+    effect.to = placement.host->name;
+  } else if (put_in_cloud(placed)) {
+    effect.to = "cloud " + overflow_of(placed)->second.cloud;
+  } else {
+    const bool is_data = placement.reason.code == ReasonCode::storage_mismatch;
+    effect.kind = is_data ? LossEffect::Kind::unavailable : LossEffect::Kind::no_host;
+    effect.reason = placement.reason.text;
+  }
+}
+
+void LossSimulation::fail_over_to_replica(const Placed& placed,
+                                          std::map<HostId, FreeCapacity>& capacities,
+                                          LossEffect& effect) {
+  const ReplicationRecord& record = ledger_.records().of(*placed.instance).replication;
+  effect.kind = LossEffect::Kind::unavailable;
+  if (record.state != ReplicationState::in_sync) {
+    effect.reason = "its disk is on " + effect.host + " and has no replica that is in sync";
+  } else if (is_gone(record.replica)) {
+    effect.reason =
+        "its disk is on " + effect.host + " and its replica on " + index_.host_name(record.replica);
+  } else {
+    const HostView& host = *index_.host(record.replica);
+    replica_hosts_[placed.instance] = &host;
+    std::string why = cannot_take(for_return(*ledger_.of(host.id)), *placed.instance).text;
+    if (why.empty()) why = ledger_.storage_problem(*placed.instance, host).text;
+    if (host.maintenance) why = "is in maintenance";
+    if (!pool_rank(*placed.instance, host)) why = "is not in its pool";
+    effect.reason = why.empty() ? promote(*placed.instance, capacities).text
+                                : "its replica is on " + host.name + ", which " + why;
+    effect.kind = effect.reason.empty() ? LossEffect::Kind::restart : LossEffect::Kind::no_host;
+    if (!effect.reason.empty()) return;
+    effect.to = index_.host_name(record.replica);
+    effect.reason = "its replica there is promoted";
+  }
+}
+
+std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lost) {
+  std::vector<std::pair<Placed, HostId>> all;
+  for (const std::size_t resource : by_priority(cluster_.desired)) {
+    if (cluster_.desired[resource].resource->ensure == Ensure::absent) continue;
+    for (const Instance& instance : cluster_.desired[resource].instances) {
+      const Placed placed{resource, &instance};
+      const HostId host = all.emplace_back(placed, host_of(placed)).second;
+      if (find_launch(cluster_, instance.name)) (void)put_in_cloud(placed);
+      if (host != HostId{} && !lost.contains(host)) put(placed, host, 1);
+    }
+  }
+  for (HostView& host : cluster_.hosts) {
+    if (lost.contains(host.id)) host.state = HostState::lost;
+  }
+  // As in the planner, instances that can use a cloud leave the hosts to the others.
+  std::stable_partition(all.begin(), all.end(),
+                        [&](const auto& one) { return !overflow_of(one.first); });
+  std::vector<LossEffect> effects;
+  std::map<HostId, FreeCapacity> for_promotions;
+  for (const auto& [placed, host] : all) {
+    const Instance& instance = *placed.instance;
+    const ReplicationRecord& record = ledger_.records().of(instance).replication;
+    if (host == HostId{}) continue;
+    LossEffect effect{instance.name, index_.host_name(host)};
+    if (!lost.contains(host)) {
+      if (!has_replica(record) || !lost.contains(record.replica)) continue;
+      effect.kind = LossEffect::Kind::degraded;
+      effect.reason = "its replica is on " + index_.host_name(record.replica);
+    } else if (cluster_.desired[placed.resource].resource->ensure != Ensure::running) {
+      const bool has_copy = record.state == ReplicationState::in_sync && !is_gone(record.replica);
+      if (!has_local_data(instance) || has_copy) continue;
+      effect.kind = LossEffect::Kind::unavailable;
+      effect.reason = "it is stopped, and no other host has a current copy of its disk";
+    } else if (is_replicated(instance)) {
+      fail_over_to_replica(placed, for_promotions, effect);
+    } else {
+      fail_over(placed, effect);
+    }
+    effects.push_back(std::move(effect));
+  }
+  std::ranges::sort(effects, {}, &LossEffect::instance);
+  return effects;
 }
 
 std::string memory_in_words(std::uint64_t kib) {
@@ -356,6 +467,10 @@ CapacityShortage capacity_shortage(ClusterState cluster) {
   }
   if (number > 0) simulation.first_without_capacity(static_cast<std::size_t>(number), true);
   return simulation.shortage();
+}
+
+std::vector<LossEffect> assume_lost(ClusterState cluster, const std::set<HostId>& lost) {
+  return LossSimulation(cluster).lose_for_good(lost);
 }
 
 Reason missing_failover_capacity(ClusterState cluster) {

@@ -28,4 +28,26 @@ struct CapacityShortage {
 };
 [[nodiscard]] CapacityShortage capacity_shortage(ClusterState cluster);
 
+// What the loss of hosts would do to one instance.
+struct LossEffect {
+  enum class Kind {
+    restart,      // It restarts elsewhere with its data.
+    replace,      // It restarts elsewhere with a new disk.
+    no_host,      // No host can take it.
+    unavailable,  // All current copies of its disk are on lost hosts.
+    degraded,     // It keeps its disk and loses the replica.
+  };
+  InstanceName instance;
+  std::string host;  // Where it runs or has its disk now.
+  Kind kind = Kind::restart;
+  std::string to{};  // The host or the cloud where it restarts.
+  std::string reason{};
+};
+
+// Simulates the simultaneous loss of these hosts, and returns the affected instances by name. It
+// assumes that quorum remains and that the hosts are fenced. Stopped resources count only if they
+// would lose data.
+[[nodiscard]] std::vector<LossEffect> assume_lost(ClusterState cluster,
+                                                  const std::set<HostId>& lost);
+
 }  // namespace cierzo

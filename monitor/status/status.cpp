@@ -12,6 +12,7 @@
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
+#include "resources/reconciler/steps/network_faults.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
 #include "resources/scheduler/affinity.hpp"
@@ -165,6 +166,7 @@ class Reporter {
     const DesiredResource& desired = cluster_.desired[resource];
     const Instance& instance = desired.instances[which];
     InstanceStatus status{instance.name, instance.roles, instance.address};
+    status.seat = instance.seat;
     const Observed* copy = copies.right();
     if (copy) {
       status.host = copy->host;
@@ -191,6 +193,9 @@ class Reporter {
       status.state = InstanceState::stopping;
     }
     status.reason = reason_of(desired, which, copy, planned_for(status));
+    if (copy && copy->run == RunState::running && desired.resource->ensure == Ensure::running) {
+      add_network_fault(reconciler::describe_network_fault(index_, instance, *copy), status);
+    }
     if (status.state == InstanceState::absent && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {
       const HostView* host = copies.lost ? copies.lost : find_unreported_host(cluster_);
@@ -226,6 +231,15 @@ class Reporter {
     if (storage_traits(instance.disk).replicated) add_redundancy(copy, status);
     if (copies.launch || (!status.host && find_launch(cluster_, instance.name))) add_launch(status);
     return status;
+  }
+
+  // Health checks run inside the guest, so they can pass while no client reaches it.
+  static void add_network_fault(std::string fault, InstanceStatus& status) {
+    if (fault.empty()) return;
+    status.health = Health::failing;
+    Reason reason{ReasonCode::network_fault, std::move(fault)};
+    append(reason, status.reason);
+    status.reason = std::move(reason);
   }
 
   void add_redundancy(const Observed* vm, InstanceStatus& status) {

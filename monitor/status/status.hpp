@@ -62,6 +62,7 @@ struct InstanceStatus {
   std::optional<DiskRedundancy> redundancy{};  // Set once it has a replicated disk.
   std::map<RoleName, MetricValues> metrics{};  // Only for roles that report some.
   std::optional<CloudPlace> cloud{};           // Set for a cloud instance, which has no `host`.
+  std::string seat{};                          // Instance::seat; empty for a surplus instance.
 };
 
 // The size of a role that has several slots or does not use all of its slots.

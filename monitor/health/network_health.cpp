@@ -1,0 +1,123 @@
+#include "monitor/health/network_health.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+// The caller asks after each poll of the host, which comes every 2 s.
+constexpr Duration uplink_interval = 1500ms;
+// ARP probes are broadcasts, so they are frequent only for what fails.
+constexpr Duration arp_interval = 10s;
+// How long a failure must last to be reported. That of the gateway exceeds arp_interval, so that
+// every host has noticed the failure of a router before one reports it.
+constexpr Duration uplink_timeout = 3s, address_timeout = 8s, gateway_timeout = 15s;
+// The time for health checks to pass again after a fault, and for all ports of a switch to return.
+constexpr Duration recovery_time = 20s;
+
+}  // namespace
+
+void NetworkHealth::History::add(const std::string& result, Time now) {
+  if (fault.empty()) first_failure = now;
+  fault = result;
+  if (!fault.empty()) last_failure = now;
+}
+
+bool NetworkHealth::History::has_failed_for(Duration time) const {
+  return !fault.empty() && *last_failure - first_failure >= time;
+}
+
+bool NetworkHealth::History::is_suspect(Time now) const {
+  return !fault.empty() || (last_failure && now - *last_failure < recovery_time);
+}
+
+void NetworkHealth::set_vms(const std::vector<Vm>& vms, Time now) {
+  std::map<InstanceName, Probed> before = std::exchange(vms_, {});
+  for (const Vm& vm : vms) {
+    const auto known = before.find(vm.target.instance);
+    const bool is_same = known != before.end() && known->second.target.address == vm.target.address;
+    Probed& probed = vms_[vm.target.instance] = is_same ? std::move(known->second) : Probed{};
+    probed.target = vm.target;
+    if (!vm.check_fails) {
+      probed.check_fails_since.reset();
+    } else if (!probed.check_fails_since) {
+      probed.check_fails_since = now;
+    }
+  }
+}
+
+bool NetworkHealth::awaits_probe() const {
+  return std::ranges::any_of(
+      vms_, [&](const auto& vm) { return vm.second.check_fails_since > last_arp_taken_; });
+}
+
+std::optional<NetworkQuery> NetworkHealth::begin_probe(Time now) {
+  if (!awaits_probe() && last_probe_ && now - *last_probe_ < uplink_interval) return std::nullopt;
+  last_probe_ = now;
+  const bool probes_all = !last_full_probe_ || now - *last_full_probe_ >= arp_interval;
+  if (probes_all) last_full_probe_ = now;
+  NetworkQuery query{probes_all};
+  for (const auto& [name, vm] : vms_) {
+    if (probes_all || vm.check_fails_since > last_arp_taken_ || !vm.history.fault.empty()) {
+      query.targets.push_back(vm.target);
+    }
+  }
+  const auto misses_gateway = [](const auto& entry) {
+    // A gateway that has never answered may not exist.
+    const Network& network = entry.second;
+    return !network.gateway.fault.empty() &&
+           (network.gateway_has_answered || !network.gateway.has_failed_for(gateway_timeout));
+  };
+  sends_arp_ =
+      probes_all || !query.targets.empty() || std::ranges::any_of(networks_, misses_gateway);
+  query.sends_arp = sends_arp_;
+  return query;
+}
+
+void NetworkHealth::take(const NetworkFindings& result, Time now) {
+  if (sends_arp_) last_arp_taken_ = *last_probe_;
+  if (result.networks.empty()) return;
+  for (const auto& [cidr, found] : result.networks) {
+    Network& network = networks_[cidr];
+    network.uplink.add(found.uplink_fault, now);
+    if (!sends_arp_) continue;
+    network.gateway_probed = found.gateway_answers.has_value();
+    network.gateway_has_answered = network.gateway_has_answered || found.gateway_answers == true;
+    network.gateway.add(found.gateway_answers == false ? "silent" : "", now);
+  }
+  if (!sends_arp_) return;
+  for (auto& [name, vm] : vms_) {
+    const auto found = result.targets.find(name);
+    vm.history.add(found == result.targets.end() ? "" : found->second, now);
+  }
+}
+
+std::vector<NetworkState> NetworkHealth::networks(Time now) const {
+  std::vector<NetworkState> states;
+  for (const auto& [cidr, network] : networks_) {
+    NetworkState& state = states.emplace_back(NetworkState{cidr});
+    if (network.uplink.has_failed_for(uplink_timeout)) state.fault = network.uplink.fault;
+    state.suspect = network.uplink.is_suspect(now) ||
+                    (network.gateway_has_answered && network.gateway.is_suspect(now));
+    if (!network.gateway_probed) continue;
+    state.gateway = network.gateway.fault.empty()                     ? GatewayState::answers
+                    : network.gateway.has_failed_for(gateway_timeout) ? GatewayState::silent
+                                                                      : GatewayState::unconfirmed;
+  }
+  return states;
+}
+
+Reachability NetworkHealth::reachability(const InstanceName& name, Time now) const {
+  const auto found = vms_.find(name);
+  if (found == vms_.end()) return {};
+  const Probed& vm = found->second;
+  const bool is_awaited = vm.check_fails_since > last_arp_taken_;
+  if (!is_awaited && !vm.history.is_suspect(now)) return {};
+  return {vm.target.address, vm.history.has_failed_for(address_timeout) ? vm.history.fault : "",
+          true};
+}
+
+}  // namespace cierzo

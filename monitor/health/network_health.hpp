@@ -1,0 +1,64 @@
+// Decides when a host probes its guest networks, and turns single results into the states that it
+// reports. A fault is reported only once it has lasted, but the first bad result already makes the
+// network or the VM suspect, which suspends the restart policy. Pure; times are on the host's
+// clock.
+#pragma once
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "resources/providers/network_probe.hpp"
+
+namespace cierzo {
+
+class NetworkHealth {
+ public:
+  // A VM that has had the time to configure its address.
+  struct Vm {
+    ProbeTarget target;
+    bool check_fails = false;  // The last run of one of its health checks has failed.
+  };
+
+  // Replaces the VMs to probe, and forgets the others.
+  void set_vms(const std::vector<Vm>& vms, Time now);
+  // Returns the probe that is due, if any. Pass its result to take() before asking again.
+  [[nodiscard]] std::optional<NetworkQuery> begin_probe(Time now);
+  // An empty result says that the probe has timed out.
+  void take(const NetworkFindings& result, Time now);
+
+  // True when a health check has begun to fail since the last ARP probe, so one is due at once.
+  [[nodiscard]] bool awaits_probe() const;
+
+  [[nodiscard]] std::vector<NetworkState> networks(Time now) const;
+  [[nodiscard]] Reachability reachability(const InstanceName& name, Time now) const;
+
+ private:
+  // The recent results of one kind of probe.
+  struct History {
+    void add(const std::string& result, Time now);
+    [[nodiscard]] bool has_failed_for(Duration time) const;
+    [[nodiscard]] bool is_suspect(Time now) const;
+
+    std::string fault;  // The last result.
+    Time first_failure{};
+    std::optional<Time> last_failure;
+  };
+  struct Network {
+    History uplink, gateway;
+    bool gateway_probed = false, gateway_has_answered = false;
+  };
+  struct Probed {
+    ProbeTarget target;
+    History history{};
+    std::optional<Time> check_fails_since{};
+  };
+
+  std::map<std::string, Network> networks_;  // By CIDR.
+  std::map<InstanceName, Probed> vms_;
+  std::optional<Time> last_probe_, last_full_probe_;  // When they began.
+  Time last_arp_taken_{};                             // When the last finished ARP probe began.
+  bool sends_arp_ = false;                            // For the probe in progress.
+};
+
+}  // namespace cierzo
