@@ -19,16 +19,50 @@ void put(const Hello& from, wire::Envelope& to) {
   to.mutable_hello()->set_software(from.software);
   to.mutable_hello()->set_process(from.process);
   to.mutable_hello()->set_answer(from.answer);
+  to.mutable_hello()->set_knows_links(from.knows_links);
+  to.mutable_hello()->set_link(from.link);
+}
+void put(const LinkReport& from, wire::Envelope& to) {
+  wire::LinkReport& report = *to.mutable_link_report();
+  for (const FailedLink& failed : from.failed) {
+    wire::FailedLink& made = *report.add_failed();
+    made.set_host(failed.host.value);
+    made.set_link(failed.link);
+  }
+}
+LinkReport get(const wire::LinkReport& from) {
+  LinkReport to;
+  for (const auto& failed : from.failed())
+    to.failed.push_back({HostId{failed.host()}, failed.link()});
+  return to;
+}
+void put(const AddressTest& from, wire::Envelope& to) {
+  to.mutable_address_test()->set_id(from.id);
+  to.mutable_address_test()->set_host(from.host.value);
+  to.mutable_address_test()->set_address(from.address);
+}
+AddressTest get(const wire::AddressTest& from, Checker& check) {
+  return {check.name(from.id(), "address test: id too long"), HostId{from.host()},
+          check.name(from.address(), "address test: address too long")};
+}
+void put(const AddressTested& from, wire::Envelope& to) {
+  to.mutable_address_tested()->set_id(from.id);
+  to.mutable_address_tested()->set_reached(from.reached);
+}
+AddressTested get(const wire::AddressTested& from, Checker& check) {
+  return {check.name(from.id(), "address test: id too long"), from.reached()};
 }
 void put(const ReportRequest& from, wire::Envelope& to) {
   for (const std::string& image : from.images) to.mutable_report_request()->add_images(image);
   to.mutable_report_request()->mutable_storage()->Add(from.storage.begin(), from.storage.end());
   to.mutable_report_request()->mutable_marked()->Add(from.marked.begin(), from.marked.end());
+  for (const std::string& uuid : from.originals) to.mutable_report_request()->add_originals(uuid);
 }
 ReportRequest get(const wire::ReportRequest& from, Checker& check) {
   return {codec::get_names(from.images(), check, "report request: path of an image too long"),
           {from.storage().begin(), from.storage().end()},
-          {from.marked().begin(), from.marked().end()}};
+          {from.marked().begin(), from.marked().end()},
+          codec::get_names(from.originals(), check, "report request: UUID too long")};
 }
 void put(const BackupMessage& from, wire::Envelope& to) { to.set_backup(from.bytes); }
 void put(const Command& from, wire::Envelope& to) { *to.mutable_command() = codec::put(from); }
@@ -96,8 +130,12 @@ ReplicatedEvents get(const wire::ReplicatedEvents& from, Checker& check) {
 }
 
 Hello get(const wire::Hello& from, Checker& check) {
-  return {from.version(), check.name(from.software(), "hello: version too long"),
-          check.name(from.process(), "hello: process too long"), from.answer()};
+  return {from.version(),
+          check.name(from.software(), "hello: version too long"),
+          check.name(from.process(), "hello: process too long"),
+          from.answer(),
+          from.knows_links(),
+          from.link()};
 }
 
 CommandResult get(const wire::CommandResult& from, Checker& check) {
@@ -159,6 +197,12 @@ PeerMessage message_of(const wire::Envelope& from, Checker& check) {
       return codec::get(from.tunnel_part(), check);
     case Case::kBackup:
       return BackupMessage{from.backup()};
+    case Case::kLinkReport:
+      return get(from.link_report());
+    case Case::kAddressTest:
+      return get(from.address_test(), check);
+    case Case::kAddressTested:
+      return get(from.address_tested(), check);
     case Case::KIND_NOT_SET:
       break;
   }
@@ -209,14 +253,16 @@ bool within_field_limit(std::string_view bytes) {
 
 }  // namespace
 
-std::string encode(const PeerMessage& message) {
+std::string encode(const PeerMessage& message, std::uint64_t copy_id) {
   wire::Envelope envelope;
   envelope.set_version(wire_version);
+  envelope.set_copy_id(copy_id);
   std::visit([&envelope](const auto& kind) { put(kind, envelope); }, message);
   return envelope.SerializeAsString();
 }
 
-std::optional<PeerMessage> decode(std::string_view bytes, std::string& error) {
+std::optional<PeerMessage> decode(std::string_view bytes, std::string& error,
+                                  std::uint64_t* copy_id) {
   // Protobuf would log every malformed message to stderr. The caller logs `error` once per peer.
   static const bool quiet = (google::protobuf::SetLogHandler(nullptr), true);
   (void)quiet;
@@ -224,7 +270,8 @@ std::optional<PeerMessage> decode(std::string_view bytes, std::string& error) {
     error = "too many fields";
     return std::nullopt;
   }
-  return codec::decode_as<wire::Envelope>(bytes, error, [](const auto& envelope, Checker& check) {
+  return codec::decode_as<wire::Envelope>(bytes, error, [&](const auto& envelope, Checker& check) {
+    if (copy_id != nullptr) *copy_id = envelope.copy_id();
     // A Hello is read in any version, so that the transport can say why it refuses the peer.
     check.require(envelope.version() == wire_version || envelope.has_hello(),
                   "incompatible protocol version");

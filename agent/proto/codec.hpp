@@ -25,9 +25,11 @@ inline constexpr std::uint32_t wire_version = 3;
 // but hundreds in memory. A full catalog (catalog_bytes_max) has 450,000 fields.
 inline constexpr std::size_t message_parts_max = 500'000;
 
-[[nodiscard]] std::string encode(const PeerMessage& message);
+// `copy_id` identifies the copies of a message on redundant links, and is 0 for a single message.
+[[nodiscard]] std::string encode(const PeerMessage& message, std::uint64_t copy_id = 0);
 // On failure every decoder returns nothing and sets `error`, such as "unknown kind of message".
-[[nodiscard]] std::optional<PeerMessage> decode(std::string_view bytes, std::string& error);
+[[nodiscard]] std::optional<PeerMessage> decode(std::string_view bytes, std::string& error,
+                                                std::uint64_t* copy_id = nullptr);
 
 // ---- Catalog entries. The catalog itself treats them as opaque bytes.
 [[nodiscard]] std::string encode_resource(const Resource& resource);

@@ -122,6 +122,10 @@ wire::Instance put(const Instance& from) {
   codec::put_vm_settings(from, to);
   to.set_spec_digest(from.spec_digest);
   to.set_stateful(from.stateful);
+  to.mutable_requirements()->Add(from.requirements.begin(), from.requirements.end());
+  if (!from.seat.empty()) to.set_seat(from.seat);
+  for (const std::string& address : from.isolation.allowed) to.add_allowed_addresses(address);
+  for (const std::string& range : from.isolation.blocked) to.add_blocked_addresses(range);
   for (const ExternalDisk& disk : from.external_disks) {
     wire::ExternalDisk& added = *to.add_external_disks();
     added.set_source(disk.source);
@@ -144,10 +148,14 @@ Instance get(const wire::Instance& from, Checker& check) {
   to.positions.assign(from.positions().begin(), from.positions().end());
   to.address = check.name(from.address(), "instance: address too long");
   to.mac = check.name(from.mac(), "instance: mac too long");
+  to.seat = check.name(from.seat(), "instance: seat too long");
+  to.isolation = {get_names(from.allowed_addresses(), check, "instance: address too long"),
+                  get_names(from.blocked_addresses(), check, "instance: address too long")};
   to.image = from.image();
   codec::get_vm_settings(from, to, check, "instance: a host of the pool is too long");
   to.spec_digest = check.name(from.spec_digest(), "instance: digest too long");
   to.stateful = from.stateful();
+  to.requirements.assign(from.requirements().begin(), from.requirements().end());
   for (const wire::ExternalDisk& disk : from.external_disks()) {
     to.external_disks.push_back({disk.source(), disk.shareable()});
   }

@@ -56,6 +56,7 @@ std::string encode_disk_record(const DiskRecord& record) {
   codec::put_pairs(record.storage, *to.mutable_storage());
   to.set_restore(record.restore);
   to.set_restore_host(record.restore_host.value);
+  if (record.reset) to.set_reset(true);
   if (record.replication != ReplicationRecord{})
     *to.mutable_replication() = codec::put(record.replication);
   return to.SerializeAsString();
@@ -77,7 +78,8 @@ std::optional<DiskRecord> decode_disk_record(std::string_view bytes, std::string
             codec::get_pairs(from.storage(), check),
             check.name(from.restore(), "disk record: id too long"),
             HostId{from.restore_host()},
-            from.has_replication() ? codec::get(from.replication(), check) : ReplicationRecord{}};
+            from.has_replication() ? codec::get(from.replication(), check) : ReplicationRecord{},
+            from.reset()};
       });
 }
 

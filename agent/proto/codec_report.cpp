@@ -244,6 +244,11 @@ wire::Observed put(const Observed& from) {
   if (from.resume != Failure{}) *to.mutable_resume() = put(from.resume);
   if (from.link != ReplicaLink{}) *to.mutable_link() = codec::put(from.link);
   if (from.replication.count > 0) *to.mutable_replication() = put(from.replication);
+  if (from.reachability != Reachability{}) {
+    to.mutable_reachability()->set_address(from.reachability.address);
+    to.mutable_reachability()->set_fault(from.reachability.fault);
+    to.mutable_reachability()->set_suspect(from.reachability.suspect);
+  }
   return to;
 }
 
@@ -289,6 +294,8 @@ Observed get(const wire::Observed& from, Checker& check) {
   if (from.has_resume()) to.resume = get(from.resume(), check);
   if (from.has_link()) to.link = codec::get(from.link(), check);
   if (from.has_replication()) to.replication = get(from.replication(), check);
+  const wire::Reachability& probed = from.reachability();
+  to.reachability = {probed.address(), probed.fault(), probed.suspect()};
   return to;
 }
 
@@ -357,11 +364,26 @@ void put(const Report& report, wire::Envelope& envelope) {
   put_pairs(report.storage, *to.mutable_storage());
   for (const RetainedDisk& disk : report.retained) *to.add_retained() = put(disk);
   to.set_replicates(report.replicates);
+  to.set_isolates_seats(report.isolates_seats);
   to.set_replication_problem(report.replication_problem);
   for (const Replica& replica : report.replicas) *to.add_replicas() = put(replica);
   for (const InstanceName& name : report.pool.disks) to.add_pool_disks(name.value);
   if (report.pool.free_bytes) to.set_pool_free_bytes(*report.pool.free_bytes);
   to.set_software(report.software);
+  for (const NetworkState& state : report.network_states) {
+    wire::NetworkState& made = *to.add_network_states();
+    made.set_cidr(state.cidr);
+    made.set_fault(state.fault);
+    made.set_gateway(static_cast<std::uint32_t>(state.gateway));
+    made.set_suspect(state.suspect);
+  }
+  for (const OriginalVm& vm : report.originals) {
+    wire::OriginalVm& made = *to.add_originals();
+    made.set_uuid(vm.uuid);
+    made.set_name(vm.name);
+    made.set_running(vm.running);
+    made.set_autostart(vm.autostart);
+  }
   if (!report.gateway.supported) return;
   to.mutable_gateway()->set_open(report.gateway.open);
   for (const Observed& guest : report.gateway.guests)
@@ -416,17 +438,28 @@ Report get(const wire::Report& from, Checker& check) {
     check.require(observed.host() == from.host(), "report: an instance of another host");
     to.instances.push_back(get(observed, check));
   }
+  for (const wire::NetworkState& state : from.network_states()) {
+    const bool known = state.gateway() <= static_cast<std::uint32_t>(GatewayState::silent);
+    to.network_states.push_back({state.cidr(), state.fault(),
+                                 static_cast<GatewayState>(known ? state.gateway() : 0),
+                                 state.suspect()});
+  }
   to.migrates = from.migrates();
   to.migration_problem = from.migration_problem();
   to.storage = get_pairs(from.storage(), check);
   for (const wire::RetainedDisk& disk : from.retained()) to.retained.push_back(get(disk, check));
   to.replicates = from.replicates();
+  to.isolates_seats = from.isolates_seats();
   to.replication_problem = from.replication_problem();
   for (const wire::Replica& replica : from.replicas()) to.replicas.push_back(get(replica, check));
   for (const std::string& name : from.pool_disks())
     to.pool.disks.push_back({check.name(name, "report: name of an instance too long")});
   if (from.has_pool_free_bytes()) to.pool.free_bytes = from.pool_free_bytes();
   to.software = check.name(from.software(), "report: version too long");
+  for (const wire::OriginalVm& vm : from.originals()) {
+    to.originals.push_back(
+        {check.name(vm.uuid(), "report: UUID too long"), vm.name(), vm.running(), vm.autostart()});
+  }
   return to;
 }
 

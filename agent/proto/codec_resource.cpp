@@ -32,6 +32,7 @@ void put_slots(const std::vector<Slot>& from, google::protobuf::RepeatedPtrField
     put.set_address(slot.address);
     put.set_image(slot.image);
     put.set_position(slot.position);
+    if (!slot.seat.empty()) put.set_seat(slot.seat);
   }
 }
 
@@ -40,8 +41,8 @@ std::vector<Slot> get_slots(const google::protobuf::RepeatedPtrField<wire::Slot>
   std::vector<Slot> slots;
   for (const wire::Slot& slot : from) {
     check.require(slot.position() >= 1, "resource: a position below 1");
-    slots.push_back(
-        {check.name(slot.address(), "resource: address too long"), slot.image(), slot.position()});
+    slots.push_back({check.name(slot.address(), "resource: address too long"), slot.image(),
+                     slot.position(), check.name(slot.seat(), "resource: seat too long")});
   }
   return slots;
 }
@@ -125,6 +126,8 @@ wire::ResourceRecord put(const Resource& resource) {
   to.set_revision(resource.revision);
   if (resource.priority != 0) to.set_priority(resource.priority);
   if (resource.default_disk) to.set_default_disk(true);
+  if (resource.temporary) to.set_temporary(true);
+  if (!resource.imported_from.empty()) to.set_imported_from(resource.imported_from);
   if (!resource.backup.empty()) to.set_backup(resource.backup);
   codec::put_pairs(resource.attributes, *to.mutable_attributes());
   codec::put_pairs(resource.secrets, *to.mutable_secrets());
@@ -148,6 +151,8 @@ Resource get(const wire::ResourceRecord& from, Checker& check) {
   to.revision = from.revision();
   to.priority = from.priority();
   to.default_disk = from.default_disk();
+  to.temporary = from.temporary();
+  to.imported_from = check.name(from.imported_from(), "resource: imported_from too long");
   to.backup = from.backup();
   to.attributes = codec::get_pairs(from.attributes(), check);
   to.secrets = codec::get_pairs(from.secrets(), check);

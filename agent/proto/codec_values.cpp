@@ -100,12 +100,13 @@ wire::Configuration put(const election::Configuration& members) {
   *to.mutable_as_of() = put(members.as_of);
   *to.mutable_version() = put(members.version);
   to.set_text(members.text);
+  to.set_links(members.links);
   return to;
 }
 
 election::Configuration get(const wire::Configuration& from, Checker& check) {
   check.require(from.has_as_of() && from.has_version(), "members: a part is missing");
-  return {get(from.as_of(), check), get(from.version(), check), from.text()};
+  return {get(from.as_of(), check), get(from.version(), check), from.text(), from.links()};
 }
 
 wire::Catalog put(const election::Catalog& catalog) {

@@ -20,6 +20,31 @@ struct Hello {
   std::string software;       // "0.1.0"
   std::string process;        // Random for each start of the process.
   bool answer = false;        // This is the answer to a Hello.
+  // The sender supports redundant links. Other agents ignore this field and the next.
+  bool knows_links = false;
+  std::uint32_t link = 0;  // The link that carried the Hello. An answer repeats the number.
+};
+
+// A link that does not connect the reporting host with `host`, although another link does.
+struct FailedLink {
+  HostId host;
+  std::uint32_t link = 0;
+  bool operator==(const FailedLink&) const = default;
+};
+// Host to leader: all failed links of the sender. It is used only for the status.
+struct LinkReport {
+  std::vector<FailedLink> failed;
+};
+
+// Leader to host: asks whether the agent of `host` can be reached at `address`.
+struct AddressTest {
+  std::string id;  // Matches the response.
+  HostId host;
+  std::string address;
+};
+struct AddressTested {
+  std::string id;
+  bool reached = false;
 };
 
 // Leader to host: performs an action. The host refuses it if the term is old, the host lease has
@@ -48,6 +73,8 @@ struct ReportRequest {
   // The sources that the catalog declares as external disks. Only these get a marker file, because
   // a reader can make the leader ask about any path.
   std::vector<std::string> marked{};
+  // The UUIDs of the originals of running resources, sorted. The host keeps them from starting.
+  std::vector<std::string> originals{};
 };
 
 // An API request that is forwarded to the leader. Only the leader of `term` may begin a change, and
@@ -139,6 +166,6 @@ struct BackupMessage {
 using PeerMessage =
     std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
                  ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
-                 TunnelPart, BackupMessage>;
+                 TunnelPart, BackupMessage, LinkReport, AddressTest, AddressTested>;
 
 }  // namespace cierzo
