@@ -42,6 +42,10 @@ std::optional<JoinDecision> check_request(const api::JoinRequest& request,
     return refuse("address: '" + request.address() + "' is not a valid address",
                   "give this host's address: agentctl host join --address ADDRESS[:PORT]");
   }
+  if (has_redundant_links(members.all()) && has_dns_name(request.address())) {
+    return refuse("address: " + dns_name_error(request.address()),
+                  "give this host's address: agentctl host join --address ADDRESS[:PORT]");
+  }
   for (const election::Member& member : members.all()) {
     if (member.name == request.name()) {
       return refuse("a host named " + member.name + " already exists",
@@ -49,7 +53,8 @@ std::optional<JoinDecision> check_request(const api::JoinRequest& request,
                     "host instead, run on a cluster member: agentctl host replace " +
                         member.name + " --key '" + request.key() + "'");
     }
-    if (endpoint_of(member.address) == endpoint) {
+    for (const std::string& address : member.addresses()) {
+      if (endpoint_of(address) != endpoint) continue;
       return refuse(request.address() + " is already the address of " + member.name,
                     "give this host's address: agentctl host join --address ADDRESS[:PORT]");
     }

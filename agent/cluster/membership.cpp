@@ -29,6 +29,43 @@ void check_address(const std::string& address, std::vector<std::string>& errors)
     errors.push_back("address: '" + address + "' is not valid; expected ADDRESS[:PORT]");
 }
 
+// Sets the addresses of all links from a list that is separated by commas.
+void assign_addresses(const std::string& list, election::Member& member,
+                      std::vector<std::string>& errors) {
+  const std::vector<std::string> addresses = split_addresses(list);
+  const std::size_t errors_before = errors.size();
+  for (const std::string& address : addresses) check_address(address, errors);
+  if (const auto problem = links_error(addresses); problem && errors.size() == errors_before)
+    errors.push_back("address: " + *problem);
+  member.set_addresses(addresses);
+}
+
+// Reports the addresses of `member` that another host has. The election compares only link 0.
+void check_unique_addresses(const election::Member& member,
+                            const std::vector<election::Member>& all,
+                            std::vector<std::string>& errors) {
+  for (const election::Member& other : all) {
+    if (&other == &member || other.address == member.address) continue;
+    for (const std::string& address : member.addresses()) {
+      for (const std::string& taken : other.addresses()) {
+        if (endpoint_of(address) && endpoint_of(address) == endpoint_of(taken))
+          errors.push_back(member.name + ": address " + address + " is already used by " +
+                           other.name);
+      }
+    }
+  }
+}
+
+void check_dns_names(MemberChange& result) {
+  if (!has_redundant_links(result.members)) return;
+  for (const election::Member& member : result.members) {
+    for (const std::string& address : member.addresses()) {
+      if (has_dns_name(address))
+        result.errors.push_back(member.name + ": " + dns_name_error(address));
+    }
+  }
+}
+
 void check_key(const std::string& key, MemberChange& result) {
   if (const auto problem = key_error(key)) {
     result.errors.push_back("key: " + *problem);
@@ -40,7 +77,9 @@ void add(const api::HostChange& change, MemberChange& result) {
   if (change.id() == 0) result.errors.emplace_back("id: must be at least 1, got 0");
   if (change.name().empty() || change.name().find_first_of(" \t\r\n") != std::string::npos)
     result.errors.emplace_back("name: must not be empty or contain spaces");
-  check_address(change.address(), result.errors);
+  election::Member added{HostId{change.id()}, change.name(), false, false, {}, change.key()};
+  assign_addresses(change.address(), added, result.errors);
+  check_unique_addresses(added, result.members, result.errors);
   check_key(change.key(), result);
   // A new voter must be reachable, and a host is not reachable before it is a member.
   if (change.voter() == "yes" || change.witness()) {
@@ -48,8 +87,7 @@ void add(const api::HostChange& change, MemberChange& result) {
     result.next = "add it as a non-voter, start its agent, then run: agentctl host set " +
                   change.name() + (change.witness() ? " --witness" : " --voter yes");
   }
-  result.members.push_back(
-      {HostId{change.id()}, change.name(), false, false, change.address(), change.key()});
+  result.members.push_back(std::move(added));
 }
 
 // The leader sees only the retention areas of hosts that can run VMs.
@@ -138,8 +176,14 @@ void check_witness(const election::Member& member, const HostUsage& usage, bool 
 
 void set_address(const api::HostChange& change, election::Member& member, MemberChange& result) {
   if (change.address().empty()) return;
-  check_address(change.address(), result.errors);
-  member.address = change.address();
+  const std::size_t links_before = member.addresses().size();
+  assign_addresses(change.address(), member, result.errors);
+  check_unique_addresses(member, result.members, result.errors);
+  const std::size_t links = member.addresses().size();
+  if (links >= links_before) return;
+  result.warnings.push_back(
+      member.name + " now has no address for link " + std::to_string(links) +
+      "; to keep that link, give the addresses of all links, separated by commas");
 }
 
 void set(const api::HostChange& change, election::Member& member, const HostUsage& usage,
@@ -185,6 +229,11 @@ void add_voter_warnings(MemberChange& result) {
 
 }  // namespace
 
+bool has_redundant_links(const std::vector<election::Member>& members) {
+  return std::ranges::any_of(
+      members, [](const election::Member& one) { return !one.more_addresses.empty(); });
+}
+
 RecoveryMembers validate_recovery(const api::RecoverRequest& request,
                                   const election::Members& members, const std::string& self) {
   RecoveryMembers result;
@@ -211,8 +260,7 @@ RecoveryMembers validate_recovery(const api::RecoverRequest& request,
     } else if (found == result.members.end()) {
       unknown(text.substr(0, equals));
     } else {
-      found->address = text.substr(equals + 1);
-      check_address(found->address, addresses);
+      assign_addresses(text.substr(equals + 1), *found, addresses);
     }
   }
   result.errors.insert(result.errors.end(), addresses.begin(), addresses.end());
@@ -260,6 +308,7 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
       result.next = "accepted: add, remove, set, replace";
     }
   }
+  if (!change.address().empty() && result.errors.empty()) check_dns_names(result);
   const auto more = election::errors_of_change(members, result.members);
   result.errors.insert(result.errors.end(), more.begin(), more.end());
   add_voter_warnings(result);

@@ -50,6 +50,9 @@ struct RecoveryMembers {
   std::vector<std::string> errors;
 };
 
+// True if any of the members has redundant links.
+[[nodiscard]] bool has_redundant_links(const std::vector<election::Member>& members);
+
 // Returns the members after a recovery on the host named `self`, or the request's errors. (rule 22)
 [[nodiscard]] RecoveryMembers validate_recovery(const api::RecoverRequest& request,
                                                 const election::Members& members,

@@ -87,6 +87,7 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
     }
     one.number = one.resource.revision = newest + 1;
     changes.push_back({resource_key(name), encode_resource(one.resource)});
+    if (one.resource.temporary) continue;
     copy_secrets(Resource{}, one.resource);  // A revision keeps no secrets.
     changes.push_back({key_of(name, one.number), encode_revision(one)});
     const std::size_t bytes = changes.back().key.size() + changes.back().value->size();

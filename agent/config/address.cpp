@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
+
+#include "resources/common/ipv4.hpp"
 
 namespace cierzo {
 namespace {
@@ -59,6 +62,45 @@ std::string host_of(std::string_view endpoint) {
   if (endpoint.starts_with(scheme)) endpoint.remove_prefix(scheme.size());
   if (endpoint.starts_with('[')) return std::string(endpoint.substr(1, endpoint.find(']') - 1));
   return std::string(endpoint.substr(0, endpoint.rfind(':')));
+}
+
+std::vector<std::string> split_addresses(std::string_view list) {
+  std::vector<std::string> all(1);
+  for (const char c : list) {
+    if (c == ',') {
+      all.emplace_back();
+    } else if (c != ' ' || !all.back().empty()) {
+      all.back() += c;
+    }
+  }
+  return all;
+}
+
+bool has_dns_name(std::string_view address) {
+  const auto endpoint = endpoint_of(address);
+  if (!endpoint) return false;
+  const std::string host = host_of(*endpoint);
+  return !parse_ipv4(host) && host.find(':') == std::string::npos;
+}
+
+std::string dns_name_error(const std::string& address) {
+  return "'" + address +
+         "' is not an IP address; with redundant links all hosts need IP addresses, because a DNS "
+         "lookup over a failed link would delay all links";
+}
+
+std::optional<std::string> links_error(const std::vector<std::string>& addresses) {
+  if (addresses.size() < 2) return std::nullopt;
+  if (addresses.size() > links_max)
+    return "a host can have at most " + std::to_string(links_max) + " addresses";
+  std::set<std::string> seen;
+  for (const std::string& address : addresses) {
+    const auto endpoint = endpoint_of(address);
+    if (!endpoint) continue;
+    const std::string host = host_of(*endpoint);
+    if (!seen.insert(host).second) return host + " is given for two links";
+  }
+  return std::nullopt;
 }
 
 }  // namespace cierzo

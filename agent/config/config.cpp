@@ -123,7 +123,7 @@ class Checks {
       refuse("hosts", "required. List every host of the cluster, including this one.");
     for (std::size_t i = 0; i < draft_.hosts.size(); ++i) host(i);
     voters();
-    address("listen", draft_.config.listen, true);
+    for (const std::string& one : draft_.config.listen) address("listen", one, true);
     secret(secret_reader);
     this_host();
     for (std::size_t i = 0; i < draft_.config.networks.size(); ++i) network(i);
@@ -164,7 +164,14 @@ class Checks {
   void host(std::size_t i) {
     const std::string path = "hosts[" + std::to_string(i) + "].";
     const HostConfig& host = draft_.hosts[i].host;
-    if (!host.address.empty()) address(path + "address", host.address, false);
+    const std::vector<std::string> addresses = addresses_of(host);
+    for (const std::string& one : addresses) address(path + "address", one, false);
+    const bool has_links = std::ranges::any_of(
+        draft_.hosts, [](const DraftHost& one) { return !one.host.more_addresses.empty(); });
+    for (const std::string& one : addresses) {
+      if (has_links && has_dns_name(one)) refuse(path + "address", dns_name_error(one));
+    }
+    if (const auto problem = links_error(addresses)) refuse(path + "address", *problem);
     if (const auto problem = key_error(host.key); problem && !host.key.empty())
       refuse(path + "key", *problem);
     if (host.fence) fence(path + "fence.options", *host.fence);
@@ -176,10 +183,20 @@ class Checks {
       if (!host.name.empty() && host.name == other.name)
         refuse(path + "name", host.name + duplicate);
       if (!host.key.empty() && host.key == other.key) refuse(path + "key", "this key" + duplicate);
-      const auto endpoint = endpoint_of(host.address);
-      if (endpoint && endpoint == endpoint_of(other.address))
-        refuse(path + "address", *endpoint + duplicate);
+      for (const std::string& one : addresses) {
+        const auto endpoint = endpoint_of(one);
+        for (const std::string& taken : addresses_of(other)) {
+          if (endpoint && endpoint == endpoint_of(taken))
+            refuse(path + "address", *endpoint + duplicate);
+        }
+      }
     }
+  }
+
+  static std::vector<std::string> addresses_of(const HostConfig& host) {
+    std::vector<std::string> all = host.more_addresses;
+    if (!host.address.empty()) all.insert(all.begin(), host.address);
+    return all;
   }
 
   // Rejects secrets, because the file may be world-readable and is copied between hosts.

@@ -29,8 +29,9 @@ struct HostConfig {
   std::string address;  // Valid for endpoint_of().
   std::string key;      // The public key, in Z85.
   bool voter = true;
-  std::optional<FenceDevice> fence = {};  // Empty if the host has no power fencing.
-  bool witness = false;                   // A voter that runs no VMs.
+  std::optional<FenceDevice> fence = {};      // Empty if the host has no power fencing.
+  bool witness = false;                       // A voter that runs no VMs.
+  std::vector<std::string> more_addresses{};  // For the redundant links 1, 2, ...
 };
 
 using LogLevel = log::Level;
@@ -48,9 +49,9 @@ struct HttpConfig {
 
 struct Config {
   HostId self;
-  std::string name;               // The name of this host.
-  std::string listen;             // Valid for endpoint_of().
-  std::vector<HostConfig> hosts;  // Sorted by ID; includes this host.
+  std::string name;                 // The name of this host.
+  std::vector<std::string> listen;  // Not empty. Each is valid for endpoint_of().
+  std::vector<HostConfig> hosts;    // Sorted by ID; includes this host.
   std::string secret_key_file;
   std::string secret_key;  // The key in that file. Never log it.
   std::string hypervisor;  // The libvirt URI.
@@ -86,6 +87,8 @@ struct Config {
   std::string autoscale_programs;  // The directory of the programs that policies can name.
   LogLevel log_level = LogLevel::info;
   CephConfig ceph{};
+  // The cluster links that migrations and replicated disks from this host prefer.
+  std::uint32_t migration_link = 0, replication_link = 0;
 };
 
 struct ConfigRead {

@@ -169,6 +169,12 @@ std::vector<std::string> Field::texts() const {
   return all;
 }
 
+std::vector<std::string> Field::addresses() const {
+  if (node_.kind == YamlNode::Kind::sequence && node_.children.empty())
+    refuse("at least one address");
+  return texts();
+}
+
 std::map<std::string, std::string> Field::mapping() const {
   std::map<std::string, std::string> all;
   if (node_.kind != YamlNode::Kind::mapping) refuse("a mapping of names to values");

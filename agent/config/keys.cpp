@@ -2,6 +2,8 @@
 
 #include <tuple>
 
+#include "agent/config/address.hpp"
+
 namespace cierzo::config {
 namespace {
 
@@ -42,7 +44,7 @@ std::optional<int> count(const Field& field, std::uint32_t least, std::uint32_t 
 
 Draft empty_draft() {
   Draft draft;
-  draft.config.listen = default_listen;
+  draft.config.listen = {default_listen};
   draft.config.hypervisor = default_hypervisor;
   draft.config.images = default_images;
   draft.config.state = default_state;
@@ -80,8 +82,10 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { keep(f.name(), d.config.name); }},
       {"listen", default_listen,
        "The address and port on which this agent accepts connections from other agents. The port "
-       "is 7400 if you omit it.",
-       [](Draft& d, const Field& f) { keep(f.text(), d.config.listen); }},
+       "is 7400 if you omit it. With redundant links, give a list that covers every link.",
+       [](Draft& d, const Field& f) {
+         if (auto all = f.addresses(); !all.empty()) d.config.listen = std::move(all);
+       }},
       {"hosts[].id", "",
        "The ID of a host. `hosts` lists every host including this one, and only seeds the first "
        "start; change the members later with `agentctl host`.",
@@ -92,8 +96,14 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { keep(f.name(), d.hosts.back().host.name); }},
       {"hosts[].address", "",
        "The address of the host's agent with an optional port, such as `10.77.0.11`, "
-       "`[fd00::1]:7400` or a DNS name.",
-       [](Draft& d, const Field& f) { keep(f.text(), d.hosts.back().host.address); }},
+       "`[fd00::1]:7400` or a DNS name. For redundant links, give a list of IP addresses, in the "
+       "same order of networks for every host.",
+       [](Draft& d, const Field& f) {
+         const std::vector<std::string> all = f.addresses();
+         if (all.empty()) return;
+         d.hosts.back().host.address = all.front();
+         d.hosts.back().host.more_addresses.assign(all.begin() + 1, all.end());
+       }},
       {"hosts[].key", "", "The public key of the host, in quotes. `agentctl keygen` prints it.",
        [](Draft& d, const Field& f) { keep(f.text(), d.hosts.back().host.key); }},
       {"hosts[].voter", "true if there are at most 7 hosts",
@@ -134,6 +144,11 @@ const std::vector<Key>& keys() {
       {"networks[].dns", "none",
        "The DNS server of the guests in the network, or a list of servers.",
        [](Draft& d, const Field& f) { d.config.networks.back().dns = f.texts(); }},
+      {"networks[].probe", "true",
+       "Whether the host monitors the network: its uplink, and its VMs and gateway with ARP "
+       "probes. Turn it off if "
+       "the bridge's own interface is not in the guests' VLAN, or if a filter drops the probes.",
+       [](Draft& d, const Field& f) { keep(f.boolean(), d.config.networks.back().probe); }},
       {"capacity.memory", "the host's memory minus reserved_memory",
        "The total memory that VMs may use on this host, in KiB or with a unit, such as `2 GiB`.",
        [](Draft& d, const Field& f) { d.config.capacity.memory_kib = f.memory_kib(); }},
@@ -269,6 +284,16 @@ const std::vector<Key>& keys() {
        "Stateful disks are never deleted early.",
        [](Draft& d, const Field& f) {
          if (const auto kib = f.memory_kib(0)) d.config.retention.min_free = *kib * 1024;
+       }},
+      {"migration.link", "0",
+       "The cluster link that carries live migrations and image copies from this host, counted "
+       "from 0. While it is down, another link does.",
+       [](Draft& d, const Field& f) { keep(f.number(0, links_max - 1), d.config.migration_link); }},
+      {"replication.link", "0",
+       "The cluster link that carries replicated disks from this host, counted from 0. While it "
+       "is down, new replicas use another link.",
+       [](Draft& d, const Field& f) {
+         keep(f.number(0, links_max - 1), d.config.replication_link);
        }},
       {"replication.rate_limit", "100 MiB",
        "The most data per second that the sync of one replicated disk sends from this host, or 0 "

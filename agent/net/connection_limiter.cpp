@@ -32,9 +32,9 @@ std::optional<int> ConnectionLimiter::accepted(int connection, std::string addre
 std::optional<int> ConnectionLimiter::authenticated(int connection, HostId from, Instant now) {
   const auto known = open_.find(connection);
   // A dropped or unknown connection may still deliver queued messages.
-  if (known == open_.end() || known->second.host == from) return std::nullopt;
-  known->second.host = from;
+  if (known == open_.end()) return std::nullopt;
   known->second.since = now;
+  if (std::exchange(known->second.host, from) == from) return std::nullopt;
   std::size_t count = 0;
   auto victim = known;
   for (auto it = open_.begin(); it != open_.end(); ++it) {
@@ -45,7 +45,7 @@ std::optional<int> ConnectionLimiter::authenticated(int connection, HostId from,
       victim = it;
     }
   }
-  if (count <= per_host_max) return std::nullopt;
+  if (count <= per_host_) return std::nullopt;
   return open_.extract(victim).key();
 }
 

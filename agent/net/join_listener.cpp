@@ -34,9 +34,7 @@ bool JoinListener::on_request(const std::string& key, const Endpoint::Frames& fr
   if (joiners_.contains(key) || joiners_.size() >= joiners_max) return true;
   request->set_invitation(key);  // Use the authenticated key, not the request's claim.
   try {
-    zmq::socket_t socket = sending_socket(shared_.context, *endpoint, request->key(),
-                                          {shared_.public_key, shared_.config.secret_key},
-                                          shared_.config.link_timeout);
+    zmq::socket_t socket = shared_.socket_to(*endpoint, request->key());
     socket.connect(*endpoint);
     joiners_.emplace(key,
                      Joiner{std::make_shared<api::JoinRequest>(*request), std::move(socket), now});

@@ -23,8 +23,7 @@ class JoinListener {
   static constexpr int status_processing = 102;
 
   // `shared` outlives this.
-  JoinListener(PeerConnection::Shared& shared, Asked asked)
-      : shared_(shared), asked_(std::move(asked)) {}
+  JoinListener(TransportContext& shared, Asked asked) : shared_(shared), asked_(std::move(asked)) {}
 
   // Handles a message from the authenticated `key`. Returns false if it is no valid JoinRequest.
   [[nodiscard]] bool on_request(const std::string& key, const Endpoint::Frames& frames,
@@ -44,7 +43,7 @@ class JoinListener {
 
   void answer(const std::string& key, int status, const std::string& body);
 
-  PeerConnection::Shared& shared_;
+  TransportContext& shared_;
   Asked asked_;
   std::map<std::string, Joiner> joiners_;  // By invitation key.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -1,48 +1,32 @@
-// The outgoing connection to one peer: a PUSH socket and its link state. Include this only in
-// agent/net.
-//
-// libzmq reconnects by itself, but not after the peer has refused it (PITFALLS.md S7), and a sender
-// cannot see that its messages go unread. So Hello is sent until it is answered, and periodically
-// afterward. While it is unanswered, the socket is recreated with backoff. This also detects a host
-// that only one side lists in `hosts:`.
+// The outgoing connections to one peer: one for each link, and those for bulk data. Include this
+// only in agent/net.
 #pragma once
 #include <chrono>
-#include <functional>
+#include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 #include <zmq.hpp>
 
-#include "agent/net/endpoint.hpp"
+#include "agent/links/redundancy.hpp"
+#include "agent/net/link_connection.hpp"
 #include "agent/net/rate_limit.hpp"
 #include "agent/net/transport.hpp"
 
 namespace cierzo {
 
-// The clock of Asio's timers. It only paces retries; safety does not depend on it.
-using Instant = std::chrono::steady_clock::time_point;
-
 class PeerConnection {
  public:
-  struct Shared {  // Shared by all links of a transport, and outlives them.
-    asio::io_context& io;
-    zmq::context_t context;
-    TransportConfig config;
-    std::string public_key;  // This host's key.
-    std::string process;     // Random for each start.
-    std::function<void(const std::string&)> log;
-    std::function<void(HostId, bool up)> changed;
-    std::function<void(HostId, const std::string& reason)> refused;
-    std::function<void()> request_tick;  // Called when a link stops being idle.
-    std::uint64_t monitors = 0;          // The number of monitors created so far.
-    bool monitor_error_logged = false;
-  };
-
-  PeerConnection(Shared& shared, Peer peer, Instant now);
-  ~PeerConnection();
+  PeerConnection(TransportContext& shared, Peer peer, Instant now);
   PeerConnection(const PeerConnection&) = delete;
   PeerConnection& operator=(const PeerConnection&) = delete;
 
-  bool send(const std::string& bytes, Instant now);
+  // Changes the addresses. Links that keep theirs are not disturbed.
+  void set_addresses(std::vector<std::string> addresses, Instant now);
+
+  // Sends over one link or over all, as LinkRedundancy decides. Returns false if none took it.
+  bool send(const PeerMessage& message, Instant now);
   // Sends over a separate, on-demand connection, so that send() does not wait behind bulk data.
   bool send_bulk(const std::string& bytes, Instant now);
   // Sends in order over the migration tunnel's connection, while the tunnel is open. Returns false
@@ -53,56 +37,60 @@ class PeerConnection {
   // Sends Hello, detects timeouts and reconnects. Call it every tick_every, or every
   // tick_every_idle while is_idle().
   void tick(Instant now);
-  // True if the link is up and nothing is pending. libzmq or a failed send reports any change.
+  // True if all links are up and nothing is pending. libzmq or a failed send reports any change.
   [[nodiscard]] bool is_idle() const;
   void on_hello(const Hello& hello, Instant now);
   // Counts a received message; `admitted` is the verdict of its connection's own rate limit.
   // Returns false if the peer's rate limit is exceeded too, so the message must not be decoded.
   [[nodiscard]] bool received(std::size_t bytes, bool admitted, Instant now);
-  void on_valid_message() { malformed_in_a_row_ = 0; }
+  // Records a decoded message. Returns false if a copy of it has arrived before.
+  [[nodiscard]] bool accept(const PeerMessage& message, std::uint64_t copy_id);
   // Counts a malformed message. Returns true if the connection must be dropped.
   [[nodiscard]] bool malformed(const std::string& why);
 
   [[nodiscard]] const Peer& peer() const { return peer_; }
-  [[nodiscard]] const Link& link() const { return link_; }
+  [[nodiscard]] const PeerStatus& status() const { return status_; }
+  [[nodiscard]] PeerLinks links() const;
 
   static constexpr std::chrono::milliseconds tick_every{100};
   static constexpr std::chrono::milliseconds tick_every_idle{2000};
 
  private:
-  [[nodiscard]] zmq::socket_t socket_to(const std::string& endpoint) const;
-  void connect(Instant now);
-  void disconnect();
-  void watch_events(const std::string& name);
-  void take_event(const Endpoint::Frames& frames);
-  bool send_hello(bool answer);
+  // A connection for bulk data, which stays on the link where it began.
+  struct DataConnection {
+    zmq::socket_t socket;
+    std::uint32_t link = 0;
+  };
+
+  void update_links(Instant now);
+  void update_status();
+  void send_answers();
+  [[nodiscard]] std::uint32_t data_link() const;
+  [[nodiscard]] std::optional<DataConnection> connect_data(int queued_max) const;
   void refuse_oversized(std::size_t bytes);
-  void set_link_up(bool up);
   void refuse_version(const Hello& hello, Instant now);
   void set_version_refusal(std::string reason);
 
-  Shared& shared_;
+  TransportContext& shared_;
   Peer peer_;
-  Link link_;
-  std::optional<zmq::socket_t> socket_;  // Empty if it could not be created.
-  std::optional<zmq::socket_t> bulk_;    // Empty unless used recently.
+  PeerStatus status_;
+  // The peer's agent does not support redundant links. It would deliver every copy of a message,
+  // and limits its connections, so only link 0 is used.
+  bool too_old_ = false;
+  std::vector<std::unique_ptr<LinkConnection>> links_;  // By number. Not empty.
+  // The connection to a former address. It carries messages while the new one is being established,
+  // such as the response to the change of that address.
+  std::unique_ptr<LinkConnection> replaced_;
+  Instant replaced_at_{};
+  LinkRedundancy redundancy_;
+  std::set<std::uint32_t> owed_answers_;  // The links whose Hello is not answered yet.
+  std::optional<DataConnection> bulk_;    // Empty unless used recently.
   Instant bulk_used_{};
-  std::optional<zmq::socket_t> tunnel_;
+  std::optional<DataConnection> tunnel_;
   std::optional<Instant> tunnel_closed_at_;
-  std::shared_ptr<Endpoint> monitor_;  // Receives libzmq's events for socket_.
-  bool broken_ = false;                // The connection broke since the last tick.
-  Instant connected_at_{};             // When the socket was created.
-  Instant next_hello_{};
-  Instant next_connect_{};             // Used while the link is down.
-  std::optional<Instant> asked_;       // When the first unanswered Hello was sent.
-  std::chrono::milliseconds pause_{};  // The backoff before the next reconnect.
-  int ticks_unconnected_ = 0;
-  bool owes_answer_ = false;
-  bool refusal_logged_ = false;  // Since the link was last up.
   std::string version_refusal_;  // Why the peer's protocol version is refused; empty: it is not.
   Instant version_refused_at_{};
   bool oversized_logged_ = false;
-  bool connect_error_logged_ = false;
   RateLimit rate_limit_;
   std::uint64_t malformed_in_a_row_ = 0;
 };

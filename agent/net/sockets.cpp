@@ -69,18 +69,25 @@ zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoin
   socket.set(zmq::sockopt::connect_timeout, count(connect_timeout));
   socket.set(zmq::sockopt::reconnect_ivl, count(reconnect_first));
   socket.set(zmq::sockopt::reconnect_ivl_max, count(reconnect_max));
-  // Pings are infrequent, because each wakes a thread on both sides. A dead peer is still detected
-  // within 4/3 of the timeout.
-  socket.set(zmq::sockopt::heartbeat_ivl, count(timeout * 2 / 3));
+  // Pings are infrequent, because each wakes a thread on both sides. They detect a frozen agent, or
+  // the loss of an idle connection, within 8/3 of the timeout. A connection whose messages TCP
+  // cannot deliver ends after the timeout (tcp_maxrt).
+  socket.set(zmq::sockopt::heartbeat_ivl, count(timeout * 2));
   socket.set(zmq::sockopt::heartbeat_timeout, count(timeout * 2 / 3));
   // The other side also closes the connection after two missed pings.
-  socket.set(zmq::sockopt::heartbeat_ttl, count(timeout * 4 / 3));
+  socket.set(zmq::sockopt::heartbeat_ttl, count(timeout * 4));
   socket.set(zmq::sockopt::tcp_maxrt, count(timeout));
   socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
   socket.set(zmq::sockopt::curve_serverkey, server_key);
   socket.set(zmq::sockopt::curve_publickey, own.public_key);
   socket.set(zmq::sockopt::curve_secretkey, own.secret_key);
   return socket;
+}
+
+// Querying the events also makes libzmq update the queue's fill level, which send() does only
+// occasionally.
+bool is_writable(zmq::socket_t& socket) {
+  return (uninterrupted([&] { return socket.get(zmq::sockopt::events); }) & ZMQ_POLLOUT) != 0;
 }
 
 bool try_send(zmq::socket_t& socket, const std::string& bytes, zmq::send_flags flags) {

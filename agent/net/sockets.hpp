@@ -19,6 +19,10 @@ namespace cierzo {
                                            const std::string& server_key, const KeyPair& own,
                                            Duration link_timeout);
 
+// True if a message would be queued. A socket from sending_socket() is writable only after the peer
+// has proved its key and accepted ours.
+[[nodiscard]] bool is_writable(zmq::socket_t& socket);
+
 // Queues one frame without blocking. Returns false if the queue is full or no peer is connected.
 [[nodiscard]] bool try_send(zmq::socket_t& socket, const std::string& bytes,
                             zmq::send_flags flags = zmq::send_flags::none);

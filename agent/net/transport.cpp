@@ -1,6 +1,7 @@
 #include "agent/net/transport.hpp"
 
 #include <arpa/inet.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 
@@ -11,6 +12,7 @@
 
 #include "agent/config/address.hpp"
 #include "agent/config/host_keys.hpp"
+#include "agent/net/address_probes.hpp"
 #include "agent/net/connection_limiter.hpp"
 #include "agent/net/endpoint.hpp"
 #include "agent/net/join_listener.hpp"
@@ -60,6 +62,19 @@ Instant instant_now() { return std::chrono::steady_clock::now(); }
 
 }  // namespace
 
+std::string resolve_address(const std::string& address) {
+  const auto endpoint = endpoint_of(address);
+  addrinfo wanted{};
+  wanted.ai_family = AF_INET;
+  addrinfo* found = nullptr;
+  if (!endpoint || ::getaddrinfo(host_of(*endpoint).c_str(), nullptr, &wanted, &found) != 0)
+    return {};
+  char text[NI_MAXHOST] = {};
+  ::getnameinfo(found->ai_addr, found->ai_addrlen, text, sizeof text, nullptr, 0, NI_NUMERICHOST);
+  ::freeaddrinfo(found);
+  return text + endpoint->substr(endpoint->rfind(':'));
+}
+
 class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
  public:
   Impl(asio::io_context& io, TransportConfig config, Events events);
@@ -71,7 +86,8 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   void set_tunnel_open(HostId other, bool is);
   void set_peers(std::vector<Peer> peers);
   void set_invited(std::set<std::string> public_keys);
-  [[nodiscard]] std::vector<Link> links() const;
+  void test_address(HostId host, const std::string& address, std::function<void(bool)> done);
+  [[nodiscard]] const std::map<HostId, PeerConnection>& peers() const { return peers_; }
   [[nodiscard]] const std::string& endpoint() const { return endpoint_; }
 
  private:
@@ -95,21 +111,22 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   Events events_;
   // The order matters: the ZAP handler must be created before any server socket and outlive it
   // (S3).
-  PeerConnection::Shared shared_;
+  TransportContext shared_;
   Zap zap_;
   std::shared_ptr<Endpoint> receiver_;
   ConnectionLimiter limiter_;
   std::shared_ptr<Endpoint> listener_events_;  // libzmq's events for receiver_.
   std::optional<Instant> shortage_logged_at_;
   std::uint64_t dropped_ = 0;
-  std::map<HostId, PeerConnection> links_;
+  std::map<HostId, PeerConnection> peers_;
   std::map<std::string, HostId> by_key_;
   std::set<std::string> invited_;
   JoinListener joiners_;
+  AddressProbes probes_{shared_};
   asio::steady_timer tick_;
   Instant tick_at_ = Instant::max();  // When the next tick is due.
   std::string endpoint_;
-  std::uint16_t port_ = 0;
+  std::set<std::uint16_t> ports_;
   bool unknown_key_logged_ = false;
   bool stopped_ = false;
 };
@@ -150,18 +167,28 @@ void Transport::Impl::start(std::vector<Peer> peers) {
 }
 
 void Transport::Impl::bind() {
-  const auto endpoint = endpoint_of(shared_.config.listen);
-  if (!endpoint)
-    throw std::runtime_error("listen: '" + shared_.config.listen + "' is not a valid address");
-  zmq::socket_t socket = receiving_socket(shared_.context, *endpoint, shared_.config.secret_key);
-  watch_connections(socket);  // Before any client can connect.
-  try {
-    socket.bind(*endpoint);
-  } catch (const zmq::error_t& error) {
-    throw std::runtime_error("cannot listen on " + *endpoint + ": " + error.what());
+  std::vector<std::string> endpoints;
+  for (const std::string& address : shared_.config.listen) {
+    const auto endpoint = endpoint_of(address);
+    if (!endpoint) throw std::runtime_error("listen: '" + address + "' is not a valid address");
+    endpoints.push_back(*endpoint);
   }
-  endpoint_ = socket.get(zmq::sockopt::last_endpoint);
-  port_ = static_cast<std::uint16_t>(std::stoi(endpoint_.substr(endpoint_.rfind(':') + 1)));
+  zmq::socket_t socket =
+      receiving_socket(shared_.context, endpoints.at(0), shared_.config.secret_key);
+  watch_connections(socket);  // Before any client can connect.
+  for (const std::string& endpoint : endpoints) {
+    try {
+      socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
+      socket.bind(endpoint);
+    } catch (const zmq::error_t& error) {
+      // The monitor must not outlive its reader (Z10).
+      zmq_socket_monitor(socket.handle(), nullptr, 0);
+      throw std::runtime_error("cannot listen on " + endpoint + ": " + error.what());
+    }
+    endpoint_ = socket.get(zmq::sockopt::last_endpoint);
+    ports_.insert(
+        static_cast<std::uint16_t>(std::stoi(endpoint_.substr(endpoint_.rfind(':') + 1))));
+  }
   receiver_ = std::make_shared<Endpoint>(
       io_, std::move(socket), [this](Endpoint::Frames frames) { on_frames(std::move(frames)); });
   receiver_->start();
@@ -174,15 +201,17 @@ void Transport::Impl::stop() {
   if (receiver_) zmq_socket_monitor(receiver_->socket().handle(), nullptr, 0);
   if (listener_events_) listener_events_->stop();
   if (receiver_) receiver_->stop();
-  links_.clear();
+  peers_.clear();
   joiners_.clear();
+  probes_.clear();
   zap_.stop();
 }
 
 void Transport::Impl::tick() {
   const Instant now = instant_now();
-  for (auto& [id, link] : links_) link.tick(now);
+  for (auto& [id, link] : peers_) link.tick(now);
   joiners_.tick(now);
+  probes_.tick(now);
   for (const int connection : limiter_.overdue(now)) drop(connection);
   tick_at_ = Instant::max();
   schedule_tick();
@@ -190,9 +219,9 @@ void Transport::Impl::tick() {
 
 // Ticks rarely while all links are idle. A link that stops being idle requests a tick.
 void Transport::Impl::schedule_tick() {
-  const bool is_idle =
-      joiners_.is_idle() && std::all_of(links_.begin(), links_.end(),
-                                        [](const auto& entry) { return entry.second.is_idle(); });
+  const bool is_idle = joiners_.is_idle() && probes_.is_idle() &&
+                       std::all_of(peers_.begin(), peers_.end(),
+                                   [](const auto& entry) { return entry.second.is_idle(); });
   const Instant next =
       instant_now() + (is_idle ? PeerConnection::tick_every_idle : PeerConnection::tick_every);
   if (next >= tick_at_) return;  // An earlier tick is already scheduled.
@@ -224,7 +253,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   const HostId from = known->second;
   const Instant now = instant_now();
   drop(limiter_.authenticated(connection, from, now));
-  PeerConnection& link = links_.at(from);
+  PeerConnection& link = peers_.at(from);
   std::size_t bytes = 0;
   for (const zmq::message_t& frame : frames) bytes += frame.size();
   if (!link.received(bytes, limiter_.admits(connection, bytes, now), now)) {
@@ -233,12 +262,13 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   }
   std::string error = "it has more than one frame";
   std::optional<PeerMessage> message;
-  if (frames.size() == 1) message = decode(frames.front().to_string_view(), error);
+  std::uint64_t copy_id = 0;
+  if (frames.size() == 1) message = decode(frames.front().to_string_view(), error, &copy_id);
   if (!message) {
     if (link.malformed(error)) drop(connection);
     return;
   }
-  link.on_valid_message();
+  if (!link.accept(*message, copy_id)) return;
   if (const auto* hello = std::get_if<Hello>(&*message)) return link.on_hello(*hello, now);
   events_.message(from, std::move(*message));
 }
@@ -290,7 +320,7 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   if (victim && ++dropped_ % dropped_log_interval == 1) {
     log("warning: too many unauthenticated connections, the latest from " + ends->far +
         ": closed " + std::to_string(dropped_) +
-        " so far; allow only cluster hosts to reach port " + std::to_string(port_));
+        " so far; allow only cluster hosts to reach port " + std::to_string(ends->port));
   }
   drop(victim);
 }
@@ -303,16 +333,16 @@ void Transport::Impl::on_accept_failed(int error) {
   if (shortage_logged_at_ && now - *shortage_logged_at_ < shortage_log_interval) return;
   shortage_logged_at_ = now;
   log(std::string("warning: ") + std::strerror(error) + ": closing new connections to port " +
-      std::to_string(port_) +
+      std::to_string(*ports_.begin()) +
       " until file descriptors are free; raise LimitNOFILE= in the agentd unit");
 }
 
 // Shuts the connection down; libzmq then closes it. The descriptor may have been reused, so only
-// connections to our port are touched. A peer that is dropped by accident reconnects.
+// connections to our ports are touched. A peer that is dropped by accident reconnects.
 void Transport::Impl::drop(std::optional<int> connection) {
   if (!connection || *connection < 0) return;
   const auto ends = ends_of(*connection);
-  if (ends && ends->port == port_) ::shutdown(*connection, SHUT_RDWR);
+  if (ends && ports_.contains(ends->port)) ::shutdown(*connection, SHUT_RDWR);
 }
 
 bool Transport::Impl::send(HostId to, const PeerMessage& message) {
@@ -323,37 +353,43 @@ bool Transport::Impl::send(HostId to, const PeerMessage& message) {
     });
     return true;
   }
-  const auto link = links_.find(to);
-  if (link == links_.end()) return false;
+  const auto link = peers_.find(to);
+  if (link == peers_.end()) return false;
   if (std::holds_alternative<TunnelPart>(message)) return link->second.send_tunnel(encode(message));
   const bool bulk = std::holds_alternative<ImageBytes>(message);
   return bulk ? link->second.send_bulk(encode(message), instant_now())
-              : link->second.send(encode(message), instant_now());
+              : link->second.send(message, instant_now());
 }
 
 void Transport::Impl::set_tunnel_open(HostId other, bool is) {
-  const auto link = links_.find(other);
-  if (link != links_.end()) link->second.set_tunnel_open(is, instant_now());
+  const auto link = peers_.find(other);
+  if (link != peers_.end()) link->second.set_tunnel_open(is, instant_now());
 }
 
 void Transport::Impl::set_peers(std::vector<Peer> peers) {
   std::map<HostId, Peer> wanted;
+  std::size_t links = links_max, links_used = 1;
   for (Peer& peer : peers) {
+    if (peer.id == shared_.config.self) links = std::min(links, peer.addresses.size());
     // This host is not its own peer, so its key is not accepted from outside.
     if (peer.id != shared_.config.self) wanted.emplace(peer.id, std::move(peer));
   }
-  std::erase_if(links_, [&](const auto& entry) {
+  std::erase_if(peers_, [&](const auto& entry) {
     const auto still = wanted.find(entry.first);
-    return still == wanted.end() || still->second != entry.second.peer();
+    return still == wanted.end() || still->second.public_key != entry.second.peer().public_key ||
+           still->second.name != entry.second.peer().name;
   });
   by_key_.clear();
   unknown_key_logged_ = false;
   for (auto& [id, peer] : wanted) {
     by_key_.emplace(peer.public_key, id);
-    links_.try_emplace(id, shared_, peer, instant_now());
+    peer.addresses.resize(std::min(peer.addresses.size(), links));
+    links_used = std::max(links_used, peer.addresses.size());
+    PeerConnection& connection = peers_.try_emplace(id, shared_, peer, instant_now()).first->second;
+    connection.set_addresses(peer.addresses, instant_now());
   }
   allow();
-  limiter_.set_hosts(wanted.size());
+  limiter_.set_hosts(wanted.size(), links_used);
   schedule_tick();
 }
 
@@ -368,10 +404,11 @@ void Transport::Impl::allow() {
   zap_.allow(std::move(keys));
 }
 
-std::vector<Link> Transport::Impl::links() const {
-  std::vector<Link> all;
-  for (const auto& [id, link] : links_) all.push_back(link.link());
-  return all;
+void Transport::Impl::test_address(HostId host, const std::string& address,
+                                   std::function<void(bool)> done) {
+  const auto known = peers_.find(host);
+  if (known == peers_.end()) return done(false);
+  probes_.start(address, known->second.peer().public_key, std::move(done), instant_now());
 }
 
 Transport::Transport(boost::asio::io_context& io, TransportConfig config, Events events) {
@@ -396,7 +433,20 @@ void Transport::set_peers(std::vector<Peer> peers) { impl_->set_peers(std::move(
 void Transport::set_invited(std::set<std::string> public_keys) {
   impl_->set_invited(std::move(public_keys));
 }
-std::vector<Link> Transport::links() const { return impl_->links(); }
+void Transport::test_address(HostId host, const std::string& address,
+                             std::function<void(bool)> done) {
+  impl_->test_address(host, address, std::move(done));
+}
+std::vector<PeerStatus> Transport::peers() const {
+  std::vector<PeerStatus> all;
+  for (const auto& [id, peer] : impl_->peers()) all.push_back(peer.status());
+  return all;
+}
+std::vector<PeerLinks> Transport::links() const {
+  std::vector<PeerLinks> all;
+  for (const auto& [id, peer] : impl_->peers()) all.push_back(peer.links());
+  return all;
+}
 std::string Transport::endpoint() const { return impl_->endpoint(); }
 
 }  // namespace cierzo

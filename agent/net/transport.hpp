@@ -1,13 +1,14 @@
 // The transport between agents: ZeroMQ with CURVE, on the main loop.
 //
-// One bound PULL socket receives everything, and one PUSH socket per peer sends. Traffic is
-// one-way, so there are no routing IDs to spoof (PITFALLS.md R1-R3). The sender's key is looked up
-// for every message, so removing a key takes effect at once, even on open connections (S5).
+// One bound PULL socket receives everything, and one PUSH socket per peer and link sends. Traffic
+// is one-way, so there are no routing IDs to spoof (PITFALLS.md R1-R3). The sender's key is looked
+// up for every message, so removing a key takes effect at once, even on open connections (S5).
 //
 // Images (ImageBytes) and live migrations (TunnelPart) use separate connections to the same socket,
 // so heartbeats do not wait behind them.
 //
-// Delivery is at most once, and unordered across reconnections. Nothing is queued for a
+// Delivery is unordered across reconnections and links. It is at most once, unless a link delays a
+// copy for very long (agent/links/redundancy.hpp). Nothing is queued for a
 // disconnected peer, because old election messages must not arrive minutes later. The protocols
 // retry.
 #pragma once
@@ -18,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/links/link_network.hpp"
 #include "agent/proto/messages.hpp"
 #include "resources/common/ids.hpp"
 
@@ -47,32 +49,38 @@ using JoinReply = std::function<void(int status, const std::string& body)>;
 
 struct Peer {
   HostId id;
-  std::string name;        // For log messages.
-  std::string address;     // In a form that endpoint_of() accepts.
-  std::string public_key;  // Z85
+  std::string name;                    // For log messages.
+  std::vector<std::string> addresses;  // By link, in a form that endpoint_of() accepts. Not empty.
+  std::string public_key;              // Z85
   bool operator==(const Peer&) const = default;
 };
 
 struct TransportConfig {
   HostId self;
-  std::string listen;      // In a form that endpoint_of() accepts.
-  std::string secret_key;  // Z85
+  std::vector<std::string> listen;  // In a form that endpoint_of() accepts. Not empty.
+  std::string secret_key;           // Z85
   std::vector<Peer> peers;
   std::string software;  // The version sent in Hello, such as "0.1.0".
-  // A connection that is silent for this long is reopened, because a half-open one would swallow
-  // messages for minutes (R4). Host leases, not this timeout, decide whether a host is lost.
+  // A connection whose data is unacknowledged for this long is reopened, because a half-open one
+  // would swallow messages for minutes (R4). Host leases, not this timeout, decide whether a host
+  // is lost.
   Duration link_timeout = std::chrono::seconds(1);
+  std::uint32_t data_link = 0;  // The preferred link for images and the migration tunnel.
 };
 
-// The state of the link to one peer, for status and metrics.
-struct Link {
+// The state of the connection to one peer, over all links.
+struct PeerStatus {
   HostId id;
-  bool up = false;                     // The last Hello was answered, so both directions work.
+  bool up = false;                     // A link's last Hello was answered, so both directions work.
   std::string software, process;       // From the peer's last Hello.
   std::uint64_t sent = 0, unsent = 0;  // Unsent: disconnected, queue full, or oversized.
   std::uint64_t received = 0, malformed = 0;  // Malformed: decode() failed.
   std::uint64_t unread = 0;                   // Discarded by the rate limit.
 };
+
+// Replaces the DNS name in an address by its IPv4 address, as libzmq would. Returns an empty string
+// if that fails. It blocks.
+[[nodiscard]] std::string resolve_address(const std::string& address);
 
 class Transport {
  public:
@@ -80,7 +88,7 @@ class Transport {
   struct Events {
     // Delivers every message except Hello. `from` is this host only for messages to itself.
     std::function<void(HostId from, PeerMessage)> message;
-    std::function<void(HostId, bool up)> link;  // May be empty.
+    std::function<void(HostId, bool up)> link;  // PeerStatus::up has changed. May be empty.
     // An invited host asks to join. `answer` may be called once on the main loop, even after the
     // transport was destroyed. May be empty.
     std::function<void(const api::JoinRequest&, JoinReply answer)> join_request{};
@@ -99,22 +107,29 @@ class Transport {
 
   // Returns true if libzmq queued the message, and false if the peer is unknown, disconnected or
   // slow; the caller retries later. A message above message_bytes_max always fails, which is logged
-  // once per link. A message to this host is delivered through the loop.
+  // once per peer. A message to this host is delivered through the loop.
   bool send(HostId to, const PeerMessage& message);
 
   // Opens or closes the migration tunnel to a host. TunnelParts are sent only while it is open, and
   // the host's rate limit is raised meanwhile.
   void set_tunnel_open(HostId other, bool is);
 
-  // Replaces the list of peers. Links to unchanged peers are not disturbed.
+  // Replaces the list of peers. Links that keep their address are not disturbed. If the list has
+  // this host, no more links are used than it has addresses.
   void set_peers(std::vector<Peer> peers);
 
   // Sets the public keys of the open invitations. These keys may send only join requests. See
   // join_listener.hpp.
   void set_invited(std::set<std::string> public_keys);
 
-  [[nodiscard]] std::vector<Link> links() const;  // Ordered by ID.
-  [[nodiscard]] std::string endpoint() const;     // The bound address, with the actual port.
+  // See LinkNetwork. A DNS name must be resolved first (R10). `done` is not called after the
+  // transport was destroyed.
+  void test_address(HostId host, const std::string& address, std::function<void(bool)> done);
+
+  // These two are ordered by ID.
+  [[nodiscard]] std::vector<PeerStatus> peers() const;
+  [[nodiscard]] std::vector<PeerLinks> links() const;
+  [[nodiscard]] std::string endpoint() const;  // The last bound address, with the actual port.
 
  private:
   class Impl;

@@ -1,0 +1,123 @@
+#include "agent/links/link_monitor.hpp"
+
+#include <algorithm>
+
+#include "agent/config/address.hpp"
+#include "monitor/metrics/prometheus.hpp"
+
+namespace cierzo {
+namespace {
+
+// When an agent starts or stops, its links follow one by one. That is not a failure of a link.
+constexpr Duration link_failure_delay = std::chrono::seconds(3);
+// The reports about one failure arrive one by one too.
+constexpr Duration link_event_delay = std::chrono::seconds(3);
+// A report may be lost or overtaken, so it is repeated, and expires unless it is.
+constexpr Duration link_report_every = std::chrono::seconds(3);
+constexpr Duration link_report_lasts = std::chrono::seconds(10);
+
+std::string without_port(const std::string& address) {
+  return host_of(endpoint_of(address).value_or(address));
+}
+
+}  // namespace
+
+void LinkMonitor::tick() {
+  const election::Member* own = node_.members().find(self_);
+  const auto leader = node_.leader();
+  const bool leads = leader && leader->owner == self_;
+  const Time now = executor_.now();
+  if (leader && own != nullptr && !own->more_addresses.empty()) report_failures(leader->owner, now);
+  std::erase_if(reports_,
+                [&](const auto& entry) { return now - entry.second.second > link_report_lasts; });
+  if (leads) return announce_changes(now);
+  announcements_.clear();
+}
+
+void LinkMonitor::report_failures(HostId leader, Time now) {
+  const std::map<LinkOfHost, Time> before = std::exchange(failed_since_, {});
+  LinkReport report;
+  for (const PeerLinks& peer : network_.peer_links()) {
+    if (std::count(peer.up.begin(), peer.up.end(), true) == 0) continue;  // The peer is down.
+    for (std::uint32_t link = 0; link < peer.up.size(); ++link) {
+      if (peer.up[link]) continue;
+      const auto known = before.find({peer.host, link});
+      const Time since = known == before.end() ? now : known->second;
+      failed_since_[{peer.host, link}] = since;
+      if (now - since >= link_failure_delay) report.failed.push_back({peer.host, link});
+    }
+  }
+  const bool is_due = leader != sent_to_ || now - sent_at_ >= link_report_every;
+  if (report.failed == sent_.failed && (report.failed.empty() || !is_due)) return;
+  (void)network_.send(leader, report);
+  sent_ = std::move(report);
+  sent_to_ = leader;
+  sent_at_ = now;
+}
+
+void LinkMonitor::received(HostId from, const LinkReport& report) {
+  reports_[from] = {report, executor_.now()};
+}
+
+HostLinks LinkMonitor::host_links() const {
+  const Time now = executor_.now();
+  const auto& all = node_.members().all();
+  const auto is_single = [](const election::Member& one) { return one.more_addresses.empty(); };
+  if (std::all_of(all.begin(), all.end(), is_single)) return {};
+  std::set<HostId> observed;
+  if (node_.ready(now)) {
+    observed.insert(self_);
+    for (const PeerLinks& peer : network_.peer_links()) {
+      const election::HostStatus status = node_.host(peer.host, now);
+      if (!peer.too_old && status.seen && status.liveness == election::Liveness::online)
+        observed.insert(peer.host);
+    }
+  }
+  std::map<HostId, LinkReport> failures;
+  for (const auto& [host, report] : reports_) failures[host] = report.first;
+  return find_link_states(node_.members(), observed, failures);
+}
+
+void LinkMonitor::announce_changes(Time now) {
+  for (const auto& [host, links] : host_links()) {
+    for (std::uint32_t number = 0; number < links.size(); ++number) {
+      const HostLink& link = links[number];
+      if (link.state == LinkState::unknown || link.state == LinkState::unused) continue;
+      Announcement& known = announcements_[{host, number}];
+      const std::string text = describe_link(link, node_.members());
+      if (std::exchange(known.current, text) != text) known.since = now;
+      if (text == known.emitted || now - known.since < link_event_delay) continue;
+      known.emitted = text;
+      const std::string name = node_.members().name(host);
+      events_.add("link", name,
+                  "link " + std::to_string(number) + " of " + name + " (" +
+                      without_port(link.address) + ") " + text);
+    }
+  }
+}
+
+std::string LinkMonitor::metrics() const {
+  Exposition out;
+  out.family("link_up", "gauge", "1 if a redundant link to another host works, otherwise 0.");
+  for (const PeerLinks& peer : network_.peer_links()) {
+    if (peer.up.size() < 2) continue;
+    for (std::size_t link = 0; link < peer.up.size(); ++link) {
+      out.sample(peer.up[link] ? 1 : 0,
+                 {{"peer", node_.members().name(peer.host)}, {"link", std::to_string(link)}});
+    }
+  }
+  return out.text();
+}
+
+std::string LinkMonitor::choose_address(const std::string& address, std::uint32_t preferred) const {
+  for (const PeerLinks& peer : network_.peer_links()) {
+    const election::Member* member = node_.members().find(peer.host);
+    if (member == nullptr || without_port(member->address) != address) continue;
+    const std::vector<std::string> addresses = member->addresses();
+    const std::uint32_t link = choose_link(peer.up, preferred);
+    if (link < addresses.size()) return without_port(addresses[link]);
+  }
+  return address;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,61 @@
+// Reports this host's failed links to the leader. On the leader it collects those reports, and
+// emits an event when a link fails or returns. No lease or plan depends on it. Main loop only.
+#pragma once
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "agent/links/link_network.hpp"
+#include "agent/links/link_state.hpp"
+#include "election/node.hpp"
+#include "monitor/events/event_sink.hpp"
+#include "resources/common/executor.hpp"
+
+namespace cierzo {
+
+class LinkMonitor {
+ public:
+  // All references outlive this.
+  LinkMonitor(const Executor& executor, const election::Node& node, LinkNetwork& network,
+              EventSink& events, HostId self)
+      : executor_(executor), node_(node), network_(network), events_(events), self_(self) {}
+
+  // Call it about twice a second. It sends nothing while all links work.
+  void tick();
+  void received(HostId from, const LinkReport& report);
+
+  // Returns the links of the hosts that have several. Only the leader knows their state.
+  [[nodiscard]] HostLinks host_links() const;
+  // Returns this host's view of its links in Prometheus' text format.
+  [[nodiscard]] std::string metrics() const;
+  // `address` is the first address of a peer, without its port. Returns that peer's address on link
+  // `preferred`, or on another link if only that one works.
+  [[nodiscard]] std::string choose_address(const std::string& address,
+                                           std::uint32_t preferred) const;
+
+ private:
+  using LinkOfHost = std::pair<HostId, std::uint32_t>;
+  struct Announcement {
+    std::string emitted = "is up", current = "is up";  // From describe_link().
+    Time since{};                                      // When `current` began.
+  };
+
+  void report_failures(HostId leader, Time now);
+  void announce_changes(Time now);
+
+  const Executor& executor_;
+  const election::Node& node_;
+  LinkNetwork& network_;
+  EventSink& events_;
+  const HostId self_;
+  std::map<LinkOfHost, Time> failed_since_;
+  LinkReport sent_;
+  HostId sent_to_;
+  Time sent_at_{};
+  std::map<HostId, std::pair<LinkReport, Time>> reports_;  // With the time of receipt.
+  std::map<LinkOfHost, Announcement> announcements_;
+};
+
+}  // namespace cierzo

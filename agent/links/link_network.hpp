@@ -1,0 +1,44 @@
+// The network between agents, with the state of its redundant links. Link N connects two hosts if
+// both have an address at position N.
+#pragma once
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "agent/proto/peer_sender.hpp"
+
+namespace cierzo {
+
+// This host's view of its links to one peer.
+struct PeerLinks {
+  HostId host;
+  std::vector<bool> up{};  // By link.
+  bool too_old = false;    // Its agent does not support redundant links, so only link 0 is listed.
+};
+
+// Returns `preferred` if that link is up, or else the first link that is up, or else 0.
+[[nodiscard]] inline std::uint32_t choose_link(const std::vector<bool>& up,
+                                               std::uint32_t preferred) {
+  if (preferred < up.size() && up[preferred]) return preferred;
+  for (std::uint32_t link = 0; link < up.size(); ++link) {
+    if (up[link]) return link;
+  }
+  return 0;
+}
+
+// Main loop only. send() refuses the messages about links if the peer's agent is too old for them.
+class LinkNetwork : public PeerSender {
+ public:
+  [[nodiscard]] virtual std::vector<PeerLinks> peer_links() const { return {}; }
+
+  // Finds out whether the agent that has the key of `host` accepts a connection at `address`. Calls
+  // `done` once, within address_test_timeout and a little more.
+  virtual void test_address(HostId /*host*/, const std::string& /*address*/,
+                            std::function<void(bool reached)> done) {
+    done(false);
+  }
+};
+
+inline constexpr Duration address_test_timeout = std::chrono::seconds(2);
+
+}  // namespace cierzo

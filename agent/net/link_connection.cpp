@@ -1,0 +1,173 @@
+#include "agent/net/link_connection.hpp"
+
+#include <utility>
+
+#include "agent/config/address.hpp"
+#include "agent/net/sockets.hpp"
+#include "agent/proto/codec.hpp"
+
+namespace cierzo {
+namespace {
+
+using std::chrono::milliseconds;
+
+// The backoff between reconnects while Hello is unanswered. Recreating the socket loses nothing,
+// because `immediate` queues nothing for a disconnected peer.
+constexpr milliseconds pause_min{1000};
+constexpr milliseconds pause_max{8000};
+// The minimum time between reconnects that a peer's Hello triggers.
+constexpr milliseconds pause_after_hello{300};
+constexpr milliseconds hello_every{5000};    // While the link is up.
+constexpr milliseconds answer_within{2000};  // After this, the link is down.
+constexpr int ticks_until_down = 2;
+
+}  // namespace
+
+zmq::socket_t TransportContext::socket_to(const std::string& endpoint, const std::string& key) {
+  return sending_socket(context, endpoint, key, {public_key, config.secret_key},
+                        config.link_timeout);
+}
+
+LinkConnection::LinkConnection(TransportContext& shared, const Peer& peer, std::uint32_t number,
+                               Instant now)
+    : shared_(shared),
+      peer_(peer),
+      number_(number),
+      address_(peer.addresses.at(number)),
+      pause_(pause_min) {
+  connect(now);
+}
+
+bool LinkConnection::send(const std::string& bytes, Instant now) {
+  if (socket_ && try_send(*socket_, bytes)) return true;
+  if (up_) {
+    next_hello_ = std::min(next_hello_, now);  // Probe the peer soon.
+    shared_.request_tick();
+  }
+  return false;
+}
+
+bool LinkConnection::send_hello(bool answer, std::uint32_t link) {
+  return socket_ && try_send(*socket_, encode(Hello{wire_version, shared_.config.software,
+                                                    shared_.process, answer, true, link}));
+}
+
+void LinkConnection::tick(Instant now) {
+  broken_ = false;
+  const bool open = socket_ && is_writable(*socket_);
+  ticks_unconnected_ = open ? 0 : ticks_unconnected_ + 1;
+  const bool silent = asked_ && now - *asked_ >= answer_within;
+  if (up_ && (ticks_unconnected_ >= ticks_until_down || silent)) {
+    set_up(false);
+    pause_ = pause_min;
+    // If disconnected, libzmq is already reconnecting.
+    next_connect_ = silent ? now : now + pause_;
+    next_hello_ = now;
+  }
+  if (!up_ && now >= next_connect_) connect(now);
+  if (now >= next_hello_ && send_hello(false, number_)) {
+    if (!asked_) asked_ = now;
+    next_hello_ = now + (up_ ? hello_every : pause_min);
+  }
+}
+
+void LinkConnection::on_question(bool peer_restarted, Instant now) {
+  if (peer_restarted) next_hello_ = now;
+  // The peer may have reloaded its keys, so reconnect at once.
+  if (up_ || now - connected_at_ < pause_after_hello) return;
+  if (!socket_ || !is_writable(*socket_)) connect(now);
+}
+
+void LinkConnection::on_answer() {
+  asked_.reset();
+  pause_ = pause_min;
+  set_up(true);
+}
+
+void LinkConnection::set_up(bool up) {
+  if (std::exchange(up_, up) == up) return;
+  asked_.reset();
+  ticks_unconnected_ = 0;
+  if (up) refusal_logged_ = false;
+  if (peer_.addresses.size() < 2) return;
+  shared_.log("link " + std::to_string(number_) + " to " + peer_.name + " at " + address_ +
+              (up ? " is up" : " is down"));
+}
+
+void LinkConnection::connect(Instant now) {
+  const std::string endpoint = endpoint_of(address_).value_or("");
+  // A closed socket's monitor lingers, so every monitor needs a new name.
+  const std::string events = "inproc://cierzo.link." + std::to_string(++shared_.monitors);
+  disconnect();
+  broken_ = false;
+  try {
+    socket_ = shared_.socket_to(endpoint, peer_.public_key);
+    watch_events(events);
+    socket_->connect(endpoint);
+    connect_error_logged_ = false;
+  } catch (const zmq::error_t& error) {
+    // For example, descriptors ran out. Other links are unaffected, and this one is retried.
+    disconnect();
+    if (!std::exchange(connect_error_logged_, true)) {
+      shared_.log("warning: cannot connect to " + peer_.name + ": " + error.what() + "; retrying");
+    }
+  }
+  connected_at_ = now;
+  next_connect_ = now + pause_;
+  pause_ = std::min(pause_ * 2, pause_max);
+  next_hello_ = now;
+}
+
+// Stops the monitor before its reader. Otherwise libzmq's only I/O thread would block forever on an
+// unread event. (PITFALLS.md Z10)
+void LinkConnection::disconnect() {
+  if (socket_) zmq_socket_monitor(socket_->handle(), nullptr, 0);
+  if (monitor_) {
+    monitor_->stop();
+    monitor_.reset();
+  }
+  socket_.reset();
+}
+
+void LinkConnection::watch_events(const std::string& name) {
+  const int watched = ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
+                      ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL;
+  zmq::socket_t events(shared_.context, zmq::socket_type::pair);
+  events.set(zmq::sockopt::linger, 0);
+  // No limit, or the I/O thread could deadlock with disconnect().
+  events.set(zmq::sockopt::rcvhwm, 0);
+  if (zmq_socket_monitor(socket_->handle(), name.c_str(), watched) != 0) {
+    // The link still works, because tick() detects failures later. Log once for all links.
+    if (std::exchange(shared_.monitor_error_logged, true)) return;
+    return shared_.log(
+        "warning: libzmq cannot monitor the connection to " + peer_.name + ": " +
+        zmq_strerror(zmq_errno()) +
+        "; broken connections are detected late, and handshake errors are not logged");
+  }
+  events.connect(name);
+  const auto take = [this](const Endpoint::Frames& frames) { take_event(frames); };
+  monitor_ = std::make_shared<Endpoint>(shared_.io, std::move(events), take);
+  monitor_->start();
+}
+
+// A monitor event has two frames: the event number and the address.
+void LinkConnection::take_event(const Endpoint::Frames& frames) {
+  if (frames.size() != 2 || frames[0].size() < sizeof(std::uint16_t)) return;
+  const auto kind = *frames[0].data<std::uint16_t>();
+  if (kind == ZMQ_EVENT_DISCONNECTED) {
+    broken_ = true;
+    return shared_.request_tick();
+  }
+  if (std::exchange(refusal_logged_, true)) return;
+  const std::string at = " at " + address_;
+  if (kind == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH) {
+    shared_.log(peer_.name + at + " rejected this host's key; add " + shared_.public_key +
+                " as the key of host " + std::to_string(shared_.config.self.value) +
+                " in its configuration");
+  } else {
+    shared_.log("the handshake with " + peer_.name + at +
+                " failed; check that the public key listed for it is correct");
+  }
+}
+
+}  // namespace cierzo
