@@ -9,11 +9,12 @@ add_executable(cierzo_pages EXCLUDE_FROM_ALL pages.cpp)
 target_link_options(cierzo_pages PRIVATE -Wl,--as-needed)
 target_link_libraries(cierzo_pages PRIVATE cierzo_ctl_commands)
 
+file(GLOB type_definitions CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/resources/types/*/type.yaml)
 add_custom_command(
   OUTPUT ${pages}/done
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/make-pages ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${pages} ${PROJECT_VERSION}
   DEPENDS make-pages cierzo_pages agentd cierzo-guard man/agentd.md man/cierzo-guard.md
-    ${CMAKE_SOURCE_DIR}/docs/reference/manifests.md
+    ${CMAKE_SOURCE_DIR}/docs/reference/manifests.md ${type_definitions}
   VERBATIM)
 add_custom_target(package_deb
   COMMAND ${CMAKE_CPACK_COMMAND} --config ${CMAKE_BINARY_DIR}/CPackConfig.cmake -B ${CMAKE_BINARY_DIR}
@@ -34,6 +35,8 @@ install(FILES copyright agentd.yaml ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE
   DESTINATION ${doc})
 install(FILES ${pages}/changelog.gz DESTINATION ${doc})
 install(DIRECTORY ${pages}/man DESTINATION /usr/share)
+install(DIRECTORY ${pages}/puppet/cierzo DESTINATION /usr/share/puppet/modules)
+install(PROGRAMS ansible-inventory DESTINATION /usr/share/cierzo)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/manifests/examples ${CMAKE_SOURCE_DIR}/docs DESTINATION ${doc})
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/resources/types ${CMAKE_SOURCE_DIR}/resources/images
   DESTINATION /usr/share/cierzo USE_SOURCE_PERMISSIONS)
@@ -66,9 +69,9 @@ systemd | systemd-standalone-tmpfiles, tzdata")
 # qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
 # Backups need restic, nbdcopy from libnbd-bin, and virsh to thaw a guest if the agent dies.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
-restic, libnbd-bin, libvirt-clients, cpio, e2fsprogs, kmod, lz4")
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ceph-common, fence-agents, iproute2, openssh-client, \
-qemu-block-extra, wireguard-go, wireguard-tools")
+curl, xz-utils, nftables, restic, libnbd-bin, libvirt-clients, cpio, e2fsprogs, kmod, lz4")
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ansible-core, ceph-common, fence-agents, iproute2, openssh-client, \
+puppet-agent, qemu-block-extra, wireguard-go, wireguard-tools")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "")
 foreach(script postinst prerm postrm templates)
   list(APPEND CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/${script})
