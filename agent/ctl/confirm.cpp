@@ -10,6 +10,7 @@
 #include <ostream>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/images/originals.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "resources/os/unique_fd.hpp"
 
@@ -21,6 +22,8 @@ Goals goals_of(const Changes& changes, const Declarations& request) {
   for (const Resource& resource : request.resources) goals[resource.name.value] = resource.ensure;
   // Resources that are rolled back are not in `request.resources`.
   for (const api::ChangeRow& row : changes) {
+    // An expired lab is stored as stopped, whatever was requested.
+    if (row.ensure() == api::DesiredState::stopped) goals.erase(row.name());
     goals.emplace(row.name(), row.ensure() == api::DesiredState::stopped  ? Ensure::stopped
                               : row.ensure() == api::DesiredState::absent ? Ensure::absent
                                                                           : Ensure::running);
@@ -42,6 +45,7 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
     throw Refusal{exit_failed, "confirmation is required, but there is no terminal",
                   "to confirm, run: " + command_hint(context, command)};
   }
+  PendingImports imports(context, request);
   if (context.interactive && !options.yes) {
     const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
     // The agent refuses the request if another user changes these resources in the meantime.
@@ -56,6 +60,7 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
                                         : "Apply these changes?");
     }
   }
+  imports.copy_disks();
   auto accepted = api_post(context, "/v1/apply", to_request(request));
   if (!shown) context.messages() << show_changes(accepted) << std::flush;
   Goals goals = goals_of(accepted.changes(), request);

@@ -1,5 +1,5 @@
 // The environment that every subcommand of agentctl runs in: the terminal, the global options and
-// the exit codes. agentctl has one thread.
+// the exit codes. Only the main thread uses its streams.
 //
 // Standard output carries the result (with --output json one object, or one per line for events).
 // Everything else goes to standard error. A failure starts with "SUBCOMMAND failed: ". No

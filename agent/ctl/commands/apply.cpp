@@ -4,6 +4,7 @@
 // agentctl apply --plan FILE: applies exactly what was planned, or nothing.
 
 #include "agent/ctl/commands/plan.hpp"
+#include "agent/ctl/commands/stored.hpp"
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 
@@ -14,6 +15,7 @@ struct ApplyOptions : ChangeOptions {
   std::vector<std::string> files;
   std::string plan_file;
   bool dry_run = false;
+  bool keep_disks = false;
 };
 
 constexpr std::size_t plan_file_max = 16 * 1024 * 1024;  // Enough for the largest request.
@@ -34,15 +36,36 @@ int apply_plan(Context& context, const ApplyOptions& options) {
     throw Refusal{exit_failed, options.plan_file + ": not a plan file; nothing was changed",
                   "create a plan file with: agentctl plan --out FILE MANIFEST"};
   }
+  if (options.keep_disks) require_disks_kept(context, *request);
   return apply_declarations(context, options, std::move(*request));
 }
 
+// The leader refuses the request if a resource has changed since the check. That is normal when all
+// hosts apply one manifest at once, so the check is then repeated.
+int apply_keeping_disks(Context& context, const ApplyOptions& options, Declarations request) {
+  constexpr int attempts_max = 3;
+  request.planned = require_disks_kept(context, request);
+  for (int attempt = 1;; ++attempt) {
+    try {
+      return apply_declarations(context, options, request);
+    } catch (const Refusal& refusal) {
+      if (refusal.exit != exit_failed || attempt == attempts_max) throw;
+      auto revisions = require_disks_kept(context, request);
+      if (revisions == request.planned) throw;
+      request.planned = std::move(revisions);
+    }
+  }
+}
+
 int run_apply(Context& context, const ApplyOptions& options) {
-  if (options.dry_run) return run_plan(context, {options.files, {}, options.new_disks});
+  if (options.dry_run) {
+    return run_plan(context, {options.files, {}, options.new_disks, options.keep_disks});
+  }
   if (!options.plan_file.empty()) return apply_plan(context, options);
   LoadedManifests declared = load_manifests(context, options.files);
   require_valid(context, declared);
   declared.request.new_disks = options.new_disks;
+  if (options.keep_disks) return apply_keeping_disks(context, options, std::move(declared.request));
   return apply_declarations(context, options, std::move(declared.request));
 }
 
@@ -55,6 +78,7 @@ std::vector<Option> declare_apply(ApplyOptions& options) {
               .exclude({"FILE", "--dry-run"}),
           yes_option(options.yes),
           new_disks_option(options.new_disks),
+          keep_disks_option(options.keep_disks),
           no_wait_option(options),
           timeout_option(options)};
 }
@@ -66,7 +90,8 @@ const Registration apply_subcommand({.name = "apply",
                                      .description = R"(
 Stores all manifests as one atomic change and waits until the resources have
 converged. On a terminal it shows the changes and asks first. Without a terminal
-it never asks, even for `ensure: absent`, which deletes disks.
+it never asks, even for `ensure: absent`, which deletes disks. Use --keep-disks
+in unattended runs.
 
 A change of memory, CPUs or image restarts the VMs one at a time (rolling
 update), unless the manifest sets `update: manual`. A new image means a new

@@ -28,6 +28,10 @@ std::string show_host(const api::HostRow& host, bool itself, const Style& style)
            style);
   if (!itself) return out;
   out += line("address", host.address(), style);
+  for (const api::LinkRow& link : host.links()) {
+    out += line("link " + std::to_string(link.number()),
+                link.address() + ", " + api::word(link.state()), style);
+  }
   out += line("role", host.witness() ? "witness" : host.voter() ? "voter" : "non-voter", style);
   if (host.memory_total_kib() == 0) return out;
   const auto mib = [](double kib) { return api::to_integer(kib) / 1024; };

@@ -32,12 +32,19 @@ int run_host_change(Context& context, const HostOptions& options) {
   change.set_witness(options.witness);
   change.set_force(options.force);
 
+  if (options.action == "set" && !options.address.empty() && !options.force && context.interactive)
+    context.err << "testing " << options.address << " from the other hosts\n";
   const auto answer = api_post(context, "/v1/hosts/change", change);
   return print_answer(context, answer, show_changes);
 }
 
 Option host_name_argument(HostOptions& options) {
   return Option("NAME", &options.name, "Host name").complete(Completion::host).require();
+}
+
+Option host_address_option(HostOptions& options) {
+  return {"--address ADDRESS", &options.address,
+          "Address of its agent; for redundant links, all addresses separated by commas"};
 }
 
 Option force_removal_option(HostOptions& options) {
@@ -52,7 +59,7 @@ const Registration host_group({.name = "host", .summary = "Add, change or remove
 std::vector<Option> declare_host_add(HostOptions& options) {
   options.action = "add";
   return {host_name_argument(options), Option("--id N", &options.id, "Unique host ID").require(),
-          Option("--address ADDRESS", &options.address, "Address of its agent").require(),
+          host_address_option(options).require(),
           Option("--key KEY", &options.key, "Public key of the host").require()};
 }
 
@@ -70,32 +77,36 @@ itself and at least one voter.
 
 std::vector<Option> declare_host_set(HostOptions& options) {
   options.action = "set";
-  return {host_name_argument(options),
-          Option("--voter yes|no", &options.voter, "Whether the host votes").accept({"yes", "no"}),
-          Option("--witness", &options.witness,
-                 "Make an empty host a witness, which votes but runs no VMs"),
-          Option("--force", &options.force,
-                 "Confirm that the witness runs no VMs, if it has no hypervisor")
-              .need("--witness"),
-          Option("--address ADDRESS", &options.address, "Address of its agent")};
+  return {
+      host_name_argument(options),
+      Option("--voter yes|no", &options.voter, "Whether the host votes").accept({"yes", "no"}),
+      Option("--witness", &options.witness,
+             "Make an empty host a witness, which votes but runs no VMs"),
+      Option("--force", &options.force,
+             "Do not test the addresses; with --witness, confirm that a host without a hypervisor "
+             "runs no VMs"),
+      host_address_option(options)};
 }
 
-const Registration host_set_subcommand({.name = "host set",
-                                        .category = Category::cluster,
-                                        .position = 50,
-                                        .summary = "Change a host's vote or address",
-                                        .description = R"(
-It does not check that a new address is reachable.
+const Registration host_set_subcommand(
+    {.name = "host set",
+     .category = Category::cluster,
+     .position = 50,
+     .summary = "Change a host's vote or addresses",
+     .description = R"(
+The other hosts test each new address first, and nothing is changed if they
+cannot reach the host's agent there. The list replaces all addresses of the
+host. Its first entry is link 0, its second is link 1, and so on.
 )",
-                                        .examples = {"agentctl host set node4 --voter yes"}},
-                                       declare_host_set, run_host_change);
+     .examples = {"agentctl host set node4 --voter yes",
+                  "agentctl host set node4 --address 10.77.0.14,10.78.0.14"}},
+    declare_host_set, run_host_change);
 
 std::vector<Option> declare_host_replace(HostOptions& options) {
   options.action = "replace";
   return {host_name_argument(options),
           Option("--key KEY", &options.key, "Public key of the new host").require(),
-          Option("--address ADDRESS", &options.address, "Address of its agent"),
-          force_removal_option(options), yes_option(options.yes)};
+          host_address_option(options), force_removal_option(options), yes_option(options.yes)};
 }
 
 const Registration host_replace_subcommand(

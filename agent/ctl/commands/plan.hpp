@@ -12,6 +12,8 @@ struct PlanOptions {
   std::vector<std::string> files;
   std::string out_file;
   bool new_disks = false;
+  bool keep_disks = false;
+  std::vector<std::string> assume_lost{};  // Names of hosts.
 };
 
 // Returns the exit code.

@@ -24,6 +24,14 @@ std::string gib(double kib) {
   return fmt::format("{}.{} GiB", tenths / 10, tenths % 10);
 }
 
+// Returns a text such as "0 up, 1 down".
+std::string link_states(const api::HostRow& host) {
+  std::vector<std::string> parts;
+  for (const api::LinkRow& link : host.links())
+    parts.push_back(std::to_string(link.number()) + " " + api::word(link.state()));
+  return parts.empty() ? "-" : join(parts, ", ");
+}
+
 std::string warning_lines(const google::protobuf::RepeatedPtrField<std::string>& warnings) {
   return join(warnings, "", [](const std::string& text) { return "warning: " + text + "\n"; });
 }
@@ -154,6 +162,9 @@ std::string show_hosts(const api::StatusView& view, bool color) {
   }
   Row headers = {{"ID"},      {"HOST"},        {"STATE"},     {"ROLE"},
                  {"ADDRESS"}, {"MEMORY FREE"}, {"CPUS FREE"}, {"DISK FREE"}};
+  const bool has_links = std::ranges::any_of(
+      view.hosts(), [](const api::HostRow& host) { return !host.links().empty(); });
+  if (has_links) headers.push_back({"LINKS"});
   if (versions.size() > 1) headers.push_back({"VERSION"});
   std::vector<Row> rows;
   for (const api::HostRow& host : view.hosts()) {
@@ -173,6 +184,7 @@ std::string show_hosts(const api::StatusView& view, bool color) {
          {host.disk_total_bytes() == 0 ? "-"
                                        : gib(host.disk_free_bytes() / 1024) + " of " +
                                              gib(host.disk_total_bytes() / 1024)}});
+    if (has_links) rows.back().push_back({link_states(host)});
     if (versions.size() > 1) rows.back().push_back({host.version().empty() ? "-" : host.version()});
     if (!host.reason().empty()) rows.push_back({{host.reason()}});
   }
@@ -186,6 +198,15 @@ std::string show_plan(const api::PlanView& view) {
   for (const api::BlockedRow& blocked : view.blocked()) {
     out += (blocked.waiting() ? "waiting " : "blocked ") + blocked.instance() + ": " +
            blocked.reason() + "\n";
+  }
+  for (const api::LabCapacityRow& lab : view.labs()) {
+    const std::string all = counted(lab.seats(), "seat");
+    out += lab.lab() + ": " +
+           (lab.fitting() < lab.seats()
+                ? "only " + std::to_string(lab.fitting()) + " of " + all + " fit"
+            : lab.problem().empty() ? "all seats fit (" + all + ")"
+                                    : "all seats fit (" + all + "), but not all replicas") +
+           "\n";
   }
   return out + view.summary() + "\n";
 }

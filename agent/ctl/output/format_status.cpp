@@ -27,6 +27,28 @@ std::string hosts_line(const api::StatusView& view) {
   return "hosts:  " + (parts.empty() ? "unknown" : join(parts, ", ")) + "\n";
 }
 
+// Returns a line such as "links:  0 up, 1 down on 2 hosts", or nothing without redundant links.
+std::string links_line(const api::StatusView& view) {
+  std::map<std::uint32_t, std::map<api::LinkState::Value, std::size_t>> count;
+  for (const api::HostRow& host : view.hosts()) {
+    for (const api::LinkRow& link : host.links()) ++count[link.number()][link.state()];
+  }
+  std::vector<std::string> parts;
+  for (const auto& [number, states] : count) {
+    using State = api::LinkState;
+    std::string text = "unknown";
+    // The worst state decides.
+    for (const State::Value state : {State::unused, State::up, State::partial, State::down}) {
+      if (!states.contains(state)) continue;
+      text = api::word(state);
+      if (state == State::partial || state == State::down)
+        text += " on " + counted(states.at(state), "host");
+    }
+    parts.push_back(std::to_string(number) + " " + text);
+  }
+  return parts.empty() ? "" : "links:  " + join(parts, ", ") + "\n";
+}
+
 std::string cloud_lines(const api::StatusView& view) {
   std::string out;
   for (const api::CloudRow& cloud : view.clouds()) {
@@ -194,7 +216,8 @@ std::string banner(const api::StatusView& view) {
 
 std::string show_status(const api::StatusView& view, const Style& style) {
   std::string out = banner(view) + leader_line(view) + hosts_line(view) + host_notes(view, style) +
-                    cloud_lines(view) + show_problems(find_problems(view), style);
+                    links_line(view) + cloud_lines(view) +
+                    show_problems(find_problems(view), style);
   if (view.resources().empty()) {
     return out + "\nno resources; create one with: agentctl apply FILE\n";
   }

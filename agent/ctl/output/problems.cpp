@@ -83,11 +83,10 @@ std::string placement_advice(const std::string& reason_code) {
     case ReasonCode::affinity_unsatisfied:
       return "add a host or memory, or relax affinity or anti_affinity in the manifest";
     case ReasonCode::image_path_missing:
-      return "copy the image to that path on each host; only images in /var/lib/cierzo/images are "
-             "distributed automatically";
+      return "copy the image to that path on each host, or let Cierzo distribute it by name: "
+             "agentctl image import FILE";
     case ReasonCode::image_missing:
-      return "copy the image to /var/lib/cierzo/images on one host; Cierzo distributes it from "
-             "there";
+      return "add the image on one host with: agentctl image import URL|FILE";
     default:
       return {};
   }

@@ -1,0 +1,256 @@
+// agentctl image build FILE: boots a base image in a temporary VM on this host, runs the steps of a
+// recipe in it, and adds its disk to this host's image directory.
+#include <algorithm>
+#include <filesystem>
+
+#include "agent/ctl/images/build_vm.hpp"
+#include "agent/ctl/manifest_loader.hpp"
+#include "manifests/ascii.hpp"
+#include "manifests/nearest.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/common/ipv4.hpp"
+#include "resources/os/files.hpp"
+#include "resources/schema/resource_parser.hpp"
+#include "resources/schema/type_loader.hpp"
+#include "resources/storage/image_format.hpp"
+#include "resources/storage/local/owner_file.hpp"
+#include "resources/storage/local/qcow2.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+struct ImageBuildOptions : WaitOptions {
+  std::string file, name, ip;
+};
+
+constexpr std::size_t build_id_digits = 6, build_stem_bytes_max = 26;
+
+// Reads a file or a directory. Below a directory, symbolic links are kept and not followed.
+std::vector<RecipeFile> read_recipe_tree(const std::filesystem::path& top, std::size_t& bytes) {
+  namespace fs = std::filesystem;
+  const auto read = [&bytes](const fs::path& path, fs::file_status status, std::string name) {
+    const auto mode = static_cast<std::uint32_t>(status.permissions() & fs::perms::mask);
+    if (fs::is_directory(status)) return RecipeFile{RecipeFile::Kind::directory, name, mode};
+    if (fs::is_symlink(status))
+      return RecipeFile{RecipeFile::Kind::symlink, name, mode, fs::read_symlink(path)};
+    if (!fs::exists(status)) refuse(path.string() + ": no such file or directory");
+    if (!fs::is_regular_file(status)) refuse(path.string() + ": is not a regular file");
+    const std::size_t size = fs::file_size(path);
+    if ((bytes += size) > recipe_files_bytes_max) {
+      refuse("the files of a recipe are limited to " + format_bytes(recipe_files_bytes_max) +
+             "; let a script download " + path.string());
+    }
+    std::string content = file_text(path);
+    if (content.size() != size) refuse(path.string() + ": cannot be read");
+    return RecipeFile{RecipeFile::Kind::file, name, mode, std::move(content)};
+  };
+  std::vector<RecipeFile> files = {read(top, fs::status(top), "")};
+  if (!fs::is_directory(top)) return files;
+  for (const fs::directory_entry& entry : fs::recursive_directory_iterator(top)) {
+    files.push_back(read(entry, entry.symlink_status(), entry.path().lexically_relative(top)));
+  }
+  std::ranges::sort(files, {}, &RecipeFile::path);
+  return files;
+}
+
+// The resource's name is this and a random ID, so that no build can find the disk of an earlier
+// one.
+std::string build_name_prefix(const std::string& image) {
+  std::string stem = image.substr(0, std::min(image.rfind('.'), build_stem_bytes_max));
+  std::ranges::replace_if(
+      stem, [](char c) { return !manifests::is_alnum(c); }, '-');
+  return "build-" + stem + "-";
+}
+
+// Declares the build VM as a generic resource, and adds its errors to `diagnostics`. Its role has a
+// `start`, because it then counts as running only once the guest is configured.
+Declarations declare_build_vm(const Context& context, const Recipe& recipe,
+                              const FileReader& reader,
+                              std::vector<manifests::Diagnostic>& diagnostics) {
+  using manifests::Hash;
+  const TypesRead types = load_types(type_roots(context));
+  const auto generic = types.types.find("generic");
+  if (generic == types.types.end())
+    throw Refusal{exit_failed, "the type generic is missing", "see: agentctl types"};
+  manifests::Declaration declaration{
+      "generic", build_name_prefix(recipe.image) + random_hex(build_id_digits), recipe.vm};
+  const Hash role = {{"ip", recipe.ip}, {"image", {recipe.base}}, {"start", {std::string("true")}}};
+  declaration.attributes.push_back({build_role, {role}});
+  declaration.attributes.push_back({"ensure", {std::string("running")}});
+  declaration.attributes.push_back({"disk", {std::string("local")}});
+  ResourceRead read = read_resource(declaration, generic->second, reader);
+  const std::string prefix = "generic." + declaration.title + ".";
+  for (manifests::Diagnostic& found : read.diagnostics) {
+    if (found.what.starts_with(prefix)) found.what.erase(0, prefix.size());
+    if (found.what == build_role) found.what = "ip";
+    diagnostics.push_back(std::move(found));
+  }
+  if (!read.resource) return {};
+  read.resource->temporary = true;
+  return {
+      {*read.resource}, {{"generic", read.own_type->files}}, {{declaration.title, read.places}}};
+}
+
+struct Build {
+  Recipe recipe;
+  Declarations vm;
+};
+
+Build load_build(Context& context, const ImageBuildOptions& options) {
+  std::string error;
+  const auto text = read_text(options.file, context.in, manifests::text_max, error);
+  if (!text) throw Refusal{exit_failed, options.file + ": cannot be read: " + error};
+  const auto directory = std::filesystem::path(options.file).parent_path();
+  std::size_t bytes = 0;
+  const TreeReader read_tree = [&](const std::string& path, std::string& why) {
+    std::optional<std::vector<RecipeFile>> files;
+    why = guarded([&] { files = read_recipe_tree(directory / path, bytes); }).text;
+    return files;
+  };
+  const FileReader read_file = [&](const std::string& path, std::string& why) {
+    return read_text(directory / path, context.in, manifests::text_max, why);
+  };
+  RecipeRead read = read_recipe(*text, options.file, read_tree);
+  Build build{std::move(read.recipe), {}};
+  Recipe& recipe = build.recipe;
+  for (manifests::Entry& entry : recipe.vm) {  // A manifest has absolute paths.
+    auto* path = std::get_if<std::string>(&entry.value.data);
+    if (path && (entry.key == "user_data" || entry.key == "vm_domain" || entry.key == "ssh_key"))
+      *path = std::filesystem::absolute(directory / *path);
+  }
+  if (!options.name.empty()) recipe.image = options.name;
+  if (!options.ip.empty()) recipe.ip = {options.ip, {"--ip"}};
+  if (const auto* ip = recipe.ip.get<std::string>();
+      !recipe.base.empty() && !(ip && parse_ipv4(*ip))) {
+    read.diagnostics.push_back(manifests::error_at(
+        recipe.ip.is_null() ? manifests::Position{options.file} : recipe.ip.at, "ip",
+        "the build VM needs one unused IPv4 address; set it here or with --ip"));
+  } else if (!recipe.base.empty() && recipe.base.find('/') == std::string::npos) {
+    build.vm = declare_build_vm(context, recipe, read_file, read.diagnostics);
+  }
+  manifests::sort_and_truncate(read.diagnostics);
+  LoadedManifests loaded{{}, {}, {}, {options.file}};
+  for (const manifests::Diagnostic& found : read.diagnostics) {
+    const bool warns = found.severity == manifests::Severity::warning;
+    (warns ? loaded.warnings : loaded.errors).push_back(to_string(found));
+  }
+  require_valid(context, loaded);
+  return build;
+}
+
+// Returns the SHA-256 digest of the base image. A host needs a moment to compute it for a new one.
+std::string await_base_checksum(const Context& context, const std::string& base,
+                                const std::string& host, Duration timeout, StepPrinter& printer) {
+  for (Waiting waiting(context, timeout);;) {
+    const auto view = api_get<api::ImagesView>(context, "/v1/images");
+    std::vector<std::string> names;
+    const api::ImageRow* found = nullptr;
+    for (const api::ImageRow& row : view.images()) {
+      names.push_back(row.image());
+      if (row.image() == base && (!found || row.host() == host)) found = &row;
+    }
+    if (!found) {
+      const auto near = manifests::nearest(base, names);
+      throw Refusal{
+          exit_failed,
+          "no host has the base image " + base + (near ? "; did you mean '" + *near + "'?" : ""),
+          "add it with: agentctl image import --name " + default_image_name(base) + " URL"};
+    }
+    if (!found->sha256().empty()) return found->sha256();
+    const std::string state = base + " on " + found->host() + ": " + found->reason();
+    if (found->unusable() || !waiting.again()) throw Refusal{exit_failed, state};
+    printer.print("waiting for " + state);
+  }
+}
+
+// Another build of the image may be running, or its VM may not have been deleted yet.
+void await_earlier_builds(const Context& context, const std::string& image, Duration timeout,
+                          StepPrinter& printer) {
+  const std::string prefix = build_name_prefix(image);
+  const auto is_build = [&](const api::ResourceRow& row) {
+    return row.name().starts_with(prefix) && row.name().size() == prefix.size() + build_id_digits;
+  };
+  for (Waiting waiting(context, timeout);;) {
+    const auto status = api_get<api::StatusView>(context, "/v1/status");
+    const auto earlier = std::ranges::find_if(status.resources(), is_build);
+    if (earlier == status.resources().end()) return;
+    printer.print("waiting for the earlier build " + earlier->name() + " to end");
+    if (waiting.again()) continue;
+    throw Refusal{exit_failed, "another build of " + image + " is still running",
+                  "to cancel it, run: agentctl delete " + earlier->name()};
+  }
+}
+
+api::ImageView build_image(Context& context, const ImageBuildOptions& options, Build build) {
+  const Recipe& recipe = build.recipe;
+  StepPrinter printer(context);
+  const ImageDirectory directory(context, [&](const std::string& step, const std::string& done) {
+    Interruption::check();
+    printer.print(step, done);
+  });
+  const api::LocalHostView& host = directory.host();
+  Resource& resource = build.vm.resources.front();
+  resource.pool = {host.name()};  // The disk is read from this host's files.
+  const std::string origin = sha256_of(
+      {await_base_checksum(context, recipe.base, host.name(), options.timeout, printer),
+       steps_digest(recipe), std::to_string(resource.disk_bytes), resource.cloud_init.user_data});
+  await_earlier_builds(context, recipe.image, options.timeout, printer);
+  if (auto existing = directory.find(recipe.image, origin)) return *existing;
+
+  const Interruption interruption;
+  BuildVm vm(context, printer, std::move(build.vm));
+  vm.boot(options.timeout);
+  for (std::size_t i = 0; i < recipe.steps.size(); ++i) {
+    printer.print("step " + std::to_string(i + 1) + " of " + std::to_string(recipe.steps.size()) +
+                  ": " + recipe.steps[i].label);
+    vm.run(recipe.steps[i], i + 1);
+  }
+  vm.seal();
+  const HashedFile disk =
+      directory.importer().flatten(overlay_path_in(host.state(), {vm.instance()}), "qcow2");
+
+  return directory.add(recipe.image, origin, disk,
+                       read_sidecar(host.images() + "/" + recipe.base + ".yaml"));
+}
+
+int run_image_build(Context& context, const ImageBuildOptions& options) {
+  if (const std::string error = new_image_name_error(options.name);
+      !options.name.empty() && !error.empty()) {
+    throw Refusal{exit_usage, "--name " + error};
+  }
+  Build build = load_build(context, options);
+  api::ImageView view;
+  report_file_errors(options.file, [&] { view = build_image(context, options, std::move(build)); });
+  const bool is_new = view.change() == api::ChangeKind::created;
+  print(context, view,
+        view.image() + (is_new ? ": built on " : ": unchanged, already on ") + view.host() + "\n");
+  return exit_done;
+}
+
+std::vector<Option> declare_image_build(ImageBuildOptions& options) {
+  Option timeout = timeout_option(options);
+  timeout.help = "Time to wait for the VM to boot, or 0 for no limit";
+  return {Option("FILE", &options.file, "Recipe").require(),
+          Option("--name NAME", &options.name, "Name of the image, instead of the recipe's"),
+          Option("--ip ADDRESS", &options.ip, "Address of the build VM, instead of the recipe's"),
+          timeout};
+}
+
+const Registration image_build_subcommand(
+    {.name = "image build",
+     .category = Category::vms,
+     .position = 80,
+     .summary = "Build an image from a recipe",
+     .description = R"(
+Boots the base image in a temporary VM on this host, runs the recipe's scripts
+and copies its files. It then removes the machine ID and the SSH host keys, and
+stores the disk as a new image. An unchanged recipe is not built again, and a
+changed one needs a new name. A build that fails or is interrupted leaves
+nothing behind. Needs root.
+)",
+     .examples = {"agentctl image build classroom.yaml",
+                  "agentctl image build --name classroom-2.qcow2 classroom.yaml"}},
+    declare_image_build, run_image_build);
+
+}  // namespace
+}  // namespace cierzo::ctl

@@ -1,0 +1,157 @@
+// agentctl lab cards and lab reset: the logins of a lab, and new disks for its seats.
+#include <map>
+
+#include "agent/ctl/confirm.hpp"
+#include "agent/ctl/output/cards.hpp"
+#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/wait.hpp"
+#include "manifests/join.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+struct CardsOptions {
+  std::string name, format, file;
+  std::vector<std::string> seats;
+};
+
+int run_lab_cards(Context& context, const CardsOptions& options) {
+  auto view = api_get<api::SeatsView>(context, resource_path(options.name) + "/seats");
+  for (const std::string& seat : options.seats) {
+    if (std::ranges::count(view.seats(), seat, &api::SeatRow::user) > 0) continue;
+    throw Refusal{exit_failed, options.name + " has no seat " + seat,
+                  "list the seats with: agentctl status " + options.name};
+  }
+  erase_rows(*view.mutable_seats(), [&](const api::SeatRow& row) {
+    return !options.seats.empty() && std::ranges::count(options.seats, row.user()) == 0;
+  });
+  const bool csv =
+      options.format.empty() ? options.file.ends_with(".csv") : options.format == "csv";
+  const std::string text = csv ? cards_csv(view) : cards_html(view);
+  if (options.file.empty()) {
+    print(context, view, text);
+    return exit_done;
+  }
+  write_private(options.file, text);
+  context.err << "wrote " << counted(static_cast<std::size_t>(view.seats_size()), "card") << " to "
+              << options.file << "\n";
+  return exit_done;
+}
+
+std::vector<Option> declare_lab_cards(CardsOptions& options) {
+  return {resource_argument(options.name, "Lab name").require(),
+          Option("SEAT", &options.seats, "Only these seats (default: all)"),
+          Option("--format FORMAT", &options.format,
+                 "html or csv (default: html, or csv if FILE ends with .csv)")
+              .accept({"html", "csv"}),
+          Option("--out FILE", &options.file, "Write to this file, with mode 0600")};
+}
+
+struct SeatResetOptions : ResourceOptions {
+  std::vector<std::string> seats;
+  bool yes = false;
+};
+
+// Returns the instances of the reset that the status lists, by name.
+std::map<std::string, api::InstanceRow> rows_of_reset(const api::StatusView& status,
+                                                      const SeatResetOptions& options) {
+  std::map<std::string, api::InstanceRow> rows;
+  for (const api::ResourceRow& resource : status.resources()) {
+    if (resource.name() != options.name || resource.ensure() != api::DesiredState::running)
+      continue;
+    for (const api::InstanceRow& row : resource.instances()) {
+      if (std::ranges::count(options.seats, row.seat()) > 0) rows.emplace(row.name(), row);
+    }
+  }
+  return rows;
+}
+
+// Waits until each VM of `before` has been replaced and runs. The other seats do not matter.
+void await_reset(Context& context, const SeatResetOptions& options,
+                 std::map<std::string, api::InstanceRow> before) {
+  std::map<std::string, std::string> shown;
+  Waiting waiting(context, options.timeout);
+  do {
+    const auto answer = waiting.ask<api::StatusView>("GET", "/v1/status");
+    const auto* status = std::get_if<api::StatusView>(&answer);
+    waiting.report_problem(status ? status->no_leader() : std::get<Refusal>(answer).message);
+    if (!status || status->local_view()) continue;
+    const auto rows = rows_of_reset(*status, options);
+    std::erase_if(before, [&](const auto& entry) { return !rows.contains(entry.first); });
+    for (const auto& [name, row] : rows) {
+      const auto old = before.find(name);
+      if (old == before.end()) continue;
+      const bool is_old =
+          !row.incarnation().empty() && row.incarnation() == old->second.incarnation();
+      const bool runs = row.state() == api::InstanceState::running;
+      const bool is_stuck = row.state() == api::InstanceState::failed || row.host().empty();
+      const bool is_busy = row.reason_code() == "action_in_progress" && row.host().empty();
+      const std::string state =
+          is_busy ? "replacing its disks"
+                  : (is_old ? "stopping" : api::word(row.state())) +
+                        (is_stuck && !row.reason().empty() ? ": " + row.reason() : "");
+      if (std::exchange(shown[name], state) != state) waiting.print_line(name + ": " + state);
+      if (runs && !is_old) before.erase(old);
+    }
+    if (before.empty()) return;
+  } while (waiting.again());
+  throw Refusal{exit_failed, "timed out; the reset is stored and continues",
+                "see: agentctl describe " + before.begin()->first};
+}
+
+int run_lab_reset(Context& context, const SeatResetOptions& options) {
+  const std::string seats = manifests::join(options.seats, " ", quote_argument);
+  if (!options.yes && !context.interactive) {
+    throw Refusal{
+        exit_failed, "confirmation is required to replace disks, but there is no terminal",
+        "to confirm, run: " +
+            command_hint(context, "lab reset --yes " + quote_argument(options.name) + " " + seats)};
+  }
+  if (!options.yes) {
+    require_confirmation(context,
+                         "Restart " + seats + " on new disks? The old disks are retained.");
+  }
+  auto before = rows_of_reset(api_get<api::StatusView>(context, "/v1/status"), options);
+  api::SeatResetRequest request;
+  api::append(*request.mutable_seats(), options.seats);
+  const auto answer = api_post(context, resource_path(options.name) + "/reset", request);
+  context.messages() << show_changes(answer) << std::flush;
+  if (!options.no_wait && !before.empty()) await_reset(context, options, std::move(before));
+  print(context, answer, {});
+  return exit_done;
+}
+
+std::vector<Option> declare_lab_reset(SeatResetOptions& options) {
+  return {resource_argument(options.name, "Lab name").require(),
+          Option("SEAT", &options.seats, "User name of the seat").require(),
+          yes_option(options.yes), no_wait_option(options), timeout_option(options)};
+}
+
+const Registration lab_group({.name = "lab", .summary = "Hand out and reset the seats of a lab"});
+
+const Registration lab_cards_subcommand(
+    {.name = "lab cards",
+     .category = Category::resources,
+     .position = 80,
+     .summary = "Print the address, user and password of each seat",
+     .description = R"(
+Writes cards to print and cut out, or CSV with one row for each VM.
+)",
+     .examples = {"agentctl lab cards --out cards.html linux101",
+                  "agentctl lab cards --format csv linux101"}},
+    declare_lab_cards, run_lab_cards);
+
+const Registration lab_reset_subcommand(
+    {.name = "lab reset",
+     .category = Category::resources,
+     .position = 81,
+     .summary = "Give seats new disks, and keep their logins",
+     .description = R"(
+Restarts the VMs of the seats on new disks. The old disks are retained, and
+`agentctl disk restore` brings them back. Needs confirmation.
+)",
+     .examples = {"agentctl lab reset --yes linux101 student7"}},
+    declare_lab_reset, run_lab_reset);
+
+}  // namespace
+}  // namespace cierzo::ctl
