@@ -34,24 +34,27 @@ target_link_libraries(cierzo_runtime PUBLIC Threads::Threads)
 cierzo_library(guard_client guard/client DEPENDS guard runtime)
 cierzo_library(store store DEPENDS proto runtime LINKS SQLiteCpp)
 cierzo_library(cluster cluster DEPENDS proto runtime schema)
-cierzo_library(net net DEPENDS proto runtime LINKS PkgConfig::ZMQ)
+cierzo_library(links links DEPENDS metrics proto)
+cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
 cierzo_library(worker worker DEPENDS health proto runtime storage)
 cierzo_library(backup_tasks worker/backup DEPENDS cluster local_storage restic)
 cierzo_library(leader leader leader/backup leader/controllers DEPENDS autoscale cluster os LINKS ${CCTZ}
   SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 add_subdirectory(ui)
-cierzo_library(api api api/handlers DEPENDS leader metrics status ui worker SEPARATE api/type_list.cpp)
+cierzo_library(api api api/handlers DEPENDS leader links metrics status ui worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
 cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http libvirt net store telemetry wireguard
   EXCEPT main.cpp SEPARATE daemon.cpp)
 add_executable(agentd main.cpp)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
+add_subdirectory(puppet)
 cierzo_library(ctl_output ctl/output DEPENDS proto)
-cierzo_library(ctl ctl DEPENDS ctl_output http LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
+cierzo_library(ctl ctl ctl/guests ctl/images DEPENDS ctl_output http image_import recipe
+  LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
 # The subcommands register themselves, so the linker would drop them from a static library.
-cierzo_library(ctl_commands ctl/commands OBJECT DEPENDS ctl net)
+cierzo_library(ctl_commands ctl/commands OBJECT DEPENDS ctl net puppet)
 add_executable(agentctl ctl/main.cpp)
 target_link_libraries(agentctl PRIVATE cierzo_ctl_commands)
 # agentctl starts for every command, so it does not load shared libraries that it does not use.

@@ -40,6 +40,8 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       telemetry_(deps_.executor, node_, hosts_, catalog_, config_.name, deps_.hooks),
       event_replication_(deps_.executor, events_, config_.self, election_, deps_.network,
                          deps_.event_archive),
+      links_(deps_.executor, node_, deps_.network, events_, config_.self),
+      address_tester_(deps_.executor, deps_.network, process_),
       worker_({deps_.executor, deps_.drivers, deps_.guard, deps_.store, deps_.network, events_,
                log_, *this},
               worker_config()),
@@ -59,7 +61,8 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
                     deps_.autoscale.wall_seconds}},
                   deps_.run_fence_agent, deps_.autoscale, election::disabled_clause(mutations_)),
       api_backend_({config_, deps_, mutations_, process_, election_, hosts_, leadership_, worker_,
-                    guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_}),
+                    guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_, links_,
+                    address_tester_}),
       router_({deps_.executor, api_backend_, catalog_, api_backend_, events_}, deps_.network),
       stop_(deps_.executor, election_, worker_, router_, deps_.process) {}
 
@@ -70,7 +73,8 @@ election::Config Agent::election_config() const {
   election::Config made;
   made.self = config_.self;
   for (const HostConfig& host : config_.hosts) {
-    made.members.push_back({host.id, host.name, host.voter, host.witness, host.address, host.key});
+    made.members.push_back({host.id, host.name, host.voter, host.witness, host.address, host.key,
+                            false, host.more_addresses});
     if (host.id == config_.self) made.key = host.key;
   }
   made.timing = config_.timing;
@@ -141,6 +145,7 @@ void Agent::tick() {
     leader->want_report(config_.self, reports_.digest());
     leader->tick();
   }
+  links_.tick();
   deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
   // The local catalog may be outdated. The leader checks each invitation again.
   std::set<std::string> open = invitations(node_.local_view(), wall_seconds()).open;
@@ -165,13 +170,17 @@ void Agent::received(HostId from, PeerMessage message) {
     const std::string run = from == config_.self ? process_ : node_.host(from, now()).run;
     const bool of_this_run = run.empty() || run == report->process;
     if (leader != nullptr && of_this_run) leader->report(*report);
-  } else if (const auto* command = std::get_if<Command>(&message)) {
+  } else if (auto* command = std::get_if<Command>(&message)) {
+    // The UUID of a VM may depend on the cluster ID, which can be newer than the last tick.
+    deps_.drivers.storage.set_owner({node_.record().cluster, node_.record().state_id});
+    choose_replication_link(*command);
     // Only the owner of a term may send its commands.
     if (command->id.term.owner == from) worker_.command(*command);
   } else if (const auto* result = std::get_if<CommandResult>(&message)) {
     if (leader != nullptr) leader->result(from, *result);
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
     worker_.ask_images(request->images);
+    worker_.ask_originals(request->originals);
     worker_.storage().watch(request->storage, request->marked);
     reports_.send_to(from);
   } else if (const auto* wanted = std::get_if<ImageRequest>(&message)) {
@@ -190,7 +199,20 @@ void Agent::received(HostId from, PeerMessage message) {
     event_replication_.receive(from, *replicated);
   } else if (const auto* status = std::get_if<BackupMessage>(&message)) {
     if (leader != nullptr) leader->backups().received(from, *status);
+  } else if (const auto* failures = std::get_if<LinkReport>(&message)) {
+    links_.received(from, *failures);
+  } else if (const auto* test = std::get_if<AddressTest>(&message)) {
+    if (node_.leader() && node_.leader()->owner == from) address_tester_.received(from, *test);
+  } else if (const auto* tested = std::get_if<AddressTested>(&message)) {
+    address_tester_.received(from, *tested);
   }
+}
+
+// The leader names a replica's host by its first address. Only this host knows which links work.
+void Agent::choose_replication_link(Command& command) const {
+  auto* step = std::get_if<Replicate>(&command.action.work);
+  if (step == nullptr || step->address.empty()) return;
+  step->address = links_.choose_address(step->address, config_.replication_link);
 }
 
 void Agent::peer_refused(HostId peer, const std::string& reason) {

@@ -25,6 +25,8 @@
 #include "agent/graceful_stop.hpp"
 #include "agent/guard_supervisor.hpp"
 #include "agent/leader/leadership.hpp"
+#include "agent/links/address_tester.hpp"
+#include "agent/links/link_monitor.hpp"
 #include "agent/proto/request.hpp"
 #include "agent/report_publisher.hpp"
 #include "agent/telemetry/collector.hpp"
@@ -96,6 +98,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   void handle(const election::ClusterRecovered& fact);
   void handle(const election::RivalCluster& fact);
 
+  void choose_replication_link(Command& command) const;
   void load_host_events();
   // Emits the event "HOST `text`" and notifies the leader.
   void host_changed(HostId host, HostState state, const std::string& text);
@@ -119,6 +122,8 @@ class Agent final : private ElectionListener, private WorkerOwner {
   HostTable hosts_;
   TelemetryCollector telemetry_;
   EventReplication event_replication_;
+  LinkMonitor links_;
+  AddressTester address_tester_;
   LogSink log_;
   Worker worker_;
   GuestSessions guests_;

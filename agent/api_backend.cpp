@@ -34,7 +34,8 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
   std::vector<api::HostRow> rows;
   const HostMaintenance maintenance =
       leader ? leader->desired().maintenance() : maintenance_of(node_.local_view());
-  for (const HostFacts& facts : parts_.hosts.all_hosts()) {
+  const std::vector<HostFacts> all = parts_.hosts.all_hosts();
+  for (const HostFacts& facts : all) {
     const election::Member* member = node_.members().find(facts.id);
     const Report* report = leader ? leader->report_of(facts.id) : nullptr;
     const auto last = last_seen.find(facts.id);
@@ -59,6 +60,9 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       add(api::HostReason::incompatible_version, parts_.refused_peers->at(facts.id));
     if (leader) add(api::HostReason::undeclared_vms, describe_kept_vms(facts.id, leader->kept()));
     if (report != nullptr && facts.state == HostState::online) {
+      for (const NetworkState& state : leader->network_states(facts.id, all)) {
+        add(api::HostReason::network_fault, describe_network(state));
+      }
       for (const ImageCopy& copy : report->copies) {
         if (report->images.contains(copy.image)) continue;  // The copy has finished.
         add(copy.in_progress ? api::HostReason::image_copy : api::HostReason::image_copy_failed,
@@ -77,7 +81,17 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       row.set_healthy(own.hypervisor_answers);
     }
   }
+  add_links(rows, parts_.links.host_links(), node_.members());
   return rows;
+}
+
+void ApiBackend::test_addresses(const election::Member& changed,
+                                std::function<void(AddressVerdict)> done) {
+  std::set<HostId> online;
+  for (const HostFacts& host : hosts()) {
+    if (host.state == HostState::online) online.insert(host.id);
+  }
+  parts_.address_tester.test(node_.members(), online, changed, std::move(done));
 }
 
 std::vector<ResourceStatus> ApiBackend::local_status() const {
@@ -104,8 +118,10 @@ ClusterAddresses ApiBackend::addresses() const {
   ClusterAddresses known;
   known.networks = config_.networks;
   for (const election::Member& host : node_.members().all()) {
-    const auto endpoint = endpoint_of(host.address);
-    if (endpoint && parse_ipv4(host_of(*endpoint))) known.hosts[host_of(*endpoint)] = host.name;
+    for (const std::string& address : host.addresses()) {
+      const auto endpoint = endpoint_of(address);
+      if (endpoint && parse_ipv4(host_of(*endpoint))) known.hosts[host_of(*endpoint)] = host.name;
+    }
     const Report* report = leader ? leader->report_of(host.id) : nullptr;
     if (!report) continue;
     known.cidrs.insert(known.cidrs.end(), report->networks.begin(), report->networks.end());
@@ -175,7 +191,8 @@ std::size_t ApiBackend::catalog_bytes() const {
 
 std::string ApiBackend::metrics() const {
   return parts_.telemetry.render_metrics(active_leader(), parts_.router->waiting(),
-                                         parts_.guard.is_alive(), parts_.worker.report().capacity);
+                                         parts_.guard.is_alive(), parts_.worker.report().capacity) +
+         parts_.links.metrics();
 }
 
 std::int64_t ApiBackend::wall_seconds() const { return cierzo::wall_seconds(); }

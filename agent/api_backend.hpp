@@ -11,6 +11,7 @@
 #include "agent/graceful_stop.hpp"
 #include "agent/guard_supervisor.hpp"
 #include "agent/leader/leadership.hpp"
+#include "agent/links/link_monitor.hpp"
 #include "agent/telemetry/collector.hpp"
 #include "agent/worker/guest_sessions.hpp"
 #include "agent/worker/worker.hpp"
@@ -35,6 +36,8 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
     const api::Router* router;
     const GracefulStop* stop;
     const std::map<HostId, std::string>* refused_peers;  // With the reason.
+    const LinkMonitor& links;
+    AddressTester& address_tester;
   };
 
   explicit ApiBackend(const Parts& parts)
@@ -66,6 +69,8 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
   std::string random_id() override { return parts_.dependencies.process.random_id(); }
   std::string random_secret() override { return random_id() + random_id(); }
   CloudDrivers cloud_drivers() const override { return parts_.dependencies.clouds; }
+  void test_addresses(const election::Member& changed,
+                      std::function<void(AddressVerdict)> done) override;
   void hand_over(HostId successor) override { parts_.election.hand_over(successor); }
   Stamp stored_stamp() const override { return node_.local_view().stamp; }
   std::optional<election::RecoveryRefusal> check_recovery(

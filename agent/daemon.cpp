@@ -37,6 +37,9 @@ using namespace std::chrono_literals;
 
 constexpr Duration exit_delay = 50ms;         // Lets the last messages leave before the exit.
 constexpr Duration removed_peer_linger = 1s;  // Lets a removed host learn of its removal.
+// DNS lookups use the thread pool of the clouds, whose calls wait for the network too.
+constexpr const char* name_lookup_strand = "cloud name lookup";
+constexpr Duration name_lookup_timeout = 800ms;  // Leaves time to answer an AddressTest.
 
 TransportConfig transport_config(const Config& config) {
   TransportConfig made;
@@ -44,9 +47,11 @@ TransportConfig transport_config(const Config& config) {
   made.listen = config.listen;
   made.secret_key = config.secret_key;
   for (const HostConfig& host : config.hosts) {  // Agent::start() replaces these with the members.
-    made.peers.push_back({host.id, host.name, host.address, host.key});
+    Peer& peer = made.peers.emplace_back(Peer{host.id, host.name, host.more_addresses, host.key});
+    peer.addresses.insert(peer.addresses.begin(), host.address);
   }
   made.software = software_version;
+  made.data_link = config.migration_link;
   return made;
 }
 
@@ -60,8 +65,9 @@ LibvirtConfig provider_config(const Config& config) {
   made.virtualization = config.virtualization;
   made.shared_storage = config.shared_storage;
   made.replication = config.replication;
-  const std::string listens_on = host_of(endpoint_of(config.listen).value_or(""));
-  if (listens_on != "*") made.replication.address = listens_on;
+  const std::string listens_on = host_of(endpoint_of(config.listen.front()).value_or(""));
+  // A replica's server has a single address, and must be reachable over every link.
+  if (listens_on != "*" && config.listen.size() == 1) made.replication.address = listens_on;
   made.ceph = config.ceph;
   return made;
 }
@@ -162,12 +168,23 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
 
   bool send(HostId to, const PeerMessage& message) override { return transport_.send(to, message); }
   void set_invited(const std::set<std::string>& keys) override { transport_.set_invited(keys); }
+  std::vector<PeerLinks> peer_links() const override { return transport_.links(); }
+  void test_address(HostId host, const std::string& address,
+                    std::function<void(bool)> done) override {
+    if (!has_dns_name(address)) return transport_.test_address(host, address, std::move(done));
+    offload<std::string>(
+        executor_, name_lookup_strand, name_lookup_timeout,
+        [address] { return resolve_address(address); },
+        [this, host, done](const std::optional<std::string>& resolved) {
+          transport_.test_address(host, resolved.value_or(""), done);
+        });
+  }
 
   // The connection to a removed host stays open briefly. That to a replaced host does not.
   void set_members(const election::Members& members) override {
     std::vector<Peer> peers;
     for (const election::Member& member : members.all())
-      peers.push_back({member.id, member.name, member.address, member.key});
+      peers.push_back({member.id, member.name, member.addresses(), member.key});
     std::vector<Peer> with_removed = peers;
     for (const Peer& peer : peers_)
       if (!members.is_member(peer.id)) with_removed.push_back(peer);

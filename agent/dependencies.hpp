@@ -7,7 +7,7 @@
 #include "agent/guard/client/guard.hpp"
 #include "agent/leader/controllers/autoscale_host.hpp"
 #include "agent/leader/controllers/fence_agent.hpp"
-#include "agent/proto/peer_sender.hpp"
+#include "agent/links/link_network.hpp"
 #include "agent/store/store.hpp"
 #include "agent/worker/migration_tunnel.hpp"
 #include "election/membership/members.hpp"
@@ -21,7 +21,7 @@ namespace cierzo {
 class EventHooks;
 
 // The network between agents. Main loop only.
-class PeerNetwork : public PeerSender {
+class PeerNetwork : public LinkNetwork {
  public:
   // Sets the hosts to connect to and to accept messages from.
   virtual void set_members(const election::Members& /*members*/) {}

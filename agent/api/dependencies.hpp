@@ -12,6 +12,7 @@
 #include "agent/cluster/catalog_writer.hpp"
 #include "agent/config/config.hpp"
 #include "agent/leader/leader.hpp"
+#include "agent/links/address_tester.hpp"
 #include "agent/proto/messages.hpp"
 #include "agent/proto/request.hpp"
 #include "election/node.hpp"
@@ -85,6 +86,12 @@ class LocalHost {
 
   // Returns the drivers for clouds. They live as long as the agent.
   [[nodiscard]] virtual CloudDrivers cloud_drivers() const { return {}; }
+
+  // Tests the new addresses of a member from the online hosts; see AddressTester.
+  virtual void test_addresses(const election::Member& /*changed*/,
+                              std::function<void(AddressVerdict)> done) {
+    done({});
+  }
 
   // Gives up the leadership in favor of another voter.
   virtual void hand_over(HostId successor) = 0;

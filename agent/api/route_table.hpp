@@ -22,10 +22,12 @@ void describe_object(const Call&, Leader&);
 
 // images.cpp
 void list_images(const Call&, Leader&);
+void claim_image(const Call&, Leader&, const ImageClaim&);
 
 // local.cpp
 void list_types(const Call&);
 void get_version(const Call&);
+void get_local_host(const Call&);
 void get_health(const Call&);
 void get_metrics(const Call&);
 void get_page(const Call&);
@@ -38,13 +40,19 @@ void export_catalog(const Call&, Leader&);
 bool probe_external_disks(const Call&, Leader&);
 
 // resources.cpp
+void get_resource(const Call&, Leader&);
 void delete_resource(const Call&, Leader&);
 void stop_resource(const Call&, Leader&);
 void start_resource(const Call&, Leader&);
 void scale_resource(const Call&, Leader&, const ScaleRequest&);
 void retry_resource(const Call&, Leader&, const RetryRequest&);
 void get_outputs(const Call&, Leader&);
+void renew_resource(const Call&, Leader&);
 void get_history(const Call&);
+
+// labs.cpp
+void list_seats(const Call&, Leader&);
+void reset_seats(const Call&, Leader&, const SeatResetRequest&);
 
 // instances.cpp
 void exec_in_guest(const Call&, const ExecRequest&);
@@ -76,6 +84,9 @@ void list_clouds(const Call&, Leader&);
 void verify_cloud(const Call&, Leader&, const CloudRequest&);
 void add_cloud(const Call&, Leader&, const CloudRequest&);
 void remove_cloud(const Call&, Leader&);
+
+// host_loss.cpp
+void preview_host_loss(const Call&, Leader&, const LossRequest&);
 
 // hosts.cpp
 void drain_host(const Call&, Leader&, const DrainRequest&);
@@ -115,6 +126,10 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::no, adapt<describe_object>},
     {"GET", "/v1/images", "List the images on all hosts.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_images>},
+    {"POST", "/v1/images", "Claim the name of a new image.", Role::operating, ServedBy::leader,
+     Mutates::yes, adapt<claim_image>},
+    {"GET", "/v1/host", "Show this host's name and directories.", Role::operating,
+     ServedBy::any_host, Mutates::no, adapt<get_local_host>},
     {"GET", "/v1/types", "List this host's resource types.", Role::reader, ServedBy::any_host,
      Mutates::no, adapt<list_types>},
     {"GET", "/v1/version", "Show this agent's version.", Role::reader, ServedBy::any_host,
@@ -131,12 +146,17 @@ inline constexpr Route route_table[] = {
      Mutates::no, adapt<refuse_live_view>},
     {"POST", "/v1/plan", "Preview the effects of an apply.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<plan_changes, Body::optional>, Query::none, nullptr, probe_external_disks},
+    {"POST", "/v1/plan/host-loss", "Preview the effects of losing hosts.", Role::reader,
+     ServedBy::leader, Mutates::no, adapt<preview_host_loss>},
     {"POST", "/v1/apply", "Create, change or roll back resources.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<apply_changes>, Query::none, nullptr,
      probe_external_disks},
     // The export contains all secrets.
     {"GET", "/v1/catalog", "Export the catalog, including secrets.", Role::owner, ServedBy::leader,
      Mutates::no, adapt<export_catalog>},
+    // Commands and templates are not secrets, but readers see them nowhere else.
+    {"GET", "/v1/resources/{resource}", "Return a resource and its type, without secrets.",
+     Role::operating, ServedBy::leader, Mutates::no, adapt<get_resource>},
     {"DELETE", "/v1/resources/{resource}", "Delete a resource.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<delete_resource>},
     {"POST", "/v1/resources/{resource}/stop", "Stop a resource.", Role::operating, ServedBy::leader,
@@ -147,10 +167,16 @@ inline constexpr Route route_table[] = {
      Role::operating, ServedBy::leader, Mutates::yes, adapt<scale_resource>},
     {"POST", "/v1/resources/{resource}/retry", "Close circuit breakers and reset the backoff.",
      Role::operating, ServedBy::leader, Mutates::yes, adapt<retry_resource>},
+    {"POST", "/v1/resources/{resource}/renew", "Keep a temporary resource alive.", Role::operating,
+     ServedBy::leader, Mutates::no, adapt<renew_resource>},
     {"GET", "/v1/resources/{resource}/outputs", "List the outputs of start scripts.",
      Role::operating, ServedBy::leader, Mutates::no, adapt<get_outputs>},
     {"GET", "/v1/resources/{resource}/history", "List the revisions.", Role::reader,
      ServedBy::leader, Mutates::no, adapt<get_history>},
+    {"GET", "/v1/resources/{resource}/seats", "List the seats of a lab, with their passwords.",
+     Role::operating, ServedBy::leader, Mutates::no, adapt<list_seats>},
+    {"POST", "/v1/resources/{resource}/reset", "Give seats of a lab new disks.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<reset_seats>},
     {"POST", "/v1/instances/{instance}/exec", "Run a command in the guest.", Role::operating,
      ServedBy::instance_host, Mutates::yes, adapt<exec_in_guest, Body::optional>, Query::wait,
      locate_running_vm},

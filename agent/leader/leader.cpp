@@ -22,6 +22,22 @@ constexpr Duration coalesce_per_instance = 20us;
 // How long placement waits for all hosts to report whether they have an image.
 constexpr Duration image_report_timeout = 3s;
 
+// An original is released once its copy is stopped and off, so that the administrator can go back.
+std::vector<std::string> originals_to_hold(const Desired& desired,
+                                           const std::vector<Observed>& observed) {
+  std::set<std::string> uuids;
+  for (const auto& entry : desired.resources()) {
+    const Resource& resource = *entry.second.resource;
+    if (resource.imported_from.empty()) continue;
+    const auto may_run = [&](const Observed& seen) {
+      return seen.resource == resource.name && seen.presence == Presence::present;
+    };
+    if (resource.ensure == Ensure::running || std::ranges::any_of(observed, may_run))
+      uuids.insert(resource.imported_from);
+  }
+  return {uuids.begin(), uuids.end()};
+}
+
 }  // namespace
 
 Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& dependencies)
@@ -53,6 +69,7 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
   desired_changed_ = true;
   for (const auto& controller : controllers_) controller->catalog_changed(catalog);
   update_images_wanted();
+  originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   for (const HostFacts& host : deps_.election.usable_hosts()) {
     names_[host.id] = host.name;
     want_report(host.id, inventory_.digest(host.id));
@@ -91,14 +108,17 @@ void Leader::report(const Report& report) {
 void Leader::want_report(HostId host, const std::string& digest) {
   const Report* report = inventory_.of(host);
   // The request that follows a refused command may have been lost, so it is repeated here.
-  const bool current = report != nullptr && inventory_.digest(host) == digest &&
-                       report->images_asked == images_wanted_ && storage_->is_covered_by(*report) &&
-                       !dispatcher_.awaits_report(host);
+  const bool current =
+      report != nullptr && inventory_.digest(host) == digest &&
+      report->images_asked == images_wanted_ && storage_->is_covered_by(*report) &&
+      std::ranges::equal(report->originals, originals_wanted_, {}, &OriginalVm::uuid) &&
+      !dispatcher_.awaits_report(host);
   if (!current) request_report(host);
 }
 
 void Leader::request_report(HostId host) {
-  deps_.peers.send(host, ReportRequest{images_wanted_, storage_->wanted(), storage_->marked()});
+  deps_.peers.send(host, ReportRequest{images_wanted_, storage_->wanted(), storage_->marked(),
+                                       originals_wanted_});
 }
 
 bool Leader::probe_storage(const std::vector<std::string>& sources) {
@@ -256,6 +276,7 @@ void Leader::converge() {
   }
   dispatcher_.expire_old_failures();
   observe(cluster_);
+  originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   const Plan planned = plan(cluster_);
   dispatcher_.dispatch(planned);
   for (const auto& controller : controllers_) controller->after_plan(cluster_, planned);

@@ -96,6 +96,10 @@ class Leader {
   [[nodiscard]] std::vector<ResourceStatus> status() const;
   // Returns the plan that would follow if an administrator confirmed that these hosts are down.
   [[nodiscard]] Plan plan_without(const std::vector<HostId>& hosts) const;
+  [[nodiscard]] std::vector<NetworkState> network_states(
+      HostId host, const std::vector<HostFacts>& hosts) const {
+    return inventory_.network_states(host, hosts);
+  }
   [[nodiscard]] std::string host_name(HostId host) const;
   // Returns the state of mass-failure protection. (rule 19)
   [[nodiscard]] MassFailure mass_failure() const;
@@ -112,6 +116,8 @@ class Leader {
   [[nodiscard]] const AutoscaleStatuses& autoscaling() const { return autoscaling_; }
   [[nodiscard]] AutoscaleStatuses& autoscaling() { return autoscaling_; }
   [[nodiscard]] BackupCoordinator& backups() const { return *backups_; }
+  // Returns when each temporary resource was last renewed in this term.
+  [[nodiscard]] std::map<ResourceName, Time>& renewals() { return renewals_; }
 
  private:
   struct NewestReport {
@@ -136,9 +142,11 @@ class Leader {
   std::map<HostId, std::string> names_;
   std::vector<std::string> images_wanted_;      // Absolute paths, sorted.
   std::map<std::string, Time> images_awaited_;  // ClusterState::images_awaited
+  std::vector<std::string> originals_wanted_;   // UUIDs, sorted.
   ClusterState cluster_;                        // The input of the last plan.
   CommandDispatcher dispatcher_;
   AutoscaleStatuses autoscaling_;
+  std::map<ResourceName, Time> renewals_;
   std::vector<std::unique_ptr<Controller>> controllers_;
   // The controllers that the leader also calls directly. They are never null.
   MaintenanceController* maintenance_ = nullptr;

@@ -157,6 +157,8 @@ function headline(cluster, status) {
 
 // ---- Drawing
 
+const link_tones = {up: "ok", partial: "warn", down: "bad", unused: "off"};
+
 function draw_host(item) {
   const {host, tone, vms} = item;
   const head = !host ? make("h3", {}, item.title) : make("button", {type: "button", "data-kind": "host", "data-name": host.name},
@@ -170,6 +172,10 @@ function draw_host(item) {
     bar.style.setProperty("--used", 100 - 100 * host.memory_free_kib / host.memory_total_kib + "%");
     card.append(make("div", {class: "capacity"}, make("i", {}, bar),
       `${gib(host.memory_free_kib)} of ${gib(host.memory_total_kib)} GiB free, ${host.cpus_free} of ${host.cpus_total} CPUs`));
+  }
+  if (host?.links?.length && tone !== "unseen") {
+    card.append(make("p", {class: "links"}, host.links.map((link) =>
+      state(link_tones[link.state] || "unseen", `link ${link.number} ${link.state}`))));
   }
   const list = make("ul", {class: "vms", "aria-label": host ? "VMs on " + host.name : item.title});
   vms.forEach((vm, index) => {
@@ -292,7 +298,7 @@ function show() {
 // ---- Events
 
 const steps = ["action", "start", "outputs"];  // Event kinds that are hidden by default.
-const event_tones = {"host-lost": "bad", "circuit-breaker": "warn", "mass-failure": "warn", fence: "warn", leader: "leader"};
+const event_tones = {"host-lost": "bad", "circuit-breaker": "warn", "mass-failure": "warn", fence: "warn", link: "warn", leader: "leader"};
 
 const names = (event, word) => `${event.subject} ${event.message} ${event.host}`.toLowerCase().includes(word);
 
@@ -352,6 +358,7 @@ function details_of(kind, name) {
   if (kind === "host") {
     const host = seen.status.hosts.find((one) => one.name === name);
     return host && [["State", host.state], ["Reason", host.reason], ["Address", host.address],
+      ...(host.links || []).map((link) => [`Link ${link.number}`, `${link.address}, ${link.state}`]),
       ["Quorum role", host.witness ? "witness" : host.voter ? "voter" : "non-voter"], ["ID", host.id]];
   }
   for (const resource of seen.status.resources) {

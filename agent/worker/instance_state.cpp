@@ -70,8 +70,9 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     restarts.clear();
     resets = early_ends = 0;
     start = Failure{};
-  } else if (std::holds_alternative<Configure>(action.work)) {
+  } else if (const auto* settings = std::get_if<Configure>(&action.work)) {
     note(configure);
+    if (outcome.ok()) address = settings->address;
   } else if (std::holds_alternative<ResetVm>(action.work) && outcome.ok()) {
     ++resets;
   } else if (const auto* forget = std::get_if<ForgetFailures>(&action.work)) {

@@ -45,6 +45,7 @@ struct LocalInstance {
   Disk shared_disk{};
   std::shared_ptr<GuestMonitor> watch;
   Incarnation watched;
+  std::string address;  // From the last Configure of this VM, which overrides its metadata.
   Failure start, configure, resume, replication;
   std::uint64_t failed_generation = 0;  // The last link whose failure was counted.
   std::optional<Time> attached_since;

@@ -18,6 +18,10 @@ constexpr Duration purge_retry = 10min;
 // mounted: /mnt/nfs/vm/a.raw by /mnt/nfs, and /srv/a.raw by /srv.
 std::string strand_of(const std::string& source) {
   if (source == pool_source) return "storage " + source;
+  if (source.starts_with(requirement_prefix)) {
+    const std::size_t path = source.find(":/");
+    return path == source.npos ? "storage requirements" : strand_of(source.substr(path + 1));
+  }
   if (!source.starts_with('/')) return "storage ";
   const std::string directory = source.substr(0, source.rfind('/') + 1);
   const std::size_t first = directory.find('/', 1);
@@ -33,11 +37,12 @@ std::string format_wall_time(std::int64_t seconds) {
   return text.substr(0, text.find('.')) + "Z";
 }
 
-StorageMonitor::StorageMonitor(Executor& executor, HostStorage& storage, HostId host,
+StorageMonitor::StorageMonitor(Executor& executor, const HostDrivers& drivers, HostId host,
                                std::string host_name, RetentionPolicy policy,
                                ReportTrigger& trigger, EventSink& events)
     : executor_(executor),
-      storage_(storage),
+      storage_(drivers.storage),
+      compute_(drivers.compute),
       host_(host),
       host_name_(std::move(host_name)),
       policy_(policy),
@@ -67,9 +72,13 @@ void StorageMonitor::identify(const std::string& strand, const Sources& sources)
   if (!identifying_.insert(strand).second) return;
   offload<StorageIdentities>(
       executor_, strand, identify_deadline,
-      [&storage = storage_, sources, host = host_] {
+      [&storage = storage_, &compute = compute_, sources, host = host_] {
         StorageIdentities found;
         for (const auto& [source, mark] : sources) {
+          if (source.starts_with(requirement_prefix)) {
+            found[source] = compute.check_requirement(source);
+            continue;
+          }
           std::string& identity = found[source] = storage.identify(source, mark);
           if (identity.starts_with(local_identity) || identity.starts_with(unmarked_identity)) {
             identity.insert(identity.find(':') + 1, std::to_string(host.value) + ":");

@@ -1,6 +1,6 @@
 // Monitors this host's storage: identifies the sources of external disks, and deletes retained
-// disks by the retention policy. It needs no leader, so space is freed during a partition too. Main
-// loop only.
+// disks by the retention policy. It needs no leader, so space is freed during a partition too. It
+// also checks the requirements of domain templates, most of which are files. Main loop only.
 #pragma once
 #include <functional>
 #include <map>
@@ -12,14 +12,14 @@
 #include "agent/worker/report_trigger.hpp"
 #include "monitor/events/event_sink.hpp"
 #include "resources/common/executor.hpp"
-#include "resources/storage/driver.hpp"
+#include "resources/providers/drivers.hpp"
 #include "resources/storage/retention.hpp"
 
 namespace cierzo {
 
 class StorageMonitor {
  public:
-  StorageMonitor(Executor& executor, HostStorage& storage, HostId host, std::string host_name,
+  StorageMonitor(Executor& executor, const HostDrivers& drivers, HostId host, std::string host_name,
                  RetentionPolicy policy, ReportTrigger& trigger, EventSink& events);
 
   // Sets the sources that identities() reports on from now on. The `marked` ones among them get a
@@ -46,6 +46,7 @@ class StorageMonitor {
 
   Executor& executor_;
   HostStorage& storage_;
+  ComputeDriver& compute_;
   const HostId host_;
   const std::string host_name_;
   const RetentionPolicy policy_;

@@ -97,9 +97,10 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
       copier_(deps_.executor, deps_.drivers.images, deps_.peers, *this, deps_.log),
       migrator_(deps_.executor, deps_.drivers.migration, config_.tunnel, deps_.peers, *this),
       replicator_(deps_.executor, deps_.drivers.replication, *this),
-      storage_(deps_.executor, deps_.drivers.storage, config_.self, config_.name, config_.retention,
-               *this, deps_.events),
-      gateway_(deps_.executor, config_.gateway, deps_.guard, *this) {
+      storage_(deps_.executor, deps_.drivers, config_.self, config_.name, config_.retention, *this,
+               deps_.events),
+      gateway_(deps_.executor, config_.gateway, deps_.guard, *this),
+      network_(deps_.executor, deps_.drivers.network, *this) {
   // An earlier process's commands count as unfinished until a poll shows their effects.
   for (const Command& command : config_.unfinished) {
     unfinished_.emplace(command.id, without_secrets(command.action));
@@ -337,13 +338,19 @@ void Worker::poll() {
   const unsigned number = ++polls_;
   offload<HostPoll>(
       deps_.executor, poll_strand, poll_deadline,
-      [drivers = deps_.drivers, &guard = deps_.guard, asked = images_asked_] {
+      [drivers = deps_.drivers, &guard = deps_.guard, asked = images_asked_,
+       originals = originals_asked_] {
         const std::uint64_t mapping_id = guard.mapping_id();
         HostPoll poll = drivers.compute.poll();
         if (poll.outcome.ok() && register_with_guard(poll, guard)) guard.set_complete(mapping_id);
+        if (poll.outcome.ok()) poll.originals = drivers.compute.hold_originals(originals);
         for (const std::string& path : asked) {
-          auto& digests = poll.images.digests;
-          if (!digests.contains(path) && drivers.images.has_path(path)) digests[path] = path;
+          if (poll.images.digests.contains(path)) continue;
+          if (drivers.images.has_path(path)) {
+            poll.images.digests[path] = path;
+          } else if (std::string problem = drivers.images.path_problem(path); !problem.empty()) {
+            poll.images.contents[path].problem = std::move(problem);
+          }
         }
         return poll;
       },
@@ -494,6 +501,7 @@ void Worker::update_monitor(const InstanceName& name, Local& local) {
     local.watch->stop();
     local.watch.reset();
   }
+  if (!local.vm) local.address.clear();
   if (!runs || local.watch) return;
   local.watched = local.vm->metadata.incarnation;
   local.watch = std::make_shared<GuestMonitor>(deps_.executor, deps_.drivers.guests, name,
@@ -509,7 +517,12 @@ void Worker::report_soon() {
   deps_.executor.after(std::max(pause, Duration::zero()), lifetime_.bind([this] {
     changed_pending_ = false;
     changed_at_ = deps_.executor.now();
-    for (auto& [name, local] : locals_) local.note_health();
+    std::vector<const LocalInstance*> instances;
+    for (auto& [name, local] : locals_) {
+      local.note_health();
+      instances.push_back(&local);
+    }
+    network_.update(instances);
     gateway_.note_health();
     deps_.owner.report_changed();
   }));
@@ -519,6 +532,12 @@ void Worker::ask_images(std::vector<std::string> paths) {
   std::sort(paths.begin(), paths.end());
   if (paths == images_asked_) return;
   images_asked_ = std::move(paths);
+  poll_soon();
+}
+
+void Worker::ask_originals(std::vector<std::string> uuids) {
+  if (uuids == originals_asked_) return;
+  originals_asked_ = std::move(uuids);
   poll_soon();
 }
 
@@ -560,6 +579,7 @@ Report Worker::report() const {
   report.images = poll.images.digests;
   report.images_asked = images_looked_for_;
   report.contents = poll.images.contents;
+  report.originals = poll.originals;
   report.copies = copier_.copies();
   for (const NetworkConfig& network : config_.networks) {
     if (!poll.bridges_missing.contains(network.bridge)) report.networks.push_back(network.cidr);
@@ -567,6 +587,7 @@ Report Worker::report() const {
   if (report.networks.empty() && !config_.networks.empty()) {
     report.networks.emplace_back("none");  // An empty list would accept every address.
   }
+  report.network_states = network_.health().networks(now);
   report.migrates = migrator_.able() && poll.migrates;
   report.migration_problem = poll.migration_problem;
   report.replicates = poll.replicates;
@@ -578,6 +599,7 @@ Report Worker::report() const {
     Observed& seen = report.instances.emplace_back(local.observe(leave, now));
     seen.name = name;
     seen.host = config_.self;
+    seen.reachability = network_.health().reachability(name, now);
     if (local.vm && local.run == RunState::paused)
       seen.paused_under = deps_.guard.stopped_under(name);
   }

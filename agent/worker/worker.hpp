@@ -24,6 +24,7 @@
 #include "agent/worker/image_transfer.hpp"
 #include "agent/worker/instance_state.hpp"
 #include "agent/worker/migrator.hpp"
+#include "agent/worker/network_monitor.hpp"
 #include "agent/worker/replicator.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "election/leases/command_fencing.hpp"
@@ -92,6 +93,8 @@ class Worker final : private MigratorOwner {
   void retire();
   // Sets the absolute paths of further images that the report should cover.
   void ask_images(std::vector<std::string> paths);
+  // Sets the originals of imported VMs that the host holds and reports on.
+  void ask_originals(std::vector<std::string> uuids);
   // These handle the messages of other hosts.
   [[nodiscard]] ImageCopier& copier() { return copier_; }
   [[nodiscard]] Migrator& migrator() { return migrator_; }
@@ -155,6 +158,7 @@ class Worker final : private MigratorOwner {
   Replicator replicator_;
   StorageMonitor storage_;
   CloudGateway gateway_;
+  NetworkMonitor network_;
   std::map<InstanceName, Local> locals_;
   std::map<Stamp, Action> unfinished_;
   std::vector<Ended> ended_;
@@ -162,6 +166,7 @@ class Worker final : private MigratorOwner {
   // The images that the leader asked for, and those that the last poll checked. Both are sorted. An
   // image that was not checked is unknown, not absent.
   std::vector<std::string> images_asked_, images_looked_for_;
+  std::vector<std::string> originals_asked_;
   bool retired_ = false;
   bool polled_ = false, hypervisor_answers_ = false, disks_unreadable_ = false;
   bool disks_polled_ = false;  // The disks were listed after a boot; see fresh_boot.

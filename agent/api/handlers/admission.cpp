@@ -8,13 +8,16 @@
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/proto/json.hpp"
+#include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/desired/secrets.hpp"
+#include "resources/lab/seats.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/diff.hpp"
+#include "resources/reconciler/steps/original.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "resources/scheduler/disk_defaults.hpp"
 #include "resources/scheduler/placement.hpp"
@@ -30,7 +33,10 @@ namespace {
 void check_addresses(const Resource& resource, const Places& places,
                      const ClusterAddresses& cluster_addresses, std::vector<std::string>& errors) {
   if (resource.ensure == Ensure::absent) return;
-  for (const auto& [role, slots] : resource.slots) {
+  // A lab is checked as a whole, because its packet filter also blocks its unused addresses.
+  std::map<RoleName, std::vector<Slot>> lab;
+  for (const std::string& address : lab_addresses(resource)) lab[{"ips"}].push_back({address, {}});
+  for (const auto& [role, slots] : lab.empty() ? resource.slots : lab) {
     std::string reported;  // One error is enough for each range or file entry.
     for (const Slot& slot : slots) {
       const std::string why = address_error(cluster_addresses, slot.address);
@@ -143,9 +149,44 @@ void image_warnings(const DesiredResource& desired, const std::vector<HostView>&
     std::set<std::string> known;
     if (!is_image_missing(instance, hosts, known)) continue;
     const auto near = manifests::nearest(instance.image, {known.begin(), known.end()});
+    std::string problem = "no eligible host has the image '" + instance.image + "'" +
+                          (near ? "; did you mean '" + *near + "'?" : "");
+    for (const HostView& host : hosts) {
+      const std::string why = unusable_image(host, instance.image);
+      if (why.empty()) continue;
+      problem = host.name + " cannot use the image " + instance.image + ": " + why;
+      break;
+    }
     warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
-                       instance.roles.front().value + ": no eligible host has the image '" +
-                       instance.image + "'" + (near ? "; did you mean '" + *near + "'?" : ""));
+                       instance.roles.front().value + ": " + problem);
+  }
+}
+
+// Warns of the hosts that lack something that a domain template needs, one line for each thing.
+void template_warnings(const DesiredResource& desired, const std::vector<HostView>& hosts,
+                       std::vector<std::string>& warnings) {
+  if (desired.resource->ensure != Ensure::running) return;
+  std::map<std::pair<RoleName, std::string>, std::set<std::string>> affected;  // Host names.
+  for (const Instance& instance : desired.instances) {
+    for (const HostView& host : hosts) {
+      if (instance.requirements.empty() || !pool_rank(instance, host)) continue;
+      const auto add = [&](const std::string& text) {
+        affected[{instance.roles.front(), text}].insert(host.name);
+      };
+      if (const Reason lack = requirement_problem(host, instance); !lack.empty()) {
+        add(lack.text + ", so the role cannot run there");
+      }
+      for (const std::string& requirement : instance.requirements) {
+        const auto answer = host.storage.find(requirement);
+        if (answer == host.storage.end() || !answer->second.starts_with(warning_prefix)) continue;
+        add(answer->second.substr(warning_prefix.size()));
+      }
+    }
+  }
+  for (const auto& [what, names] : affected) {
+    warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
+                       what.first.value + ": " + (names.size() > 1 ? "each of " : "") +
+                       manifests::join(names, ", ") + " " + what.second);
   }
 }
 
@@ -298,6 +339,8 @@ Declared declared(const Declarations& request, const Desired& desired,
     const auto before = known.find(resource.name);
     const Resource* stored = before == known.end() ? nullptr : before->second.resource.get();
     merged.revision = stored ? stored->revision : 0;
+    std::ranges::move(restore_hidden_secrets(merged, *type, stored),
+                      std::back_inserter(made.errors));
     fill_secrets(merged, *type, stored, generate_secret);
     if (stored != nullptr) {
       std::ranges::move(carry_over_scaling(*stored, merged, *type),
@@ -313,6 +356,8 @@ Declared declared(const Declarations& request, const Desired& desired,
     report_disks(disks, was, resource, request, cluster, made);
     check_planned(request, made.changes.back(), made.errors);
     if (was) {
+      std::string original = reconciler::find_unchecked_original(*stored, merged, cluster);
+      if (!original.empty()) made.errors.push_back(std::move(original));
       std::ranges::move(
           find_unsafe_volume_changes(*was, made.resources.back(), cluster, request.new_disks),
           std::back_inserter(made.errors));
@@ -384,6 +429,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     pool_warnings(*resource.resource, cluster.hosts, made.warnings);
     rule_warnings(resource, all, made.warnings);
     image_warnings(resource, cluster.hosts, made.warnings);
+    template_warnings(resource, cluster.hosts, made.warnings);
   }
   return made;
 }

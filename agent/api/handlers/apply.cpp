@@ -7,11 +7,13 @@
 #include "agent/api/handlers/backups_view.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/hosts_view.hpp"
+#include "agent/api/handlers/labs.hpp"
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/revisions.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
+#include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/model/attribute_table.hpp"
@@ -83,16 +85,20 @@ void add_cluster_warnings(const Leader& leader, Declared& made) {
     std::string missing = missing_repository(leader, *desired.resource);
     if (!missing.empty()) made.warnings.push_back(std::move(missing));
   }
+  add_seat_warnings(cluster, made.resources, made.warnings);
   std::string lacking = missing_failover_capacity(std::move(cluster)).text;
   if (!lacking.empty()) made.warnings.push_back(std::move(lacking));
 }
 
 // Adds the rollbacks to `requested`, and checks the whole against the cluster.
 Declared admit(const Call& call, const Leader& leader, Declarations& requested) {
-  const auto errors = add_rollbacks(requested, call.cluster.committed(), leader.desired());
+  auto errors = add_rollbacks(requested, call.cluster.committed(), leader.desired());
+  std::vector<std::string> warnings;
+  admit_labs(requested, leader.desired(), call.host.wall_seconds(), errors, warnings);
   Declared made = declared(requested, leader.desired(), call.cluster.addresses(), leader.cluster(),
                            [&call] { return call.host.random_secret(); });
   made.errors.insert(made.errors.begin(), errors.begin(), errors.end());
+  made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
   return made;
 }
 
@@ -115,7 +121,9 @@ void plan_changes(const Call& call, Leader& leader, const Declarations& declarat
   if (!request.errors.empty()) {
     return call.answer(refused("the manifest was rejected", std::move(request.errors)));
   }
-  PlanView view = plan_view(cierzo::plan(leader.cluster(request.resources)), call.cluster.hosts());
+  const ClusterState cluster = leader.cluster(request.resources);
+  PlanView view = plan_view(cierzo::plan(cluster), call.cluster.hosts());
+  add_lab_capacity(cluster, request.resources, view);
   add_cluster_warnings(leader, request);
   append(*view.mutable_warnings(), request.warnings);
   append(*view.mutable_changes(), request.changes);
@@ -183,7 +191,7 @@ void export_catalog(const Call& call, Leader& leader) {
     added.set_action("add");
     added.set_name(member.name);
     added.set_id(member.id.value);
-    added.set_address(member.address);
+    added.set_address(manifests::join(member.addresses(), ","));
     added.set_key(member.key);
     added.set_voter(member.voter ? "yes" : "no");
     added.set_witness(member.witness);

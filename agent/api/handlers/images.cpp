@@ -1,10 +1,13 @@
-// Lists the images of all hosts, and the copies in progress.
+// Lists the images of all hosts, and the copies in progress. Decides whether a new image may have a
+// name.
 #include <algorithm>
 
+#include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/leader/leader.hpp"
 #include "resources/scheduler/placement.hpp"
+#include "resources/storage/image_format.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -25,6 +28,39 @@ ImageRow row_of(const std::string& image, const HostView& host, const std::strin
   return row;
 }
 
+// The catalog keeps the claim of each imported or built image. It may outlast the image.
+std::string image_claim_key(const std::string& image) { return "image/" + image; }
+
+ImageClaim stored_claim(const election::Catalog& catalog, const std::string& image) {
+  ImageClaim claim;
+  const auto found = catalog.entries.find(image_claim_key(image));
+  if (found != catalog.entries.end() && !claim.ParseFromString(found->second)) claim.Clear();
+  return claim;
+}
+
+// Returns an instance that has a disk which is based on the image, or an empty string.
+std::string find_dependent_disk(const ClusterState& cluster, const std::string& image) {
+  for (const DesiredResource& desired : cluster.desired) {
+    for (const Instance& instance : desired.instances) {
+      if (instance.image != image || storage_traits(instance.disk).pooled) continue;
+      const auto record = cluster.disk_records.find(instance.name);
+      const auto has_disk = [&](const Observed& seen) {
+        return seen.name == instance.name && seen.overlay;
+      };
+      if ((record != cluster.disk_records.end() && record->second.local) ||
+          std::ranges::any_of(cluster.observed, has_disk)) {
+        return instance.name.value;
+      }
+    }
+  }
+  for (const HostView& host : cluster.hosts) {
+    for (const RetainedDisk& disk : host.retained) {
+      if (disk.image == image && !disk.pooled) return disk.instance.value;
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 void list_images(const Call& call, Leader& leader) {
@@ -38,6 +74,14 @@ void list_images(const Call& call, Leader& leader) {
       if (added) known->second = image_difference(cluster.hosts, image);
       *view.add_images() = row_of(image, host, known->second);
     }
+    for (const auto& [image, content] : host.contents) {
+      if (host.images.contains(image)) continue;
+      ImageRow& row = *view.add_images();
+      row.set_image(image);
+      row.set_host(host.name);
+      row.set_reason("cannot be used: " + content.problem);
+      row.set_unusable(true);
+    }
     for (const ImageCopy& copy : host.copies) {
       if (host.images.contains(copy.image)) continue;
       ImageRow& row = *view.add_images();
@@ -50,6 +94,68 @@ void list_images(const Call& call, Leader& leader) {
   std::stable_sort(view.mutable_images()->begin(), view.mutable_images()->end(),
                    [](const auto& a, const auto& b) { return a.image() < b.image(); });
   call.reply(view);
+}
+
+void claim_image(const Call& call, Leader& leader, const ImageClaim& request) {
+  constexpr std::size_t digest_bytes_max = 128;
+  const std::string& image = request.image();
+  if (const std::string error = new_image_name_error(image); !error.empty())
+    return call.answer(usage("the name of an image " + error));
+  if (request.origin().size() > digest_bytes_max || request.sha256().size() > digest_bytes_max)
+    return call.answer(usage("a digest is too long"));
+  const ClusterState cluster = leader.cluster();
+  const ImageClaim stored = stored_claim(call.cluster.committed(), image);
+  // Whether the file with this checksum is the requested image.
+  const auto is_same = [&](const std::string& sha256) {
+    return !sha256.empty() && (sha256 == request.sha256() || sha256 == request.origin() ||
+                               (sha256 == stored.sha256() && stored.origin() == request.origin()));
+  };
+  const std::string advice = "give the new image another name, such as " + next_image_name(image);
+  ImageView view;
+  view.set_image(image);
+  for (const HostView& host : cluster.hosts) {
+    if (host.state == cierzo::HostState::online && !host.inventory_known &&
+        host.hypervisor_error.empty())
+      return call.answer(
+          failure(status_unavailable, host.name + " has not reported its images yet", "try again"));
+    const auto content = host.contents.find(image);
+    const bool is_read = content != host.contents.end();
+    if (!is_read && !host.images.contains(image)) continue;
+    if (!is_read && stored.sha256().empty() && host.state == cierzo::HostState::online) {
+      return call.answer(
+          failure(status_unavailable,
+                  host.name + " already has " + image + ", and has not computed its checksum yet",
+                  "try again, or " + advice));
+    }
+    const std::string sha256 = !is_read                        ? stored.sha256()
+                               : content->second.files.empty() ? ""
+                                                               : content->second.files[0].sha256;
+    if (!is_same(sha256)) {
+      return call.answer(refused(host.name + " has a different " + image +
+                                     ", from another source or an earlier recipe. An image is "
+                                     "never replaced, because disks may depend on it",
+                                 {}, advice));
+    }
+    if (host.state == cierzo::HostState::lost) continue;
+    view.set_change(ChangeKind::unchanged);
+    view.set_host(host.name);
+    view.set_sha256(sha256);
+  }
+  if (view.change() == ChangeKind::unchanged) return call.reply(view);
+  // A build of the same recipe gives another image, so only the checksum counts here. A request
+  // without one may still turn out to have it.
+  const bool may_be_same =
+      request.sha256().empty() ? is_same(stored.sha256()) : request.sha256() == stored.sha256();
+  if (const std::string instance = find_dependent_disk(cluster, image);
+      !instance.empty() && !may_be_same) {
+    return call.answer(refused("a disk of " + instance + " is based on an earlier " + image +
+                                   ", which no available host has",
+                               {}, "restore that file, or " + advice));
+  }
+  view.set_change(ChangeKind::created);
+  view.set_sha256(request.sha256());
+  if (request.sha256().empty()) return call.reply(view);
+  store_changes(call, {{image_claim_key(image), request.SerializeAsString()}}, to_json(view));
 }
 
 }  // namespace cierzo::api

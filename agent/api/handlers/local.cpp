@@ -15,6 +15,19 @@ void get_version(const Call& call) {
   call.reply(view);
 }
 
+void get_local_host(const Call& call) {
+  const Config& config = call.host.config();
+  LocalHostView view;
+  view.set_name(config.name);
+  view.set_images(config.images);
+  view.set_state(config.state);
+  view.set_hypervisor(config.hypervisor);
+  for (const election::Member& member : call.cluster.members().all()) {
+    if (member.id == config.self) view.set_witness(member.witness);
+  }
+  call.reply(view);
+}
+
 void get_health(const Call& call) {
   const HostProblem problem = call.host.problem();
   if (problem.what.empty()) return get_version(call);

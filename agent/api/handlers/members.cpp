@@ -84,9 +84,43 @@ ChangeKind::Value change_kind(const HostChange& change) {
   return change.action() == "replace" ? ChangeKind::replaced : ChangeKind::changed;
 }
 
-}  // namespace
+// A tested change begins within this time or never. With the time that forwarding allows, that is
+// before a forwarding host reports an unknown outcome. (rule 10)
+constexpr Duration tested_change_timeout = AddressTester::answer_timeout + std::chrono::seconds(2);
+constexpr Duration tested_change_retry = std::chrono::milliseconds(50);
 
-void change_host(const Call& call, Leader& leader, const HostChange& change) {
+// `tested` is the result of the test of the addresses, or null if there has been none.
+void make_host_change(const Call& call, Leader& leader, const HostChange& change,
+                      const AddressVerdict* tested);
+
+// Validates the change again, because the cluster may have changed during the test.
+void resume_host_change(const Call& call, const HostChange& change, const AddressVerdict& verdict,
+                        std::optional<Term> term, Time give_up) {
+  Leader* leader = call.cluster.active_leader();
+  if (leader == nullptr || call.cluster.leader_term() != term || call.executor.now() > give_up) {
+    return call.answer(refused("set " + change.name() + ": nothing was changed",
+                               {"the leader changed or was busy during the test of the address"},
+                               "try again"));
+  }
+  if (!call.catalog.is_writing()) return make_host_change(call, *leader, change, &verdict);
+  call.executor.after(tested_change_retry, [call, change, verdict, term, give_up] {
+    resume_host_change(call, change, verdict, term, give_up);
+  });
+}
+
+void test_new_addresses(const Call& call, const HostChange& change,
+                        const election::Member& changed) {
+  const auto term = call.cluster.leader_term();
+  const Time give_up = call.executor.now() + tested_change_timeout;
+  call.host.test_addresses(changed, [call, change, term, give_up](const AddressVerdict& verdict) {
+    if (verdict.errors.empty()) return resume_host_change(call, change, verdict, term, give_up);
+    call.answer(
+        refused("set " + change.name() + ": nothing was changed", verdict.errors, verdict.next));
+  });
+}
+
+void make_host_change(const Call& call, Leader& leader, const HostChange& change,
+                      const AddressVerdict* tested) {
   // A pending promotion would give the host a vote against this request, so it is deleted first.
   const election::Members known = call.cluster.members();
   for (const election::Member& member : known.all()) {
@@ -109,12 +143,25 @@ void change_host(const Call& call, Leader& leader, const HostChange& change) {
     return call.answer(refused(change.action() + " " + change.name() + ": nothing was changed",
                                std::move(judged.errors), judged.next));
   }
+  for (const election::Member& member : judged.members) {
+    const election::Member* before = known.find(member.id);
+    const bool moves = before != nullptr && before->addresses() != member.addresses();
+    if (moves && change.action() == "set" && !change.force() && tested == nullptr)
+      return test_new_addresses(call, change, member);
+  }
   ApplyAnswer accepted = accepted_answer(
       change.name(), judged.unchanged ? ChangeKind::unchanged : change_kind(change));
   append(*accepted.mutable_warnings(), judged.warnings);
+  if (tested != nullptr) append(*accepted.mutable_warnings(), tested->warnings);
   if (judged.unchanged) return call.reply(accepted);
   call.catalog.change_members(std::move(judged.members), judged.leaving,
                               answer_when_stored(to_json(accepted), call.answer));
+}
+
+}  // namespace
+
+void change_host(const Call& call, Leader& leader, const HostChange& change) {
+  make_host_change(call, leader, change, nullptr);
 }
 
 }  // namespace cierzo::api

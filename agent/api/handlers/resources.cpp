@@ -13,7 +13,10 @@
 #include "resources/common/text.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
+#include "resources/desired/secrets.hpp"
+#include "resources/lab/expiry.hpp"
 #include "resources/reconciler/diff.hpp"
+#include "resources/reconciler/steps/original.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -68,6 +71,11 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     return call.answer(refused(resource.name.value + " is being deleted", {},
                                "wait until the deletion has finished, then apply its manifest"));
   }
+  const std::string expired = describe_expiry(resource, call.host.wall_seconds());
+  if (wanted == Ensure::running && !expired.empty()) {
+    return call.answer(refused(name.value + " " + expired, {},
+                               "change or remove `expires` in its manifest, and apply that"));
+  }
   if (resource.ensure == wanted)
     return call.reply(accepted_answer(name.value, ChangeKind::unchanged));
   if (wanted == Ensure::running && !leader.desired().maintenance().drained.empty()) {
@@ -75,6 +83,11 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     if (!left.empty()) return call.answer(would_lose_disks(left));
   }
   resource.ensure = wanted;
+  if (!resource.imported_from.empty()) {
+    const std::string why =
+        reconciler::find_unchecked_original(*found->second.resource, resource, leader.cluster());
+    if (!why.empty()) return call.answer(refused(why, {}));
+  }
   const ApplyAnswer accepted = accepted_answer(
       name.value, wanted == Ensure::absent ? ChangeKind::removed : ChangeKind::changed);
   const std::string what = wanted == Ensure::stopped   ? "stopped"
@@ -84,6 +97,16 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
 }
 
 }  // namespace
+
+// The response is an ApplyRequest that changes nothing.
+void get_resource(const Call& call, Leader& leader) {
+  const DesiredResource* found = find_resource(call, leader);
+  if (found == nullptr) return;
+  Declarations stored;
+  stored.resources.push_back(hide_secrets(*found->resource, *found->type));
+  stored.types[found->resource->type_digest] = found->type->files;
+  call.reply(to_request(stored));
+}
 
 void stop_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::stopped); }
 void start_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::running); }
@@ -151,6 +174,14 @@ void retry_resource(const Call& call, Leader& leader, const RetryRequest& reques
         change_row(only.value.empty() ? name.value : only.value, ChangeKind::unchanged);
   }
   write_changes(call, std::move(changes), accepted);
+}
+
+void renew_resource(const Call& call, Leader& leader) {
+  const auto renewal = leader.renewals().find(ResourceName{call.target.name});
+  if (renewal == leader.renewals().end())
+    return call.answer(not_found("there is no temporary resource " + call.target.name));
+  renewal->second = call.executor.now();
+  call.reply(accepted_answer(call.target.name, ChangeKind::unchanged));
 }
 
 // The values of secret outputs are left out.

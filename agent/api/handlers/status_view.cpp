@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <variant>
 
+#include "agent/config/address.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/common/text.hpp"
 
@@ -90,6 +91,36 @@ void add_cloud_place(const CloudPlace& place, api::InstanceRow& to) {
   row.set_endpoint(place.endpoint);
   row.set_spot(place.spot);
   row.set_hours(place.hours);
+}
+
+api::LinkState::Value link_state_of(LinkState state) {
+  switch (state) {
+    case LinkState::up:
+      return api::LinkState::up;
+    case LinkState::partial:
+      return api::LinkState::partial;
+    case LinkState::down:
+      return api::LinkState::down;
+    case LinkState::unused:
+      return api::LinkState::unused;
+    case LinkState::unknown:
+      break;
+  }
+  return api::LinkState::unknown;
+}
+
+void add_link(api::HostRow& row, const HostLink& link, const election::Members& members) {
+  const auto number = static_cast<std::uint32_t>(row.links_size());
+  api::LinkRow& made = *row.add_links();
+  made.set_number(number);
+  made.set_address(host_of(endpoint_of(link.address).value_or(link.address)));
+  made.set_state(link_state_of(link.state));
+  for (const HostId other : link.unreachable) made.add_unreachable(members.name(other));
+  if (link.state != LinkState::down && link.state != LinkState::partial) return;
+  add_reason(row, api::HostReason::link_down,
+             "link " + std::to_string(number) + " (" + made.address() + ") " +
+                 describe_link(link, members) + "; check its cable, switch and firewall");
+  row.set_healthy(false);
 }
 
 std::string count_of(std::size_t count, const std::string& what) {
@@ -192,6 +223,29 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   return row;
 }
 
+std::string describe_network(const NetworkState& state) {
+  if (!state.fault.empty()) return state.fault + ", so it gets no new VMs in " + state.cidr;
+  // A gateway that has never answered any host may not exist, and then nobody depends on it.
+  const bool was_lost = state.gateway == GatewayState::silent && state.suspect;
+  return was_lost ? "the gateway of " + state.cidr + " has stopped answering" : "";
+}
+
+void add_links(std::vector<api::HostRow>& rows, const HostLinks& links,
+               const election::Members& members) {
+  int most = 1;
+  for (const auto& [host, own] : links) most = std::max(most, static_cast<int>(own.size()));
+  for (api::HostRow& row : rows) {
+    if (const auto own = links.find(HostId{row.id()}); own != links.end()) {
+      for (const HostLink& link : own->second) add_link(row, link, members);
+    }
+    const int count = std::max(row.links_size(), 1);
+    if (count == most || row.state() != api::HostState::online) continue;
+    add_reason(
+        row, api::HostReason::link_missing,
+        "it has no address for link " + std::to_string(count) + "; see: agentctl host set --help");
+  }
+}
+
 std::string describe_copy(const ImageCopy& copy, const std::string& from) {
   const std::string what = "copying " + copy.image + " from " + from;
   if (copy.in_progress) return what + ", " + progress(copy.done, copy.bytes);
@@ -249,6 +303,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       made.set_name(instance.name.value);
       for (const RoleName& role : instance.roles) made.add_roles(role.value);
       made.set_address(instance.address);
+      made.set_seat(instance.seat);
       if (instance.host) made.set_host(name_of(*instance.host, hosts));
       if (instance.cloud) add_cloud_place(*instance.cloud, made);
       made.set_state(from_word(api::InstanceState::Value_Parse, to_string(instance.state)));

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/links/link_state.hpp"
 #include "agent/proto/api.pb.h"
 #include "monitor/inventory/inventory.hpp"
 #include "monitor/status/status.hpp"
@@ -26,8 +27,15 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error);
 [[nodiscard]] api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
                                     const PollError& hypervisor_error, Duration unreachable_for);
 
+// Adds the redundant links to the rows, with a reason for each failed or missing one.
+void add_links(std::vector<api::HostRow>& rows, const HostLinks& links,
+               const election::Members& members);
+
 // Describes the progress or failure of an image copy. `from` is the name of the source host.
 [[nodiscard]] std::string describe_copy(const ImageCopy& copy, const std::string& from);
+
+// Returns what is wrong with a host's guest network; empty if nothing is.
+[[nodiscard]] std::string describe_network(const NetworkState& state);
 
 // Describes the undeclared VMs that the host keeps after a recovery. May be empty. (rule 22)
 [[nodiscard]] std::string describe_kept_vms(HostId host, const std::set<Kept>& all);

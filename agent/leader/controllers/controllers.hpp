@@ -50,5 +50,12 @@ struct ControllerContext {
 // Launches and terminates cloud instances, and fills in ClusterState::cloud. (rule 26)
 [[nodiscard]] std::unique_ptr<Controller> make_cloud_controller(const ControllerContext& context,
                                                                 Leader& leader);
+// Stops the labs whose `expires` has passed on this host's wall clock.
+[[nodiscard]] std::unique_ptr<Controller> make_lab_expiry_controller(
+    const ControllerContext& context, const Leader& leader);
+// Deletes the temporary resources that have not been renewed for temporary_resource_lease.
+inline constexpr Duration temporary_resource_lease = std::chrono::seconds(30);
+[[nodiscard]] std::unique_ptr<Controller> make_temporary_resources_controller(
+    const ControllerContext& context, Leader& leader);
 
 }  // namespace cierzo

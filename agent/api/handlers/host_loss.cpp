@@ -1,0 +1,94 @@
+// Previews the loss of hosts, for `agentctl plan --assume-lost`.
+#include <algorithm>
+
+#include "agent/api/route_table.hpp"
+#include "manifests/join.hpp"
+#include "manifests/nearest.hpp"
+#include "monitor/status/failover_capacity.hpp"
+#include "resources/reconciler/mass_failure.hpp"
+
+namespace cierzo::api {
+namespace {
+
+LossEffect::Value loss_effect_of(cierzo::LossEffect::Kind kind) {
+  using Kind = cierzo::LossEffect::Kind;
+  switch (kind) {
+    case Kind::restart:
+      return LossEffect::restart;
+    case Kind::replace:
+      return LossEffect::replace;
+    case Kind::no_host:
+      return LossEffect::no_host;
+    case Kind::unavailable:
+      return LossEffect::unavailable;
+    case Kind::degraded:
+      return LossEffect::degraded;
+  }
+  return LossEffect::unknown;
+}
+
+// Adds what would keep the leader from failing over at all.
+void add_failover_obstacles(const Call& call, const ClusterState& cluster,
+                            const std::set<HostId>& lost, LossView& view) {
+  const std::vector<HostFacts> all = call.cluster.hosts();
+  const bool has_quorum = call.cluster.members().has_quorum([&](HostId id) {
+    const auto host = std::ranges::find(all, id, &HostFacts::id);
+    return host != all.end() && host->state == cierzo::HostState::online && !lost.contains(id);
+  });
+  std::vector<HostView> hosts = cluster.hosts;
+  for (HostView& host : hosts) {
+    if (!lost.contains(host.id)) continue;
+    host.state = cierzo::HostState::lost;
+    if (!host.maintenance) continue;
+    view.add_warnings(host.name +
+                      " is in maintenance, so its VMs would not fail over until that ends");
+  }
+  if (!has_quorum) {
+    view.add_warnings(
+        "the cluster would lose quorum: nothing would fail over, and the remaining hosts would "
+        "pause their VMs, except for those with `on_isolation: ignore`");
+  } else if (assess_mass_failure(hosts, cluster.mass_failure_share).on) {
+    view.add_warnings(
+        "mass-failure protection would suspend the failover until you run: agentctl confirm-lost " +
+        manifests::join(view.hosts(), " "));
+  }
+}
+
+}  // namespace
+
+void preview_host_loss(const Call& call, Leader& leader, const LossRequest& request) {
+  const std::vector<HostFacts> hosts = call.cluster.hosts();
+  std::vector<std::string> known, errors;
+  for (const HostFacts& host : hosts) known.push_back(host.name);
+  LossView view;
+  std::set<HostId> lost;
+  for (const std::string& name : request.hosts()) {
+    if (const auto host = std::ranges::find(hosts, name, &HostFacts::name); host != hosts.end()) {
+      if (lost.insert(host->id).second) view.add_hosts(name);
+      continue;
+    }
+    const auto near = manifests::nearest(name, known);
+    errors.push_back(name + " is not a host of this cluster" +
+                     (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
+  }
+  if (request.hosts().empty()) errors.emplace_back("no host was given");
+  if (!errors.empty())
+    return call.answer(refused("the loss cannot be simulated", std::move(errors)));
+  const ClusterState cluster = leader.cluster();
+  add_failover_obstacles(call, cluster, lost, view);
+  view.set_survives(view.warnings().empty());
+  for (const cierzo::LossEffect& effect : assume_lost(cluster, lost)) {
+    LossRow& row = *view.add_instances();
+    row.set_instance(effect.instance.value);
+    row.set_host(effect.host);
+    row.set_effect(loss_effect_of(effect.kind));
+    row.set_to(effect.to);
+    row.set_reason(effect.reason);
+    if (row.effect() == LossEffect::no_host || row.effect() == LossEffect::unavailable) {
+      view.set_survives(false);
+    }
+  }
+  call.reply(view);
+}
+
+}  // namespace cierzo::api

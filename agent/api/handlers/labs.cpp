@@ -1,0 +1,161 @@
+// The requests of `agentctl lab`, and the part of plan and apply that concerns labs.
+#include "agent/api/handlers/labs.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+
+#include "agent/api/handlers/changes.hpp"
+#include "agent/api/route_table.hpp"
+#include "manifests/join.hpp"
+#include "manifests/nearest.hpp"
+#include "resources/lab/expiry.hpp"
+#include "resources/lab/seats.hpp"
+#include "resources/reconciler/disk_decisions.hpp"
+#include "resources/scheduler/seat_capacity.hpp"
+
+namespace cierzo::api {
+namespace {
+
+// Returns the lab that the path names. If there is none, it answers the call and returns null.
+const DesiredResource* find_lab(const Call& call, const Leader& leader) {
+  std::vector<std::string> labs;
+  for (const auto& [name, desired] : leader.desired().resources()) {
+    if (!is_lab(*desired.resource) || desired.resource->ensure == Ensure::absent) continue;
+    if (name.value == call.target.name) return &desired;
+    labs.push_back(name.value);
+  }
+  call.answer(not_found("there is no lab " + call.target.name,
+                        labs.empty() ? "no labs exist yet; create one with: agentctl apply FILE"
+                                     : "existing labs: " + manifests::join(labs, ", ")));
+  return nullptr;
+}
+
+ApiResponse no_seat(const Resource& lab, const std::string& seat) {
+  std::vector<std::string> users;
+  for (const Seat& one : seats_of(lab)) users.push_back(one.user);
+  const auto near = manifests::nearest(seat, users);
+  return not_found(lab.name.value + " has no seat " + seat,
+                   near ? "did you mean '" + *near + "'?"
+                        : "list the seats with: agentctl status " + lab.name.value);
+}
+
+std::vector<SeatCapacity> capacity_of(const ClusterState& cluster,
+                                      const std::vector<DesiredResource>& requested) {
+  std::set<ResourceName> names;
+  for (const DesiredResource& desired : requested) {
+    if (is_lab(*desired.resource)) names.insert(desired.resource->name);
+  }
+  if (names.empty()) return {};
+  std::vector<SeatCapacity> labs = find_seat_capacity(cluster);
+  std::erase_if(labs, [&](const SeatCapacity& one) { return !names.contains(one.lab); });
+  return labs;
+}
+
+}  // namespace
+
+void admit_labs(Declarations& request, const Desired& desired, std::int64_t now,
+                std::vector<std::string>& errors, std::vector<std::string>& warnings) {
+  for (Resource& lab : request.resources) {
+    if (!is_lab(lab)) continue;
+    const std::string subject = lab.type + "." + lab.name.value;
+    const std::string expired = describe_expiry(lab, now);
+    if (lab.ensure == Ensure::running && !expired.empty()) {
+      lab.ensure = Ensure::stopped;
+      warnings.push_back(subject + ": " + expired +
+                         ", so it is stopped; to run it, change expires");
+    }
+    const auto stored = desired.resources().find(lab.name);
+    if (stored == desired.resources().end()) continue;
+    const std::string renaming = find_renaming(*stored->second.resource, lab);
+    if (!renaming.empty() && !request.new_disks) {
+      errors.push_back(subject + ": " + renaming +
+                       ". Keep the old names, or add --new-disks to start with empty disks");
+    }
+    const std::string error = keep_seat_addresses(*stored->second.resource, lab);
+    if (!error.empty()) errors.push_back(subject + ".ips: " + error);
+  }
+}
+
+void add_seat_warnings(const ClusterState& cluster, const std::vector<DesiredResource>& requested,
+                       std::vector<std::string>& warnings) {
+  for (const SeatCapacity& lab : capacity_of(cluster, requested)) {
+    if (lab.problem.empty()) continue;
+    const std::string missing =
+        fmt::format("{} of {} seats cannot start; ", lab.seats - lab.fitting, lab.seats);
+    warnings.push_back(lab.lab.value + ": " + (lab.fitting < lab.seats ? missing : "") +
+                       lab.problem);
+  }
+}
+
+void add_lab_capacity(const ClusterState& cluster, const std::vector<DesiredResource>& requested,
+                      PlanView& view) {
+  for (const SeatCapacity& lab :
+       capacity_of(cluster, requested.empty() ? cluster.desired : requested)) {
+    LabCapacityRow& row = *view.add_labs();
+    row.set_lab(lab.lab.value);
+    row.set_seats(static_cast<std::uint32_t>(lab.seats));
+    row.set_fitting(static_cast<std::uint32_t>(lab.fitting));
+    row.set_problem(lab.problem);
+  }
+}
+
+void list_seats(const Call& call, Leader& leader) {
+  const DesiredResource* lab = find_lab(call, leader);
+  if (lab == nullptr) return;
+  SeatsView view;
+  view.set_lab(lab->resource->name.value);
+  view.set_expires(lab_attribute(*lab->resource, "expires"));
+  for (const Seat& seat : seats_of(*lab->resource)) {
+    SeatRow& row = *view.add_seats();
+    row.set_user(seat.user);
+    row.set_full_name(seat.full_name);
+    row.set_password(seat_password(*lab->resource, seat.user));
+    for (const Instance& instance : lab->instances) {
+      if (instance.seat != seat.user) continue;
+      SeatVm& vm = *row.add_vms();
+      vm.set_instance(instance.name.value);
+      vm.set_role(instance.roles.front().value);
+      vm.set_address(instance.address);
+    }
+  }
+  call.reply(view);
+}
+
+// The request is stored in the disk records, so that the next leader continues it.
+void reset_seats(const Call& call, Leader& leader, const SeatResetRequest& request) {
+  const DesiredResource* lab = find_lab(call, leader);
+  if (lab == nullptr) return;
+  const std::set<std::string> seats(request.seats().begin(), request.seats().end());
+  if (seats.empty()) return call.answer(usage("no seat was given"));
+  for (const std::string& seat : seats) {
+    if (std::ranges::count(lab->instances, seat, &Instance::seat) > 0) continue;
+    return call.answer(no_seat(*lab->resource, seat));
+  }
+  const ClusterState cluster = leader.cluster();
+  ApplyAnswer accepted = accepted_answer();
+  std::vector<election::CatalogChange> changes;
+  for (const Instance& instance : lab->instances) {
+    if (!seats.contains(instance.seat)) continue;
+    const DiskDecision decision = request_reset(cluster, instance);
+    if (decision.outcome != DiskDecision::Outcome::changed) {
+      return call.answer(refused(decision.text, {}, decision.next));
+    }
+    ChangeRow& row = *accepted.add_changes() = change_row(instance.name.value, ChangeKind::reset);
+    row.add_effects(decision.text);
+    changes.push_back(store_disk_record(decision.record));
+  }
+  Call logged = call;
+  logged.answer = [call, names = manifests::join(seats, ", ")](const ApiResponse& response) {
+    if (response.status == 200) {
+      call.events.add("disk", call.target.name,
+                      call.target.name + ": resetting the seats of " + names + " (requested by " +
+                          call.request.user + ")");
+    }
+    call.answer(response);
+  };
+  write_changes(logged, std::move(changes), accepted);
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,57 @@
+// Stops a lab when its `expires` has passed, as `agentctl stop` would. Its disks are kept.
+#include "agent/cluster/revisions.hpp"
+#include "agent/leader/controllers/controllers.hpp"
+#include "agent/leader/leader.hpp"
+#include "agent/runtime/clock.hpp"
+#include "agent/runtime/lifetime.hpp"
+#include "resources/lab/expiry.hpp"
+
+namespace cierzo {
+namespace {
+
+class LabExpiryController final : public Controller {
+ public:
+  LabExpiryController(const ControllerContext& context, const Leader& leader)
+      : context_(context), leader_(leader) {}
+
+  void tick() override {
+    // A pending write may change the lab, and must not be overwritten.
+    if (context_.catalog.is_writing() || !leader_.is_active()) return;
+    const auto& clock = context_.cloud.wall_seconds;
+    const std::int64_t now = clock ? clock() : wall_seconds();
+    for (const auto& [name, desired] : leader_.desired().resources()) {
+      if (desired.resource->ensure != Ensure::running) continue;
+      const std::string expired = describe_expiry(*desired.resource, now);
+      if (!expired.empty()) return stop(*desired.resource, expired);
+    }
+  }
+
+ private:
+  void stop(Resource lab, const std::string& expired) {
+    const std::string name = lab.name.value;
+    lab.ensure = Ensure::stopped;
+    const Revision revision{0,  wall_clock(), "cierzo", "expired", {"ensure: running -> stopped"},
+                            lab};
+    context_.catalog.write(
+        revise(context_.node.committed(), {revision}),
+        lifetime_.bind([this, name, expired](WriteOutcome outcome, const std::string&) {
+          if (outcome != WriteOutcome::committed) return;
+          context_.events.add(
+              "resource", name,
+              name + " " + expired + ": its VMs are stopped, and its disks are kept");
+        }));
+  }
+
+  const ControllerContext& context_;
+  const Leader& leader_;
+  Lifetime lifetime_;
+};
+
+}  // namespace
+
+std::unique_ptr<Controller> make_lab_expiry_controller(const ControllerContext& context,
+                                                       const Leader& leader) {
+  return std::make_unique<LabExpiryController>(context, leader);
+}
+
+}  // namespace cierzo
