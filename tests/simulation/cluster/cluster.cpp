@@ -433,6 +433,16 @@ void draw_replication(Random& random, RandomRun& random_run) {
   }
 }
 
+// Gives the hosts redundant links, which fail.
+void draw_links(Random& random, RandomRun& random_run) {
+  ClusterOptions& cluster = random_run.cluster;
+  cluster.links = random.chance(0.8) ? 2 : 3;
+  cluster.replication_link = static_cast<std::uint32_t>(random.below(cluster.links));
+  for (PlannedFault& fault : draw_link_faults(random, cluster, fault_period)) {
+    random_run.faults.push_back(std::move(fault));
+  }
+}
+
 }  // namespace
 
 RandomRun cluster_of(std::uint64_t seed) {
@@ -451,6 +461,7 @@ RandomRun cluster_of(std::uint64_t seed) {
   draw_settings(settings, random_run);
   const bool can_replicate = random_run.cluster.hosts > 1 && size_of(seed) == Size::small;
   if (can_replicate && settings.chance(0.5)) draw_replication(settings, random_run);
+  if (can_replicate && settings.chance(0.3)) draw_links(settings, random_run);
   return random_run;
 }
 
@@ -470,6 +481,8 @@ std::string to_string(const RandomRun& random_run) {
     }
   }
   if (random_run.cluster.migrates) text += ", with live migration";
+  if (random_run.cluster.links > 1)
+    text += ", with " + std::to_string(random_run.cluster.links) + " links";
   std::vector<PlannedFault> faults = random_run.faults;
   std::stable_sort(faults.begin(), faults.end(),
                    [](const auto& a, const auto& b) { return a.after < b.after; });

@@ -261,6 +261,27 @@ std::vector<PlannedFault> draw_replication_faults(Random& random, unsigned hosts
   return faults;
 }
 
+std::vector<PlannedFault> draw_link_faults(Random& random, const ClusterOptions& cluster,
+                                           Duration period,
+                                           std::optional<std::uint32_t> only_link) {
+  std::vector<PlannedFault> faults;
+  for (std::uint64_t i = 2 + random.below(6); i > 0; --i) {
+    const Duration at = random.between(0ms, period);
+    const Duration until =
+        at + (random.chance(0.4) ? random.between(5ms, 1500ms) : random.between(1s, 12s));
+    const std::uint32_t link =
+        only_link.value_or(static_cast<std::uint32_t>(random.below(cluster.links)));
+    const HostId host{static_cast<std::uint32_t>(1 + random.below(cluster.hosts))};
+    const bool is_switch = random.chance(0.4), one_way = random.chance(0.4);
+    for (const bool is : {true, false}) {
+      faults.push_back({is ? at : until, is_switch
+                                             ? Fault(fault::FailLinkSwitch{link, is})
+                                             : Fault(fault::FailCable{host, link, is, one_way})});
+    }
+  }
+  return faults;
+}
+
 std::vector<PlannedFault> draw_faults(Random& random, const RandomRun& random_run) {
   return Draw(random, random_run).all();
 }

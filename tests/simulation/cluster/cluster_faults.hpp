@@ -1,5 +1,6 @@
 // Generates the faults of a random run.
 #pragma once
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -18,5 +19,11 @@ inline constexpr Duration fault_period = std::chrono::seconds(30);
 [[nodiscard]] std::vector<PlannedFault> draw_replication_faults(Random& random, unsigned hosts,
                                                                 const std::set<InstanceName>& names,
                                                                 Duration period);
+
+// Failures of cables and switches within `period`, each with its repair. They may overlap, so that
+// hosts lose all links. `only_link` restricts them to one link.
+[[nodiscard]] std::vector<PlannedFault> draw_link_faults(
+    Random& random, const ClusterOptions& cluster, Duration period,
+    std::optional<std::uint32_t> only_link = {});
 
 }  // namespace cierzo::simulation

@@ -15,6 +15,13 @@ std::string ms(Duration length) {
 }
 
 struct Describe {
+  std::string operator()(const fault::FailCable& it) const {
+    return "link " + std::to_string(it.link) + (it.is ? " fails on " : " is repaired on ") +
+           who(it.host) + (it.is && it.incoming_only ? ", for incoming messages" : "");
+  }
+  std::string operator()(const fault::FailLinkSwitch& it) const {
+    return "the switch of link " + std::to_string(it.link) + (it.is ? " fails" : " is repaired");
+  }
   std::string operator()(const fault::KillAgent& it) const {
     return "agent killed on " + who(it.host);
   }

@@ -61,6 +61,16 @@ struct Cut {  // In this direction only.
 };
 struct Switch {  // A switch failure: all hosts are isolated.
 };
+struct FailCable {  // One cluster link of one host, until `is` is false.
+  HostId host;
+  std::uint32_t link = 0;
+  bool is = true;
+  bool incoming_only = false;  // As by a firewall. The host can still send.
+};
+struct FailLinkSwitch {  // One cluster link of all hosts, until `is` is false.
+  std::uint32_t link = 0;
+  bool is = true;
+};
 struct Heal {};  // Removes all cuts.
 struct Lose {    // Drops this share of all messages from now on.
   double share = 0;
@@ -135,16 +145,15 @@ struct InterruptReplication {  // Kills the agent in the middle of its next step
 
 }  // namespace fault
 
-using Fault =
-    std::variant<fault::KillAgent, fault::StartAgent, fault::RestartAgent, fault::StopAgent,
-                 fault::PowerCut, fault::Boot, fault::LoseDisks, fault::NewMachine, fault::Freeze,
-                 fault::Thaw, fault::FreezeHost, fault::ThawHost, fault::Isolate, fault::Cut,
-                 fault::Switch, fault::Heal, fault::Lose, fault::KillGuard, fault::StartGuard,
-                 fault::HangHypervisor, fault::StopHypervisor, fault::StartHypervisor,
-                 fault::FailStarts, fault::FailMigrations, fault::FillDisk, fault::FreeDisk,
-                 fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
-                 fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks,
-                 fault::FillReplicas, fault::FailDisk, fault::InterruptReplication>;
+using Fault = std::variant<
+    fault::KillAgent, fault::StartAgent, fault::RestartAgent, fault::StopAgent, fault::PowerCut,
+    fault::Boot, fault::LoseDisks, fault::NewMachine, fault::Freeze, fault::Thaw, fault::FreezeHost,
+    fault::ThawHost, fault::Isolate, fault::Cut, fault::Switch, fault::Heal, fault::Lose,
+    fault::KillGuard, fault::StartGuard, fault::HangHypervisor, fault::StopHypervisor,
+    fault::StartHypervisor, fault::FailStarts, fault::FailMigrations, fault::FillDisk,
+    fault::FreeDisk, fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
+    fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks, fault::FillReplicas,
+    fault::FailDisk, fault::InterruptReplication, fault::FailCable, fault::FailLinkSwitch>;
 
 struct PlannedFault {
   Duration after{};  // Relative to the call of plan_fault().

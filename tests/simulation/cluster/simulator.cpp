@@ -61,7 +61,9 @@ Simulator::Simulator(ClusterOptions options)
       options_(std::move(options)),
       ways_([this](HostId from, HostId to) {
         const bool cut = cut_.contains({from, to}) || cut_.contains({to, from});
-        return !cut && host_of(from).agent && host_of(to).agent;
+        const std::uint32_t link = choose_link(links_between(host_of(from), to).up, 0);
+        return !cut && links_.works(from, to, link, now()) && host_of(from).agent &&
+               host_of(to).agent;
       }),
       checker_(
           options_.hosts + options_.spare,
@@ -124,12 +126,17 @@ Config Simulator::config(const Host& host) const {
     made.hosts.push_back({other->id, other->name, other->name,
                           key(other->id, other->id == host.id ? host.machines : 1),
                           other->id.value <= options_.voters});
+    for (std::uint32_t link = 1; link < options_.links; ++link) {
+      made.hosts.back().address = SimulatedLinks::address(other->id, 0);
+      made.hosts.back().more_addresses.push_back(SimulatedLinks::address(other->id, link));
+    }
     if (options_.fences.contains(other->id)) {
       made.hosts.back().fence = FenceDevice{"fence_fake", {{"plug", other->name}}};
     }
   }
   made.networks = {{"lan", "10.0.0.0/8", "br0", "", {}}};
   made.timing = options_.timing;
+  made.replication_link = options_.replication_link;
   made.resync_interval = resync_interval;
   made.mass_failure_share = options_.mass_failure_share;
   return made;
@@ -279,9 +286,11 @@ bool Simulator::run_until(const std::function<bool()>& condition, Duration limit
 
 // The link is a connection between two hypervisors, so it needs no agent.
 FakeProvider* Simulator::reach_replica(const Host& from, const std::string& address) {
-  const Host& to = host_of(HostId{static_cast<std::uint32_t>(std::stoul(address.substr(4)))});
+  const auto [id, link] = SimulatedLinks::parse(address);
+  const Host& to = host_of(id);
   const bool cut = cut_.contains({from.id, to.id}) || cut_.contains({to.id, from.id}) ||
-                   from.drops_replication || to.drops_replication;
+                   from.drops_replication || to.drops_replication ||
+                   !links_.works(from.id, id, link, now());
   return cut || !to.up || to.machine.frozen ? nullptr : to.hypervisor.get();
 }
 
@@ -289,62 +298,94 @@ bool Simulator::send(Host& from, HostId to, const PeerMessage& message) {
   if (to.value == 0 || to.value > hosts_.size()) return false;
   ++from.traffic.sent;
   if (options_.on_message) options_.on_message(from.id, to, message);
-  // Event replication uses no random numbers, so that a change of events does not change the
-  // schedule.
-  if (std::holds_alternative<ReplicatedEvents>(message)) {
-    if (!cut_.contains({from.id, to})) deliver(from.id, to, message, options_.network.max);
-    return true;
-  }
   if (const auto* command = std::get_if<Command>(&message)) {
     mass_failure_watch_.ordered(now(), *command);
     promises_.ordered(*command);
   }
   if (cut_.contains({from.id, to})) return true;
+  if (to == from.id || options_.links == 1) {
+    if (to == from.id || links_.works(from.id, to, 0, now())) transmit(from.id, to, message, 0);
+    return true;
+  }
+  const std::vector<bool> up = links_between(from, to).up;
+  const std::uint64_t copy_id = up.size() > 1 ? redundancy(from, to).on_send(message) : 0;
+  for (std::uint32_t link = 0; link < up.size(); ++link) {
+    const bool is_used = copy_id != 0 || link == choose_link(up, 0);
+    if (is_used && links_.works(from.id, to, link, now())) transmit(from.id, to, message, copy_id);
+  }
+  return true;
+}
+
+LinkRedundancy& Simulator::redundancy(Host& host, HostId peer) {
+  // Each run of an agent needs IDs of its own.
+  const auto seed = static_cast<std::uint64_t>(now().count()) * 2;
+  return host.redundancy.try_emplace(peer, seed).first->second;
+}
+
+PeerLinks Simulator::links_between(const Host& from, HostId to) const {
+  const auto known = from.links.find(to);
+  const bool answers = host_of(to).agent && !cut_.contains({from.id, to});
+  PeerLinks made{to};
+  for (std::uint32_t link = 0; link < (known == from.links.end() ? 1 : known->second); ++link) {
+    made.up.push_back(answers && links_.seems_up(from.id, to, link, now()));
+  }
+  return made;
+}
+
+// Sends over one link. Each copy of a message is lost, delayed or duplicated by itself.
+void Simulator::transmit(HostId from, HostId to, const PeerMessage& message,
+                         std::uint64_t copy_id) {
+  // Event replication uses no random numbers, so that a change of events does not change the
+  // schedule.
+  if (std::holds_alternative<ReplicatedEvents>(message))
+    return deliver(from, to, message, copy_id, options_.network.max);
   Duration delay{};
-  if (to != from.id) {
-    if (options_.loss > 0 && random.chance(options_.loss)) return true;
+  if (to != from) {
+    if (options_.loss > 0 && random.chance(options_.loss)) return;
     const bool few = std::holds_alternative<Command>(message);
     if (options_.duplication > 0 &&
         random.chance(options_.duplication * (few ? commands_again : 1))) {
-      deliver(from.id, to, message, random.between(options_.network.min, options_.straggle_max));
+      // It has no copy ID and so is delivered, because safety must not rely on that filter.
+      deliver(from, to, message, 0, random.between(options_.network.min, options_.straggle_max));
     }
     const bool straggles = options_.straggling > 0 && random.chance(options_.straggling);
     delay = random.between(options_.network.min,
                            straggles ? options_.straggle_max : options_.network.max);
     if (options_.takes_longer) delay += options_.takes_longer(message);
   }
-  deliver(from.id, to, message, delay);
-  return true;
+  deliver(from, to, message, copy_id, delay);
 }
 
-void Simulator::deliver(HostId from, HostId to, const PeerMessage& message, Duration delay) {
+void Simulator::deliver(HostId from, HostId to, const PeerMessage& message, std::uint64_t copy_id,
+                        Duration delay) {
   Host& receiver = host_of(to);
-  timeline_.at(now() + delay, receiver.index,
-               [this, &receiver, from, machine = host_of(from).machines,
-                message = std::make_shared<PeerMessage>(message)] {
-                 if (!receiver.agent) return;
-                 // The receiver accepts only the machine whose key it lists.
-                 if (from != receiver.id && receiver.accepted_machines[from.value - 1] != machine)
-                   return;
-                 const auto process = receiver.process;
-                 const auto receive = [this, &receiver, from, message] {
-                   ++receiver.traffic.received;
-                   const auto* parsed = std::get_if<election::Message>(message.get());
-                   // Heartbeats of another cluster do not count. (rule 22)
-                   if (parsed != nullptr &&
-                       std::holds_alternative<election::Heartbeat>(parsed->body) &&
-                       parsed->cluster == receiver.agent->node().record().cluster) {
-                     promises_.saw_heartbeat(receiver.index,
-                                             std::get<election::Heartbeat>(parsed->body).term);
-                   }
-                   receiver.agent->received(from, std::move(*message));
-                 };
-                 if (process->frozen) {
-                   process->waiting.push_back(receive);
-                 } else {
-                   receive();
-                 }
-               });
+  timeline_.at(
+      now() + delay, receiver.index,
+      [this, &receiver, from, copy_id, machine = host_of(from).machines,
+       message = std::make_shared<PeerMessage>(message)] {
+        if (!receiver.agent) return;
+        // The receiver accepts only the machine whose key it lists.
+        if (from != receiver.id && receiver.accepted_machines[from.value - 1] != machine) return;
+        const auto process = receiver.process;
+        const auto receive = [this, &receiver, from, copy_id, message] {
+          if (options_.links > 1 && !redundancy(receiver, from).on_receive(*message, copy_id))
+            return;
+          ++receiver.traffic.received;
+          const auto* parsed = std::get_if<election::Message>(message.get());
+          // Heartbeats of another cluster do not count. (rule 22)
+          if (parsed != nullptr && std::holds_alternative<election::Heartbeat>(parsed->body) &&
+              parsed->cluster == receiver.agent->node().record().cluster) {
+            promises_.saw_heartbeat(receiver.index,
+                                    std::get<election::Heartbeat>(parsed->body).term);
+          }
+          receiver.agent->received(from, std::move(*message));
+        };
+        if (process->frozen) {
+          process->waiting.push_back(receive);
+        } else {
+          receive();
+        }
+      });
 }
 
 // ---- Requests
@@ -361,14 +402,23 @@ Simulator::Reply Simulator::request(HostId at, const std::string& method, const 
     }
     declare(target.substr(resources.size()), {});
   }
-  if (target == "/v1/disks/abandon" || target == "/v1/disks/restore" ||
-      target == "/v1/disks/promote") {
-    const InstanceName name{
-        std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(body)).instance()};
+  const auto allow_other_disk = [this](const InstanceName& name) {
     data_.excuse(name);
     checker_.may_be_replaced(name);
-    promises_.undeclared({name});  // The instance will continue on another disk.
+    promises_.undeclared({name});
     promises_.declared({name});
+  };
+  if (target == "/v1/disks/abandon" || target == "/v1/disks/restore" ||
+      target == "/v1/disks/promote") {
+    allow_other_disk(
+        {std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(body)).instance()});
+  }
+  if (target.starts_with(resources) && target.ends_with("/reset")) {
+    const auto reset = std::get<api::SeatResetRequest>(api::from_json<api::SeatResetRequest>(body));
+    const std::string lab = target.substr(0, target.rfind('/')).substr(resources.size());
+    for (const InstanceName& name : ever_declared_[lab]) {
+      if (name.value.ends_with("-" + reset.seats(0))) allow_other_disk(name);
+    }
   }
   if (target == "/v1/confirm-lost") {
     if (const auto parsed = api::from_json<api::ConfirmRequest>(body);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "agent/agent.hpp"
+#include "agent/links/redundancy.hpp"
 #include "agent/proto/api.pb.h"
 #include "resources/providers/fake/provider.hpp"
 #include "tests/simulation/cluster/checker.hpp"
@@ -19,6 +20,7 @@
 #include "tests/simulation/cluster/fault.hpp"
 #include "tests/simulation/cluster/guarantees.hpp"
 #include "tests/simulation/cluster/guard.hpp"
+#include "tests/simulation/cluster/links.hpp"
 #include "tests/simulation/cluster/mass_failure_checker.hpp"
 #include "tests/simulation/cluster/process.hpp"
 #include "tests/simulation/cluster/timeline.hpp"
@@ -72,6 +74,8 @@ struct ClusterOptions {
   bool arrivals_wait = true;    // False disables rule 24, so migrated VMs resume at once.
   bool replicates = false;      // Enables replicated disks.
   bool checks_replicas = true;  // Compares each replica that is in sync with the writes.
+  std::uint32_t links = 1;      // The addresses of each initial host, for up to 254 hosts.
+  std::uint32_t replication_link = 0;
 };
 
 class Simulator {
@@ -161,6 +165,9 @@ class Simulator {
       return simulator_.send(host_, to, message);
     }
     void set_members(const election::Members& members) override;
+    std::vector<PeerLinks> peer_links() const override;
+    void test_address(HostId host, const std::string& address,
+                      std::function<void(bool)> done) override;
     std::string random_id() override { return "id-" + std::to_string(++simulator_.ids_); }
     void agent_stopped() override { simulator_.end_agent_soon(host_); }
     std::vector<Event> loaded() override { return host_.history; }
@@ -180,6 +187,8 @@ class Simulator {
     unsigned boots = 0, thaws = 0;
     unsigned machines = 1;                    // How many machines have had this ID.
     std::vector<unsigned> accepted_machines;  // By host: the machine that this agent accepts, or 0.
+    std::map<HostId, std::uint32_t> links;    // To each member, as this agent knows them.
+    std::map<HostId, LinkRedundancy> redundancy;
     std::string boot;
     Machine machine;
     Disk disk;
@@ -211,7 +220,11 @@ class Simulator {
   [[nodiscard]] bool is_recorded(const InstanceName& name, HostId host) const;
   [[nodiscard]] FakeProvider* reach_replica(const Host& from, const std::string& address);
   bool send(Host& from, HostId to, const PeerMessage& message);
-  void deliver(HostId from, HostId to, const PeerMessage& message, Duration delay);
+  void transmit(HostId from, HostId to, const PeerMessage& message, std::uint64_t copy_id);
+  void deliver(HostId from, HostId to, const PeerMessage& message, std::uint64_t copy_id,
+               Duration delay);
+  [[nodiscard]] LinkRedundancy& redundancy(Host& host, HostId peer);
+  [[nodiscard]] PeerLinks links_between(const Host& from, HostId to) const;
   [[nodiscard]] Config config(const Host& host) const;
   void trace(const std::string& line) const;
 
@@ -236,6 +249,7 @@ class Simulator {
   Timeline timeline_;
   std::vector<std::unique_ptr<Host>> hosts_;
   std::set<std::pair<HostId, HostId>> cut_;
+  SimulatedLinks links_;
   Ways ways_;
   ClusterChecker checker_;
   Promises promises_;

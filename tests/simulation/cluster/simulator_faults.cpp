@@ -62,6 +62,30 @@ void Simulator::lose_disks(Host& host) {
 
 void Simulator::AgentEnvironment::set_members(const election::Members& members) {
   host_.accepted_machines = simulator_.machines_of(members);
+  const election::Member* own = members.find(host_.id);
+  host_.links.clear();
+  if (own == nullptr || simulator_.options_.links == 1) return;
+  for (const election::Member& member : members.all()) {
+    if (member.id == host_.id || member.id.value > simulator_.hosts()) continue;
+    const std::size_t more = std::min(own->more_addresses.size(), member.more_addresses.size());
+    host_.links[member.id] = static_cast<std::uint32_t>(1 + more);
+  }
+}
+
+std::vector<PeerLinks> Simulator::AgentEnvironment::peer_links() const {
+  std::vector<PeerLinks> all;
+  for (const auto& [peer, count] : host_.links)
+    all.push_back(simulator_.links_between(host_, peer));
+  return all;
+}
+
+void Simulator::AgentEnvironment::test_address(HostId host, const std::string& address,
+                                               std::function<void(bool)> done) {
+  const auto [owner, link] = SimulatedLinks::parse(address);
+  const bool reached = owner == host && simulator_.host_of(host).agent &&
+                       simulator_.links_.works(host_.id, host, link, simulator_.now());
+  host_.executor->after(reached ? simulator_.options_.network.max : address_test_timeout,
+                        [done = std::move(done), reached] { done(reached); });
 }
 
 void Simulator::AgentEnvironment::keep(std::vector<Event> events) {
@@ -81,6 +105,7 @@ void Simulator::end_agent_soon(Host& host) {
 void Simulator::start_agent(Host& host) {
   if (host.agent || !host.up || host.machine.frozen || host.machine.disk_full) return;
   host.forwarded = 0;
+  host.redundancy.clear();
   host.process = std::make_shared<Process>();
   host.executor = std::make_unique<HostExecutor>(timeline_, host.index, host.machine,
                                                  options_.hypervisor_call, random, host.process);
@@ -276,6 +301,12 @@ void Simulator::inject(const Fault& ordered) {
       }
     }
     void operator()(const fault::Cut& it) const { cluster.cut_.insert({it.from, it.to}); }
+    void operator()(const fault::FailCable& it) const {
+      cluster.links_.set_failed(it.host, it.link, it.is, cluster.now(), it.incoming_only);
+    }
+    void operator()(const fault::FailLinkSwitch& it) const {
+      cluster.links_.set_failed(HostId{}, it.link, it.is, cluster.now());
+    }
     void operator()(const fault::Heal&) const { cluster.cut_.clear(); }
     void operator()(const fault::Lose& it) const { cluster.options_.loss = it.share; }
     void operator()(const fault::KillGuard& it) const {
@@ -374,6 +405,7 @@ void Simulator::inject(const Fault& ordered) {
 void Simulator::heal() {
   trace("-- healed");
   cut_.clear();
+  links_.repair_all(now());
   options_.loss = options_.duplication = options_.straggling = 0;
   for (const InstanceName& name : std::exchange(silenced_, {})) {
     inject(fault::SilenceGuest{name, false});
