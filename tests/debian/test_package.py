@@ -24,6 +24,8 @@ def test_the_package_installs_and_its_programs_run(system):
     assert (system.root / "var/lib/cierzo").stat().st_mode & 0o777 == 0o711
     assert "hosts:" in system.run("zcat", "/usr/share/man/man5/agentd.yaml.5.gz").replace(
         "hosts[]", "hosts:")
+    assert (system.root / "usr/share/puppet/modules/cierzo/lib/puppet/type/torque.rb").is_file()
+    assert "--host" in system.run("/usr/share/cierzo/ansible-inventory", "--help")
     wants = system.root / "etc/systemd/system/multi-user.target.wants"
     assert {path.name for path in wants.glob("*")} >= {"agentd.service", "cierzo-guard.service"}
 

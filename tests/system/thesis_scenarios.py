@@ -75,14 +75,14 @@ class Deployment:
         self.table = Table()
 
     def vms(self):
-        """Maps each running VM to its (host, domain UUID), according to libvirt."""
+        """Maps each running VM to its (host, domain ID), which is new at each start."""
         found = {}
         for host in self.cluster.hosts:
             if not host.powered:
                 continue
             for name in host.virsh("list", "--name").split():
                 assert name not in found, f"{name} runs twice: {found[name][0].name}, {host.name}"
-                found[name] = (host, host.virsh("domuuid", name).strip())
+                found[name] = (host, host.virsh("domid", name).strip())
         return found
 
     def vm(self, name):

@@ -12,6 +12,7 @@ inside an enclosure, an outer set of namespaces that the kernel removes however 
     guest           commands inside a VM, and VMs that no agent manages
     vms             QEMU processes as the kernel reports them, and the duplicate VM check
     samples         small manifests, and helpers that wait for their state
+    logins          the cards of a lab, and SSH logins with them
     image           copies of the mini image with additional programs
     writers         clients that write numbered records; recorder.c is their server in a guest
     replication     an instance with a replicated disk, and faults of its storage

@@ -34,6 +34,12 @@ def outcomes(rows):
     return {row["name"]: row["change"] for row in rows}
 
 
+def agent_addresses(addresses):
+    """The YAML of one or several addresses with the agent's port."""
+    full = [f"{address}:{AGENT_PORT}" for address in addresses]
+    return json.dumps(full if len(full) > 1 else full[0])
+
+
 class CommandFailed(RuntimeError):
     """agentctl exited with a nonzero `status`. `output` is its stdout and `errors` its stderr."""
 
@@ -50,6 +56,7 @@ class Cluster:
     types       directories with types, in addition to the built-in ones
     network     the addresses of hosts and VMs
     memory      the capacity of each host for VMs
+    cpus        the number of vCPUs that each host offers
     own         additional private directories of each host; see Host
     timing      the content of `timing` in agentd.yaml
     voters      the number of voters, counted from node1 (default: all hosts)
@@ -58,16 +65,17 @@ class Cluster:
     outside     the numbers of hosts that the other hosts' configurations omit
     witnesses   the numbers of the witnesses
     disk_space  gives each host's VM disks a tmpfs of this size, such as "512M"
+    links       the number of cluster links, 1 or 2. The configuration lists `listed_links` of them
     """
 
     def __init__(self, hosts=3, programs=BUILD / "bin", images=IMAGES, types=(),
                  network=Network(), memory="2 GiB", own=None, timing="profile: default",
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
-                 disk_space=None):
+                 disk_space=None, links=1, cpus=8):
         self.programs = programs
         self.types = [REPOSITORY / "resources" / "types", *types]
         self.network = network
-        self.memory = memory
+        self.memory, self.cpus = memory, cpus
         self.timing = timing
         self.voters = voters or hosts
         self.settings = settings
@@ -79,7 +87,8 @@ class Cluster:
         self.virtualization = virtualization.probe(images, CACHE / "virtualization.json")
         self.directory = enclosure.scratch() / "hosts"
         self.directory.mkdir()
-        self.switch = Switch(network)
+        self.switch = Switch(network, links)
+        self.listed_links = links
         self.hosts = [Host(number, self.directory / f"node{number}", self.switch, own)
                       for number in range(1, hosts + 1)]
         self._keys = {}
@@ -134,7 +143,8 @@ class Cluster:
             f"  - {{id: {other.number}, name: {other.name}, "
             f"voter: {str(other.number <= self.voters).lower()},\n"
             f"     witness: {str(other.number in self.witnesses).lower()},\n"
-            f'     address: "{other.address}:{AGENT_PORT}", key: "{self.key(other)}"'
+            f'     address: {agent_addresses(other.addresses[:self.listed_links])},'
+            f' key: "{self.key(other)}"'
             + (f",\n     fence: {self.fences[other.number]}" if other.number in self.fences else "")
             + "}"
             for other in self.hosts if other is host or other.number not in self.outside)
@@ -144,7 +154,7 @@ class Cluster:
         retention = "retention: {min_free: 0}" if use_default else ""
         return f"""\
 host: {{id: {host.number}, name: {host.name}}}
-listen: "{host.address}:{AGENT_PORT}"
+listen: {agent_addresses(host.addresses)}
 hosts:
 {members}
 secret_key_file: {host.directory}/cierzo/secret.key
@@ -154,7 +164,7 @@ images: {self.images}
 networks:
   - {{name: cluster, cidr: {self.network.cidr}, bridge: br0,
      gateway: {self.network.control}}}
-capacity: {{memory: {self.memory}, cpus: 8}}
+capacity: {{memory: {self.memory}, cpus: {self.cpus}}}
 state: {host.directory}/cierzo/state
 socket: {SOCKET}
 timing: {{{self.timing}}}

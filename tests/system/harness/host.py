@@ -8,7 +8,7 @@ import subprocess
 import time
 
 from . import enclosure
-from .network import run
+from .network import run, second_address
 from .waiting import wait_until
 
 HOST_INIT = pathlib.Path(__file__).with_name("host_init.py")
@@ -105,6 +105,7 @@ class Host:
         self.number = number
         self.name = f"node{number}"
         self.address = switch.network.host(number)
+        self.addresses = [self.address, second_address(number)][:switch.links]  # By link.
         self.directory = directory
         self._switch = switch
         self._process = None
@@ -148,6 +149,9 @@ class Host:
         self.run("ip", "address", "add", f"{self.address}/{self._switch.network.prefix}",
                  "dev", "br0")
         self.run("ip", "link", "set", "br0", "up")
+        for address in self.addresses[1:]:
+            self.run("ip", "address", "add", f"{address}/24", "dev", "up1")
+            self.run("ip", "link", "set", "up1", "up")
 
     def power_cut(self):
         """Takes the link down, kills every process, and returns the monotonic time of the cut.

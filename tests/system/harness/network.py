@@ -4,6 +4,8 @@ The enclosure has the `control` address on the switch, so tests reach the VMs li
 
 Partitions are firewall rules on the switch, so the host's interface stays up. A rule drops the
 outgoing or incoming traffic of a host, or the traffic from one host to another.
+
+A cluster with two links has a second bridge, which carries only link 1.
 """
 
 import dataclasses
@@ -11,6 +13,7 @@ import ipaddress
 import subprocess
 
 SWITCH = "switch"
+SECOND_SWITCH = "switch1"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -44,11 +47,24 @@ def port(number):
     return f"port{number}"
 
 
+def second_port(number):
+    """The second switch's port of host `number`."""
+    return f"second{number}"
+
+
+def second_address(number):
+    """The address of host `number` on link 1, in a /24 network."""
+    return f"192.168.78.{10 + number}"
+
+
 class Switch:
     """Owns the bridge, its ports and its firewall rules."""
 
-    def __init__(self, network=Network()):
+    def __init__(self, network=Network(), links=1):
         self.network = network
+        self.links = links
+        if links == 2:
+            run("ip", "link", "add", SECOND_SWITCH, "up", "type", "bridge", "mcast_snooping", "0")
         run("ip", "link", "add", SWITCH, "type", "bridge", "stp_state", "0", "forward_delay", "0",
             "mcast_snooping", "0")
         run("ip", "address", "add", f"{network.control}/{network.prefix}", "dev", SWITCH)
@@ -59,18 +75,36 @@ class Switch:
             "add chain bridge cuts pair { type filter hook forward priority 0; }")
 
     def plug(self, number, pid):
-        """Connects the network namespace of process `pid` to a port, through its interface up0."""
+        """Connects the network namespace of process `pid` to a port, through its interface up0.
+
+        Link 1 is its interface up1.
+        """
         name = port(number)
         run("ip", "link", "add", name, "type", "veth", "peer", "name", "up0", "netns", str(pid))
         run("ip", "link", "set", name, "master", SWITCH, "up")
+        if self.links == 2:
+            run("ip", "link", "add", second_port(number), "type", "veth", "peer", "name", "up1",
+                "address", f"02:00:00:78:00:{number:02x}", "netns", str(pid))
+            run("ip", "link", "set", second_port(number), "master", SECOND_SWITCH, "up")
+
+    def _ports(self, number):
+        return [port(number), second_port(number)][:self.links]
 
     def unplug(self, number):
-        """Removes a port and its veth peer, if the port exists."""
-        subprocess.run(["ip", "link", "delete", port(number)], capture_output=True, check=False)
+        """Removes a host's ports and their veth peers, if they exist."""
+        for name in self._ports(number):
+            subprocess.run(["ip", "link", "delete", name], capture_output=True, check=False)
 
     def link(self, number, up):
-        """Takes a host's link down or up."""
-        run("ip", "link", "set", port(number), "up" if up else "down")
+        """Takes a host's links down or up."""
+        for name in self._ports(number):
+            run("ip", "link", "set", name, "up" if up else "down")
+
+    def cut_link(self, link, number="*"):
+        """Drops all packets of one cluster link: those of one host, or of all hosts."""
+        name = f'"{self._ports(number)[link]}"'
+        run("nft", "add", "rule", "bridge", "cuts", "from", "iifname", name, "drop")
+        run("nft", "add", "rule", "bridge", "cuts", "to", "oifname", name, "drop")
 
     def drop_outgoing(self, number):
         """Drops all packets from the host."""
@@ -92,5 +126,6 @@ class Switch:
 
     def close(self):
         """Removes the switch."""
-        run("ip", "link", "delete", SWITCH)
+        for name in (SWITCH, SECOND_SWITCH)[:self.links]:
+            run("ip", "link", "delete", name)
         run("nft", "delete", "table", "bridge", "cuts")

@@ -11,7 +11,7 @@ import re
 import shutil
 
 from .guest import UnmanagedVm
-from .cluster import REPOSITORY, CommandFailed
+from .cluster import REPOSITORY, Cluster, CommandFailed
 
 TYPES = REPOSITORY / "tests" / "system" / "types"
 BOOT_SECONDS = 120  # Enough for four emulated guests on two busy cores.
@@ -22,6 +22,20 @@ class ManagedVm(UnmanagedVm):
 
     def __init__(self, host, name):  # pylint: disable=super-init-not-called
         self.host, self.name = host, name
+
+
+class OwnImagesCluster(Cluster):
+    """A cluster in which each host has its own, empty image directory."""
+
+    def configuration(self, host):
+        images_of(host).mkdir(exist_ok=True)
+        return super().configuration(host).replace(f"images: {self.images}",
+                                                   f"images: {images_of(host)}")
+
+
+def images_of(host):
+    """The image directory of a host."""
+    return host.directory / "images"
 
 
 def manifest(type_name, title, roles, **attributes):

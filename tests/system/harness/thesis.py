@@ -1,8 +1,8 @@
 """The environment that the thesis' manifests in manifests/examples expect, so they apply unchanged.
 
 The hosts have addresses from 155.210.155.70. Address lists, image lists and a domain template are
-in /etc/puppet/modules, and the images in /var/tmp. The lists are those of the thesis. The template
-differs only in the machine type, because current QEMU has no pc-0.14.
+in /etc/puppet/modules, and the images in /var/tmp. The lists and the template are those of the
+thesis, with a machine type that QEMU has since dropped.
 
 TORQUE and AppScale are fakes (tests/fakes) in the mini image. CIERZO_TORQUE_IMAGE can name an image
 with the real TORQUE; see CONTRIBUTING.md.
@@ -32,7 +32,7 @@ TEMPLATE = """\
   <currentMemory><%= vm[:mem] %></currentMemory>
   <vcpu><%= vm[:ncpu] %></vcpu>
   <os>
-    <type arch='x86_64' machine='pc'>hvm</type>
+    <type arch='x86_64' machine='pc-0.14'>hvm</type>
     <boot dev='hd'/>
   </os>
   <features><acpi/><apic/><pae/></features>

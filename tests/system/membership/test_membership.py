@@ -173,7 +173,7 @@ def test_cluster_recover_restores_the_quorum_lost_through_a_wrong_address(cluste
         recover(cluster, left)
     assert "the cluster has a leader" in caught.value.errors
     try:  # The acknowledgment depends on which voter applies the change first.
-        cluster.agentctl(left, "host", "set", left.name, "--address", "10.77.0.99:7400")
+        cluster.agentctl(left, "host", "set", left.name, "--address", "10.77.0.99:7400", "--force")
     except CommandFailed:
         pass
     cluster.wait_until(lambda: cluster.status(left)["local_view"], 30, "there is no leader")

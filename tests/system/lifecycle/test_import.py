@@ -1,0 +1,129 @@
+"""`agentctl import` adopts a libvirt VM. The original never changes or runs beside its copy."""
+
+import hashlib
+import signal
+
+import pytest
+
+from harness import guest as harness_guest, samples
+
+HOSTS = 2
+ADDRESS = "10.77.6.20"
+COPY = "wiki-server-1"
+SECOND_DISK = """<disk type='file' device='disk'><driver name='qemu' type='raw'/>
+<source file='{}'/><target dev='vdb' bus='virtio'/></disk></devices>"""
+
+
+@pytest.fixture(scope="module", name="cluster")
+def cluster_with_own_images():
+    """Two hosts without any image."""
+    with samples.OwnImagesCluster(hosts=HOSTS) as created:
+        created.start_agents()
+        created.wait_until_online()
+        yield created
+
+
+def define_original(cluster, host, name, second_disk=None):
+    """Defines and boots a VM with autostart, which configures ADDRESS and stores a page."""
+    original = harness_guest.UnmanagedVm(cluster, host, name)
+    xml = host.virsh("dumpxml", "--inactive", name)
+    host.virsh("destroy", name)
+    if second_disk:
+        xml = xml.replace("</devices>", SECOND_DISK.format(second_disk))
+    host.virsh("define", samples.write(cluster, "original.xml", xml))
+    host.virsh("autostart", name)
+    host.virsh("start", name)
+    cluster.wait_until(original.answers, samples.BOOT_SECONDS, "the original boots")
+    assert original.shell(f"ip addr add {ADDRESS}/16 dev eth0 && echo old >/data/page")[0] == 0
+    return original
+
+
+def print_manifest(cluster, host, name):
+    """Runs `agentctl import`, and returns the path of its manifest."""
+    return samples.write(cluster, f"{name}.yaml", cluster.agentctl(
+        host, "import", "--template", cluster.directory / f"{name}.template.xml", name))
+
+
+def retire(cluster, original):
+    """Shuts the original down."""
+    original.shut_down()
+    cluster.wait_until(lambda: not original.running(), 60, "the original is off")
+
+
+def booted(cluster, host, name):
+    """Returns a VM once its guest answers."""
+    guest = samples.ManagedVm(host, name)
+    cluster.wait_until(guest.answers, samples.BOOT_SECONDS, f"{name} answers on {host.name}")
+    return guest
+
+
+def fingerprint(host, name, *disks):
+    """The definition of a domain and the checksums of its disks."""
+    return [host.virsh("dumpxml", "--inactive", name),
+            *(hashlib.sha256(disk.read_bytes()).hexdigest() for disk in disks)]
+
+
+def test_further_disks_are_copied_too(cluster):
+    host = cluster.host(2)
+    second = host.directory / "second.raw"
+    second.write_bytes(b"old".ljust(1 << 20, b"\0"))
+    original = define_original(cluster, host, "files", second)
+    manifest = print_manifest(cluster, host, "files")
+    host.virsh("autostart", "--disable", "files")
+    retire(cluster, original)
+    before = fingerprint(host, "files", host.directory / "files.qcow2", second)
+    cluster.agentctl(host, "apply", manifest, seconds=samples.BOOT_SECONDS)
+    copy = booted(cluster, host, "files-server-1")
+    assert copy.shell("head -c 3 /dev/vdb && echo new >/dev/vdb && sync") == (0, "old")
+    cluster.agentctl(host, "delete", "--yes", "files")
+    assert fingerprint(host, "files", host.directory / "files.qcow2", second) == before
+
+
+def test_a_vm_is_adopted_and_never_runs_together_with_its_original(cluster):
+    host, other = cluster.hosts
+    original = define_original(cluster, host, "wiki")
+    mac = original.shell("cat /sys/class/net/eth0/address")[1]
+    manifest = print_manifest(cluster, host, "wiki")
+    assert ADDRESS in manifest.read_text(encoding="utf-8")
+
+    assert "virsh shutdown wiki" in samples.expect_failure(cluster, host, "apply", manifest).errors
+    assert "on the host of the original" in samples.expect_failure(cluster, other, "apply",
+                                                                   manifest).errors
+    retire(cluster, original)
+    assert "virsh autostart --disable wiki" in samples.expect_failure(cluster, host, "apply",
+                                                                      manifest).errors
+    assert not cluster.status()["resources"] and not list(samples.images_of(host).glob("wiki*"))
+    host.virsh("autostart", "--disable", "wiki")
+    before = fingerprint(host, "wiki", host.directory / "wiki.qcow2")
+
+    cluster.agentctl(host, "apply", "--no-wait", manifest, seconds=samples.BOOT_SECONDS)
+    copy = booted(cluster, host, COPY)
+    # The test image does not keep its address, as a real guest would.
+    assert copy.shell(f"ip addr add {ADDRESS}/16 dev eth0 && ip link set eth0 up")[0] == 0
+    samples.wait_for_state(cluster, "wiki", "running")
+    assert copy.shell("cat /data/page /sys/class/net/eth0/address")[1] == "old\n" + mac
+    assert copy.shell("echo new >/data/page && sync")[0] == 0
+    assert "unchanged" in cluster.agentctl(host, "apply", manifest)
+    assert samples.instances(cluster, "wiki")[COPY]["replication"]["state"] == "in_sync"
+    with pytest.raises(RuntimeError, match="lock"):
+        host.virsh("start", "wiki")
+    assert copy.running()
+
+    # The way back: a stopped resource releases its original, and then waits for it.
+    cluster.agentctl(host, "stop", "wiki")
+    assert fingerprint(host, "wiki", host.directory / "wiki.qcow2") == before
+    cluster.wait_until(lambda: host.virsh("start", "wiki") is not None, 30, "the original starts")
+    cluster.agentctl(other, "start", "--no-wait", "wiki")
+    cluster.wait_until(
+        lambda: samples.instances(cluster, "wiki")[COPY]["reason_code"] == "original_active", 30,
+        "the copy waits for its original")
+    assert not copy.running()
+    host.virsh("destroy", "wiki")
+    assert booted(cluster, host, COPY).shell("cat /data/page")[1] == "new\n"
+
+    # Only the agent holds the lock. If the original gets past it, the copy gives way.
+    host.stop("agentd", signal.SIGTERM)
+    host.virsh("start", "wiki")
+    cluster.start_agent(host)
+    cluster.wait_until(lambda: not copy.running(), 60, "the copy is stopped")
+    assert original.running()
