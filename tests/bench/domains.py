@@ -71,6 +71,9 @@ def unmanaged_copy(cluster, host, text, prefix, image):
     tree = xml.fromstring(text)
     for element in tree.findall("metadata"):
         tree.remove(element)
+    for interface in tree.findall("devices/interface"):  # A seat's tap device would be filtered.
+        for element in interface.findall("target"):
+            interface.remove(element)
     name = f"{prefix}-{tree.findtext('name')}"
     tree.find("name").text = name
     tree.find("uuid").text = str(uuid.uuid4())
@@ -92,8 +95,20 @@ class StartComparison:
     def with_cierzo(self, count):
         """Returns the seconds from `agentctl apply` to the last start. The VMs keep running."""
         types, manifest = bench_harness.plain_resource(self.cluster.directory, count, "96 MiB")
-        command = self.cluster.agentctl_command(self.cluster.leader(), "--types", types, "apply",
-                                                "--no-wait", manifest)
+        return self.time_apply(count, "--types", types, "apply", "--no-wait", manifest)
+
+    def with_lab(self, count):
+        """The same for a lab with one VM for each seat."""
+        manifest = self.cluster.directory / "lab.yaml"
+        manifest.write_text(
+            f"lab:\n  {PLAIN}:\n    ensure: running\n    seats: {count}\n    vm_mem: 96 MiB\n"
+            "    ips: 10.77.2.1-10.77.2.250\n    image: mini.qcow2\n    disk: local\n",
+            encoding="utf-8")
+        return self.time_apply(count, "apply", "--no-wait", manifest)
+
+    def time_apply(self, count, *arguments):
+        """Runs agentctl, and returns the seconds until `count` VMs have started."""
+        command = self.cluster.agentctl_command(self.cluster.leader(), *arguments)
         self.watch.reset()
         began = time.monotonic()
         self.cluster.host(1).run(*command[len(self.cluster.host(1).enter):])
