@@ -23,7 +23,7 @@ void check(bool holds, const char* what) {
 std::string secret(const std::string&) { return "FuzzFuzzFuzzFuzzFuzzFuzzFuzzFuzzFuzzFuzz"; }
 
 void check_config(const Config& config) {
-  check(endpoint_of(config.listen).has_value(), "an address to listen on");
+  check(endpoint_of(config.listen.at(0)).has_value(), "an address to listen on");
   check(election::validate(config.timing).empty(), "a possible timing");
   check(config.resync_interval >= config.timing.leader_lease, "converge");
   std::size_t voters = 0;

@@ -51,7 +51,10 @@ void check_entry(std::string_view bytes, const char* what, Decode decode, Encode
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
-  check_roundtrip(bytes, "message", decode, encode);
+  check_roundtrip(
+      bytes, "message",
+      [](std::string_view text, std::string& error) { return decode(text, error); },
+      [](const PeerMessage& message) { return encode(message); });
   check_roundtrip(bytes, "resource", decode_resource, encode_resource);
   check_roundtrip(bytes, "type", decode_type_files, encode_type_files);
   check_roundtrip(bytes, "stopped", decode_stopped_host, encode_stopped_host);

@@ -16,6 +16,22 @@ tests:
       - {eval_time: 5m, alertname: CierzoNoLeader}
       - {eval_time: 5m, alertname: CierzoHostLost}
       - {eval_time: 5m, alertname: CierzoHostLeaseLow}
+  - name: a failed link, and a host that is down on both links
+    interval: 10s
+    input_series:
+      - {series: 'cierzo_link_up{instance="node1", peer="node2", link="0"}', values: '1x60'}
+      - {series: 'cierzo_link_up{instance="node1", peer="node2", link="1"}', values: '1x18 0x42'}
+      - {series: 'cierzo_link_up{instance="node1", peer="node3", link="0"}', values: '0x60'}
+      - {series: 'cierzo_link_up{instance="node1", peer="node3", link="1"}', values: '0x60'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: CierzoLinkDown}
+      - eval_time: 5m
+        alertname: CierzoLinkDown
+        exp_alerts:
+          - exp_labels: {severity: warning, link: "1"}
+            exp_annotations:
+              summary: "Cluster link 1 is down between some hosts"
+              description: "If their other link fails too, VMs are paused. Find the cable or switch with: agentctl hosts"
   - name: leader failover
     interval: 10s
     input_series:

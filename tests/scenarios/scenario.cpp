@@ -625,6 +625,12 @@ std::string Scenario::agentctl(const test::Command& command) {
     const std::string target = "/v1/resources/" + what.substr(0, slash) + "/retry";
     return await_response(cluster_->request(at, "POST", target, api::to_json(reset)), subcommand);
   }
+  if (subcommand == "lab") {  // lab reset LAB SEAT
+    api::SeatResetRequest reset;
+    reset.add_seats(command.words.at(3));
+    const std::string target = "/v1/resources/" + command.words.at(2) + "/reset";
+    return await_response(cluster_->request(at, "POST", target, api::to_json(reset)), "lab reset");
+  }
   if (subcommand == "delete")
     return await_response(cluster_->request(at, "DELETE", name()), subcommand);
   if (subcommand == "plan" && command.words.size() > 1) {

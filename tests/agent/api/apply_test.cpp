@@ -142,6 +142,25 @@ TEST_F(ChangeTest, HistoryRecordsUserAndChangeButNoSecrets) {
   }
 }
 
+TEST_F(ChangeTest, AFetchedResourceHasNoSecretsAndChangesNothing) {
+  Declarations request = plain("shop", "10.0.0.11");
+  request.resources[0].secrets["password"] = "first-word";
+  request.resources[0].network = NetworkBy::cloud_init;
+  request.resources[0].cloud_init.user_data = "#cloud-config";
+  apply(request);
+  auto fetched =
+      std::get<Declarations>(read_declarations(change("GET", "/v1/resources/shop").body));
+  EXPECT_EQ(fetched.resources.at(0).secrets.at("password"), "(stored secret)");
+  EXPECT_EQ(fetched.resources.at(0).cloud_init.user_data, "(stored secret)");
+  EXPECT_EQ(view<api::ApplyAnswer>(apply(fetched)).changes().at(0).change(),
+            api::ChangeKind::unchanged);
+  // The placeholder must never become the password of another resource.
+  fetched.resources[0].name.value = "copy";
+  fetched.resources[0].slots[RoleName{"app"}][0].address = "10.0.0.12";
+  EXPECT_NE(apply(fetched).body.find("plain.copy.password: no such secret is stored"),
+            std::string::npos);
+}
+
 TEST_F(ChangeTest, RollbackKeepsTheCurrentSecrets) {
   Declarations request = plain("shop", "10.0.0.11");
   request.resources[0].secrets["password"] = "old";

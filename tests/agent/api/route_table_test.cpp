@@ -29,8 +29,9 @@ TEST(RouteTable, IsConsistent) {
 TEST(RouteTable, OnlyKnownPostsAreReads) {
   for (const Route& route : route_table) {
     if (route.method == "GET" || route.mutates == Mutates::yes) continue;
-    EXPECT_TRUE(route.path == "/v1/plan" || route.path == "/v1/backups/list" ||
-                route.path == "/v1/cloud-check" || route.path.ends_with("/logs"))
+    EXPECT_TRUE(route.path == "/v1/plan" || route.path == "/v1/plan/host-loss" || route.path == "/v1/backups/list" ||
+                route.path == "/v1/cloud-check" || route.path.ends_with("/logs") ||
+                route.path.ends_with("/renew"))
         << route.path;
   }
 }
@@ -42,11 +43,12 @@ TEST(RouteTable, SuggestsValidPathsAndMethods) {
   };
   EXPECT_EQ(
       refusal("POST", "/v1/resources/a/b"),
-      "/v1/resources/a/b: no such path|valid endings: stop, start, scale, retry, outputs, history");
+      "/v1/resources/a/b: no such path|valid endings: stop, start, scale, retry, renew, outputs, "
+      "history, seats, reset");
   EXPECT_EQ(refusal("POST", "/v1/instances/a"),
             "/v1/instances/a: no such path|valid endings: exec, logs, console");
-  EXPECT_EQ(refusal("GET", "/v1/resources/a"),
-            "GET /v1/resources/a: method not allowed|use DELETE");
+  EXPECT_EQ(refusal("GET", "/v1/resources/a/stop"),
+            "GET /v1/resources/a/stop: method not allowed|use POST");
   EXPECT_EQ(refusal("POST", "/v1/instances//exec"),
             "/v1/instances//exec: the instance name is missing|");
   EXPECT_EQ(refusal("GET", "/v1/describe/"), "/v1/describe/: the name is missing|");

@@ -277,7 +277,7 @@ TEST(Api, MatchesRoutes) {
       {"GET /v1/images", "images"},
       {"POST /v1/resources/myweb/outputs", "405"},
       {"DELETE /v1/resources/myweb", "{resource} myweb"},
-      {"GET /v1/resources/myweb", "405"},
+      {"PUT /v1/resources/myweb", "405"},
       {"GET /v1/resources/myweb/stop", "405"},
       {"POST /v1/resources/myweb/explode", "404"},
       {"POST /v1/resources/my%2/stop", "400"},

@@ -134,6 +134,23 @@ TEST_F(MembershipTest, AWitnessWithoutAHypervisorStaysOneWithoutItsVote) {
   EXPECT_TRUE(result.members.back().witness);
 }
 
+TEST_F(MembershipTest, AListOfAddressesReplacesAllLinks) {
+  api::HostChange change = on("set", "node1");
+  change.set_address("10.0.0.1,10.1.0.1");
+  members_ = Members(validate(change).members);
+  EXPECT_EQ(members_.all()[0].more_addresses, std::vector<std::string>{"10.1.0.1"});
+  EXPECT_TRUE(validate(change).unchanged);
+  change.set_address("10.0.0.1");
+  EXPECT_TRUE(validate(change).warnings.at(0).starts_with("node1 now has no address for link 1"));
+
+  change.set_name("node2");
+  for (const char* bad :
+       {"10.0.0.2,10.1.0.1:7400", "10.1.0.1", "10.0.0.2,", "10.0.0.2,node2", "node2"}) {
+    change.set_address(bad);
+    EXPECT_EQ(validate(change).errors.size(), 1U) << bad;
+  }
+}
+
 TEST_F(MembershipTest, AllDuplicateValuesAreReportedAtOnce) {
   api::HostChange change = add("node1", 2);
   change.set_address("10.0.0.3");

@@ -45,6 +45,30 @@ std::string errors_of(const ConfigRead& read) {
 
 std::string errors_of(const std::string& text) { return errors_of(read(text)); }
 
+TEST(Config, a_host_may_have_an_address_for_each_link) {
+  const auto with = [](const std::string& addresses) {
+    return cluster() + "  - {id: 4, name: node4, address: " + addresses + ", key: '" +
+           keys(0).public_key + "'}\n";
+  };
+  const ConfigRead good = read(with("[10.77.0.14, 10.78.0.14]") +
+                               "listen: [10.77.0.11, 10.78.0.11]\nmigration: {link: 1}\n");
+  ASSERT_TRUE(good.config) << errors_of(good);
+  EXPECT_EQ(good.config->hosts[3].more_addresses, std::vector<std::string>{"10.78.0.14"});
+  EXPECT_EQ(good.config->listen.size(), 2U);
+  EXPECT_EQ(good.config->migration_link, 1U);
+  EXPECT_EQ(good.config->replication_link, 0U);
+  EXPECT_FALSE(read(with("[10.77.0.14, 10.78.0.14]") +
+                    "  - {id: 5, name: node5, address: node5, key: '" + generate_keys().public_key +
+                    "'}\n")
+                   .config)
+      << "another host has a DNS name";
+  for (const char* bad :
+       {"[]", "[10.77.0.14, node4]", "[10.77.0.14, 10.77.0.11]", "[10.77.0.14, '*']"}) {
+    EXPECT_FALSE(read(with(bad)).config) << bad;
+    EXPECT_NE(errors_of(with(bad)).find("hosts[3].address: "), std::string::npos) << bad;
+  }
+}
+
 // The reader of "networks[].bridge" would write to the last entry of an empty list.
 TEST(Config, a_dotted_key_is_unknown) {
   for (const std::string key : {"networks[].bridge", "hosts[].id", "host.id"}) {
@@ -96,7 +120,7 @@ TEST(Config, a_minimal_file_gets_the_defaults) {
   EXPECT_EQ(errors_of(got), "");
   EXPECT_EQ(got.config->self, HostId{1});
   EXPECT_EQ(got.config->name, "node1");
-  EXPECT_EQ(got.config->listen, "*:7400");
+  EXPECT_EQ(got.config->listen, std::vector<std::string>{"*:7400"});
   EXPECT_EQ(got.config->hosts.size(), 3U);
   EXPECT_TRUE(got.config->hosts[2].voter);
   EXPECT_EQ(got.config->secret_key, keys(1).secret_key);
@@ -191,7 +215,7 @@ TEST(Config, every_key_is_read) {
            "log: {level: debug}\n");
   ASSERT_TRUE(got.config) << errors_of(got);
   const Config& config = *got.config;
-  EXPECT_EQ(config.listen, "[::1]:7401");
+  EXPECT_EQ(config.listen, std::vector<std::string>{"[::1]:7401"});
   EXPECT_EQ(config.hypervisor, "test:///default");
   EXPECT_EQ(config.images, "/srv/images");
   ASSERT_EQ(config.networks.size(), 2U);

@@ -100,9 +100,8 @@ TEST(Status, WorkInProgressIsNotAProblem) {
   unplaced.set_reason("no host can take it: node1 has no image web.qcow2");
   unplaced.set_reason_code("image_missing");
   ASSERT_EQ(find_problems(view).size(), 1U);
-  EXPECT_EQ(
-      find_problems(view)[0].hint,
-      "copy the image to /var/lib/cierzo/images on one host; Cierzo distributes it from there");
+  EXPECT_EQ(find_problems(view)[0].hint,
+            "add the image on one host with: agentctl image import URL|FILE");
   unplaced.set_reason(
       "no host can take it: node9 is in its pool but no host of this cluster; node1 is not in its "
       "pool");
@@ -220,6 +219,8 @@ TEST_F(Ctl, ExecPassesStreamsAndItsExitCode) {
                                           output: "out\n"
                                           errors: "err\n"
                                           errors_truncated: true)pb");
+  script("GET /v1/status",
+         message<api::StatusView>(R"(resources { instances { name: "web-1" } })"));
   script("POST /v1/instances/web-1/exec?wait=60", view);
   EXPECT_EQ(run({"exec", "web-1", "--stdin", "--", "ls", "-l", "--help"}, "typed"), 7) << err_;
   EXPECT_EQ(out_, "out\n");

@@ -117,7 +117,7 @@ TEST_F(CtlSetup, AJoinResponseBecomesAValidConfiguration) {
   const ConfigRead read = load_config(config_);
   ASSERT_TRUE(read.config);
   EXPECT_FALSE(read.config->hosts.at(1).voter);
-  EXPECT_EQ(read.config->listen, "*:7500");
+  EXPECT_EQ(read.config->listen, std::vector<std::string>{"*:7500"});
   EXPECT_EQ(read.config->timing.host_lease, std::chrono::seconds(3));
   EXPECT_DOUBLE_EQ(read.config->mass_failure_share, 0.4);
   EXPECT_THROW(write_config(config_, config_text(file)), Refusal) << "never overwritten";

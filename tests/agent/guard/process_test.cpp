@@ -302,6 +302,7 @@ TEST_F(GuardProcess, a_hung_guard_is_killed_but_a_starting_one_is_not) {
   };
   beats(100);
   hung.reap();
+  while (begins.state() == 'R') sched_yield();  // It has just been forked.
   put(begins);
   beats(10);
   EXPECT_EQ(begins.state(), 'S');

@@ -72,8 +72,8 @@ TEST(ConnectionLimiter, a_host_has_four_connections_and_the_newest_stay) {
   EXPECT_EQ(limiter.authenticated(12, one, start + 3s), std::nullopt) << "one may be for images";
   EXPECT_EQ(limiter.authenticated(13, one, start + 3s), std::nullopt)
       << "one for the migration tunnel";
-  EXPECT_EQ(limiter.authenticated(14, one, start + 4s), 10);
-  EXPECT_EQ(limiter.authenticated(10, one, start + 5s), std::nullopt)
+  EXPECT_EQ(limiter.authenticated(14, one, start + 4s), 11) << "it was idle longest";
+  EXPECT_EQ(limiter.authenticated(11, one, start + 5s), std::nullopt)
       << "a queued message of a dropped connection";
   EXPECT_EQ(limiter.connections(), 4U);
 }

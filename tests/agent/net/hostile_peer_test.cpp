@@ -73,7 +73,7 @@ class Hostile : public TransportTest {
     EXPECT_EQ(host_.received.back().first, three);
   }
 
-  [[nodiscard]] Link link_of_two() const { return host_.transport->links().at(0); }
+  [[nodiscard]] PeerStatus link_of_two() const { return host_.transport->peers().at(0); }
 
   KeyPair keys_three_ = generate_keys();
   Host host_;

@@ -24,7 +24,7 @@ class JoinListenerTest : public TransportTest {
   JoinListenerTest() {
     TransportConfig config;
     config.self = one;
-    config.listen = "127.0.0.1:0";
+    config.listen = {"127.0.0.1:0"};
     config.secret_key = keys_one_.secret_key;
     config.peers = {peer(two, keys_two_)};
     Transport::Events events;

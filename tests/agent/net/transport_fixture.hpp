@@ -10,6 +10,7 @@
 #include <vector>
 #include <zmq.hpp>
 
+#include "agent/config/address.hpp"
 #include "agent/config/host_keys.hpp"
 #include "agent/net/transport.hpp"
 #include "agent/proto/codec.hpp"
@@ -43,10 +44,11 @@ inline CommandResult result(const std::string& text) {
 // One agent's transport, with the messages that it received and the lines that it logged.
 struct Host {
   Host(asio::io_context& io, HostId id, const KeyPair& keys, std::vector<Peer> peers,
-       const std::string& listen = "127.0.0.1:0") {
+       const std::string& listen = "127.0.0.1:0", std::uint32_t data_link = 0) {
     TransportConfig config;
     config.self = id;
-    config.listen = listen;
+    config.listen = split_addresses(listen);
+    config.data_link = data_link;
     config.secret_key = keys.secret_key;
     config.peers = std::move(peers);
     config.software = "test";
@@ -73,7 +75,8 @@ struct Host {
       return line.find(text) != std::string::npos;
     });
   }
-  [[nodiscard]] Link link() const { return transport->links().at(0); }
+  [[nodiscard]] PeerStatus link() const { return transport->peers().at(0); }
+  [[nodiscard]] std::vector<bool> links_up() const { return transport->links().at(0).up; }
   [[nodiscard]] bool up() const { return link().up; }
 
   std::vector<std::pair<HostId, std::string>> received;
@@ -90,10 +93,11 @@ constexpr HostId two{2};
 
 class TransportTest : public testing::Test {
  protected:
-  // The default address is a dummy, for tests that connect in the other direction.
+  // The default address is a dummy, for tests that connect in the other direction. Commas
+  // separate the addresses of several links.
   [[nodiscard]] Peer peer(HostId id, const KeyPair& keys,
                           const std::string& address = "127.0.0.1:1") const {
-    return {id, "node" + std::to_string(id.value), address, keys.public_key};
+    return {id, "node" + std::to_string(id.value), split_addresses(address), keys.public_key};
   }
 
   // Returns a raw socket connected to `target`. It uses CURVE if `keys` are given.

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/write.hpp>
+#include <map>
 #include <thread>
 
 #include "agent/net/endpoint.hpp"
@@ -327,6 +328,7 @@ class Cable {
   }
   void cut() { intact_ = false, ++generation_; }
   void heal() { intact_ = true, ++generation_; }
+  [[nodiscard]] std::size_t carried() const { return carried_; }  // In bytes.
 
  private:
   struct Pair {
@@ -356,6 +358,7 @@ class Cable {
         [this, pair, bytes, &from, &to](boost::system::error_code error, std::size_t count) {
           if (pair->generation != generation_) return;
           boost::system::error_code failed = error;
+          carried_ += count;
           if (!error) asio::write(to, asio::buffer(bytes->data(), count), failed);
           if (failed) {
             pair->near.close(failed);
@@ -372,6 +375,7 @@ class Cable {
   std::vector<std::shared_ptr<Pair>> pairs_;
   bool intact_ = true;
   int generation_ = 0;
+  std::size_t carried_ = 0;
 };
 
 TEST_F(TransportTest, a_restored_link_carries_messages_within_a_second) {
@@ -394,6 +398,126 @@ TEST_F(TransportTest, a_restored_link_carries_messages_within_a_second) {
   };
   ASSERT_TRUE(eventually(io_, arrives, 5s));
   EXPECT_LT(std::chrono::steady_clock::now() - healed, 1500ms);
+}
+
+// Two hosts with two links. Each direction of each link has a cable.
+class TwoLinks : public TransportTest {
+ protected:
+  void SetUp() override {
+    first_.transport->set_peers(
+        {peer(two, keys_two_, to_second_[0].endpoint() + "," + to_second_[1].endpoint())});
+    second_.transport->set_peers(
+        {peer(one, keys_one_, to_first_[0].endpoint() + "," + to_first_[1].endpoint())});
+    ASSERT_TRUE(links_become({true, true}));
+  }
+
+  bool links_become(const std::vector<bool>& up) {
+    return eventually(io_, [&] { return first_.links_up() == up && second_.links_up() == up; });
+  }
+
+  Host first_{io_, one, keys_one_, {}, "127.0.0.1:0", 1};  // It prefers link 1 for data.
+  Host second_{io_, two, keys_two_, {}};
+  Cable to_first_[2]{{io_, first_.transport->endpoint()}, {io_, first_.transport->endpoint()}};
+  Cable to_second_[2]{{io_, second_.transport->endpoint()}, {io_, second_.transport->endpoint()}};
+};
+
+TEST_F(TwoLinks, every_message_arrives_once_while_either_link_fails) {
+  std::size_t sent = 0;
+  const auto send_and_wait = [&] {
+    EXPECT_TRUE(first_.transport->send(two, result(std::to_string(++sent))));
+    return eventually(io_, [&] { return second_.has(std::to_string(sent)); });
+  };
+  for (const std::size_t link : {0U, 1U}) {
+    ASSERT_TRUE(send_and_wait());
+    to_first_[link].cut();
+    to_second_[link].cut();
+    ASSERT_TRUE(send_and_wait()) << "before the failure is detected";
+    ASSERT_TRUE(links_become({link != 0, link != 1}));
+    ASSERT_TRUE(send_and_wait());
+    to_first_[link].heal();
+    to_second_[link].heal();
+    ASSERT_TRUE(links_become({true, true}));
+  }
+  EXPECT_EQ(second_.received.size(), sent);
+  EXPECT_TRUE(first_.has_logged("link 1 to node2 at " + to_second_[1].endpoint() + " is down"));
+  EXPECT_FALSE(first_.has_logged("lost the connection"));
+}
+
+TEST_F(TwoLinks, a_migration_takes_its_own_link_or_another_while_that_is_down) {
+  TunnelPart part;
+  part.bytes = std::string(32 * 1024, 'x');
+  const auto is_carried_by = [&](const Cable& cable) {
+    const std::size_t bytes = cable.carried(), parts = second_.passed.size();
+    first_.transport->set_tunnel_open(two, true);
+    EXPECT_TRUE(first_.transport->send(two, part));
+    EXPECT_TRUE(eventually(io_, [&] { return second_.passed.size() > parts; }));
+    first_.transport->set_tunnel_open(two, false);
+    return cable.carried() - bytes >= part.bytes.size();
+  };
+  EXPECT_TRUE(is_carried_by(to_second_[1]));
+  to_first_[1].cut();
+  to_second_[1].cut();
+  ASSERT_TRUE(links_become({true, false}));
+  EXPECT_TRUE(is_carried_by(to_second_[0]));
+}
+
+TEST_F(TwoLinks, a_change_of_one_address_does_not_disturb_the_other_link) {
+  first_.transport->set_peers({peer(two, keys_two_, to_second_[0].endpoint() + ",127.0.0.1:1")});
+  EXPECT_EQ(first_.links_up(), (std::vector{true, false}));
+  // This host has one address now, so it has no link 1.
+  first_.transport->set_peers(
+      {peer(one, keys_one_), peer(two, keys_two_, to_second_[0].endpoint() + ",127.0.0.1:1")});
+  EXPECT_EQ(first_.links_up(), std::vector{true});
+}
+
+TEST_F(TransportTest, no_message_is_lost_when_an_address_changes) {
+  Host first(io_, one, keys_one_, {});
+  Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
+  const std::string address = second.transport->endpoint();
+  first.transport->set_peers({peer(two, keys_two_, address)});
+  ASSERT_TRUE(eventually(io_, [&] { return first.up(); }));
+  first.transport->set_peers({peer(two, keys_two_, address.substr(address.find("127")))});
+  EXPECT_TRUE(first.up()) << "only the spelling has changed";
+
+  Cable cable(io_, address);
+  first.transport->set_peers({peer(two, keys_two_, cable.endpoint())});
+  EXPECT_TRUE(first.transport->send(two, result("moved")));
+  EXPECT_TRUE(eventually(io_, [&] { return second.has("moved") && first.up(); }));
+}
+
+// Such an agent would deliver each copy, and would log the messages about links as malformed.
+TEST_F(TransportTest, an_agent_without_redundant_links_gets_one_link) {
+  Host host(io_, one, keys_one_, {peer(two, keys_two_, "127.0.0.1:1,127.0.0.1:2")});
+  zmq::socket_t old = stranger(host, &keys_two_);
+  send_raw(old, encode(Hello{wire_version, "0.1.0", "process", false}));
+  ASSERT_TRUE(eventually(io_, [&] { return host.transport->links().at(0).too_old; }));
+  EXPECT_EQ(host.links_up().size(), 1U);
+  EXPECT_FALSE(host.transport->send(two, LinkReport{}));
+  EXPECT_EQ(host.link().unsent, 0U) << "it was not even tried";
+
+  send_raw(old, encode(Hello{wire_version, "0.2.0", "upgraded", false, true}));
+  EXPECT_TRUE(eventually(io_, [&] { return host.links_up().size() == 2; }));
+}
+
+TEST_F(TransportTest, an_address_passes_its_test_only_if_the_right_agent_listens_there) {
+  const Peer tester = peer(one, keys_one_);
+  Host right(io_, two, keys_two_, {tester}, "127.0.0.1:0,127.0.0.2:0");
+  Host wrong(io_, HostId{3}, generate_keys(), {tester});
+  Cable silent(io_, right.transport->endpoint());
+  silent.cut();
+  Host host(io_, one, keys_one_, {peer(two, keys_two_)});
+  const std::map<std::string, bool> expected = {{right.transport->endpoint(), true},
+                                                {wrong.transport->endpoint(), false},
+                                                {silent.endpoint(), false},
+                                                {"127.0.0.1:1", false},
+                                                {"not an address", false}};
+  std::map<std::string, bool> reached;
+  for (const auto& entry : expected) {
+    host.transport->test_address(two, entry.first, [&](bool is) { reached[entry.first] = is; });
+  }
+  ASSERT_TRUE(eventually(io_, [&] { return reached.size() == expected.size(); }));
+  EXPECT_EQ(reached, expected);
+  EXPECT_EQ(resolve_address("localhost:7401"), "127.0.0.1:7401");
 }
 
 // Accepts connections on its own thread and drops each one after a moment.

@@ -29,7 +29,7 @@ inline constexpr int count<election::Catalog> = 2;
 template <>
 inline constexpr int count<election::CatalogDelta> = 4;
 template <>
-inline constexpr int count<election::Configuration> = 3;
+inline constexpr int count<election::Configuration> = 4;
 template <>
 inline constexpr int count<election::Election> = 3;
 template <>
@@ -71,7 +71,9 @@ inline constexpr int count<VmSettings> = 11;
 template <>
 inline constexpr int count<Volume> = 2;
 template <>
-inline constexpr int count<Instance> = 11;  // The base class counts as one field.
+inline constexpr int count<Instance> = 14;  // The base class counts as one field.
+template <>
+inline constexpr int count<SeatIsolation> = 2;
 template <>
 inline constexpr int count<ExternalDisk> = 2;
 template <>
@@ -79,7 +81,7 @@ inline constexpr int count<PoolContents> = 2;
 template <>
 inline constexpr int count<RetainedDisk> = 11;
 template <>
-inline constexpr int count<DiskRecord> = 11;
+inline constexpr int count<DiskRecord> = 12;
 template <>
 inline constexpr int count<ReplicationRecord> = 4;
 template <>
@@ -151,21 +153,35 @@ inline constexpr int count<RoleObserved> = 16;
 template <>
 inline constexpr int count<Joined> = 4;
 template <>
-inline constexpr int count<Observed> = 30;
+inline constexpr int count<Observed> = 31;
+template <>
+inline constexpr int count<Reachability> = 3;
+template <>
+inline constexpr int count<NetworkState> = 4;
 template <>
 inline constexpr int count<Unfinished> = 2;
 template <>
 inline constexpr int count<HostCapacity> = 8;
 template <>
-inline constexpr int count<Report> = 31;
+inline constexpr int count<Report> = 34;
 template <>
-inline constexpr int count<Hello> = 4;
+inline constexpr int count<OriginalVm> = 4;
+template <>
+inline constexpr int count<Hello> = 6;
+template <>
+inline constexpr int count<FailedLink> = 2;
+template <>
+inline constexpr int count<LinkReport> = 1;
+template <>
+inline constexpr int count<AddressTest> = 3;
+template <>
+inline constexpr int count<AddressTested> = 2;
 template <>
 inline constexpr int count<Command> = 5;
 template <>
 inline constexpr int count<CommandResult> = 4;
 template <>
-inline constexpr int count<ReportRequest> = 3;
+inline constexpr int count<ReportRequest> = 4;
 template <>
 inline constexpr int count<Forward> = 8;
 template <>
@@ -177,13 +193,13 @@ inline constexpr int count<EventsKnown> = 2;
 template <>
 inline constexpr int count<ReplicatedEvents> = 3;
 template <>
-inline constexpr int count<Slot> = 3;
+inline constexpr int count<Slot> = 4;
 template <>
 inline constexpr int count<CloudInit> = 2;
 template <>
 inline constexpr int count<Ssh> = 2;
 template <>
-inline constexpr int count<Resource> = 22;  // The base class counts as one field.
+inline constexpr int count<Resource> = 24;  // The base class counts as one field.
 template <>
 inline constexpr int count<RoleRules> = 3;
 template <>
@@ -237,12 +253,13 @@ auto all(T& x) {
                     x.existing_disk);  // `replaces` is not sent.
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, Instance>) {
     return std::tie(settings_of(x), x.name, x.resource, x.roles, x.positions, x.address, x.mac,
-                    x.image, x.spec_digest, x.stateful, x.external_disks);
+                    x.image, x.spec_digest, x.stateful, x.external_disks, x.requirements,
+                    x.seat, x.isolation);
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, Resource>) {
     return std::tie(settings_of(x), x.name, x.type, x.type_digest, x.ensure, x.slots, x.count,
                     x.scaled, x.spared, x.leaving, x.first_mac, x.update, x.rules, x.priority,
                     x.revision, x.attributes, x.secrets, x.default_disk, x.autoscale, x.overflow,
-                    x.in_cloud, x.backup);
+                    x.in_cloud, x.backup, x.temporary, x.imported_from);
   // `repairs` is not sent.
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
@@ -309,12 +326,17 @@ auto all(T& x) {
            z6, z7, z8] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
                     z4, z5, z6, z7, z8);
-  } else {
-    static_assert(n == 30);
+  } else if constexpr (n == 32) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6, z7] = x;
+           z6, z7, z8, z9] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6, z7);
+                    z4, z5, z6, z7, z8, z9);
+  } else {
+    static_assert(n == 34);
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
+           z6, z7, z8, z9, z10, z11] = x;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
+                    z4, z5, z6, z7, z8, z9, z10, z11);
   }
   // clang-format on
 }

@@ -34,13 +34,13 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("fencing_status":"none","witness":true,)"
       R"("drain":"no","maintenance":false,"version":"","memory_reserved_kib":0,"healthy":false,)"
       R"("reason_code":"none","reason_has_advice":false,)"
-      R"("disk_total_bytes":0,"disk_free_bytes":0}],)"
+      R"("disk_total_bytes":0,"disk_free_bytes":0,"links":[]}],)"
       R"("resources":[{"type":"web","name":"myweb","ensure":"running","state":"degraded",)"
       R"("instances":[{"name":"myweb-server-1","roles":["server","cache"],)"
       R"("address":"10.77.1.11","host":"","state":"absent","health":"unknown",)"
       R"("incarnation":"3.1.7","reason":"no host can take it","load":"server=5",)"
       R"("circuit_breakers":[{"role":"cache","reason":"start failed 10 times: exit status 1"}],)"
-      R"("reason_code":"","reason_has_advice":false}],)"
+      R"("reason_code":"","reason_has_advice":false,"seat":""}],)"
       R"("scale":[{"role":"server","desired":2,"declared":3,"addresses":4}]}],)"
       R"("local_view":false,"no_leader":"","mass_failure":"","maintenance":"",)"
       R"("failover_capacity":"","failover_capacity_code":"","clouds":[]})");
@@ -74,7 +74,7 @@ TEST(CodecApi, HasTheSameFieldsInYaml) {
   view.set_summary("1 action");
   const manifests::YamlTree tree = manifests::parse_yaml_tree(to_yaml(view), "yaml");
   ASSERT_TRUE(tree.ok());
-  ASSERT_EQ(tree.root.entries.size(), 5u);
+  ASSERT_EQ(tree.root.entries.size(), 6u);
   EXPECT_EQ(tree.root.entries[0].key, "actions");
   EXPECT_EQ(tree.root.entries[2].value.text, "1 action");
   const manifests::YamlNode& action = tree.root.entries[0].value.children.at(0);

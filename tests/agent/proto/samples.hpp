@@ -85,7 +85,10 @@ inline std::vector<PeerMessage> one_of_each() {
   add(VmExpected{});
   add(TunnelPart{});
   add(BackupMessage{});
-  static_assert(std::variant_size_v<PeerMessage> == 15, "a new kind of message: add it above");
+  add(LinkReport{});
+  add(AddressTest{});
+  add(AddressTested{});
+  static_assert(std::variant_size_v<PeerMessage> == 18, "a new kind of message: add it above");
   return all;
 }
 

@@ -203,19 +203,6 @@ TEST(DomainXml, NoValueBecomesMarkup) {
   }
 }
 
-TEST(DomainXml, TheUuidDependsOnTheIncarnationAndTheSecret) {
-  DomainInput next = plain();
-  next.incarnation.sequence++;
-  const auto uuid = [](const std::string& xml) { return xml.substr(xml.find("<uuid>"), 42); };
-  EXPECT_EQ(domain_xml(plain()), domain_xml(plain()));
-  EXPECT_NE(uuid(domain_xml(plain())), uuid(domain_xml(next)));
-  DomainInput secret = plain();
-  secret.secret = "of this host";
-  EXPECT_EQ(domain_xml(secret), domain_xml(secret));
-  EXPECT_NE(uuid(domain_xml(plain())), uuid(domain_xml(secret))) << "the secret changes the UUID";
-  EXPECT_EQ(domain_xml(secret).find(secret.secret), std::string::npos);
-}
-
 TEST(DomainXml, MetadataSurvivesARoundTrip) {
   VmMetadata metadata{InstanceName{"a-b-1"},
                       ResourceName{"a"},

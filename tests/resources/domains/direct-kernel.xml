@@ -38,13 +38,13 @@
     </serial>
   </devices>
   <name>myweb-server-1</name>
-  <uuid>9a0f4f07-3751-5300-b75c-dc36f01b0664</uuid>
+  <uuid>e625a4ac-8f46-593e-a9f1-6c1a811d8a41</uuid>
   <memory unit="KiB">163840</memory>
   <currentMemory unit="KiB">163840</currentMemory>
   <vcpu>2</vcpu>
   <cpu mode="host-passthrough" />
   <metadata>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>

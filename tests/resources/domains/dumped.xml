@@ -1,9 +1,9 @@
 <domain type="qemu">
   <name>myweb-server-1</name>
-  <uuid>9a0f4f07-3751-5300-b75c-dc36f01b0664</uuid>
+  <uuid>e625a4ac-8f46-593e-a9f1-6c1a811d8a41</uuid>
   <metadata>
     <other:tool xmlns:other="https://example.org/other" />
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>
@@ -39,13 +39,14 @@
       <source file="/data/second.qcow2" />
       <target dev="vdb" bus="virtio" />
     </disk>
-    <interface type="network">
-      <source network="default" />
+    <interface type="bridge">
+      <source bridge="br0" />
       <model type="e1000" />
       <mac address="52:54:00:4d:01:0b" />
     </interface>
     <interface type="bridge">
       <source bridge="br1" />
+      <mac address="52:b1:c6:b7:0e:56" />
     </interface>
     <channel type="unix">
       <target type="virtio" name="org.qemu.guest_agent.0" />

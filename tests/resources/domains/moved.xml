@@ -1,6 +1,6 @@
 <domain type="qemu">
   <metadata>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" disk_id="myweb-server-1-7f">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" disk_id="myweb-server-1-7f">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>

@@ -38,13 +38,13 @@
     </serial>
   </devices>
   <name>myweb-server-1&lt;&amp;"'&gt;]]&gt;</name>
-  <uuid>710c274b-e6cc-5fba-b054-ced8242da3a2</uuid>
+  <uuid>08bf9b19-e940-5213-a967-7f2674706437</uuid>
   <memory unit="KiB">163840</memory>
   <currentMemory unit="KiB">163840</currentMemory>
   <vcpu>2</vcpu>
   <cpu mode="maximum" />
   <metadata>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1&lt;&amp;&quot;'>]]>" resource="myweb&lt;&amp;&quot;'>]]>" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2&lt;&amp;&quot;'>]]>" on_isolation="pause" disk="local" new_disk="no">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1&lt;&amp;&quot;'>]]>" resource="myweb&lt;&amp;&quot;'>]]>" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2&lt;&amp;&quot;'>]]>" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
       <cierzo:role>server&lt;&amp;"'&gt;]]&gt;</cierzo:role>
     </cierzo:instance>
   </metadata>

@@ -1,11 +1,11 @@
 <domain type="qemu" xmlns:qemu="http://libvirt.org/schemas/domain/qemu/1.0">
   <name>myweb-server-1</name>
-  <uuid>9a0f4f07-3751-5300-b75c-dc36f01b0664</uuid>
+  <uuid>e625a4ac-8f46-593e-a9f1-6c1a811d8a41</uuid>
   <metadata>
     <libosinfo:libosinfo xmlns:libosinfo="http://libosinfo.org/xmlns/libvirt/domain/1.0">
       <libosinfo:os id="http://debian.org/debian/12" />
     </libosinfo:libosinfo>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>
@@ -126,6 +126,7 @@
     <interface type="direct">
       <source dev="br0" mode="bridge" />
       <model type="virtio" />
+      <mac address="52:b1:c6:b7:0e:56" />
     </interface>
     <channel type="unix">
       <target type="virtio" name="org.qemu.guest_agent.0" />
@@ -151,7 +152,7 @@
       <stats period="5" />
     </memballoon>
     <vsock model="virtio">
-      <cid auto="yes" address="3" />
+      <cid auto="yes" />
     </vsock>
     <serial type="pty">
       <log file="/var/log/cierzo/myweb-server-1.log" append="off" />

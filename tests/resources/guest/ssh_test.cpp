@@ -305,13 +305,6 @@ TEST_F(SshTest, an_existing_key_without_a_newline_stays_valid) {
             "ssh-ed25519 AAAA somebody\n" + guests_->public_key(instance_.ssh) + "\n");
 }
 
-TEST_F(SshTest, the_secret_is_stable_and_unique_to_the_host) {
-  const std::string secret = guests_->secret();
-  guests_ = std::make_unique<SshGuests>((directory_ / "state").string());
-  EXPECT_EQ(guests_->secret(), secret);
-  EXPECT_NE(SshGuests((directory_ / "other").string()).secret(), secret);
-}
-
 TEST_F(SshTest, another_system_at_the_address_is_rejected) {
   write("uuid", "ffffffff-89ab-5def-8123-456789abcdef\n");
   const auto refused = settled_answer();

@@ -30,6 +30,7 @@ Resource resource_without_defaults() {
   resource.first_mac = "52:54:00:01:00:00";
   resource.update = Update::manual;
   resource.priority = -5;
+  resource.imported_from = "6da8eb75-0251-51dd-a26c-0aee8ec7634c";
   return resource;
 }
 
@@ -74,21 +75,23 @@ TEST(AttributeTable, ShowsEveryChangeButNoSecret) {
   DesiredResource before, after;
   before.resource = std::make_shared<Resource>();
   after.resource = std::make_shared<Resource>(resource_without_defaults());
-  const std::vector<std::string> expected = {"ensure: running -> stopped",
-                                             "vm_mem: 1 GiB -> 2 GiB",
-                                             "vm_ncpu: 1 -> 4",
-                                             "network: agent -> cloud-init",
-                                             "user_data: changed",
-                                             "ssh_authorized_keys: changed",
-                                             "channel: agent -> ssh as admin",
-                                             "ssh_key: changed",
-                                             "vm_domain: changed",
-                                             "pool: all hosts -> node1, node2",
-                                             "starting_mac_address: derived -> 52:54:00:01:00:00",
-                                             "on_isolation: pause -> ignore",
-                                             "disk: local -> shared",
-                                             "update: rolling -> manual",
-                                             "priority: 0 -> -5"};
+  const std::vector<std::string> expected = {
+      "ensure: running -> stopped",
+      "vm_mem: 1 GiB -> 2 GiB",
+      "vm_ncpu: 1 -> 4",
+      "network: agent -> cloud-init",
+      "user_data: changed",
+      "ssh_authorized_keys: changed",
+      "channel: agent -> ssh as admin",
+      "ssh_key: changed",
+      "vm_domain: changed",
+      "pool: all hosts -> node1, node2",
+      "starting_mac_address: derived -> 52:54:00:01:00:00",
+      "on_isolation: pause -> ignore",
+      "disk: local -> shared",
+      "update: rolling -> manual",
+      "priority: 0 -> -5",
+      "imported_from: none -> 6da8eb75-0251-51dd-a26c-0aee8ec7634c"};
   EXPECT_EQ(difference(&before, after).details, expected);
 }
 

@@ -84,6 +84,14 @@ TEST_F(ProcessWatchTest, NoticesADeviceThatIsPassedThrough) {
   EXPECT_FALSE(seen().dma) << "not a device";
 }
 
+// Two starts on one disk have the same name and UUID.
+TEST_F(ProcessWatchTest, IgnoresTheProcessOfAnotherStart) {
+  start({"-object", R"({"file":"/var/lib/libvirt/qemu/domain-12-a/master-key.aes"})"});
+  ProcessWatch watch(directory_, [](const std::string&, const Incarnation&) {});
+  EXPECT_FALSE(watch.follow({"a", name.uuid, 1}, {}));
+  EXPECT_TRUE(watch.follow({"a", name.uuid, 12}, {}));
+}
+
 TEST_F(ProcessWatchTest, IgnoresAPidOfAnotherProcess) {
   start({});
   ProcessWatch watch(directory_, [](const std::string&, const Incarnation&) {});

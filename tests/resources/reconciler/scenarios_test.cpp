@@ -62,6 +62,8 @@ class Scenario {
       return print_status();
     else if (keyword == "failover-capacity")
       return reserve();
+    else if (keyword == "assume-lost")
+      return print_loss(command);
     else if (keyword == "rebalance")
       return rebalance();
     else if (keyword == "move")
@@ -162,6 +164,9 @@ class Scenario {
         const manifests::Hash volumes = {{"data", Value{volume, {}}, {}}};
         declaration.attributes.push_back({"volumes", Value{volumes, {}}, {}});
         continue;
+      } else if (name == "cdrom") {
+        declaration.attributes.push_back({"vm_domain", word("/cdrom.xml"), {}});
+        continue;
       } else if (name == "pool") {
         Array all;
         for (const std::string& host : split(text)) all.push_back(word(host));
@@ -173,11 +178,12 @@ class Scenario {
     if (c.option("ensure").empty()) {
       declaration.attributes.push_back({"ensure", word("running"), {}});
     }
-    const auto no_files = [](const std::string&, std::string& error) {
-      error = "no files here";
-      return std::optional<std::string>{};
+    const auto read_template = [](const std::string&, std::string&) {
+      return std::optional<std::string>(
+          "<domain><devices><disk device='cdrom'><source file='/srv/a.iso'/></disk></devices>"
+          "</domain>");
     };
-    ResourceRead read = read_resource(declaration, *type, no_files);
+    ResourceRead read = read_resource(declaration, *type, read_template);
     std::string text;
     for (const auto& diagnostic : read.diagnostics) text += to_string(diagnostic) + "\n";
     if (read.resource) {
@@ -271,6 +277,19 @@ class Scenario {
   std::string reserve() {
     const std::string lacking = missing_failover_capacity(cluster_.cluster()).text;
     return (lacking.empty() ? "no warning" : lacking) + "\n";
+  }
+
+  std::string print_loss(const Command& c) {
+    constexpr const char* kinds[] = {"restart", "replace", "no host", "unavailable", "degraded"};
+    std::set<HostId> lost;
+    for (const std::string& name : c.words) lost.insert(cluster_.host(name).id);
+    std::string text;
+    for (const LossEffect& effect : assume_lost(cluster_.cluster(), lost)) {
+      text += effect.instance.value + " on " + effect.host + ": " +
+              kinds[static_cast<int>(effect.kind)] + (effect.to.empty() ? "" : " on " + effect.to) +
+              (effect.reason.empty() ? "" : ": " + effect.reason) + "\n";
+    }
+    return text;
   }
 
   std::string rebalance() {
@@ -398,6 +417,12 @@ class Scenario {
       else if (name == "ceph")
         host.storage[pool_source] =
             value == "down" ? unavailable_identity + std::string("it is down") : value;
+      else if (name == "uplink")
+        host.network_states = {{"10.0.0.0/8", value == "down" ? "the uplink is down" : "",
+                                GatewayState::not_probed, value != "up"}};
+      else if (name == "cdrom")
+        host.storage["needs:file:/srv/a.iso"] =
+            value == "no" ? "unmet: lacks the file /srv/a.iso" : value;
       else if (name == "inventory")
         host.inventory_known = value == "yes";
       else if (name == "asked")
@@ -476,6 +501,9 @@ class Scenario {
         copy.link.state = value == "copied" ? Link::copied : Link::failed;
         copy.link.own_disk_fails = value == "own-disk";
         if (value != "copied") copy.link.error = "a write failed";
+      } else if (name == "silent") {
+        copy.reachability = {value, "it does not answer at " + value, true};
+        if (value == "no") copy.reachability = {};
       } else if (name == "guard") {
         copy.paused_under = std::stoull(value);
       } else if (name == "gone") {

@@ -49,7 +49,7 @@ TEST(Type, AllErrorsAreReportedAtOnce) {
                 "  c: {helth_check: x, health_check: {run: go, interval: 5}}\nlayouts: [[a, d]]\n"),
       "t/type.yaml:2:1: rols: unknown field; did you mean 'roles'? (accepted: type, summary, "
       "attributes, roles, layouts, exclusive_roles, composites, fallback_roles, shared_vms, "
-      "roles_in_manifest)\n"
+      "roles_in_manifest, has_seats)\n"
       "t/type.yaml:4:14: roles.a.count: must be a number, '0..1' or '1..', got 'many'\n"
       "t/type.yaml:4:28: roles.a.after: unknown role 'b'; did you mean 'a'? (accepted: a, c)\n"
       "t/type.yaml:4:39: roles.a.start: the type's directory has no script 'go'\n"

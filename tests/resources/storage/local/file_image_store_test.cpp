@@ -81,6 +81,31 @@ class ImageFilesTest : public testing::Test {
   HostImages from_{directory_ / "from"}, to_{directory_ / "to"};
 };
 
+TEST_F(ImageFilesTest, a_file_that_no_vm_can_use_is_reported_with_its_problem) {
+  const std::string padding(100'000, '\1');
+  const std::map<std::string, std::pair<std::string, std::string>> files = {
+      {"a.vmdk", {"KDMV" + padding, "agentctl image import " + (from_.images / "a.vmdk").string()}},
+      {"b.qcow2", {"vhdxfile" + padding, "agentctl image import --name b-2.qcow2"}},
+      {"c.img", {"\x1f\x8b\x08" + padding, "compressed with gzip"}},
+      {"d.qcow2", {"<html>Not found</html>", "a web page"}},
+      {"e", {std::string("QFI\xfb\0\0\0\3", 8) + std::string(100'000, '\0'), "its name"}}};
+  for (const auto& [name, file] : files) from_.write(name, file.first);
+  from_.write("SHA256SUMS", padding);
+  fs::create_symlink("/nowhere", from_.images / "link.qcow2");
+  ImageInventory listed = from_.files->list();
+  EXPECT_TRUE(listed.digests.empty());
+  EXPECT_EQ(listed.contents.size(), files.size() + 1);
+  for (const auto& [name, file] : files)
+    EXPECT_NE(listed.contents[name].problem.find(file.second), std::string::npos) << name;
+  EXPECT_NE(listed.contents["link.qcow2"].problem.find("/nowhere"), std::string::npos);
+  EXPECT_FALSE(from_.files->has_path(from_.images / "a.vmdk"));
+  EXPECT_EQ(from_.files->path_problem(from_.images / "a.vmdk"), listed.contents["a.vmdk"].problem);
+  EXPECT_NE(from_.files->path_problem(from_.images).find("not a regular file"), std::string::npos);
+  EXPECT_EQ(from_.files->path_problem("/nowhere"), "");
+  from_.write("d.qcow2", padding);
+  EXPECT_TRUE(from_.files->list().digests.contains("d.qcow2"));
+}
+
 // The disk of a VM that writes every minute would be hashed again and again.
 TEST_F(ImageFilesTest, a_frequently_changed_image_is_not_hashed) {
   from_.write("used.raw", "");

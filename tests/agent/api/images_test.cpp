@@ -1,0 +1,90 @@
+// The leader's handling of new images, and of files that no VM can use.
+#include <gtest/gtest.h>
+
+#include "agent/cluster/revisions.hpp"
+#include "tests/agent/api/router_fixture.hpp"
+
+namespace cierzo {
+namespace {
+
+class ImageClaimTest : public test::RouterTest {
+ protected:
+  ImageClaimTest() {
+    leader_hosts_ = hosts_;
+    report_.host = HostId{1};
+    report_.term = test::term;
+    report_.lease_epoch = 1;
+    report_.hypervisor_answers = true;
+    leader_->report(report_);
+  }
+
+  // Returns "created", "unchanged" or the error.
+  std::string claim(const std::string& origin, const std::string& sha256) {
+    api::ImageClaim request;
+    request.set_image("app.qcow2");
+    request.set_origin(origin);
+    request.set_sha256(sha256);
+    const auto answer = ask("POST", "/v1/images", api::to_json(request)).value();
+    for (const auto& changes : std::exchange(written_, {}))
+      catalog_.entries[changes.at(0).key] = changes.at(0).value.value();
+    if (answer.status != 200) return answer.body;
+    return api::word(
+        std::get<api::ImageView>(api::from_json<api::ImageView>(answer.body)).change());
+  }
+  void report_image(const std::string& sha256) {
+    report_.images["app.qcow2"] = "identity";
+    if (!sha256.empty()) report_.contents["app.qcow2"].files = {{ImagePart::disk, 1, sha256}};
+    leader_->report(report_);
+  }
+
+  Report report_;
+};
+
+TEST_F(ImageClaimTest, AnImageIsRecognizedByItsOriginAndNeverReplaced) {
+  EXPECT_EQ(claim("recipe", "content"), "created");
+  EXPECT_EQ(claim("recipe", ""), "created") << "the file has not appeared";
+  for (const char* reported : {"", "content"}) {
+    report_image(reported);
+    EXPECT_EQ(claim("recipe", ""), "unchanged");
+    EXPECT_EQ(claim("mirror", "content"), "unchanged");
+    EXPECT_NE(claim("changed recipe", "").find("such as app-2.qcow2"), std::string::npos);
+    EXPECT_NE(claim("changed recipe", "other").find("never replaced"), std::string::npos);
+  }
+  report_image("replaced by hand");
+  EXPECT_NE(claim("recipe", "").find("node1 has a different"), std::string::npos);
+}
+
+TEST_F(ImageClaimTest, ADeletedImageKeepsItsNameWhileADiskIsBasedOnIt) {
+  EXPECT_EQ(claim("source", "content"), "created");
+  report_.retained.push_back(
+      {"12345678", InstanceName{"shop-app-1"}, "app.qcow2", true, {}, 0, 0, 0, ""});
+  leader_->report(report_);
+  EXPECT_NE(claim("other", "").find("a disk of shop-app-1"), std::string::npos);
+  EXPECT_NE(claim("source", "other").find("a disk of shop-app-1"), std::string::npos);
+  EXPECT_EQ(claim("source", "content"), "created");
+  report_.retained.clear();
+  leader_->report(report_);
+  EXPECT_EQ(claim("other", "other"), "created");
+}
+
+TEST_F(ImageClaimTest, AnUnusableFileIsExplainedInsteadOfCalledMissing) {
+  report_.contents["app.qcow2"].problem = "it is a VMDK image";
+  leader_->report(report_);
+  const std::string plan =
+      ask("POST", "/v1/plan", api::to_json(to_request(plain("shop", "10.0.0.5"))))->body;
+  EXPECT_NE(plan.find("shop.app: node1 cannot use the image app.qcow2: it is a VMDK"), plan.npos)
+      << plan;
+  store(plain("shop", "10.0.0.5"));
+  EXPECT_EQ(leader_->status().at(0).instances.at(0).reason.code, ReasonCode::image_unusable);
+  EXPECT_NE(ask("GET", "/v1/images")->body.find("cannot be used: it is a VMDK"), plan.npos);
+}
+
+TEST(TemporaryResources, HaveNoHistory) {
+  Revision revision;
+  revision.resource.name = ResourceName{"build"};
+  revision.resource.temporary = true;
+  EXPECT_EQ(revise({}, {revision}).size(), 1U);
+}
+
+}  // namespace
+}  // namespace cierzo

@@ -1,0 +1,99 @@
+// The subcommands that work on several guests, and those of labs.
+#include "agent/ctl/guests/transfer.hpp"
+#include "resources/os/subprocess.hpp"
+#include "tests/agent/ctl/fixture.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+api::StatusView class_status() {
+  return message<api::StatusView>(R"(resources { name: "c"
+      instances { name: "c-db-ana" roles: "db" seat: "ana" }
+      instances { name: "c-db-ben" roles: "db" seat: "ben" }
+      instances { name: "c-desk-ana" roles: "desk" seat: "ana" }
+      instances { name: "c-db-gone" roles: "db" } })");
+}
+
+TEST(Targets, AreAnInstanceAResourceARoleOrASeat) {
+  const auto names = [](const std::string& name) {
+    std::string all;
+    for (const GuestTarget& one : select_targets(class_status(), name).all)
+      all += one.instance + " ";
+    return all;
+  };
+  EXPECT_EQ(names("c"), "c-db-ana c-db-ben c-desk-ana ");
+  EXPECT_EQ(names("c/db"), "c-db-ana c-db-ben ");
+  EXPECT_EQ(names("c/ana"), "c-db-ana c-desk-ana ");
+  EXPECT_EQ(names("c/ana/desk"), "c-desk-ana ");
+  EXPECT_EQ(names("c-db-gone"), "c-db-gone ");
+  for (const char* unknown : {"d", "c/carl", "c/ben/desk", "c//db", ""}) {
+    EXPECT_THROW(names(unknown), Refusal) << unknown;
+  }
+}
+
+TEST_F(Ctl, ExecReportsEachInstanceOfAGroup) {
+  script("GET /v1/status", class_status());
+  script("POST /v1/instances/c-db-ana/exec?wait=60",
+         message<api::ExecView>(R"(output: "one\n\033[2Ktwo")"));
+  script("POST /v1/instances/c-db-ben/exec?wait=60",
+         message<api::ExecView>(R"(exit_code: 3 errors: "no\n")"));
+  script("POST /v1/instances/c-desk-ana/exec?wait=60", {api::refused("it is stopped", {})});
+  EXPECT_EQ(run({"exec", "--parallel", "1", "c", "--", "ls"}), exit_failed);
+  EXPECT_EQ(out_, "c-db-ana: one\nc-db-ana: two\n");
+  EXPECT_EQ(err_,
+            "c-db-ben: no\nc-db-ben: failed: exit code 3\nc-desk-ana: failed: it is stopped\n"
+            "exec: 1 of 3 succeeded; failed: c-db-ben, c-desk-ana\n");
+  EXPECT_EQ(run({"exec", "--output", "json", "c/db", "--", "ls"}), exit_failed);
+  const auto all = std::get<api::InstanceResults>(api::from_json<api::InstanceResults>(out_));
+  ASSERT_EQ(all.results_size(), 2);
+  EXPECT_TRUE(all.results(0).ok());
+  EXPECT_EQ(all.results(1).exec().exit_code(), 3);
+}
+
+TEST_F(Ctl, CollectedArchiveYieldsOnlyPlainFiles) {
+  namespace fs = std::filesystem;
+  const fs::path top = directory_.path, archive = top / "a.tar";
+  fs::permissions(file("work/run", "text"), fs::perms(04777));
+  fs::create_symlink("/etc/shadow", top / "work/link");
+  const auto pack = [&](const char* option) {
+    return run_program({"tar", option, archive, "-C", top, "work"}, std::chrono::seconds(30)).ok;
+  };
+  ASSERT_TRUE(pack("-cf"));
+  const Downloaded copy = unpack_untrusted(archive, "work", top / "out/");
+  EXPECT_EQ(copy.path, top / "out/work");
+  EXPECT_EQ(copy.skipped, 1U);
+  EXPECT_FALSE(fs::is_symlink(copy.path / "link"));
+  EXPECT_EQ(fs::status(copy.path / "run").permissions() & fs::perms(07022), fs::perms::none);
+  EXPECT_EQ(unpack_untrusted(archive, "work", copy.path).path, copy.path)
+      << "a second copy does not nest";
+  EXPECT_EQ(unpack_untrusted(archive, "asked", top / "out").path, top / "out/asked");
+  ASSERT_TRUE(pack("-czf"));
+  EXPECT_THROW(unpack_untrusted(archive, "work", top / "out/"), Refusal)
+      << "it could expand to any size";
+}
+
+TEST_F(Ctl, CardsAreHtmlOrCsv) {
+  script("GET /v1/resources/c/seats", message<api::SeatsView>(R"(lab: "c"
+      seats { user: "ana" full_name: "Díaz, <Ana>" password: "p1"
+              vms { instance: "c-vm-ana" role: "vm" address: "10.0.0.1" } }
+      seats { user: "ben" password: "p2" })"));
+  EXPECT_EQ(run({"lab", "cards", "--format", "csv", "c"}), exit_done) << err_;
+  EXPECT_EQ(out_,
+            "user,full_name,password,address,role,instance\n"
+            "ana,\"Díaz, <Ana>\",p1,10.0.0.1,vm,c-vm-ana\n");
+  EXPECT_EQ(run({"lab", "cards", "c", "ana"}), exit_done) << err_;
+  for (const char* text : {"Díaz, &lt;Ana&gt;", "p1", "ssh ana@10.0.0.1"}) {
+    EXPECT_NE(out_.find(text), out_.npos) << text;
+  }
+  EXPECT_EQ(out_.find("p2"), out_.npos);
+  EXPECT_EQ(run({"lab", "cards", "c", "carl"}), exit_failed);
+}
+
+TEST_F(Ctl, LabResetNeedsConfirmation) {
+  EXPECT_EQ(run({"lab", "reset", "c", "ana"}), exit_failed);
+  EXPECT_NE(err_.find("lab reset --yes c ana"), err_.npos) << err_;
+  EXPECT_EQ(requests(), "");
+}
+
+}  // namespace
+}  // namespace cierzo::ctl

@@ -1,0 +1,120 @@
+// Tests when guest networks are probed, and when a result counts as a fault.
+#include "monitor/health/network_health.hpp"
+
+#include <gtest/gtest.h>
+
+#include "monitor/inventory/inventory.hpp"
+
+namespace cierzo::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+class NetworkHealthTest : public testing::Test {
+ protected:
+  // Lets time pass with a poll every 2 s.
+  void run(Duration time) {
+    for (const Time end = now_ + time; now_ < end;) {
+      now_ += 2s;
+      health_.set_vms({{{vm_, "10.0.0.5"}, check_fails_}}, now_);
+      const auto request = health_.begin_probe(now_);
+      if (!request) continue;
+      NetworkFindings result{{{cidr_, {uplink_}}}};
+      if (request->sends_arp) result = {{{cidr_, {uplink_, gateway_}}}, {{vm_, address_}}};
+      broadcasts_ += request->sends_arp;
+      health_.take(result, now_);
+    }
+  }
+  NetworkState network() const { return health_.networks(now_).at(0); }
+  Reachability vm() const { return health_.reachability(vm_, now_); }
+
+  const InstanceName vm_{"a-n-1"};
+  const std::string cidr_ = "10.0.0.0/24";
+  NetworkHealth health_;
+  Time now_ = 1h;
+  std::string uplink_, address_;
+  std::optional<bool> gateway_ = true;
+  bool check_fails_ = false;
+  int broadcasts_ = 0;
+};
+
+TEST_F(NetworkHealthTest, AWorkingNetworkReportsNothingAndIsProbedRarely) {
+  run(60s);
+  EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::answers, false}));
+  EXPECT_EQ(vm(), Reachability{});
+  EXPECT_EQ(broadcasts_, 6);
+}
+
+TEST_F(NetworkHealthTest, AnUplinkIsSuspectAtOnceAndFaultyOnlyIfItStaysDown) {
+  run(4s);
+  uplink_ = "down";
+  run(2s);
+  EXPECT_TRUE(network().suspect);
+  EXPECT_EQ(network().fault, "");
+  run(4s);
+  EXPECT_EQ(network().fault, "down");
+  uplink_.clear();
+  run(10s);
+  EXPECT_EQ(network().fault, "");
+  EXPECT_TRUE(network().suspect) << "the health checks need time to pass again";
+  run(12s);
+  EXPECT_FALSE(network().suspect);
+}
+
+TEST_F(NetworkHealthTest, ALostProbeIsNoFault) {
+  address_ = "silent";
+  run(2s);
+  address_.clear();
+  run(2s);
+  address_ = "silent";
+  run(14s);
+  EXPECT_EQ(vm().fault, "");
+  run(2s);
+  EXPECT_EQ(vm(), (Reachability{"10.0.0.5", "silent", true}));
+}
+
+TEST_F(NetworkHealthTest, AFailedHealthCheckIsSuspectUntilAProbeHasSucceeded) {
+  run(4s);
+  now_ += 10ms;
+  health_.set_vms({{{vm_, "10.0.0.5"}, true}}, now_);
+  EXPECT_TRUE(vm().suspect);
+  EXPECT_TRUE(health_.begin_probe(now_).value().sends_arp);
+  health_.take({{{cidr_, {}}}, {{vm_, ""}}}, now_);
+  EXPECT_FALSE(vm().suspect);
+}
+
+TEST_F(NetworkHealthTest, AGatewayThatNeverAnsweredDoesNotSuspendRepairs) {
+  gateway_ = false;
+  run(30s);
+  EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::silent, false}));
+  gateway_ = true;
+  run(40s);
+  gateway_ = false;
+  run(60s);
+  EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::silent, true}));
+}
+
+TEST(NetworkStates, ASilentGatewayIsAFaultOnlyIfItAnswersAnotherHost) {
+  std::vector<HostFacts> hosts(2);
+  Inventory inventory;
+  const auto fault_if_other_has = [&](GatewayState gateway, bool suspect) {
+    for (std::uint32_t id : {1U, 2U}) {
+      Report report;
+      hosts[id - 1].id = report.host = HostId{id};
+      hosts[id - 1].name = "node" + std::to_string(id);
+      hosts[id - 1].state = HostState::online;
+      report.network_states = {
+          {"10.0.0.0/24", "", id == 1 ? GatewayState::silent : gateway, suspect}};
+      inventory.take(report, {});
+    }
+    return inventory.views(hosts).at(0).network_states.at(0).fault;
+  };
+  EXPECT_EQ(fault_if_other_has(GatewayState::answers, false),
+            "the gateway of 10.0.0.0/24 answers node2 but not this host");
+  EXPECT_EQ(fault_if_other_has(GatewayState::answers, true), "");
+  EXPECT_EQ(fault_if_other_has(GatewayState::unconfirmed, false), "");
+  EXPECT_EQ(fault_if_other_has(GatewayState::not_probed, false), "");
+}
+
+}  // namespace
+}  // namespace cierzo::test

@@ -1,0 +1,4 @@
+type: t
+has_seats: true
+roles:
+  a: {}

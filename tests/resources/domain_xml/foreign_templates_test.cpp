@@ -1,0 +1,165 @@
+// Tests how templates from other hosts are fitted to an instance, and what they need from a host.
+#include <gtest/gtest.h>
+
+#include <regex>
+
+#include "resources/domain_xml/domain.hpp"
+#include "resources/domain_xml/requirements.hpp"
+
+namespace cierzo::test {
+namespace {
+
+using Texts = std::vector<std::string>;
+
+DomainInput with_template(const std::string& devices, const std::string& others = {}) {
+  DomainInput input;
+  input.instance.name.value = "a-n-1";
+  input.instance.address = "10.77.2.1";
+  input.instance.mac = "52:54:00:4d:02:01";
+  input.instance.domain_template =
+      "<domain type='qemu'>" + others + "<devices>" + devices + "</devices></domain>";
+  input.identity = "a-n-1-0123456789abcdef";
+  input.disk_format = "qcow2";
+  input.bridge = "br0";
+  input.virtualization = "qemu";
+  return input;
+}
+
+// Returns the first group of each match in the domain's XML.
+Texts found_in(const DomainInput& input, const std::string& pattern) {
+  const std::string xml = domain_xml(input);
+  const std::regex expression(pattern);
+  return {std::sregex_token_iterator(xml.begin(), xml.end(), expression, 1), {}};
+}
+
+std::string on_bridge(const std::string& bridge, const std::string& more = {}) {
+  return "<interface type='bridge'><source bridge='" + bridge + "'/>" + more + "</interface>";
+}
+
+const std::string bridges = "source bridge=\"(\\w+)", macs = "mac address=\"([^\"]+)";
+
+TEST(ForeignTemplates, TheUuidAndAllMacsLastAsLongAsTheDisk) {
+  const std::string identifiers = "((<uuid>|mac address=\")[^<\"]+)";
+  DomainInput input = with_template(on_bridge("br0") + on_bridge("br1") + on_bridge("br2"));
+  const Texts first = found_in(input, identifiers);
+  ASSERT_EQ(first.size(), 4U);
+  EXPECT_NE(first[1], first[2]);
+  ++input.incarnation.sequence;
+  EXPECT_EQ(found_in(input, identifiers), first);
+  EXPECT_EQ(domain_xml(input).find("0123456789abcdef"), std::string::npos);
+  input.identity = "of another disk";
+  EXPECT_NE(found_in(input, identifiers).back(), first.back()) << "the UUID";
+}
+
+TEST(ForeignTemplates, OnlyAStaticMacOfAFurtherInterfaceIsKept) {
+  const std::string fixed = "<mac address='02:00:00:00:00:01' type='static'/>";
+  const Texts found =
+      found_in(with_template(on_bridge("br0", fixed) + on_bridge("br1", fixed) +
+                             on_bridge("br2", "<mac address='02:00:00:00:00:02'/>")),
+               macs);
+  EXPECT_EQ(found.at(0), "52:54:00:4d:02:01");
+  EXPECT_EQ(found.at(1), "02:00:00:00:00:01");
+  EXPECT_NE(found.at(2), "02:00:00:00:00:02");
+}
+
+TEST(ForeignTemplates, EveryKindOfInterfaceIsPutOnTheBridgeOfItsAddress) {
+  for (const std::string& interface :
+       Texts{"<interface type='network'><source network='default' portgroup='x'/></interface>",
+             "<interface type='user'><backend type='passt'/><ip address='10.0.2.0'/></interface>",
+             "<interface type='direct'><source dev='eth0' mode='vepa'/></interface>",
+             "<interface type='ethernet'><target dev='t0' managed='no'/><script "
+             "path='/x'/></interface>",
+             "<interface type='hostdev' managed='yes'><driver name='vfio'/></interface>",
+             on_bridge("ovs0", "<virtualport type='openvswitch'/><vlan><tag id='7'/></vlan>"),
+             on_bridge("br0", "<link state='down'/><mtu size='9000'/>")}) {
+    const DomainInput input = with_template(interface);
+    EXPECT_EQ(found_in(input, bridges), Texts{"br0"}) << interface;
+    EXPECT_EQ(found_in(input, "(default|passt|eth0|managed|script|vfio|virtualport|vlan|down|mtu)"),
+              Texts{})
+        << interface;
+  }
+}
+
+TEST(ForeignTemplates, AnInterfaceThatIsOnTheBridgeAlreadyGetsTheAddress) {
+  const DomainInput input = with_template(on_bridge("br1") + on_bridge("br0"));
+  EXPECT_EQ(found_in(input, bridges), (Texts{"br1", "br0"}));
+  EXPECT_EQ(found_in(input, macs).at(1), input.instance.mac);
+}
+
+TEST(ForeignTemplates, SettingsThatFitTheNetworkStay) {
+  DomainInput input = with_template(
+      on_bridge("br0",
+                "<mtu size='9000'/><vlan><tag id='7'/></vlan><filterref filter='clean-traffic'>"
+                "<parameter name='IP' value='192.168.122.9'/></filterref>"));
+  input.bridge_mtu = 9000;
+  input.open_vswitch = true;
+  EXPECT_EQ(found_in(input, "(9000|tag id|value=\"[0-9.]+|openvswitch)"),
+            (Texts{"9000", "tag id", "value=\"10.77.2.1", "openvswitch"}));
+}
+
+TEST(ForeignTemplates, NothingRefersToTheRemovedNumaCells) {
+  const DomainInput input = with_template(
+      "<controller model='pcie-expander-bus'><target "
+      "busNr='200'><node>1</node></target></controller>"
+      "<memory model='virtio-pmem'><target><node>0</node></target></memory>",
+      "<cpu><numa><cell id='0'/><cell "
+      "id='1'/></numa></cpu><memtune><hard_limit>9</hard_limit></memtune>"
+      "<memoryBacking><hugepages><page size='1' unit='G' nodeset='1'/>"
+      "<page size='2' unit='MiB' nodeset='0'/><page size='16384'/></hugepages></memoryBacking>");
+  EXPECT_EQ(found_in(input, "(<numa|<node|nodeset|pmem|memtune)"), Texts{});
+  EXPECT_EQ(found_in(input, "<page size=\"(\\d+)"), Texts{"2"});
+}
+
+TEST(ForeignTemplates, DroppedMachineTypesAreMappedToTheirFamily) {
+  const std::set<std::string> host{"pc", "pc-i440fx-2.4", "pc-i440fx-7.2", "q35", "pc-q35-7.2"};
+  for (const auto& [wanted, chosen] :
+       std::map<std::string, std::string>{{"pc-0.14", "pc"},
+                                          {"pc-i440fx-1.7", "pc"},
+                                          {"pc-i440fx-2.4", "pc-i440fx-2.4"},
+                                          {"pc-i440fx-xenial", "pc"},
+                                          {"rhel6.5.0", "pc"},
+                                          {"pc-q35-rhel9.2.0", "q35"},
+                                          {"pc-q35-2.11", "q35"},
+                                          {"pc-q35-10.0", ""},
+                                          {"virt-2.6", ""},
+                                          {"nonsense", ""}}) {
+    EXPECT_EQ(choose_machine_type(wanted, host), chosen) << wanted;
+  }
+  EXPECT_EQ(choose_machine_type("pc-0.14", {"pc", "pc-i440fx-rhel7.6.0"}), "pc");
+  DomainInput input = with_template("", "<os><type machine='pc-0.14'>hvm</type></os>");
+  input.machine_types = read_machine_types(
+      "<capabilities><host><cpu><arch>x86_64</arch></cpu></host><guest><arch name='x86_64'>"
+      "<machine>pc-i440fx-7.2</machine><machine canonical='pc-i440fx-7.2'>pc</machine></arch>"
+      "</guest></capabilities>");
+  EXPECT_EQ(found_in(input, "machine=\"([^\"]+)"), Texts{"pc"});
+}
+
+TEST(ForeignTemplates, RequirementsListWhatWouldMakeAStartFail) {
+  const DomainInput input = with_template(
+      "<emulator>/usr/libexec/qemu-kvm</emulator>"
+      "<disk device='disk'><source file='/replaced.qcow2'/><readonly/></disk>"
+      "<disk device='disk'><source file='/external.qcow2'/></disk>"
+      "<disk device='cdrom'><source file='/srv/<%= vm[:name] %>.iso'/></disk>"
+      "<disk device='cdrom'><source file='/optional.iso' startupPolicy='optional'/></disk>"
+      "<disk device='cdrom'><source pool='isos' volume='a.iso'/></disk><disk device='cdrom'/>"
+      "<interface type='network'><source network='default'/></interface>"
+      "<interface type='direct'><source dev='br7'/></interface>"
+      "<hostdev type='pci'><source><address bus='0x3' slot='0x1f' "
+      "function='2'/></source></hostdev>"
+      "<hostdev type='usb'><source><vendor id='0x46d'/><product "
+      "id='0xc52b'/></source></hostdev>"
+      "<tpm><backend type='emulator'/></tpm><graphics type='vnc' listen='0.0.0.0'/>"
+      "<graphics type='spice'><listen type='address' address='10.0.0.5'/></graphics>",
+      "<os><type arch='x86_64' machine='q35'>hvm</type><loader>/OVMF.fd</loader></os>"
+      "<memoryBacking><hugepages><page size='2' unit='M'/></hugepages></memoryBacking>");
+  EXPECT_EQ(
+      find_requirements(input.instance),
+      (Texts{"needs:address:10.0.0.5", "needs:boot-file:/OVMF.fd", "needs:file:/srv/a-n-1.iso",
+             "needs:first-network:default", "needs:hugepages:2048", "needs:interface:br7",
+             "needs:machine:x86_64/q35", "needs:pci:0000:03:1f.2", "needs:program:swtpm",
+             "needs:usb:046d:c52b", "needs:volume:isos/a.iso"}));
+  EXPECT_EQ(find_requirements(Instance{}), Texts{});
+}
+
+}  // namespace
+}  // namespace cierzo::test

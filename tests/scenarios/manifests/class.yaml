@@ -1,0 +1,6 @@
+lab:
+  class:
+    ensure: running
+    ips: 10.8.0.10-10.8.0.99
+    image: mini.qcow2
+    roster: [ben, carl]
