@@ -32,6 +32,15 @@ groups:
         annotations:
           summary: "Lost hosts: {{ $value }}"
           description: "Their VMs fail over to hosts with free capacity. See: agentctl hosts"
+      - alert: CierzoLinkDown
+        # A host that is down on all links has other alerts.
+        expr: >-
+          count by (link) (cierzo_link_up == 0 and on (instance, peer) max by (instance, peer) (cierzo_link_up) == 1) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cluster link {{ $labels.link }} is down between some hosts"
+          description: "If their other link fails too, VMs are paused. Find the cable or switch with: agentctl hosts"
       - alert: CierzoMassFailure
         expr: max(cierzo_mass_failure_protection) > 0
         for: 10s
