@@ -194,7 +194,8 @@ class Reporter {
     }
     status.reason = reason_of(desired, which, copy, planned_for(status));
     if (copy && copy->run == RunState::running && desired.resource->ensure == Ensure::running) {
-      add_network_fault(reconciler::describe_network_fault(index_, instance, *copy), status);
+      add_network_fault(reconciler::describe_network_fault(cluster_, index_, instance, *copy),
+                        status);
     }
     if (status.state == InstanceState::absent && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {

@@ -73,6 +73,14 @@ class GatewayPlanner {
     return reasons;
   }
 
+  // Counts the uses whose guest network the host has lost. That is no obstacle, because instances
+  // without any gateway would terminate themselves.
+  static std::size_t count_faults(const HostView& host, const std::vector<Use>& uses) {
+    return static_cast<std::size_t>(std::ranges::count_if(uses, [&](const Use& use) {
+      return !state_of_network(host.network_states, use.address).fault.empty();
+    }));
+  }
+
   [[nodiscard]] bool is_changing() const {
     return std::ranges::any_of(cluster_.in_flight, [&](const InFlight& command) {
       const HostView* on = ctx_.index.host(command.action.on);
@@ -109,8 +117,11 @@ class GatewayPlanner {
     return host.maintenance ? "it is in maintenance" : "";
   }
 
-  [[nodiscard]] std::pair<std::size_t, bool> shortcomings(const HostView& host) const {
-    return {unserved(host, declared_).size(), !drawback(host).empty()};
+  [[nodiscard]] std::tuple<std::size_t, std::size_t, bool> shortcomings(
+      const HostView& host) const {
+    return {count_faults(host, launched_),
+            unserved(host, declared_).size() + count_faults(host, declared_),
+            !drawback(host).empty()};
   }
 
   [[nodiscard]] const HostView* choose() const {
@@ -134,6 +145,9 @@ class GatewayPlanner {
         return close(current, "it " + unfit);
       }
       if (shortcomings(*best) < shortcomings(current)) {
+        if (count_faults(current, launched_) + count_faults(current, declared_) > 0) {
+          return close(current, "it has a network fault");
+        }
         const std::string why = drawback(current);
         return close(current, why.empty() ? "it " + unserved(current, declared_).front() : why);
       }

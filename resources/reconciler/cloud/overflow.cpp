@@ -136,6 +136,12 @@ Decision order_launch(Context& ctx, const Subject& s, const std::string& shortag
                        prefix + "the cloud gateway " + gateway->name + " " + why +
                            ", and one host must connect all cloud instances");
     }
+    const std::string& fault = state_of_network(gateway->network_states, s.instance.address).fault;
+    if (!fault.empty()) {
+      return ctx.block(
+          s.name, ReasonCode::cloud_error,
+          prefix + "the cloud gateway " + gateway->name + " has a network fault: " + fault);
+    }
   }
   const std::string reason = !shortage.empty() ? "no host has the capacity"
                              : overflow.only   ? "its role runs only in the cloud"

@@ -7,11 +7,15 @@
 namespace cierzo::reconciler {
 namespace {
 
-const NetworkState& network_of_vm(const StateIndex& index, const Instance& instance,
-                                  const Observed& vm) {
-  static const std::vector<NetworkState> of_cloud;
-  const HostView* host = index.host(vm.host);
-  return state_of_network(host ? host->network_states : of_cloud, instance.address);
+// Returns the host whose bridge carries the VM's traffic. For a cloud instance it is the gateway.
+HostId bridging_host(const ClusterState& cluster, const Observed& vm) {
+  return vm.host == HostId{} ? cluster.cloud.gateway : vm.host;
+}
+
+const NetworkState& network_on_host(const StateIndex& index, const Instance& instance, HostId id) {
+  static const std::vector<NetworkState> none;
+  const HostView* host = index.host(id);
+  return state_of_network(host ? host->network_states : none, instance.address);
 }
 
 bool depends_on(const Subject& s, const Instance& other) {
@@ -28,7 +32,8 @@ const Instance* find_suspect(const Context& ctx, const Subject& s) {
   for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
     const Subject other = ctx.subject(s.resource, which);
     if (!other.vm) continue;
-    const NetworkState& network = network_of_vm(ctx.index, other.instance, *other.vm);
+    const NetworkState& network =
+        network_on_host(ctx.index, other.instance, bridging_host(ctx.cluster, *other.vm));
     if (network.suspect || !network.fault.empty()) return &other.instance;
     const Reachability& probed = other.vm->reachability;
     if (probed.address != other.instance.address) continue;
@@ -42,10 +47,11 @@ const Instance* find_suspect(const Context& ctx, const Subject& s) {
 
 }  // namespace
 
-std::string describe_network_fault(const StateIndex& index, const Instance& instance,
-                                   const Observed& vm) {
-  if (const std::string& fault = network_of_vm(index, instance, vm).fault; !fault.empty()) {
-    return "unreachable for clients: on " + index.host_name(vm.host) + ", " + fault +
+std::string describe_network_fault(const ClusterState& cluster, const StateIndex& index,
+                                   const Instance& instance, const Observed& vm) {
+  const HostId host = bridging_host(cluster, vm);
+  if (const std::string& fault = network_on_host(index, instance, host).fault; !fault.empty()) {
+    return "unreachable for clients: on " + index.host_name(host) + ", " + fault +
            ". Repair the network of that host";
   }
   const Reachability& probed = vm.reachability;
@@ -54,7 +60,7 @@ std::string describe_network_fault(const StateIndex& index, const Instance& inst
 }
 
 bool has_lost_uplink(const Context& ctx, const Subject& s) {
-  return s.vm && !network_of_vm(ctx.index, s.instance, *s.vm).fault.empty();
+  return s.vm && !network_on_host(ctx.index, s.instance, s.vm->host).fault.empty();
 }
 
 Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Subject& s) {

@@ -9,7 +9,8 @@
 namespace cierzo::reconciler {
 
 // Returns why clients cannot reach the VM, and what to do; empty when nothing is known against it.
-[[nodiscard]] std::string describe_network_fault(const StateIndex& index, const Instance& instance,
+[[nodiscard]] std::string describe_network_fault(const ClusterState& cluster,
+                                                 const StateIndex& index, const Instance& instance,
                                                  const Observed& vm);
 
 // True when the host of the instance's VM has lost its network.

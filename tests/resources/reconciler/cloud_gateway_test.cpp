@@ -1,0 +1,84 @@
+// A cloud instance depends on the guest network of the gateway's host.
+#include <gtest/gtest.h>
+
+#include "resources/model/cloud/view.hpp"
+#include "resources/reconciler/plan.hpp"
+#include "resources/reconciler/steps/network_faults.hpp"
+#include "tests/resources/reconciler/fake_cluster.hpp"
+
+namespace cierzo::test {
+namespace {
+
+class GatewayUplink : public testing::Test {
+ protected:
+  GatewayUplink() {
+    FakeCluster fake;
+    for (const char* name : {"node1", "node2"}) {
+      HostView& host = fake.add_host(name, 4096, 4);
+      host.networks.emplace_back("10.0.0.0/8");
+      host.gateway.supported = true;
+    }
+    Resource resource;
+    resource.name = ResourceName{"farm"};
+    resource.slots[RoleName{"vm"}] = {{"10.0.0.5", "vm.qcow2", 1}};
+    resource.overflow[RoleName{"vm"}] = Overflow{"aws", 1, "ami-1", {"large"}, false, true};
+    fake.declare(std::make_shared<const Resource>(resource), plain_type());
+    state_ = fake.cluster();
+    state_.cloud.clouds["aws"].name = "aws";
+    state_.cloud.identity.emplace();
+    set_open(true);
+  }
+
+  // Opens or closes the gateway on node1.
+  void set_open(bool open) {
+    state_.hosts.at(0).gateway.open = open;
+    derive_cloud_vms(state_);
+  }
+  void cut_uplink(std::size_t host) {
+    state_.hosts.at(host).network_states.push_back(
+        NetworkState{"10.0.0.0/8", "the uplink is down"});
+  }
+  std::string planned_change() const {
+    const Plan planned = plan(state_);
+    for (const Action& action : planned.actions) {
+      const auto* set = std::get_if<SetGateway>(&action.work);
+      if (set) return (set->open ? "open node" : "close node") + std::to_string(action.on.value);
+    }
+    return "none";
+  }
+
+  ClusterState state_;
+};
+
+TEST_F(GatewayUplink, ItsLossMovesTheGateway) {
+  EXPECT_EQ(planned_change(), "none");
+  cut_uplink(0);
+  EXPECT_EQ(planned_change(), "close node1");
+  set_open(false);
+  EXPECT_EQ(planned_change(), "open node2");
+}
+
+TEST_F(GatewayUplink, ItsLossOnAllHostsKeepsAGatewayAndLaunchesNothing) {
+  EXPECT_EQ(plan(state_).cloud.launches.size(), 1U);
+  cut_uplink(0);
+  cut_uplink(1);
+  EXPECT_EQ(planned_change(), "none");
+  EXPECT_TRUE(plan(state_).cloud.launches.empty());
+  set_open(false);
+  EXPECT_EQ(planned_change(), "open node1");
+}
+
+TEST_F(GatewayUplink, ItsLossIsAFaultOfTheCloudInstances) {
+  const auto fault = [&] {
+    const Observed without_host{};
+    return reconciler::describe_network_fault(state_, StateIndex(state_),
+                                              state_.desired.at(0).instances.at(0), without_host);
+  };
+  cut_uplink(1);
+  EXPECT_EQ(fault(), "");
+  cut_uplink(0);
+  EXPECT_NE(fault().find("on node1, the uplink is down"), std::string::npos);
+}
+
+}  // namespace
+}  // namespace cierzo::test
