@@ -21,6 +21,12 @@ bool is_physical(const std::string& interface) {
          has_interface_entry(interface, "device");
 }
 
+// True for the veth of a cloud instance, such as cz4711-1. (providers/wireguard/gateway.cpp)
+bool is_cloud_port(const std::string& port) {
+  return port.starts_with("cz") && port.find('-') != std::string::npos &&
+         port.find_first_not_of("0123456789-", 2) == std::string::npos;
+}
+
 // Returns the ports that are not VMs. Containers have virtual ports, which would hide the failure
 // of a physical uplink, so those count only if there is no other.
 std::set<std::string> find_uplinks(const std::string& bridge) {
@@ -29,7 +35,7 @@ std::set<std::string> find_uplinks(const std::string& bridge) {
   for (std::filesystem::directory_iterator at("/sys/class/net/" + bridge + "/brif", error), end;
        !error && at != end; at.increment(error)) {
     const std::string port = at->path().filename();
-    if (!has_interface_entry(port, "tun_flags"))
+    if (!has_interface_entry(port, "tun_flags") && !is_cloud_port(port))
       (is_physical(port) ? physical : others).insert(port);
   }
   return physical.empty() ? others : physical;

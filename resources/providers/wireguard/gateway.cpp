@@ -151,6 +151,7 @@ class Router {
 
  private:
   // The names are unique, because the interfaces of the last run may not be deleted yet.
+  // providers/bridge/probe.cpp tells them from uplinks by this form.
   [[nodiscard]] std::string interface(int number) const {
     return fmt::format("cz{}-{}", holder_.pid(), number);
   }
