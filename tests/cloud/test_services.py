@@ -134,6 +134,16 @@ def test_the_guest_restores_its_routing_rules(cluster, ec2):
                        40, "the rules are back", poll=1)
 
 
+def test_the_gateway_returns_to_a_recreated_bridge(cluster, ec2):
+    host, before = gateway(cluster), ec2.instances()
+    with socket.create_connection((CLOUD_SERVER, 7000), 30) as connection:
+        host.run("sh", "-ec", "cd /sys/class/net/br0/brif; for port in cz*; do ip link set $port nomaster; done")
+        connection.sendall(b"1")
+        assert connection.recv(1) == b"1"
+    samples.wait_for_state(cluster, "shop", "running")
+    assert ec2.instances() == before
+
+
 def test_a_tcp_connection_survives_the_loss_of_the_gateway(cluster, ec2, measured):
     old, before = gateway(cluster), ec2.instances()
     assert old.name != "node3", "that host has the local VMs"

@@ -110,6 +110,17 @@ class Router {
     return holder_.is_running() && (!userspace_ || userspace_->is_running());
   }
 
+  // Maps each bridge that has a peer to one of the peers' veths.
+  [[nodiscard]] std::map<std::string, std::string> port_by_bridge(
+      const std::vector<NetworkConfig>& networks) const {
+    std::map<std::string, std::string> found;
+    for (const auto& [number, peer] : ports_) {
+      const NetworkConfig* network = network_of(networks, peer.address);
+      if (network) found[network->bridge] = interface(number);
+    }
+    return found;
+  }
+
   void connect(const SetGateway& settings, const std::vector<NetworkConfig>& networks) {
     if (settings.open && !decode_base64(settings.private_key))
       refuse("the gateway's key is invalid");
@@ -245,7 +256,9 @@ class Gateway final : public GatewayDriver, private GuestChannel {
     return guarded([&] {
       State state = current();
       if (!is_open()) refuse("the gateway's process has ended");
+      watch_ports({});  // Some may be deleted now.
       state.router->connect(settings, networks_);
+      watch_ports(state.router->port_by_bridge(networks_));
       const auto before = std::exchange(state.launch_ids, {});
       for (const GatewayPeer& peer : settings.peers) {
         state.launch_ids[peer.instance] = peer.launch_id;
@@ -272,7 +285,12 @@ class Gateway final : public GatewayDriver, private GuestChannel {
   }
   bool is_open() override {
     const std::lock_guard lock(mutex_);
-    return state_.router && !state_.closed && state_.router->is_running();
+    // Recreating a bridge silently detaches its ports. The leader then opens a new gateway.
+    const auto is_attached = [](const auto& port) {
+      return has_interface_entry(port.second, "master");
+    };
+    return state_.router && !state_.closed && state_.router->is_running() &&
+           std::ranges::all_of(state_.watched_ports, is_attached);
   }
   GuestChannel& guests() override { return *this; }
 
@@ -281,8 +299,14 @@ class Gateway final : public GatewayDriver, private GuestChannel {
     std::shared_ptr<Router> router{};
     std::shared_ptr<SshGuests> ssh{};
     std::map<InstanceName, std::string> launch_ids{};
+    std::map<std::string, std::string> watched_ports{};  // By bridge.
     bool closed = false;
   };
+
+  void watch_ports(std::map<std::string, std::string> ports) {
+    const std::lock_guard lock(mutex_);
+    state_.watched_ports = std::move(ports);
+  }
 
   [[nodiscard]] State current() {
     const std::lock_guard lock(mutex_);
