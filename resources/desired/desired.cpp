@@ -72,17 +72,6 @@ SeatScope scope_of(const DesiredResource& lab, const Instance& instance) {
   return scope_of(lab, found == seats.end() ? Seat{instance.seat} : *found);
 }
 
-ScriptInput input_of(const DesiredResource& desired, const Instance& instance,
-                     const RoleName& role) {
-  if (instance.seat.empty()) {
-    return script_input(*desired.resource, *desired.type, desired.instances, instance, role,
-                        desired.outputs);
-  }
-  const SeatScope scope = scope_of(desired, instance);
-  return script_input(scope.resource, *desired.type, scope.instances, instance, role,
-                      desired.outputs);
-}
-
 // Returns the digest of each `join` for this instance, by its role and the role that runs it.
 std::map<std::pair<RoleName, RoleName>, std::string> join_digests(const Type& type,
                                                                   const Instance& instance) {
@@ -184,6 +173,17 @@ SharedDigests shared_digests(const DesiredResource& desired, const Resource& res
 
 }  // namespace
 
+ScriptInput script_input(const DesiredResource& desired, const Instance& instance,
+                         const RoleName& role) {
+  if (instance.seat.empty()) {
+    return script_input(*desired.resource, *desired.type, desired.instances, instance, role,
+                        desired.outputs);
+  }
+  const SeatScope scope = scope_of(desired, instance);
+  return script_input(scope.resource, *desired.type, scope.instances, instance, role,
+                      desired.outputs);
+}
+
 DesiredResource make_desired(std::shared_ptr<const Resource> resource,
                              std::shared_ptr<const Type> type, std::map<RoleKey, Outputs> outputs) {
   DesiredResource desired;
@@ -239,7 +239,7 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
     const RoleType* role = desired.type->role(name);
     const bool cpu = reports_cpu(*desired.resource, name);
     if (!role || (!role->check && !role->metrics && !cpu)) continue;
-    const ScriptInput input = input_of(desired, instance, name);
+    const ScriptInput input = script_input(desired, instance, name);
     const auto& scripts = desired.type->scripts;
     if (const auto& check = role->check) {
       action.checks.push_back({name, scripts.at(check->script), input, check->every, check->timeout,
@@ -261,7 +261,7 @@ RunScript make_run_script(const DesiredResource& desired, const Instance& instan
   run.incarnation = incarnation;
   run.role = role;
   run.kind = kind;
-  run.input = input_of(desired, instance, role);
+  run.input = script_input(desired, instance, role);
   if (kind == ScriptKind::drain) {
     run.text = desired.type->scripts.at(type.drain.value().script);
     run.timeout = type.drain->timeout;
@@ -282,7 +282,7 @@ RunScript make_member_hook(const DesiredResource& desired, const Instance& targe
   run.kind = kind;
   run.timeout = Program{}.timeout;
   run.member = member;
-  run.input = input_of(desired, target, on);
+  run.input = script_input(desired, target, on);
   add_member(run.input, member, std::move(digest));
   const RoleType* role = desired.type->role(member.role);
   for (const Edge& edge : role ? role->member_of : std::vector<Edge>{}) {

@@ -8,6 +8,12 @@
 
 namespace cierzo {
 
+struct DesiredResource;
+
+// Returns what a guest may see. In a lab, that is only its own seat.
+[[nodiscard]] ScriptInput script_input(const DesiredResource& desired, const Instance& instance,
+                                       const RoleName& role);
+
 // `all` are the desired instances. `instance` need not be among them.
 [[nodiscard]] ScriptInput script_input(const Resource& resource, const Type& type,
                                        const std::vector<Instance>& all, const Instance& instance,

@@ -19,9 +19,7 @@ BackupScripts scripts_of(const DesiredResource& desired, const Instance& instanc
     const RoleType& role = *desired.type->role(name);
     const auto command = [&](const Program& program, const std::string& kind) {
       return GuestCommand{backup_script(name, kind, desired.type->scripts.at(program.script)),
-                          script_input(*desired.resource, *desired.type, desired.instances,
-                                       instance, name, desired.outputs)
-                              .environment,
+                          script_input(desired, instance, name).environment,
                           name.value + "-" + kind, program.timeout};
     };
     if (role.pre_backup) scripts.before.push_back(command(*role.pre_backup, "pre-backup"));

@@ -63,6 +63,25 @@ def test_a_stopped_resource_is_backed_up_and_restored_after_its_deletion(cluster
     agentctl(cluster, "delete", "--yes", "db")
 
 
+def test_a_lab_is_backed_up_without_revealing_its_secret(cluster):
+    samples.apply(cluster, cluster.leader(), """\
+lab:
+  class:
+    ensure: running
+    roster: [ana, ben]
+    ips: 10.77.6.10-10.77.6.11
+    image: mini.qcow2
+    vm_mem: 128 MiB
+    disk: local
+    roles: {vm: {pre_backup: "env >/data/seen"}}
+""")
+    backup(cluster, "create", "class")
+    seen = agentctl(cluster, "exec", "class-vm-ben", "--", "cat", "/data/seen")
+    assert "CIERZO_ATTRIBUTE_USER=ben" in seen
+    assert "PASSWORD_SEED" not in seen and "class-vm-ana" not in seen
+    agentctl(cluster, "delete", "--yes", "class")
+
+
 def test_the_test_vms_of_a_web_site_reach_each_other(cluster):
     agentctl(cluster, "apply", REPOSITORY / "manifests" / "examples" / "web.yaml")
     assert backup(cluster, "create", "myweb")["job"]["warnings"] == []
