@@ -4,6 +4,7 @@
 
 #include "agent/runtime/clock.hpp"
 #include "agent/worker/backup/tasks.hpp"
+#include "resources/backup/groups.hpp"
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/desired.hpp"
@@ -20,6 +21,8 @@ constexpr Duration test_vm_setup_limit = std::chrono::minutes(10);
 constexpr Duration test_vm_ping_interval = std::chrono::milliseconds(250);
 // As in production, a role without `start` has this long to pass its first health check.
 constexpr Duration test_vm_first_check_limit = std::chrono::minutes(2);
+// How long the leader may still count the memory of test VMs that have ended.
+constexpr Duration test_vm_release_limit = std::chrono::minutes(1);
 constexpr int start_passes_max =
     3;  // The outputs of a role can change the inputs of an earlier one.
 
@@ -170,42 +173,58 @@ class Verifier {
   std::map<RoleKey, std::string> inputs_;  // The digest with which each role was started.
 };
 
-void require_memory(const DesiredResource& desired, std::uint64_t free_kib) {
+void require_memory(const DesiredResource& desired, const TaskContext& context,
+                    Duration timeout = {}) {
   std::uint64_t needed = 0;
   for (const Instance& instance : desired.instances) needed += instance.memory_kib;
+  for (; needed > context.free_memory_kib && timeout > Duration{}; timeout -= test_vm_ping_interval)
+    context.control.pause(test_vm_ping_interval);
+  const std::uint64_t free_kib = context.free_memory_kib;
   if (needed <= free_kib) return;
   refuse(FailureKind::no_capacity, "the test VMs need " + print_memory(needed) +
                                        " of memory on one host, but no host has more than " +
                                        print_memory(free_kib) + " free");
 }
 
-// `has_booted` is set once the hypervisor runs all test VMs.
-int boot_and_check(const TaskContext& context, OpenBackup& opened, const std::string& directory,
-                   bool& has_booted) {
-  const DesiredResource desired = read_desired(opened.declaration());
-  require_memory(desired, context.free_memory_kib);
-  std::map<std::string, Image> images;
+// `has_booted` is set once the hypervisor runs all test VMs of the group. The groups share
+// `images`.
+int check_group(const TaskContext& context, OpenBackup& opened, const DesiredResource& desired,
+                const std::string& image_directory, std::map<std::string, Image>& images,
+                bool& has_booted) {
+  has_booted = false;
+  const Duration memory_timeout = images.empty() ? Duration{} : test_vm_release_limit;
+  require_memory(desired, context, memory_timeout);
+  const WorkDirectory directory(context.driver, context.task.id() + ".vms");
   std::map<InstanceName, FetchedDisks> disks;
   for (const Instance& instance : desired.instances) {
     const std::string& name = instance.name.value;
-    const std::string prefix = directory + "/" + name + ".";
+    const std::string prefix = "/" + name + ".";
     if (opened.has_disks(name)) {
-      disks[instance.name] = opened.fetch_disks(name, prefix);
+      disks[instance.name] = opened.fetch_disks(name, directory.path + prefix);
     } else if (!storage_traits(instance.disk).managed) {
       refuse(name + " has a shared disk that is not in the backup; add its role to `backup.roles`");
     }
     std::uint32_t mode = 0;
     if (!images.contains(instance.image))
-      images[instance.image] = opened.fetch_image(instance.image, prefix, mode);
+      images[instance.image] = opened.fetch_image(instance.image, image_directory + prefix, mode);
   }
-  require_memory(desired, context.free_memory_kib);  // The fetch may have taken hours.
-  const auto sandbox = context.driver.make_sandbox(directory, context.control);
+  require_memory(desired, context, memory_timeout);  // The fetch may have taken hours.
+  const auto sandbox = context.driver.make_sandbox(directory.path, context.control);
   for (const Instance& instance : desired.instances) {
     context.control.begin_step("booting the test VM of " + instance.name.value);
     sandbox->start(instance, images.at(instance.image), disks[instance.name]);
   }
   has_booted = true;
   return Verifier(desired, *sandbox, context.control).run();
+}
+
+int boot_and_check(const TaskContext& context, OpenBackup& opened, const std::string& directory,
+                   bool& has_booted) {
+  std::map<std::string, Image> images;
+  int passed = 0;
+  for (const DesiredResource& group : verification_groups(read_desired(opened.declaration())))
+    passed += check_group(context, opened, group, directory, images, has_booted);
+  return passed;
 }
 
 // The result is stored with the backup, so that retention and a new cluster know it.

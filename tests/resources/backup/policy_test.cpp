@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "resources/backup/groups.hpp"
 #include "resources/backup/rename.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
@@ -140,6 +141,21 @@ TEST(RestoredCopy, NeverUsesTheSharedDiskOrTheBuiltInAddressOfTheOriginal) {
   EXPECT_EQ(renamed("disk: shared", error), "/nfs/copy-a.img");
   renamed("network: image", error);
   EXPECT_NE(error.find("would still use the address 10.0.0.1"), std::string::npos);
+}
+
+TEST(VerificationGroups, AreTheSeatsOfALabWithUnchangedInputs) {
+  const Read read = read_manifest(
+      "lab: {c: {ensure: running, seats: 3, ips: 10.0.0.1-10.0.0.6, image: a,"
+      " roles: {db: {}, desk: {after: db, subscribe: db}}}}",
+      "c.yaml");
+  const DesiredResource lab = make_desired(std::make_shared<Resource>(read.resource.value()),
+                                           std::make_shared<Type>(read.own_type.value()));
+  const std::vector<DesiredResource> groups = verification_groups(lab);
+  ASSERT_EQ(groups.size(), 3U);
+  ASSERT_EQ(groups[2].instances.size(), 2U);
+  EXPECT_EQ(groups[2].instances.back(), lab.instances.back());
+  EXPECT_EQ(groups[2].wanted.back().start_digests, lab.wanted.back().start_digests);
+  EXPECT_EQ(verification_groups(desired_web("")).at(0).instances.size(), 4U);
 }
 
 }  // namespace

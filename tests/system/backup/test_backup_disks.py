@@ -79,6 +79,8 @@ lab:
     seen = agentctl(cluster, "exec", "class-vm-ben", "--", "cat", "/data/seen")
     assert "CIERZO_ATTRIBUTE_USER=ben" in seen
     assert "PASSWORD_SEED" not in seen and "class-vm-ana" not in seen
+    backup(cluster, "verify", "class")
+    assert backups.leftovers(cluster) == []
     agentctl(cluster, "delete", "--yes", "class")
 
 
