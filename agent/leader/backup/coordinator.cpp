@@ -20,6 +20,16 @@ constexpr Duration switchover_begin_limit = std::chrono::minutes(1);
 constexpr std::int64_t backup_first_retry = 30, verify_first_retry = 900;
 constexpr std::ptrdiff_t running_backups_max = 4, running_queries_max = 8;
 constexpr std::size_t ended_jobs_max = 32;
+// Each task runs restic, which takes up to 200 MiB that no host has reserved.
+constexpr std::size_t running_seats_max = 4;
+
+// Returns an empty string for a part that is not a VM of a lab.
+std::string seat_of_part(const Desired& desired, const backup::Job& job, int part) {
+  const auto found = desired.resources().find({job.resource()});
+  if (found == desired.resources().end()) return {};
+  const Instance* instance = find_instance(found->second, job.parts(part).instance());
+  return instance ? instance->seat : "";
+}
 
 std::string task_id(const backup::Job& job, int part) {
   return job.id() + "." + std::to_string(part);
@@ -209,7 +219,7 @@ void BackupCoordinator::received(HostId from, const BackupMessage& bytes) {
   if (has_ended(task.status.state()) || (is_unknown && is_first)) advance_soon();
 }
 
-// Starts or polls the task, and returns what is known of it.
+// Starts or polls the task, and returns what is known of it. Without `make_task` it only polls.
 const backup::Status& BackupCoordinator::track(const std::string& id, HostId host,
                                                const std::function<backup::Task()>& make_task,
                                                std::uint64_t free_memory_kib) {
@@ -224,7 +234,7 @@ const backup::Status& BackupCoordinator::track(const std::string& id, HostId hos
     return task.status;
   }
   backup::Message message;
-  if (task.has_answered && task.status.state() == backup::STATE_UNSPECIFIED) {
+  if (make_task && task.has_answered && task.status.state() == backup::STATE_UNSPECIFIED) {
     *message.mutable_start() = make_task();
   } else {
     message.set_poll(id);
@@ -436,11 +446,17 @@ void BackupCoordinator::follow(Round& round, backup::Job job) {
   std::string error = live_[job.id()].canceled;
   bool all_done = true;
   backup::Status result;
+  std::set<std::string> running_seats;
   for (int i = 0; i < job.parts_size() && error.empty(); ++i) {
     const HostId host{job.parts(i).host()};
-    result = track(
-        task_id(job, i), host, [&] { return task_of(round, job, i); },
-        job.kind() == backup::VERIFY ? spare_memory_kib(round.cluster(), host) : 0);
+    const std::string seat = seat_of_part(deps_.desired, job, i);
+    const bool may_start = running_seats.contains(seat) || running_seats.size() < running_seats_max;
+    // The other tasks are polled too, because an earlier leader may have started them.
+    std::function<backup::Task()> make_task;
+    if (may_start) make_task = [&] { return task_of(round, job, i); };
+    result = track(task_id(job, i), host, make_task,
+                   job.kind() == backup::VERIFY ? spare_memory_kib(round.cluster(), host) : 0);
+    if (may_start && !has_ended(result.state())) running_seats.insert(seat);
     job.set_unfrozen(job.unfrozen() || result.unfrozen());
     all_done = all_done && result.state() == backup::SUCCEEDED;
     job.set_added_bytes(job.added_bytes() + result.added_bytes());

@@ -286,5 +286,21 @@ TEST_F(BackupJobs, ARestoreThatThePlannerCancelsHasFailed) {
   EXPECT_EQ(restore_job().state(), backup::FAILED);
 }
 
+TEST_F(BackupJobs, ALabIsBackedUpFourSeatsAtATime) {
+  resource_.slots.clear();
+  vms_.clear();
+  for (int i = 1; i <= 6; ++i) {
+    const std::string number = std::to_string(i);
+    resource_.slots[{"db"}].push_back({"10.0.0." + number, "a.qcow2", i, "user" + number});
+    add_vm("shop-db-user" + number);
+  }
+  declare();
+  run_for(10s);
+  EXPECT_EQ(started(backup::BACKUP), 4);
+  run_for(1min, true);
+  EXPECT_EQ(started(backup::BACKUP), 6);
+  EXPECT_NE(history().last_at(), 0);
+}
+
 }  // namespace
 }  // namespace cierzo
