@@ -121,7 +121,12 @@ std::string isolated_xml(const std::string& xml, const Isolation& isolation) {
   for (const pugi::xml_node device : devices.children()) {
     if (!is_harmless(device, isolation)) unwanted.push_back(device);
   }
-  connect_to_switch(devices, devices.child("interface"), isolation);
+  pugi::xml_node primary = devices.child("interface");
+  for (const pugi::xml_node interface : devices.children("interface")) {
+    if (!isolation.mac.empty() && has_value(interface.child("mac"), "address", isolation.mac))
+      primary = interface;
+  }
+  connect_to_switch(devices, primary, isolation);
   for (pugi::xml_node node : unwanted) node.parent().remove_child(node);
   return printed(domain);
 }

@@ -34,7 +34,9 @@ class LibvirtSandbox final : public Sandbox {
     input.identity = random_hex(32);  // libvirt refuses a second VM with the same UUID.
     input.machine_types = machine_types(connection_);
     input.instance.isolation = {};  // It gets no tap device.
-    input.bridge = "none";
+    // The bridge only selects the interface that has the address. isolated_xml() removes it.
+    const NetworkConfig* network = cierzo::network_of(config_.networks, instance.address);
+    input.bridge = network && !network->bridge.empty() ? network->bridge : "none";
     input.virtualization =
         config_.virtualization == "auto" ? detect_virtualization() : config_.virtualization;
     input.kernel = image.kernel;
@@ -49,6 +51,7 @@ class LibvirtSandbox final : public Sandbox {
     }
     Isolation isolation{
         domain_of(instance.name).value, {input.disk_path}, switch_.add_port(), switch_.port()};
+    isolation.mac = instance.mac;
     for (const VolumeDisk& volume : input.volumes) isolation.disks.insert(volume.path);
     const std::string xml = isolated_xml(domain_xml(input), isolation);
     // libvirt destroys the domain when the connection closes, as it does when the agent dies.
