@@ -176,13 +176,21 @@ Assignment assign_restore(const ClusterState& cluster, const StateIndex& index,
 Assignment assign_verification(const ClusterState& cluster, const StateIndex& index,
                                const DesiredResource* desired) {
   CapacityLedger ledger(cluster, index);
+  // The template's requirements are only a preference, because test VMs lack most of its devices.
+  const auto merit = [&](HostId candidate) {
+    const auto is_met = [&](const Instance& one) {
+      return requirement_problem(*index.host(candidate), one).empty();
+    };
+    return std::pair(!desired || std::ranges::all_of(desired->instances, is_met),
+                     ledger.of(candidate)->memory_free_kib);
+  };
   std::optional<HostId> best;
   for (const HostId id : backup_hosts(cluster)) {
     const HostView& host = *index.host(id);
     const auto allows = [&](const Instance& one) { return pool_rank(one, host).has_value(); };
     if (host.drain != HostDrain::no || host.maintenance) continue;
     if (desired && !std::ranges::any_of(desired->instances, allows)) continue;
-    if (!best || ledger.of(id)->memory_free_kib > ledger.of(*best)->memory_free_kib) best = id;
+    if (!best || merit(id) > merit(*best)) best = id;
   }
   return best ? Assignment{{part_on(*best)}} : wait_for("no host of its pool is available");
 }

@@ -2,6 +2,7 @@
 // time.
 #include <gtest/gtest.h>
 
+#include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/backup/coordinator.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/support/virtual_executor.hpp"
@@ -300,6 +301,18 @@ TEST_F(BackupJobs, ALabIsBackedUpFourSeatsAtATime) {
   run_for(1min, true);
   EXPECT_EQ(started(backup::BACKUP), 6);
   EXPECT_NE(history().last_at(), 0);
+}
+
+TEST_F(BackupJobs, AVerificationPrefersAHostThatCanRunTheTemplate) {
+  ClusterState state = cluster();
+  HostView& larger = state.hosts.emplace_back(host_);
+  larger.id = {2};
+  larger.capacity.memory_total_kib = larger.capacity.memory_free_kib = 1 << 22;
+  larger.storage["needs:file:/a.iso"] = "unmet: lacks the file /a.iso";
+  const backup::Job job = leader_->make_job("verify", backup::VERIFY, "shop", "nas");
+  EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 2U);
+  state.desired[0].instances[0].requirements.push_back("needs:file:/a.iso");
+  EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 1U);
 }
 
 }  // namespace
