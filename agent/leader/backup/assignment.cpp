@@ -97,7 +97,7 @@ Assignment add_other_images(const ClusterState& cluster, const StateIndex& index
 }
 
 Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
-                         const DesiredResource& desired) {
+                         const DesiredResource& desired, bool is_manual) {
   std::vector<backup::Part> parts;
   const std::set<RoleName> roles = covered_roles(desired);
   for (const Instance& instance : desired.instances) {
@@ -112,7 +112,17 @@ Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
     return give_up(desired.resource->name.value +
                    " has no stateful instance; name the roles to back up under `backup.roles`");
   }
-  return add_other_images(cluster, index, desired, std::move(parts));
+  Assignment assignment = add_other_images(cluster, index, desired, std::move(parts));
+  for (const Instance& instance : desired.instances) {
+    // For a schedule, `apply` has given this warning.
+    if (!is_manual || !is_backed_up(instance, roles)) continue;
+    for (const ExternalDisk& disk : instance.external_disks) {
+      if (disk.source == pool_source || disk.source == instance.image) continue;
+      assignment.warnings.push_back("the backup lacks the disk " + disk.source + " of " +
+                                    instance.name.value + "; move its data to a volume");
+    }
+  }
+  return assignment;
 }
 
 // The instance's own host is the best, because the replaced disk is retained there at once and the
@@ -221,7 +231,8 @@ Assignment assign_job(const ClusterState& cluster, const backup::Job& job) {
   const DesiredResource* desired = find_declared(cluster, job.resource());
   if (job.kind() == backup::VERIFY) return assign_verification(cluster, index, desired);
   if (desired == nullptr) return give_up(job.resource() + " was deleted");
-  if (job.kind() == backup::BACKUP) return assign_backup(cluster, index, *desired);
+  if (job.kind() == backup::BACKUP)
+    return assign_backup(cluster, index, *desired, !job.user().empty());
   if (job.kind() == backup::RESTORE) return assign_restore(cluster, index, *desired, job);
   const std::vector<HostId> hosts = backup_hosts(cluster);
   return hosts.empty() ? wait_for("no host is available") : Assignment{{part_on(hosts.front())}};

@@ -315,5 +315,13 @@ TEST_F(BackupJobs, AVerificationPrefersAHostThatCanRunTheTemplate) {
   EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 1U);
 }
 
+TEST_F(BackupJobs, AManualBackupNamesTheDisksThatItLeavesOut) {
+  ClusterState state = cluster();
+  state.desired[0].instances[0].external_disks.push_back({"/data.qcow2", false});
+  backup::Job job = leader_->make_job("manual", backup::BACKUP, "shop", "nas");
+  job.set_user("alice");
+  EXPECT_NE(assign_job(state, job).warnings.at(0).find("/data.qcow2"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace cierzo
