@@ -70,6 +70,8 @@ std::string rename_resource(Resource& resource, const Type& type, const Renaming
   resource.name = {name};
   resource.first_mac.clear();
   resource.backup.clear();
+  // With another address, the copy of an imported VM may run beside that VM's original.
+  if (!moved.empty() && moved[0].address != before[0].address) resource.imported_from.clear();
   for (const Instance& instance : expand(resource, type)) {
     if (storage_traits(instance.disk).managed) continue;
     const std::size_t file = instance.image.rfind('/') + 1;  // 0 without a directory.

@@ -158,5 +158,14 @@ TEST(VerificationGroups, AreTheSeatsOfALabWithUnchangedInputs) {
   EXPECT_EQ(verification_groups(desired_web("")).at(0).instances.size(), 4U);
 }
 
+TEST(RestoredCopy, ExcludesTheOriginalOfAnImportOnlyAtTheSameAddress) {
+  Resource copy = web_with("").resource.value();
+  copy.imported_from = "uuid";
+  ASSERT_EQ(rename_resource(copy, built_in("web"), {"same", {}, ""}), "");
+  EXPECT_EQ(copy.imported_from, "uuid");
+  ASSERT_EQ(rename_resource(copy, built_in("web"), {"moved", {}, "10.0.1.1"}), "");
+  EXPECT_EQ(copy.imported_from, "");
+}
+
 }  // namespace
 }  // namespace cierzo::test
