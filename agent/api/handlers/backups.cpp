@@ -12,6 +12,7 @@
 #include "resources/backup/rename.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/lab/expiry.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -336,7 +337,7 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   job.set_resource(name);
   job.set_source(request.resource());
   job.set_backup(listed.id());
-  job.set_start(is_new);
+  job.set_start(is_new && describe_expiry(*target.resource, call.host.wall_seconds()).empty());
   for (const std::string& one : listed.instances()) {
     backup::Part& part = *job.add_parts();
     part.set_source(one);
@@ -486,6 +487,9 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   const auto target = leader.desired().resources().find(resource.name);
   if (target != leader.desired().resources().end())
     return restore_into(call, leader, request, source, target->second, listed, answer);
+  const std::string expired = describe_expiry(resource, call.host.wall_seconds());
+  if (!expired.empty())
+    answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");
   answer.set_created(true);
   answer.set_message(answer.message() + " will be restored as the new resource " +
                      resource.name.value + " with the addresses " +
