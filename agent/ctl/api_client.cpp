@@ -52,7 +52,9 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
   if (response.status == 200) return std::move(response.body);
   auto view = api::from_json<api::ErrorView>(response.body);
   if (auto* error = std::get_if<api::ErrorView>(&view)) {
-    return to_refusal(exit_code_for(response.status), *error);
+    Refusal refusal = to_refusal(exit_code_for(response.status), *error);
+    refusal.is_busy = response.status == 429;
+    return refusal;
   }
   return Refusal{exit_failed,
                  context.socket + " returned HTTP status " + std::to_string(response.status) +

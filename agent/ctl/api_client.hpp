@@ -19,6 +19,7 @@ struct Refusal {
   std::string message{};               // One line that names the object and its state.
   std::string hint{};                  // What to do about it, as a command where possible.
   std::vector<std::string> details{};  // The individual errors, if there are several.
+  bool is_busy = false;                // Status 429: nothing was done, so a retry is safe.
 };
 
 // Thrown when the user answers a confirmation with no.

@@ -92,7 +92,7 @@ void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& reque
   if (!guest->answers()) return answer(unresponsive(name));
   if (commands_ >= commands_max) {
     return answer(
-        api::refused("too many exec commands are running on " + host_, {}, "try again later"));
+        api::failure(429, "too many exec commands are running on " + host_, "try again later"));
   }
   const Duration limit = timeout > Duration::zero() ? timeout : exec_timeout_default;
   GuestCommand command;

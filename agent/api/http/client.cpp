@@ -75,8 +75,18 @@ struct Exchange {
     io.run();
   }
   void write() {
-    http::async_write(stream, request,
-                      [this](error_code error, std::size_t) { error ? fail(error) : read(); });
+    http::async_write(stream, request, [this](error_code error, std::size_t) {
+      if (error == asio::error::broken_pipe || error == asio::error::connection_reset) {
+        return read_refusal(error);
+      }
+      error ? fail(error) : read();
+    });
+  }
+  // An agent with too many connections responds and closes without reading the request.
+  void read_refusal(error_code write_error) {
+    http::async_read(stream, buffer, answer, [this, write_error](error_code error, std::size_t) {
+      if (error) fail(write_error);
+    });
   }
   void read() {
     sent = true;

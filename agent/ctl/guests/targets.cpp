@@ -111,8 +111,18 @@ api::ExecView run_in_guest(const Context& context, const std::string& instance,
   request.set_input(input);
   const std::string path = "/v1/instances/" + encode_path_segment(instance) +
                            "/exec?wait=" + std::to_string(timeout.count());
-  return value_or_throw(ask_view<api::ExecView>(context, "POST", path, api::to_json(request),
-                                                timeout + 2 * answer_deadline));
+  const std::string body = api::to_json(request);
+  // Other clients count against the agent's limits too, so wait for a command to end.
+  const auto give_up = std::chrono::steady_clock::now() + timeout;
+  for (;;) {
+    auto answer =
+        ask_view<api::ExecView>(context, "POST", path, body, timeout + 2 * answer_deadline);
+    const auto* refusal = std::get_if<Refusal>(&answer);
+    if (!refusal || !refusal->is_busy || std::chrono::steady_clock::now() >= give_up) {
+      return value_or_throw(std::move(answer));
+    }
+    std::this_thread::sleep_for(context.poll);
+  }
 }
 
 int for_each_target(Context& context, const std::vector<GuestTarget>& targets,

@@ -50,6 +50,16 @@ TEST_F(Ctl, ExecReportsEachInstanceOfAGroup) {
   EXPECT_EQ(all.results(1).exec().exit_code(), 3);
 }
 
+TEST_F(Ctl, ExecWaitsForABusyHostButRepeatsNothingElse) {
+  const std::string request = "POST /v1/instances/c-db-ana/exec?wait=60";
+  const ApiResponse done{200, api::to_json(api::ExecView{})};
+  script("GET /v1/status", class_status());
+  script(request, {api::failure(429, "too many exec commands", "try again later"), done});
+  EXPECT_EQ(run({"exec", "c/ana/db", "--", "ls"}), exit_done) << err_;
+  script(request, {api::outcome_unknown("the leader did not respond"), done});
+  EXPECT_EQ(run({"exec", "c/ana/db", "--", "ls"}), exit_failed);
+}
+
 TEST_F(Ctl, CollectedArchiveYieldsOnlyPlainFiles) {
   namespace fs = std::filesystem;
   const fs::path top = directory_.path, archive = top / "a.tar";
