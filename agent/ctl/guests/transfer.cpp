@@ -18,12 +18,13 @@ namespace fs = std::filesystem;
 
 constexpr std::chrono::seconds transfer_step_limit(300);
 
-// Arguments: the staging directory or "", "last" or "more", the name in the archive, the
-// destination, and "keep" or "overwrite". It prints the staging directory, or at last the path of
-// the copy and the number of changed files that it has kept. A directory of the same name is the
-// copy itself, so that a repeated command does not nest it.
+// Arguments: the staging directory or "", "last" or "more", the name of the copy, the
+// destination, "keep" or "overwrite", and the name in the archive. It prints the staging directory,
+// or at last the path of the copy and the number of changed files that it has kept. A directory of
+// the same name is the copy itself, so that a repeated command does not nest it.
 constexpr const char* upload_script = R"sh(set -e
 stage=${1:-$(mktemp -d)} name=$3 to=$4
+from=$stage/files/$6 kept=0
 umask 022
 trap 'rm -rf "$stage"' EXIT
 cat >>"$stage/archive"
@@ -33,10 +34,9 @@ tar -xzof "$stage/archive" -C "$stage/files"
 find "$stage/files" -type d -exec chmod u+w {} +
 case $to in /*) ;; *) cd; to=$PWD/$to ;; esac
 case $to in */) mkdir -p "$to" ;; esac
-if [ -d "$to" ] && { [ "${to##*/}" != "$name" ] || [ ! -d "$stage/files/$name" ]; }; then
+if [ -d "$to" ] && { [ "${to##*/}" != "$name" ] || [ ! -d "$from" ]; }; then
   to=${to%/}/$name
 fi
-from=$stage/files/$name kept=0
 if [ "$5" = keep ]; then
   kept=$(find "$from" ! -type d | while IFS= read -r file; do
     old=$to${file#"$from"}
@@ -165,11 +165,13 @@ PackedFiles pack_files(const fs::path& source) {
   if (!real.has_filename()) throw too_large(source.string());
   const StagingDirectory stage;
   const fs::path archive = stage.path / "archive";
-  const std::string name = real.filename().string();
-  run_tar({"-czf", archive.string(), "-C", real.parent_path().string(), "./" + name});
+  const std::string member = real.filename().string();
+  const std::string name =
+      (source.has_filename() ? source : source.parent_path()).filename().string();
+  run_tar({"-czf", archive.string(), "-C", real.parent_path().string(), "./" + member});
   if (fs::file_size(archive) > transfer_bytes_max) throw too_large(source.string());
   std::ifstream in(archive, std::ios::binary);
-  return {name, {std::istreambuf_iterator<char>(in), {}}};
+  return {name == ".." ? member : name, member, {std::istreambuf_iterator<char>(in), {}}};
 }
 
 Uploaded upload(const Context& context, const GuestTarget& target, const PackedFiles& files,
@@ -181,7 +183,7 @@ Uploaded upload(const Context& context, const GuestTarget& target, const PackedF
     const bool is_last = at + exec_input_max >= files.archive.size();
     printed = shell.run(upload_script,
                         {first_line_of(printed), is_last ? "last" : "more", files.name, shell.path,
-                         keeps ? "keep" : "overwrite"},
+                         keeps ? "keep" : "overwrite", files.member},
                         files.archive.substr(at, exec_input_max));
   }
   Uploaded result{first_line_of(printed)};

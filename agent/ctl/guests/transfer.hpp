@@ -16,7 +16,8 @@ inline constexpr std::uintmax_t transfer_bytes_max = 256 * 1024 * 1024;  // For 
 
 // A local file or directory, packed once for all targets.
 struct PackedFiles {
-  std::string name;     // Its name in the archive.
+  std::string name;     // The name of the copy. With ".", a directory's content is copied.
+  std::string member;   // Its name in the archive, which has symbolic links resolved.
   std::string archive;  // Compressed with gzip.
 };
 [[nodiscard]] PackedFiles pack_files(const std::filesystem::path& source);

@@ -60,6 +60,28 @@ TEST_F(Ctl, ExecWaitsForABusyHostButRepeatsNothingElse) {
   EXPECT_EQ(run({"exec", "c/ana/db", "--", "ls"}), exit_failed);
 }
 
+TEST_F(Ctl, CopyHasTheNameThatWasGiven) {
+  const std::string top = directory_.path;
+  file("week2/task", "text");
+  std::filesystem::create_directory_symlink("week2", top + "/current");
+  script("GET /v1/status", class_status());
+  script("POST /v1/instances/c-db-ana/exec?wait=300", api::ExecView{});
+  // Runs the guest's script on this machine.
+  const auto copy = [&](const std::string& source) {
+    ASSERT_EQ(run({"cp", top + source, "c-db-ana:" + top + "/guest/"}), exit_done) << err_;
+    const auto sent =
+        std::get<api::ExecRequest>(api::from_json<api::ExecRequest>(last_request().body));
+    const std::vector<std::string> command(sent.command().begin(), sent.command().end());
+    const ProgramResult result = run_program(command, std::chrono::seconds(30), sent.input());
+    EXPECT_TRUE(result.ok) << result.output;
+  };
+  copy("/current");
+  EXPECT_TRUE(std::filesystem::exists(top + "/guest/current/task"));
+  copy("/week2/.");
+  EXPECT_TRUE(std::filesystem::exists(top + "/guest/task"));
+  EXPECT_FALSE(std::filesystem::exists(top + "/guest/week2"));
+}
+
 TEST_F(Ctl, CollectedArchiveYieldsOnlyPlainFiles) {
   namespace fs = std::filesystem;
   const fs::path top = directory_.path, archive = top / "a.tar";
