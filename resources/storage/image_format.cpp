@@ -89,6 +89,13 @@ ImageFormat check_variant(ImageFormat format, std::string_view header) {
       header_field(header, 0x8001, 5) == "CD001" && header_field(header, 510, 2) == "\x55\xaa";
   if (format.name == "vmdk" && is_zero_field(header, 12, 8))  // It has no capacity of its own.
     return refuse("a VMDK descriptor, which only names other files", flatten_advice);
+  // The embedded descriptor, which starts in sector 1, is empty.
+  if (format.name == "vmdk" && header_field(header, 28, 4) == "\1\0\0\0"sv &&
+      is_zero_field(header, 512, 512)) {
+    return refuse("only one extent of a split VMDK image",
+                  "If you trust the image, join its extents with: "
+                  "qemu-img convert -O qcow2 DESCRIPTOR.vmdk NEW.qcow2");
+  }
   if (format.name == "vpc" && header_field(header, 60, 4) == "\0\0\0\4"sv)
     return refuse("a differencing VHD image, which needs its parent", "Merge it in Hyper-V");
   return format;

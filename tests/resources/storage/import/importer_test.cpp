@@ -120,6 +120,8 @@ TEST_F(ImporterTest, other_files_are_refused_with_what_they_are) {
       "cp disk.raw cd; printf CD001 | dd of=cd bs=1 seek=32769 conv=notrunc");
   shell("printf 'VMA\\0' | cat - disk.raw | gzip -1 >vma");
   expect_refusal("vma", "vma extract");
+  shell("qemu-img create -f vmdk -o subformat=twoGbMaxExtentSparse split.vmdk 3G");
+  expect_refusal("split-s001.vmdk", "one extent of a split VMDK");
   expect_refusal("empty", "it is empty");
   expect_refusal("page", "a web page");
   expect_refusal("text", "no disk image");
