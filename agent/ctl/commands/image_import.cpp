@@ -72,8 +72,20 @@ std::optional<DirectKernel> trusted_kernel(const ImageImportOptions& options,
   if (is_url(options.source) || !fs::exists(sidecar)) return std::nullopt;
   if (options.sidecar || fs::equivalent(fs::absolute(sidecar).parent_path(), images))
     return kernel_beside(options.source);
-  printer.print_line("warning: " + sidecar + " is ignored; to use its kernel, add --sidecar");
+  printer.print_line("warning: " + sidecar +
+                     " is ignored; to use its kernel, add --sidecar and another --name");
   return std::nullopt;
+}
+
+// An existing image never changes, so --sidecar cannot add a kernel to it.
+void require_imported_kernel(const ImageImportOptions& options, const std::string& images) {
+  namespace fs = std::filesystem;
+  if (!options.sidecar || is_url(options.source) || !fs::exists(options.source + ".yaml")) return;
+  const std::string path = images + "/" + options.name;
+  if (!fs::exists(path) || fs::exists(path + ".yaml")) return;
+  throw Refusal{exit_failed,
+                options.name + " already exists without a kernel, and is never replaced",
+                "import it with --name " + next_image_name(options.name)};
 }
 
 api::ImageView import_image(Context& context, const ImageImportOptions& options) {
@@ -81,6 +93,7 @@ api::ImageView import_image(Context& context, const ImageImportOptions& options)
   const ImageDirectory directory(context, [&](const std::string& step, const std::string& done) {
     printer.print(step, done);
   });
+  require_imported_kernel(options, directory.host().images());
   const std::string expected = options.sha256.empty() ? options.sha512 : options.sha256;
   if (!expected.empty()) {
     if (auto existing = directory.find(options.name, expected)) return *existing;

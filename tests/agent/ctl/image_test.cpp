@@ -59,6 +59,16 @@ TEST_F(ImageCommands, AnImportIsPrivateAndIgnoresAPlantedSidecar) {
             std::filesystem::perms(0600));
 }
 
+TEST_F(ImageCommands, ASidecarForAnExistingImageNeedsANewName) {
+  file("linux", "kernel");
+  file("disk.raw.yaml", "kernel: linux");
+  const std::string source = file("disk.raw", disk_);
+  ASSERT_EQ(run({"image", "import", source}), exit_done) << err_;
+  script("POST /v1/images", message<api::ImageView>("image: 'disk.qcow2' change: unchanged"));
+  EXPECT_EQ(run({"image", "import", "--sidecar", source}), exit_failed);
+  expect_error("--name disk-2.qcow2");
+}
+
 TEST_F(ImageCommands, ImportInstallsNothingUnlessTheLeaderAgrees) {
   script("POST /v1/images", {api::refused("node2 has a different disk.qcow2", {})});
   EXPECT_EQ(run({"image", "import", file("disk.raw", disk_)}), exit_failed);
