@@ -87,6 +87,8 @@ int run_get(Context& context, const GetOptions& options) {
        options.names.empty() ? list_resource_names(context) : options.names) {
     if (std::ranges::count(declarations, name, &manifests::Declaration::title) > 0) continue;
     const StoredResource stored = fetch_resource(context, name);
+    // Applying the manifest would turn the VM of an image build into a permanent one.
+    if (stored.resource.temporary && options.names.empty()) continue;
     // A saved `ensure: absent` would delete a later resource of this name.
     if (stored.resource.ensure == Ensure::absent) {
       throw Refusal{exit_failed, name + " is being deleted",

@@ -43,6 +43,15 @@ TEST_F(Automation, GetPrintsEachSyntaxAndSkipsDeletedResources) {
                          "\n");
 }
 
+TEST_F(Automation, GetSkipsTheVmOfAnImageBuild) {
+  store(two_stores_);
+  Declarations build = declarations_in(last_request().body);
+  build.resources.front().temporary = true;
+  script("GET /v1/resources/db", {ApiResponse{200, api::to_json(to_request(build))}});
+  EXPECT_EQ(run({"get"}), exit_done) << err_;
+  EXPECT_EQ(out_.find("db"), out_.npos) << out_;
+}
+
 TEST_F(Automation, GetWarnsIfItsOutputWouldChangeTheResource) {
   store(two_stores_);
   script("POST /v1/plan", message<api::PlanView>("changes {name: 'db' change: changed details: "
