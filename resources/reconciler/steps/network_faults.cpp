@@ -1,11 +1,15 @@
 #include "resources/reconciler/steps/network_faults.hpp"
 
 #include <algorithm>
+#include <optional>
 
 #include "resources/reconciler/steps/evacuation.hpp"
 
 namespace cierzo::reconciler {
 namespace {
+
+// The time for health checks to pass again after a VM has left a host with a network fault.
+constexpr Duration recovery_after_migration = std::chrono::seconds(20);
 
 // Returns the host whose bridge carries the VM's traffic. For a cloud instance it is the gateway.
 HostId bridging_host(const ClusterState& cluster, const Observed& vm) {
@@ -27,10 +31,31 @@ bool depends_on(const Subject& s, const Instance& other) {
   return false;
 }
 
-// Returns the first instance whose network may have made a role of `s` fail, or nullptr.
-const Instance* find_suspect(const Context& ctx, const Subject& s) {
+// Returns when the VM last migrated from a host whose network is still faulty or suspect.
+std::optional<Time> left_faulty_network_at(const Context& ctx, const Subject& s) {
+  std::optional<Time> latest;
+  for (const Observed* source : s.copies.tried) {
+    // The source may report the VM's absence before the end of the migration.
+    const bool has_migrated = source->leave.state == Leave::State::left ||
+                              source->leave.state == Leave::State::in_progress;
+    if (source->presence != Presence::absent || !has_migrated) continue;
+    const NetworkState& network = network_on_host(ctx.index, s.instance, source->host);
+    if (!network.suspect && network.fault.empty()) continue;
+    latest = std::max(latest.value_or(source->since), source->since);
+  }
+  return latest;
+}
+
+// Returns the first instance whose network may have made a role of `s` fail, or nullptr. It
+// requeues the plan if only time ends the suspicion.
+const Instance* find_suspect(Context& ctx, const Subject& s) {
   for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
     const Subject other = ctx.subject(s.resource, which);
+    const std::optional<Time> left_at = left_faulty_network_at(ctx, other);
+    if (left_at && ctx.cluster.now < *left_at + recovery_after_migration) {
+      ctx.requeue(*left_at + recovery_after_migration);
+      return &other.instance;
+    }
     if (!other.vm) continue;
     const NetworkState& network =
         network_on_host(ctx.index, other.instance, bridging_host(ctx.cluster, *other.vm));
