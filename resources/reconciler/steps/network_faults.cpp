@@ -22,10 +22,15 @@ const NetworkState& network_on_host(const StateIndex& index, const Instance& ins
   return state_of_network(host ? host->network_states : none, instance.address);
 }
 
+// True if a role of `s` starts after one of `other`, directly or through further roles.
 bool depends_on(const Subject& s, const Instance& other) {
-  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
-    for (const RoleName& role : other.roles) {
-      if (std::ranges::count(s.role(i).after, role) > 0) return true;
+  std::vector<RoleName> reached(s.instance.roles.begin(), s.instance.roles.end());
+  for (std::size_t i = 0; i < reached.size(); ++i) {
+    const RoleType* role = s.desired.type->role(reached[i]);
+    if (role == nullptr) continue;
+    for (const RoleName& needed : role->after) {
+      if (std::ranges::count(other.roles, needed) > 0) return true;
+      if (std::ranges::count(reached, needed) == 0) reached.push_back(needed);
     }
   }
   return false;
@@ -62,8 +67,7 @@ const Instance* find_suspect(Context& ctx, const Subject& s) {
     if (network.suspect || !network.fault.empty()) return &other.instance;
     const Reachability& probed = other.vm->reachability;
     if (probed.address != other.instance.address) continue;
-    if (which == s.which ? probed.suspect
-                         : !probed.fault.empty() && depends_on(s, other.instance)) {
+    if (probed.suspect && (which == s.which || depends_on(s, other.instance))) {
       return &other.instance;
     }
   }

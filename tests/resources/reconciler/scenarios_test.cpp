@@ -504,6 +504,8 @@ class Scenario {
       } else if (name == "silent") {
         copy.reachability = {value, "it does not answer at " + value, true};
         if (value == "no") copy.reachability = {};
+      } else if (name == "suspect") {
+        copy.reachability = {value, "", true};
       } else if (name == "guard") {
         copy.paused_under = std::stoull(value);
       } else if (name == "gone") {
