@@ -7,6 +7,12 @@
 #include "resources/model/restart_policy.hpp"
 
 namespace cierzo {
+namespace {
+
+// The restart policy resumes 20 s after a network fault, and must find a newer result by then.
+constexpr Duration failing_check_interval_max = std::chrono::seconds(10);
+
+}  // namespace
 
 void Checks::Results::add(bool failed) {
   bits = bits << 1 | static_cast<std::uint32_t>(failed);
@@ -100,6 +106,9 @@ void Checks::finished(const RoleName& role, const Result& result, Time now) {
   monitored.in_progress = false;
   monitored.due = now + monitored.check.every;
   evaluate(monitored, result, now);
+  if (monitored.health == Health::failing) {
+    monitored.due = std::min<Time>(monitored.due, now + failing_check_interval_max);
+  }
 }
 
 void Checks::evaluate(Monitored& monitored, const Result& result, Time now) {

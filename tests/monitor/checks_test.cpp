@@ -62,6 +62,19 @@ TEST(Checks, GiveARoleWithoutStartAGracePeriod) {
   EXPECT_EQ(observed(checks).health, Health::failing);
 }
 
+TEST(Checks, AreRepeatedSoonWhileTheirRoleIsFailing) {
+  Checks checks;
+  SetHealthChecks action = server_check(2);
+  action.checks.front().every = 60s;
+  checks.set_checks(action, 0s);
+  run_once(checks, Kind::failed, 0s);
+  EXPECT_EQ(checks.next_due(configured), Time{60s});
+  run_once(checks, Kind::failed, 60s);
+  EXPECT_EQ(checks.next_due(configured), Time{70s});
+  run_once(checks, Kind::passed, 70s);
+  EXPECT_EQ(checks.next_due(configured), Time{130s});
+}
+
 TEST(Checks, FailOnlyAtTheThreshold) {
   Checks checks;
   checks.set_checks(server_check(3), 0s);
