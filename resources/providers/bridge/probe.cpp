@@ -1,5 +1,7 @@
 #include "resources/providers/bridge/probe.hpp"
 
+#include <arpa/inet.h>
+#include <ifaddrs.h>
 #include <linux/if_bridge.h>
 
 #include <algorithm>
@@ -67,6 +69,19 @@ std::optional<std::uint64_t> find_foreign_mac(std::set<std::uint64_t> macs, cons
   return std::nullopt;
 }
 
+// The host does not answer its own probes, so they cannot find these addresses.
+std::set<std::uint32_t> list_own_addresses() {
+  std::set<std::uint32_t> addresses;
+  ifaddrs* first = nullptr;
+  if (getifaddrs(&first) != 0) return addresses;
+  for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
+    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET) continue;
+    addresses.insert(ntohl(reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr.s_addr));
+  }
+  freeifaddrs(first);
+  return addresses;
+}
+
 // A booting guest would take a probe of its address for a conflict, and give the address up. It
 // gets ordinary requests instead, from two addresses that nobody has: guests differ in which they
 // accept.
@@ -123,10 +138,14 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
     all[gateways[network.cidr] = {network.bridge, *gateway}] = {0};
   }
   std::map<const ProbeTarget*, ArpTarget> vms;
+  const auto own = request.targets.empty() ? std::set<std::uint32_t>{} : list_own_addresses();
   for (const ProbeTarget& vm : request.targets) {
     const NetworkConfig* network = network_of(networks_, vm.address);
     if (!can_probe(network) || vm.ports.empty()) continue;
-    if (std::ranges::count(vm.ports, network->bridge, &BridgePort::bridge) > 0) {
+    if (own.contains(parse_ipv4(vm.address).value_or(0))) {
+      result.targets[vm.instance] =
+          "its host uses its address " + vm.address + ". Give one of the two another address";
+    } else if (std::ranges::count(vm.ports, network->bridge, &BridgePort::bridge) > 0) {
       all[vms[&vm] = {network->bridge, parse_ipv4(vm.address).value_or(0)}] =
           senders_for(vm, *network);
     } else {

@@ -46,6 +46,17 @@ def test_a_second_holder_of_the_address_is_named(cluster):
     wait_for_recovery(cluster)
 
 
+def test_a_host_that_has_the_address_of_its_vm_is_reported(cluster):
+    home = cluster.host(cluster.instance("a")["host"])
+    home.run("ip", "address", "add", f"{ADDRESS}/32", "dev", "br1")
+    try:
+        wait_for_fault(cluster, f"its host uses its address {ADDRESS}")
+    finally:
+        home.run("ip", "address", "delete", f"{ADDRESS}/32", "dev", "br1")
+        run("ip", "neighbor", "flush", "dev", "front")
+    wait_for_recovery(cluster)
+
+
 def test_a_guest_that_loses_its_address_is_reported(cluster):
     cluster.in_guest("a", "ip -4 address flush dev eth0")
     wait_for_fault(cluster, f"does not answer at {ADDRESS}")
