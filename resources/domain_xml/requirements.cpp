@@ -19,6 +19,8 @@ using pugi::xml_node;
 
 class RequirementList {
  public:
+  explicit RequirementList(const Instance& instance) : address_(instance.address) {}
+
   void add_domain(xml_node domain) {
     const xml_node os = domain.child("os"), devices = domain.child("devices");
     const std::string machine =
@@ -94,13 +96,19 @@ class RequirementList {
     const xml_node source = interface.child("source");
     add("filter", value_of(interface.child("filterref"), "filter"));
     // Only the host knows whether a later interface is on the bridge, so that the first one stays.
+    std::string condition;
     for (xml_node later = interface;
          !prefix.empty() && (later = later.next_sibling("interface"));) {
-      if (value_of(later, "type") == "bridge") return;
+      if (value_of(later, "type") != "bridge") continue;
+      condition += "/" + value_of(later.child("source"), "bridge");
     }
-    if (type == "network") add(prefix + "network", value_of(source, "network"));
-    if (type == "bridge") add(prefix + "interface", value_of(source, "bridge"));
-    if (type == "direct") add(prefix + "interface", value_of(source, "dev"));
+    if (!condition.empty()) condition = "/" + address_ + condition;
+    const auto add_source = [&](const char* kind, const char* name) {
+      if (source.attribute(name)) add(prefix + kind, value_of(source, name) + condition);
+    };
+    if (type == "network") add_source("network", "network");
+    if (type == "bridge") add_source("interface", "bridge");
+    if (type == "direct") add_source("interface", "dev");
     if (type == "hostdev" && prefix.empty()) add_host_device("pci", source);
   }
 
@@ -134,6 +142,7 @@ class RequirementList {
     if (is_numeric && !is_on_every_host) add("address", address);
   }
 
+  std::string address_;
   std::set<std::string> all_;
 };
 
@@ -166,9 +175,18 @@ std::vector<std::string> find_requirements(const Instance& instance) {
   if (!load_template(instance, document)) return {};
   remove_original_settings(document.document_element());
   set_size(document.document_element(), instance);
-  RequirementList list;
+  RequirementList list(instance);
   list.add_domain(document.document_element());
   return list.sorted();
+}
+
+bool first_interface_stays(const std::string& value, const std::vector<NetworkConfig>& networks) {
+  if (networks.empty()) return true;
+  const std::size_t name_end = value.find('/');
+  if (name_end == value.npos) return false;
+  const std::string rest = value.substr(name_end + 1) + "/";
+  const NetworkConfig* network = network_of(networks, rest.substr(0, rest.find('/')));
+  return network && rest.find("/" + network->bridge + "/") != rest.npos;
 }
 
 MachineTypes read_machine_types(const std::string& capabilities) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "resources/model/instance.hpp"
+#include "resources/model/network.hpp"
 
 namespace cierzo {
 
@@ -16,7 +17,7 @@ namespace cierzo {
 //   file, boot-file      an absolute path; an image with its own kernel needs no boot-file
 //   volume               POOL/VOLUME of libvirt
 //   network, interface   the name of a libvirt network, or of a bridge or another host interface
-//   first-network, first-interface   the same, but only on a host without configured networks
+//   first-network, first-interface   NAME[/ADDRESS/BRIDGE...]; see first_interface_stays()
 //   emulator             kvm:PATH or qemu:PATH; only on a host with that kind of virtualization
 //   filter               the name of a libvirt network filter
 //   address              an IP address of the host
@@ -25,6 +26,11 @@ namespace cierzo {
 //   program              the name of a program
 //   machine              ARCHITECTURE/MACHINE; either may be empty
 [[nodiscard]] std::vector<std::string> find_requirements(const Instance& instance);
+
+// True if a host leaves the template's first interface where it is, and so needs NAME. That is the
+// case without configured networks, or if a later interface's BRIDGE is that of the VM's ADDRESS.
+[[nodiscard]] bool first_interface_stays(const std::string& value,
+                                         const std::vector<NetworkConfig>& networks);
 
 // The machine types of a host, by architecture. The key "" has those of its own architecture.
 using MachineTypes = std::map<std::string, std::set<std::string>>;

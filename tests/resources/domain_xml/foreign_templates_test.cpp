@@ -161,5 +161,22 @@ TEST(ForeignTemplates, RequirementsListWhatWouldMakeAStartFail) {
   EXPECT_EQ(find_requirements(Instance{}), Texts{});
 }
 
+TEST(ForeignTemplates, AFirstInterfaceThatIsNotMovedNeedsItsNetwork) {
+  const DomainInput input = with_template(
+      "<interface type='network'><source network='default'/></interface>" + on_bridge("br0"));
+  const std::string value = "default/10.77.2.1/br0";
+  EXPECT_EQ(find_requirements(input.instance),
+            (Texts{"needs:first-network:" + value, "needs:interface:br0"}));
+  std::vector<NetworkConfig> networks(2);
+  networks[0].cidr = "10.77.0.0/16";
+  networks[0].bridge = "br0";
+  networks[1].cidr = "10.88.0.0/16";
+  networks[1].bridge = "br1";
+  EXPECT_TRUE(first_interface_stays(value, networks));
+  EXPECT_FALSE(first_interface_stays("default/10.88.2.1/br0", networks));
+  EXPECT_FALSE(first_interface_stays("default", networks));
+  EXPECT_TRUE(first_interface_stays("default", {}));
+}
+
 }  // namespace
 }  // namespace cierzo::test

@@ -140,7 +140,9 @@ std::string RequirementChecker::evaluate(const std::string& requirement) {
   std::string value = requirement.substr(colon + 1);
   if (kind.starts_with("first-")) {
     kind.erase(0, kind.find('-') + 1);
-    if (!networks_.empty()) {
+    const bool stays = first_interface_stays(value, networks_);
+    value = value.substr(0, value.find('/'));
+    if (!stays) {
       if (kind == "interface" && std::ranges::count(networks_, value, &NetworkConfig::bridge) > 0)
         return {};
       return std::string(warning_prefix) +
