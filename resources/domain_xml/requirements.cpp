@@ -88,6 +88,8 @@ class RequirementList {
       if (value_of(device, "type") == "dev") add_path("file", value_of(source, "path"));
     } else if (kind == "graphics") {
       add_graphics(device);
+    } else if (kind == "video" && has_value(device.child("model"), "type", "qxl")) {
+      add("module", "qxl");
     }
   }
 
@@ -130,6 +132,7 @@ class RequirementList {
   }
 
   void add_graphics(xml_node graphics) {
+    if (has_value(graphics, "type", "spice")) add("module", "spice");
     add_path("file", value_of(graphics.child("gl"), "rendernode"));
     const xml_node listen = graphics.child("listen");
     add("network", value_of(listen, "network"));

@@ -24,6 +24,7 @@ namespace cierzo {
 //   pci, usb, mdev       0000:03:00.0, VENDOR:PRODUCT, or a UUID
 //   hugepages            the page size in KiB, or 0 for any
 //   program              the name of a program
+//   module               spice or qxl, which distributions package apart from QEMU
 //   machine              ARCHITECTURE/MACHINE; either may be empty
 [[nodiscard]] std::vector<std::string> find_requirements(const Instance& instance);
 

@@ -149,15 +149,16 @@ TEST(ForeignTemplates, RequirementsListWhatWouldMakeAStartFail) {
       "<hostdev type='usb'><source><vendor id='0x46d'/><product "
       "id='0xc52b'/></source></hostdev>"
       "<tpm><backend type='emulator'/></tpm><graphics type='vnc' listen='0.0.0.0'/>"
+      "<video><model type='qxl'/></video>"
       "<graphics type='spice'><listen type='address' address='10.0.0.5'/></graphics>",
       "<os><type arch='x86_64' machine='q35'>hvm</type><loader>/OVMF.fd</loader></os>"
       "<memoryBacking><hugepages><page size='2' unit='M'/></hugepages></memoryBacking>");
-  EXPECT_EQ(
-      find_requirements(input.instance),
-      (Texts{"needs:address:10.0.0.5", "needs:boot-file:/OVMF.fd", "needs:file:/srv/a-n-1.iso",
-             "needs:first-network:default", "needs:hugepages:2048", "needs:interface:br7",
-             "needs:machine:x86_64/q35", "needs:pci:0000:03:1f.2", "needs:program:swtpm",
-             "needs:usb:046d:c52b", "needs:volume:isos/a.iso"}));
+  EXPECT_EQ(find_requirements(input.instance),
+            (Texts{"needs:address:10.0.0.5", "needs:boot-file:/OVMF.fd",
+                   "needs:file:/srv/a-n-1.iso", "needs:first-network:default",
+                   "needs:hugepages:2048", "needs:interface:br7", "needs:machine:x86_64/q35",
+                   "needs:module:qxl", "needs:module:spice", "needs:pci:0000:03:1f.2",
+                   "needs:program:swtpm", "needs:usb:046d:c52b", "needs:volume:isos/a.iso"}));
   EXPECT_EQ(find_requirements(Instance{}), Texts{});
 }
 

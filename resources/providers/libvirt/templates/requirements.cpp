@@ -99,6 +99,14 @@ MachineTypes machine_types(const Connection& connection) {
 std::string RequirementChecker::ask_libvirt(const std::string& kind, const std::string& value) {
   const Connection connection = link_.get();
   if (kind == "machine") return check_machine_type(connection, value);
+  if (kind == "module") {
+    const Text xml(virConnectGetDomainCapabilities(connection.get(), nullptr, nullptr, nullptr,
+                                                   virtualization_.c_str(), 0));
+    const std::string_view text = xml ? xml.get() : "";
+    const bool is_missing = text.find("<graphics supported='yes'") != text.npos &&
+                            text.find("<value>" + value + "</value>") == text.npos;
+    return is_missing ? "lacks the QEMU module " + value : "";
+  }
   if (kind == "network") {
     const Owned<virNetwork> network(virNetworkLookupByName(connection.get(), value.c_str()),
                                     virNetworkFree);
