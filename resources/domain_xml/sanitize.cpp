@@ -134,7 +134,13 @@ void set_size(xml_node domain, const Instance& instance) {
   for (const char* name : {"vcpupin", "vcpusched", "cachetune", "memorytune"}) {
     remove_all(domain.child("cputune"), name);
   }
-  domain.child("cpu").remove_child("topology");
+  // Without a topology each vCPU is a socket, and desktop editions of Windows use only two.
+  unsigned in_topology = 1;
+  for (const pugi::xml_attribute level : domain.child("cpu").child("topology").attributes()) {
+    in_topology *= level.as_uint();
+  }
+  if (in_topology != static_cast<unsigned>(instance.vcpus))
+    domain.child("cpu").remove_child("topology");
   remove_numa(domain);
 }
 

@@ -179,5 +179,13 @@ TEST(ForeignTemplates, AFirstInterfaceThatIsNotMovedNeedsItsNetwork) {
   EXPECT_TRUE(first_interface_stays("default", {}));
 }
 
+TEST(ForeignTemplates, ACpuTopologyStaysIfItMatchesTheVcpus) {
+  DomainInput input = with_template("", "<cpu><topology sockets='1' cores='4' threads='2'/></cpu>");
+  input.instance.vcpus = 8;
+  EXPECT_EQ(found_in(input, "(topology)"), Texts{"topology"});
+  input.instance.vcpus = 4;
+  EXPECT_EQ(found_in(input, "(topology)"), Texts{});
+}
+
 }  // namespace
 }  // namespace cierzo::test
