@@ -92,12 +92,17 @@ OriginalDomain read_original(const std::string& xml) {
   if (!boot) original.obstacles.push_back("it has no disk");
   for (const xml_node disk : devices.children("disk"))
     read_original_disk(disk, disk == boot, original);
+  for (const xml_node interface : devices.children("interface")) {
+    if (!has_value(interface, "type", "bridge")) continue;
+    original.bridged_macs.emplace_back(interface.child("mac").attribute("address").value());
+  }
   warn_of_host_state(domain, original.warnings);
   return original;
 }
 
 std::string template_of_original(const std::string& xml,
-                                 const std::map<std::string, std::string>& copies) {
+                                 const std::map<std::string, std::string>& copies,
+                                 const std::string& main_mac) {
   pugi::xml_document document;
   document.load_buffer(xml.data(), xml.size());
   const xml_node domain = document.document_element(), devices = domain.child("devices");
@@ -114,7 +119,7 @@ std::string template_of_original(const std::string& xml,
     if (disk != boot) set_attribute(disk.append_child("source"), "file", copy->second);
   }
   for (xml_node interface : devices.children("interface")) {
-    if (interface != main_interface(devices))
+    if (!has_value(interface.child("mac"), "address", main_mac))
       set_attribute(interface.child("mac"), "type", "static");
   }
   // libvirt leaves the password out of the XML, so the screen must not stay open to the network.

@@ -23,6 +23,7 @@ struct OriginalDomain {
   std::vector<OriginalDisk> disks{};  // The boot disk is first.
   // Sentences on why the domain cannot be imported, and on what its copy will lack.
   std::vector<std::string> obstacles{}, warnings{};
+  std::vector<std::string> bridged_macs{};  // Of all interfaces that are on a bridge.
 };
 
 // `xml` is libvirt's own output, which has sizes in KiB. Malformed XML is an obstacle.
@@ -30,7 +31,9 @@ struct OriginalDomain {
 
 // Returns a domain template with the same devices that names none of the original's writable disks.
 // `copies` maps the target of each of them, except the boot disk, to the path of its qcow2 copy.
+// The manifest sets `main_mac`, and the template keeps the other MAC addresses.
 [[nodiscard]] std::string template_of_original(const std::string& xml,
-                                               const std::map<std::string, std::string>& copies);
+                                               const std::map<std::string, std::string>& copies,
+                                               const std::string& main_mac);
 
 }  // namespace cierzo

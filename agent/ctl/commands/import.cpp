@@ -70,6 +70,11 @@ void describe_adoption(const api::LocalHostView& host, const Original& original,
   view.add_effects("leave " + original.name +
                    " and its disks unchanged, and keep it from starting while the copy runs");
   api::append(*view.mutable_warnings(), original.warnings);
+  if (original.bridged_macs.size() > 1) {
+    view.add_warnings("it has several interfaces, and " + adoption.address + " goes to " +
+                      original.mac +
+                      ". To choose another, give its address with --ip while the VM runs");
+  }
   if (original.disks.size() > 1) {
     view.add_warnings(
         "only a boot disk can be replicated, so the copy stays on " + host.name() +
@@ -84,12 +89,24 @@ void write_template(const api::LocalHostView& host, const Original& original,
   std::map<std::string, std::string> copies;
   for (std::size_t i = 1; i < original.disks.size(); ++i)
     copies[original.disks[i].target] = copied_disk_path(host, original, original.disks[i]);
-  const std::string text = template_of_original(original.xml, copies);
+  const std::string text = template_of_original(original.xml, copies, original.mac);
   std::error_code error;
   if (!std::filesystem::exists(file, error)) return write_private(file, text);
   if (file_text(file) == text) return;
   throw Refusal{exit_failed, file + " exists and has other content",
                 "remove it, or choose another file with --template"};
+}
+
+// Returns the MAC address of the bridged interface that has the address, or else the default one.
+std::string find_main_mac(const api::LocalHostView& host, const Original& original,
+                          const std::string& address) {
+  if (!original.running || address.empty()) return original.mac;
+  Original candidate = original;
+  for (const std::string& mac : original.bridged_macs) {
+    candidate.mac = mac;
+    if (mac != original.mac && find_address(host, candidate) == address) return mac;
+  }
+  return original.mac;
 }
 
 int run_import(Context& context, const ImportOptions& options) {
@@ -98,13 +115,14 @@ int run_import(Context& context, const ImportOptions& options) {
   if (!options.name.empty() && options.name != resource_name_for(options.name))
     throw Refusal{exit_usage, "--name must consist of at most 40 letters, digits and hyphens"};
   const auto host = api_get<api::LocalHostView>(context, "/v1/host");
-  const auto original = find_original(host, options.domain);
+  auto original = find_original(host, options.domain);
   if (!original) {
     throw Refusal{exit_failed, host.name() + " has no libvirt VM " + options.domain,
                   "run the command on the VM's host; to list its VMs, run: virsh list --all"};
   }
   if (!original->obstacles.empty())
     throw Refusal{exit_failed, original->name + " cannot be imported", {}, original->obstacles};
+  original->mac = find_main_mac(host, *original, options.ip);
   const std::string current = original->running ? find_address(host, *original) : "";
   Adoption adoption;
   adoption.name = options.name.empty() ? resource_name_for(original->name) : options.name;

@@ -35,7 +35,7 @@ TEST(OriginalDomain, TheTemplateNamesNoDiskThatTheOriginalWritesTo) {
   ASSERT_EQ(original.warnings.size(), 1U);
   EXPECT_TRUE(original.warnings[0].starts_with("/iso/tools.iso"));
 
-  const std::string text = template_of_original(xml, {{"vda", "/copies/vda.qcow2"}});
+  const std::string text = template_of_original(xml, {{"vda", "/copies/vda.qcow2"}}, original.mac);
   EXPECT_TRUE(template_errors(text, "wiki.xml", "vm_domain").empty());
   for (const char* gone : {"/dev/vg", "tank", "<uuid>", "0.0.0.0"})
     EXPECT_EQ(text.find(gone), text.npos) << gone;
@@ -52,6 +52,17 @@ TEST(OriginalDomain, DisksThatCannotBeCopiedAreObstacles) {
   }
   EXPECT_FALSE(read_original("<domain><devices/></domain>").obstacles.empty());
   EXPECT_FALSE(read_original("<domain").obstacles.empty());
+}
+
+TEST(OriginalDomain, AnyBridgedInterfaceCanBeTheMainOne) {
+  const std::string xml = original_with(R"(
+    <interface type='bridge'><mac address='52:54:00:00:00:0a'/></interface>
+    <interface type='bridge'><mac address='52:54:00:00:00:0b'/></interface>)");
+  const OriginalDomain original = read_original(xml);
+  ASSERT_EQ(original.bridged_macs.size(), 2U);
+  const std::string text = template_of_original(xml, {}, original.bridged_macs[1]);
+  EXPECT_NE(text.find(R"(:0a" type="static")"), text.npos);
+  EXPECT_EQ(text.find(R"(:0b" type="static")"), text.npos);
 }
 
 }  // namespace
