@@ -58,7 +58,9 @@ void warn_of_host_state(xml_node domain, std::vector<std::string>& warnings) {
         "address in a network of the cluster with --ip");
   }
   if (devices.child("tpm"))
-    warnings.push_back("the TPM's content is not copied, and keys that it protects need recovery");
+    warnings.push_back(
+        "the TPM's content is not copied, and an emulated TPM is new at each start. Turn off disk "
+        "encryption that depends on it first");
   if (devices.child("hostdev") || devices.child("filesystem")) {
     warnings.push_back(
         "the copy uses the same host devices and directories as the original. Set "
