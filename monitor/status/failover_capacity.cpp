@@ -380,6 +380,8 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
   std::stable_partition(all.begin(), all.end(),
                         [&](const auto& one) { return !overflow_of(one.first); });
   std::vector<LossEffect> effects;
+  std::vector<const Instance*> promoted;
+  std::vector<std::pair<Placed, std::size_t>> waiting;  // With the index of the effect.
   std::map<HostId, FreeCapacity> for_promotions;
   for (const auto& [placed, host] : all) {
     const Instance& instance = *placed.instance;
@@ -397,10 +399,25 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
       effect.reason = "it is stopped, and no other host has a current copy of its disk";
     } else if (is_replicated(instance)) {
       fail_over_to_replica(placed, for_promotions, effect);
+      if (effect.kind == LossEffect::Kind::restart) promoted.push_back(&instance);
     } else {
       fail_over(placed, effect);
+      if (effect.kind == LossEffect::Kind::no_host) waiting.emplace_back(placed, effects.size());
     }
     effects.push_back(std::move(effect));
+  }
+  // As in the planner's next pass, an instance with an affinity rule follows its partner.
+  for (const Instance* instance : promoted) {
+    FreeCapacity& capacity = *ledger_.of(replica_hosts_.at(instance)->id);
+    const FreeCapacity before = capacity;
+    ledger_.take(capacity.host->id, *instance);
+    capacity.memory_free_kib = before.memory_free_kib;  // The replica has reserved both.
+    capacity.disk_free_bytes = before.disk_free_bytes;
+  }
+  for (const auto& [placed, at] : waiting) {
+    if (cluster_.desired[placed.resource].resource->rules.empty()) continue;
+    effects[at].reason.clear();
+    fail_over(placed, effects[at]);
   }
   std::ranges::sort(effects, {}, &LossEffect::instance);
   return effects;

@@ -193,11 +193,11 @@ class Scenario {
     return text;
   }
 
-  // Adds the options ROLE.anti_affinity and ROLE.affinity to the role's declaration.
+  // Adds the options ROLE.anti_affinity, ROLE.affinity and ROLE.disk to the role's declaration.
   static void add_rules(const Command& c, manifests::Declaration& declaration) {
     for (manifests::Entry& entry : declaration.attributes) {
       manifests::Hash rules;
-      for (const std::string name : {"anti_affinity", "affinity"}) {
+      for (const std::string name : {"anti_affinity", "affinity", "disk"}) {
         const std::string text = c.option(entry.key + "." + name);
         if (text.empty()) continue;
         Value value = word(text);
