@@ -15,6 +15,7 @@
 #include "manifests/join.hpp"
 #include "resources/providers/fake/replication.hpp"
 #include "resources/schema/type_fields.hpp"
+#include "resources/storage/reasons.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -704,6 +705,7 @@ std::string Scenario::disk(const test::Command& command) {
   request.set_instance(command.words.at(2));
   request.set_force(command.option("force") == "yes");
   for (const api::DiskRow& row : view.disks()) {
+    if (what == "restore" && row.reason() == outdated_replica_reason) continue;
     if (row.instance() == request.instance() && request.id().empty()) request.set_id(row.id());
   }
   return await_response(

@@ -6,6 +6,7 @@
 
 #include "agent/ctl/wait.hpp"
 #include "resources/model/image.hpp"
+#include "resources/storage/reasons.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -159,6 +160,28 @@ int run_disk_list(Context& context, const DiskOptions& options) {
   return exit_done;
 }
 
+// Returns the disk to restore without --id, from the disks of one instance. A replica is retained
+// after its primary's disk, but may lack the latest writes, so it is never chosen. Throws Refusal
+// if the primary's disk may be missing from the list.
+const api::DiskRow& choose_default_disk(Context& context, const api::DisksView& view) {
+  const api::DiskRow& newest = view.disks(0);
+  if (newest.reason() != outdated_replica_reason) return newest;
+  if (view.disks_size() > 1 && view.disks(1).reason() != outdated_replica_reason &&
+      view.offline_hosts().empty()) {
+    context.err << "warning: skipping disk " << newest.id() << ", which is an outdated replica\n";
+    return view.disks(1);
+  }
+  std::vector<std::string> choices;
+  for (const api::DiskRow& disk : view.disks()) {
+    choices.push_back(disk.id() + " on " + disk.host() + ", retained at " + disk.retained_at() +
+                      " (" + disk.reason() + ")");
+  }
+  throw Refusal{exit_failed,
+                "the newest retained disk of " + newest.instance() +
+                    " is a replica, which may lack the latest writes",
+                "choose a disk: agentctl disk restore " + newest.instance() + " --id ID", choices};
+}
+
 int run_disk_restore(Context& context, const DiskOptions& options) {
   const api::DisksView view = select_disks(context, options);
   if (view.disks().empty()) {
@@ -170,7 +193,8 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
                   {view.warnings().begin(), view.warnings().end()}};
   }
   print_warnings(context, view.warnings());
-  const api::DiskRow& disk = view.disks(0);
+  const api::DiskRow& disk =
+      options.id.empty() ? choose_default_disk(context, view) : view.disks(0);
   if (options.id.empty() && disk.reason_code() == api::DiskReason::switched) {
     const std::string text =
         disk.instance() +
@@ -266,7 +290,7 @@ limited time after its VM gets a new disk or is scaled in.
 
 std::vector<Option> declare_disk_restore(DiskOptions& options) {
   return {instance_argument(options.instance),
-          Option("--id ID", &options.id, "Disk to restore (default: the newest)"),
+          Option("--id ID", &options.id, "Disk to restore (default: the newest, except replicas)"),
           yes_option(options.yes),
           dry_run_option(options.dry_run),
           no_wait_option(options),

@@ -4,6 +4,7 @@
 
 #include "resources/common/digest.hpp"
 #include "resources/providers/fake/call.hpp"
+#include "resources/storage/reasons.hpp"
 
 namespace cierzo {
 namespace {
@@ -301,7 +302,7 @@ Outcome FakeReplication::change_replica(const InstanceName& name, const Replicat
             FakeDisks::retained_bytes,
             host_.disks_.wall_time(),
             0,
-            promotes ? "a replica that was being promoted" : "an outdated replica",
+            promotes ? "a replica that was being promoted" : outdated_replica_reason,
             false},
            stored.disk});
     }

@@ -13,6 +13,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/volume_files.hpp"
+#include "resources/storage/reasons.hpp"
 
 namespace cierzo {
 namespace {
@@ -218,7 +219,7 @@ void ReplicaStore::retain(const InstanceName& name, std::uint64_t generation) {
   const std::string directory = directory_of(name, generation);
   if (!read_marker(directory)) return;
   stop_nbd_server(directory);
-  disks_.retention().adopt(name, random_hex(8), directory, "an outdated replica");
+  disks_.retention().adopt(name, random_hex(8), directory, outdated_replica_reason);
 }
 
 void ReplicaStore::promote(const InstanceName& name, std::uint64_t generation,

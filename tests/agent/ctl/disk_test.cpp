@@ -131,5 +131,32 @@ TEST_F(Ctl, DiskRestoreIsNotUndoneByRepeatingIt) {
   EXPECT_EQ(last_request().method, "POST");
 }
 
+// The disk aaaaaaaa, and its replica cccccccc, which was retained later.
+api::DisksView disk_and_its_replica() {
+  auto view = message<api::DisksView>(
+      "disks { id: 'cccccccc' instance: 'db-1' } disks { id: 'aaaaaaaa' instance: 'db-1' }");
+  view.mutable_disks(0)->set_reason(outdated_replica_reason);
+  return view;
+}
+
+TEST_F(Ctl, DiskRestorePrefersADiskToItsReplica) {
+  script("GET /v1/disks", disk_and_its_replica());
+  script("POST /v1/disks/restore", message<api::ApplyAnswer>("changes { change: restored }"));
+  EXPECT_EQ(run({"disk", "restore", "db-1", "--yes", "--no-wait"}), exit_done);
+  EXPECT_NE(last_request().body.find("aaaaaaaa"), std::string::npos);
+  EXPECT_EQ(run({"disk", "restore", "db-1", "--id", "cccccccc", "--yes", "--no-wait"}), exit_done);
+  EXPECT_NE(last_request().body.find("cccccccc"), std::string::npos);
+}
+
+TEST_F(Ctl, DiskRestoreListsTheChoicesIfThePrimaryMayBeOffline) {
+  api::DisksView view = disk_and_its_replica();
+  view.add_offline_hosts("node3");
+  script("GET /v1/disks", view);
+  EXPECT_EQ(run({"disk", "restore", "db-1", "--yes"}), exit_failed);
+  EXPECT_EQ(last_request().method, "GET");
+  EXPECT_NE(err_.find("aaaaaaaa"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("cccccccc"), std::string::npos) << err_;
+}
+
 }  // namespace
 }  // namespace cierzo::ctl
