@@ -121,6 +121,16 @@ Decision await_leave(Context& ctx, std::size_t resource, const Instance& surplus
   return Decision::pass();
 }
 
+// True when an instance that is not ready is starting up, for example after a failover, and no role
+// of its resource is stalled. Waiting for it is bounded, and withholds no capacity that it needs.
+bool is_starting_up(const Context& ctx, Dependencies& dependencies, const Subject& s) {
+  if (s.vm && ctx.cluster.now >= s.vm->since + boot_timeout) return false;
+  return std::ranges::none_of(s.desired.type->roles, [&](const RoleType& role) {
+    const auto first = dependencies.first_not_ready(s.resource, role.name, s.instance.seat);
+    return first && is_stalled(ctx, ctx.subject(s.resource, *first), role.name);
+  });
+}
+
 }  // namespace
 
 // A reader that cannot start now is awaited only if data would be lost: its
@@ -132,11 +142,15 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
   const bool needed = find_data_reader(ctx, resource, surplus) != nullptr;
   const bool may_wait = needed || !is_taken_down(surplus_vm);
   Dependencies dependencies(ctx);
-  // A dependency whose guest serves and only gets the new list of members is not slow.
+  // A dependency is not slow if it is starting up, or only gets the new list of members.
   const auto is_slow = [&](const RoleName& before) {
     const auto first = dependencies.first_not_ready(resource, before, surplus.seat);
     if (!first) return false;
     const Subject s = ctx.subject(resource, *first);
+    if (may_wait && is_starting_up(ctx, dependencies, s)) {
+      if (s.vm) ctx.requeue(s.vm->since + boot_timeout);
+      return false;
+    }
     return !s.vm || s.vm->run != RunState::running || s.vm->network_digest.empty() ||
            s.vm->network_digest == s.wanted.network_digest || is_stalled(ctx, s, before);
   };
