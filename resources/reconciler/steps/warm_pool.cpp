@@ -4,6 +4,7 @@
 #include <set>
 
 #include "resources/desired/desired.hpp"
+#include "resources/model/network.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
@@ -136,6 +137,8 @@ bool is_kept_warm(const Context& ctx, const DesiredResource& desired, const Obse
   if (!is_in_warm_pool(desired, vm) || !desired.surplus.contains(vm.name)) return false;
   const Instance& instance = desired.surplus.at(vm.name);
   const HostView& host = *ctx.index.host(vm.host);
+  // A scale-out would resume the VM where no client can reach it.
+  if (!state_of_network(host.network_states, instance.address).fault.empty()) return false;
   const Copies copies = ctx.index.copies(instance);
   // A VM that the guard has paused may have been serving, and may have been replaced.
   const bool is_usable = !copies.live.empty() && copies.live.front() == &vm &&

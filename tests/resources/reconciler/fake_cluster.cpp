@@ -536,6 +536,8 @@ void FakeCluster::perform(const Action& action) {
     reboot_guest(*copy);
   } else if (const auto* migration = std::get_if<MigrateVm>(&action.work)) {
     migrate(*copy, *migration);
+  } else if (std::get_if<PauseVm>(&action.work)) {
+    copy->run = RunState::paused;
   } else if (std::get_if<Resume>(&action.work)) {
     copy->run = RunState::running;
     copy->arrival = Arrival::no;

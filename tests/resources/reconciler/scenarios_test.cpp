@@ -187,10 +187,23 @@ class Scenario {
     std::string text;
     for (const auto& diagnostic : read.diagnostics) text += to_string(diagnostic) + "\n";
     if (read.resource) {
+      add_warm_pools(c, *read.resource);
       cluster_.unreadable.erase(read.resource->name);
       cluster_.declare(std::make_shared<const Resource>(std::move(*read.resource)), type);
     }
     return text;
+  }
+
+  // The option ROLE.warm=N leaves the role's last N addresses to a warm pool.
+  static void add_warm_pools(const Command& c, Resource& resource) {
+    for (const auto& [role, slots] : resource.slots) {
+      const std::string warm = c.option(role.value + ".warm");
+      if (warm.empty()) continue;
+      AutoscalePolicy& policy = resource.autoscale[role];
+      policy.max = static_cast<int>(slots.size());
+      policy.warm = std::stoi(warm);
+      resource.count[role] = policy.max - policy.warm;
+    }
   }
 
   // Adds the options ROLE.anti_affinity, ROLE.affinity and ROLE.disk to the role's declaration.
