@@ -176,6 +176,7 @@ Decision Evacuation::evacuate(const Subject& s) {
   } else if (!leaving.reason.empty()) {
     if (!live.obstacle.empty())
       leaving.reason += ", and live migration is not possible: " + live.obstacle;
+    if (live.lacks_capacity) leaving.code = ReasonCode::insufficient_capacity;
   } else if (!ctx_.reservations.has_destination(s.name)) {
     decision = prepare_restart(s, leaving);
   }

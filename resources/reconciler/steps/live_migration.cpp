@@ -191,7 +191,10 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
   if (!there.host) {
     decision = images_.send_ahead(s, request, leaving);
     if (leaving.reason.empty()) leaving.reason = pending_report(ctx_, s, *request.live_from);
-    if (leaving.reason.empty()) return {std::nullopt, there.reason.text};
+    if (leaving.reason.empty()) {
+      const bool is_full = there.reason.code == ReasonCode::insufficient_capacity;
+      return {std::nullopt, there.reason.text, is_full};
+    }
   } else if (leaving.reason = await_turn(s, *there.host); leaving.reason.empty()) {
     const HostView& to = *there.host;
     leaving.state = Leaving::State::in_progress;

@@ -33,7 +33,8 @@ class LiveMigration {
   struct Attempt {
     // None when the VM cannot be live-migrated. It passes while the VM waits for its migration.
     std::optional<Decision> decision{};
-    std::string obstacle{};  // Why it cannot be, if that is worth reporting.
+    std::string obstacle{};       // Why it cannot be, if that is worth reporting.
+    bool lacks_capacity = false;  // The obstacle is capacity, which warm VMs then give up.
   };
 
   LiveMigration(Context& ctx, ImageDistribution& images) : ctx_(ctx), images_(images) {}

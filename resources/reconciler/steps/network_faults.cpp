@@ -101,6 +101,7 @@ Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Sub
   ctx.plan.leaving.push_back(
       {s.name, s.vm->host, Leaving::State::blocked, false,
        "live migration is not possible" + (live.obstacle.empty() ? "" : ": " + live.obstacle)});
+  if (live.lacks_capacity) ctx.plan.leaving.back().code = ReasonCode::insufficient_capacity;
   return Decision::pass();
 }
 
