@@ -65,11 +65,11 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, systemd | systemd-standalone-sysusers, \
 systemd | systemd-standalone-tmpfiles, tzdata")
-# A witness runs no VMs and needs none of these. resources/images/build needs the last four.
+# A witness runs no VMs and needs none of these. resources/images/build needs the last five.
 # qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
 # Backups need restic, nbdcopy from libnbd-bin, and virsh to thaw a guest if the agent dies.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
-curl, xz-utils, nftables, restic, libnbd-bin, libvirt-clients, cpio, e2fsprogs, kmod, lz4")
+curl, xz-utils, nftables, restic, libnbd-bin, libvirt-clients, cpio, e2fsprogs, kmod, lz4, zstd")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ansible-core, ceph-common, fence-agents, iproute2, openssh-client, \
 puppet-agent, qemu-block-extra, wireguard-go, wireguard-tools")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "")
