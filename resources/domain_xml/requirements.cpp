@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <optional>
 #include <pugixml.hpp>
+#include <sstream>
 #include <string_view>
 
 #include "resources/domain_xml/nodes.hpp"
@@ -35,6 +36,12 @@ class RequirementList {
     if (const xml_node pages = domain.child("memoryBacking").child("hugepages")) {
       add("hugepages", std::to_string(page_size_kib(pages.child("page"))));
     }
+    // Hosts report only the capabilities of their default emulators.
+    const std::string_view emulator = devices.child_value("emulator");
+    if (emulator.empty() || emulator.starts_with("/usr/bin/qemu-system-")) {
+      if (has_value(os, "firmware", "efi")) add("boot-firmware", "efi," + machine);
+      if (machine.starts_with("x86_64/") || machine.starts_with('/')) add_cpu(domain);
+    }
     const xml_node own = own_disk(devices);
     for (const xml_node device : devices.children()) {
       if (device != own) add_device(device, device == devices.child("interface"));
@@ -56,6 +63,21 @@ class RequirementList {
   }
   void add_path(const std::string& kind, const std::string& path) {
     if (path.starts_with('/')) add(kind, path);
+  }
+
+  // Without libvirt's check, QEMU drops the features that the host lacks and starts the VM.
+  void add_cpu(xml_node domain) {
+    const xml_node cpu = domain.child("cpu");
+    const std::string type = value_of(domain, "type");
+    const std::string mode = cpu.attribute("mode").as_string("custom");
+    const std::string check = cpu.attribute("check").as_string(type == "kvm" ? "partial" : "none");
+    std::string value = cpu.child_value("model");
+    if (mode != "custom" || check != "partial" || value.empty()) return;
+    for (const xml_node feature : cpu.children("feature")) {
+      if (feature.attribute("policy") && !has_value(feature, "policy", "require"))
+        value += "," + value_of(feature, "name");
+    }
+    add("cpu", type + ":" + value);
   }
 
   void add_device(xml_node device, bool is_first_interface) {
@@ -190,6 +212,44 @@ bool first_interface_stays(const std::string& value, const std::vector<NetworkCo
   const std::string rest = value.substr(name_end + 1) + "/";
   const NetworkConfig* network = network_of(networks, rest.substr(0, rest.find('/')));
   return network && rest.find("/" + network->bridge + "/") != rest.npos;
+}
+
+std::string required_cpu_xml(const std::string& value) {
+  pugi::xml_document document;
+  xml_node cpu = document.append_child("cpu");
+  set_attribute(cpu, "mode", "custom");
+  std::istringstream names(value);
+  std::string name;
+  std::getline(names, name, ',');
+  set_text(cpu, "model", name);
+  while (std::getline(names, name, ',')) {
+    const xml_node feature = cpu.append_child("feature");
+    set_attribute(feature, "policy", "disable");
+    set_attribute(feature, "name", name);
+  }
+  return printed(cpu);
+}
+
+bool lacks_cpu_model(const std::string& capabilities, const std::string& model) {
+  pugi::xml_document document;
+  if (!document.load_buffer(capabilities.data(), capabilities.size())) return false;
+  const xml_node custom =
+      document.document_element().child("cpu").find_child_by_attribute("mode", "name", "custom");
+  for (const xml_node known : custom.children("model")) {
+    if (known.child_value() == model) return has_value(known, "usable", "no");
+  }
+  return !custom.child("model").empty();
+}
+
+bool lacks_uefi(const std::string& capabilities) {
+  pugi::xml_document document;
+  if (!document.load_buffer(capabilities.data(), capabilities.size())) return false;
+  const xml_node os = document.document_element().child("os");
+  const xml_node kinds = os.find_child_by_attribute("enum", "name", "firmware");
+  for (const xml_node kind : kinds.children("value")) {
+    if (std::string_view(kind.child_value()) == "efi") return false;
+  }
+  return !kinds.empty() && os.child("loader").child("value").empty();
 }
 
 MachineTypes read_machine_types(const std::string& capabilities) {

@@ -26,12 +26,21 @@ namespace cierzo {
 //   program              the name of a program
 //   module               spice or qxl, which distributions package apart from QEMU
 //   machine              ARCHITECTURE/MACHINE; either may be empty
+//   boot-firmware        efi,ARCHITECTURE/MACHINE; not needed by an image with its own kernel
+//   cpu                  kvm: or qemu: as for emulator, then MODEL[,UNNEEDED FEATURE...]
 [[nodiscard]] std::vector<std::string> find_requirements(const Instance& instance);
 
 // True if a host leaves the template's first interface where it is, and so needs NAME. That is the
 // case without configured networks, or if a later interface's BRIDGE is that of the VM's ADDRESS.
 [[nodiscard]] bool first_interface_stays(const std::string& value,
                                          const std::vector<NetworkConfig>& networks);
+
+// Converts MODEL[,UNNEEDED FEATURE...] to a <cpu> element.
+[[nodiscard]] std::string required_cpu_xml(const std::string& value);
+
+// These two read libvirt's domain capabilities, and return false if the answer is unknown.
+[[nodiscard]] bool lacks_cpu_model(const std::string& capabilities, const std::string& model);
+[[nodiscard]] bool lacks_uefi(const std::string& capabilities);
 
 // The machine types of a host, by architecture. The key "" has those of its own architecture.
 using MachineTypes = std::map<std::string, std::set<std::string>>;

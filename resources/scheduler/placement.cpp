@@ -382,7 +382,7 @@ Reason requirement_problem(const HostView& host, const Instance& instance) {
     if (answer == host.storage.end() || !answer->second.starts_with(unmet_prefix)) {
       continue;
     }
-    if (requirement.starts_with(std::string(requirement_prefix) + "boot-file:")) {
+    if (requirement.starts_with(std::string(requirement_prefix) + "boot-")) {
       const auto content = host.contents.find(instance.image);
       if (content == host.contents.end() || content->second.files.size() != 1) continue;
     }

@@ -187,5 +187,32 @@ TEST(ForeignTemplates, ACpuTopologyStaysIfItMatchesTheVcpus) {
   EXPECT_EQ(found_in(input, "(topology)"), Texts{});
 }
 
+TEST(ForeignTemplates, UefiAndACheckedCpuModelAreRequirements) {
+  const auto needs = [](const std::string& xml) {
+    return find_requirements(with_template("", xml).instance);
+  };
+  EXPECT_EQ(needs("<os firmware='efi'/>"), Texts{"needs:boot-firmware:efi,/"});
+  EXPECT_EQ(needs("<os firmware='efi'><loader>/a</loader></os>"), Texts{"needs:boot-file:/a"});
+  const std::string model = "><model>Haswell</model><feature policy='disable' name='hle'/></cpu>";
+  EXPECT_EQ(needs("<cpu check='full'" + model), Texts{"needs:cpu:qemu:Haswell,hle"});
+  for (const char* start : {"<cpu", "<cpu check='none'", "<cpu mode='host-model' check='full'"}) {
+    EXPECT_EQ(needs(start + model), Texts{}) << start;
+  }
+  EXPECT_NE(required_cpu_xml("Haswell,hle").find(R"("disable" name="hle")"), std::string::npos);
+}
+
+TEST(ForeignTemplates, UnknownCapabilitiesExcludeNoHost) {
+  EXPECT_TRUE(lacks_uefi("<c><os><enum name='firmware'/></os></c>"));
+  EXPECT_FALSE(lacks_uefi("<c><os><enum name='firmware'><value>efi</value></enum></os></c>"));
+  EXPECT_FALSE(lacks_uefi("<c/>"));
+  const std::string models =
+      "<c><cpu><mode name='custom'><model usable='no'>a</model>"
+      "<model usable='unknown'>b</model></mode></cpu></c>";
+  EXPECT_TRUE(lacks_cpu_model(models, "a"));
+  EXPECT_FALSE(lacks_cpu_model(models, "b"));
+  EXPECT_TRUE(lacks_cpu_model(models, "c"));
+  EXPECT_FALSE(lacks_cpu_model("<c/>", "a"));
+}
+
 }  // namespace
 }  // namespace cierzo::test

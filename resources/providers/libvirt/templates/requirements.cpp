@@ -80,6 +80,40 @@ std::string check_machine_type(const Connection& connection, const std::string& 
          " instead";
 }
 
+std::string check_firmware(const Connection& connection, const std::string& virtualization,
+                           const std::string& value) {
+  const std::string platform = value.substr(value.find(',') + 1);
+  const std::string architecture = platform.substr(0, platform.find('/'));
+  MachineTypes types = machine_types(connection);
+  const std::string machine =
+      choose_machine_type(platform.substr(platform.find('/') + 1), types[architecture]);
+  const Text xml(virConnectGetDomainCapabilities(
+      connection.get(), nullptr, architecture.empty() ? nullptr : architecture.c_str(),
+      machine.empty() ? nullptr : machine.c_str(), virtualization.c_str(), 0));
+  return xml && lacks_uefi(xml.get()) ? "lacks UEFI firmware (OVMF)" : "";
+}
+
+// An unusable model may still start: the template can disable the missing features, and with KVM
+// libvirt also accepts features that only the physical CPU has.
+std::string check_cpu_model(const Connection& connection, const std::string& virtualization,
+                            const std::string& value) {
+  const std::string model = value.substr(0, value.find(',')), cpu = required_cpu_xml(value);
+  const Text xml(virConnectGetDomainCapabilities(connection.get(), nullptr, "x86_64", nullptr,
+                                                 virtualization.c_str(), 0));
+  if (!xml || !lacks_cpu_model(xml.get(), model)) return {};
+  const auto is_refused = [](int result) {
+    return result == VIR_CPU_COMPARE_INCOMPATIBLE ||
+           (result == VIR_CPU_COMPARE_ERROR &&
+            last_error().text.find("Unknown CPU model") != std::string::npos);
+  };
+  const bool is_missing =
+      is_refused(virConnectCompareHypervisorCPU(connection.get(), nullptr, "x86_64", nullptr,
+                                                virtualization.c_str(), cpu.c_str(), 0)) &&
+      (virtualization != "kvm" ||
+       is_refused(virConnectCompareCPU(connection.get(), cpu.c_str(), 0)));
+  return is_missing ? "lacks the CPU model " + model : "";
+}
+
 template <class Object>
 using Owned = std::unique_ptr<Object, int (*)(Object*)>;
 
@@ -99,6 +133,8 @@ MachineTypes machine_types(const Connection& connection) {
 std::string RequirementChecker::ask_libvirt(const std::string& kind, const std::string& value) {
   const Connection connection = link_.get();
   if (kind == "machine") return check_machine_type(connection, value);
+  if (kind == "boot-firmware") return check_firmware(connection, virtualization_, value);
+  if (kind == "cpu") return check_cpu_model(connection, virtualization_, value);
   if (kind == "module") {
     const Text xml(virConnectGetDomainCapabilities(connection.get(), nullptr, nullptr, nullptr,
                                                    virtualization_.c_str(), 0));
@@ -158,11 +194,11 @@ std::string RequirementChecker::evaluate(const std::string& requirement) {
              " of its template";
     }
   }
-  if (kind == "emulator") {
-    // The emulator is replaced together with the kind of virtualization.
+  if (kind == "emulator" || kind == "cpu") {
+    // Both are replaced together with the kind of virtualization.
     if (!value.starts_with(virtualization_ + ":")) return {};
     value.erase(0, virtualization_.size() + 1);
-    kind = "file";
+    if (kind == "emulator") kind = "file";
   }
   for (const LocalRequirement& known : local_requirements) {
     if (known.kind == kind)
