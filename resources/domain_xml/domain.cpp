@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <pugixml.hpp>
+#include <set>
 #include <stdexcept>
 
 #include "resources/common/digest.hpp"
@@ -91,23 +92,58 @@ void set_disk(xml_node devices, const DomainInput& input) {
   }
 }
 
-// Returns the target name that follows all those with this prefix ("vd"). A disk with that name
-// comes after the others, so that the VM does not boot from it.
-std::string next_target(xml_node devices, const std::string& prefix, const std::string& purpose) {
-  char next = 'a';
-  for (const xml_node disk : devices.children("disk")) {
-    const std::string_view name = disk.child("target").attribute("dev").value();
-    if (name.size() != 3 || !name.starts_with(prefix)) continue;
-    next = std::max(next, static_cast<char>(name[2] + 1));
+// Returns the bus of a disk. libvirt derives a missing one from the target name.
+std::string disk_bus(xml_node disk) {
+  const xml_node target = disk.child("target");
+  const std::string_view name = target.attribute("dev").value();
+  const char* implied = name.starts_with("vd") ? "virtio" : name.starts_with("sd") ? "scsi" : "ide";
+  return target.attribute("bus").as_string(name.starts_with("fd") ? "fdc" : implied);
+}
+
+// True if a device has the drive address that libvirt gives the disk with this index on the bus.
+bool is_drive_address_taken(xml_node devices, const std::string& bus, int index) {
+  for (const xml_node device : devices.children()) {
+    const xml_node address = device.child("address");
+    if (!has_value(address, "type", "drive")) continue;
+    if ((has_value(device, "type", "scsi") ? "scsi" : disk_bus(device)) != bus) continue;
+    const int units = bus == "ide" ? 2 : bus == "sata" ? 6 : 7;
+    const int group = address.attribute(bus == "ide" ? "bus" : "controller").as_int();
+    if (group == index / units && address.attribute("unit").as_int() == index % units) return true;
   }
-  if (prefix.size() == 2 && next <= 'z') return prefix + next;
+  return false;
+}
+
+// Returns a free target name on the bus, or "". It follows the other disks, so that the VM does not
+// boot from it. IDE has only four slots, so a gap is used there if necessary.
+std::string free_target(xml_node devices, const std::string& bus) {
+  const std::string prefix = bus == "virtio" ? "vd" : bus == "ide" ? "hd" : "sd";
+  std::set<int> used;
+  for (const xml_node disk : devices.children("disk")) {
+    std::string_view name = disk.child("target").attribute("dev").value();
+    // The letter alone identifies a disk on its bus, so sda and vda on virtio would collide.
+    if (!name.starts_with(prefix) && disk_bus(disk) != bus) continue;
+    name = name.substr(0, name.find_first_of("0123456789"));
+    if (name.size() == (name.starts_with("xvd") ? 4U : 3U)) used.insert(name.back() - 'a');
+  }
+  const int next = used.empty() ? 0 : std::max(0, *used.rbegin() + 1);
+  for (int step = next; step < (bus == "ide" ? next + 4 : 26); ++step) {
+    const int index = bus == "ide" ? step % 4 : step;
+    if (!used.contains(index) && !is_drive_address_taken(devices, bus, index))
+      return prefix + static_cast<char>('a' + index);
+  }
+  return {};
+}
+
+std::string next_target(xml_node devices, const std::string& bus, const std::string& purpose) {
+  std::string target = free_target(devices, bus);
+  if (!target.empty()) return target;
   throw std::invalid_argument("the domain template has no free disk target for " + purpose);
 }
 
 // Attaches a volume. It is a virtio disk whatever the boot disk's bus is, because the guest can
 // then read its serial number without udev.
 void add_volume(xml_node devices, const VolumeDisk& volume, const DomainInput& input) {
-  const std::string target = next_target(devices, "vd", "the volume " + volume.name);
+  const std::string target = next_target(devices, "virtio", "the volume " + volume.name);
   xml_node disk = devices.append_child("disk");
   set_attribute(disk, "type", "file");
   set_attribute(disk, "device", "disk");
@@ -123,11 +159,10 @@ void add_volume(xml_node devices, const VolumeDisk& volume, const DomainInput& i
 // Attaches the cloud-init seed on the boot disk's bus, because cloud kernels often support no
 // other. IDE and SATA have no read-only disks, so it is a CD-ROM there.
 void set_seed(xml_node devices, const std::string& path) {
-  const xml_node own = own_disk(devices).child("target");
-  const std::string bus = own.attribute("bus").value();
-  const std::string prefix = std::string(own.attribute("dev").value()).substr(0, 2);
-  const std::string target = next_target(devices, prefix, "the cloud-init seed");
-  const bool can_be_disk = bus == "virtio" || bus == "scsi" || (bus.empty() && prefix != "hd");
+  std::string bus = disk_bus(own_disk(devices));
+  if (bus == "ide" && free_target(devices, bus).empty()) bus = "sata";
+  const std::string target = next_target(devices, bus, "the cloud-init seed");
+  const bool can_be_disk = bus == "virtio" || bus == "scsi";
   xml_node disk = devices.append_child("disk");
   set_attribute(disk, "type", "file");
   set_attribute(disk, "device", can_be_disk ? "disk" : "cdrom");
@@ -135,7 +170,7 @@ void set_seed(xml_node devices, const std::string& path) {
   set_attribute(disk.child("driver"), "type", "raw");
   set_attribute(disk.append_child("source"), "file", path);
   set_attribute(disk.append_child("target"), "dev", target);
-  if (!bus.empty()) set_attribute(disk.child("target"), "bus", bus);
+  set_attribute(disk.child("target"), "bus", bus);
   disk.append_child("readonly");
 }
 

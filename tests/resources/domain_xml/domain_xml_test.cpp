@@ -159,7 +159,7 @@ TEST(DomainXml, TheSeedUsesTheBusOfTheBootDisk) {
   EXPECT_EQ(seed(""), disk + "dev=\"vdb\" bus=\"virtio\"" + end);
   EXPECT_EQ(seed("dev='sdc' bus='scsi'"), disk + "dev=\"sdd\" bus=\"scsi\"" + end);
   EXPECT_EQ(seed("dev='sda' bus='sata'"), cdrom + "dev=\"sdb\" bus=\"sata\"" + end);
-  EXPECT_EQ(seed("dev='hda'"), cdrom + "dev=\"hdb\"" + end);
+  EXPECT_EQ(seed("dev='hda'"), cdrom + "dev=\"hdb\" bus=\"ide\"" + end);
   EXPECT_THROW(seed("dev='vdz' bus='virtio'"), std::invalid_argument);
 }
 

@@ -214,5 +214,24 @@ TEST(ForeignTemplates, UnknownCapabilitiesExcludeNoHost) {
   EXPECT_FALSE(lacks_cpu_model("<c/>", "a"));
 }
 
+TEST(ForeignTemplates, VolumesAndTheSeedGetFreeSlots) {
+  const auto disk = [](const std::string& name, const std::string& bus, const char* more = "") {
+    return "<disk><target dev='" + name + "' bus='" + bus + "'/>" + more + "</disk>";
+  };
+  const auto added = [](const std::string& disks) {
+    DomainInput input = with_template(disks);
+    input.volumes = {{"data", "/data.qcow2", "qcow2"}};
+    input.seed_path = "/seed.img";
+    const Texts all = found_in(input, "target dev=\"(\\w+)");
+    return all.at(all.size() - 2) + " " + all.back();
+  };
+  const std::string ends = disk("hda", "ide") + disk("hdd", "ide");
+  EXPECT_EQ(added(ends), "vda hdb");
+  EXPECT_EQ(added(ends + disk("hdb", "ide") + disk("hdc", "ide")), "vda sda");
+  EXPECT_EQ(added(disk("sda", "virtio")), "vdb vdc");
+  EXPECT_EQ(added(disk("xvda", "virtio")), "vdb vdc");
+  EXPECT_EQ(added(disk("sda", "sata", "<address type='drive' unit='1'/>")), "vda sdc");
+}
+
 }  // namespace
 }  // namespace cierzo::test
