@@ -65,6 +65,7 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   remove_all(domain, "cpu");
   if (changed) remove_all(domain.child("devices"), "emulator");
   if (virtualization != "kvm") remove_kvm_features(domain);
+  if (virtualization == "kvm") remove_all(domain.child("features"), "tcg");
   xml_node cpu = domain.append_child("cpu");
   set_attribute(cpu, "mode", virtualization == "kvm" ? "host-passthrough" : "maximum");
 }
@@ -191,6 +192,7 @@ void prepare_for_replica(xml_node devices, const DomainInput& input) {
     }
   }
   for (xml_node controller : devices.children("controller")) {
+    remove_all(controller.child("driver"), "iothreads");
     controller.child("driver").remove_attribute("iothread");
   }
 }

@@ -28,6 +28,11 @@ void move_to_bridge(xml_node interface, const std::string& bridge) {
                            "route", "backend", "portForward"}) {
     remove_all(interface, name);
   }
+  // Only a libvirt network can guarantee bandwidth, and only a host device can be transient.
+  xml_node inbound = interface.child("bandwidth").child("inbound");
+  inbound.remove_attribute("floor");
+  if (!inbound.attribute("average")) interface.child("bandwidth").remove_child(inbound);
+  if (has_value(interface.child("teaming"), "type", "transient")) remove_all(interface, "teaming");
   interface.remove_attribute("managed");
   set_attribute(interface, "type", "bridge");
   set_attribute(interface.prepend_child("source"), "bridge", bridge);

@@ -2,6 +2,7 @@
 
 #include <pugixml.hpp>
 #include <string_view>
+#include <utility>
 
 #include "resources/domain_xml/nodes.hpp"
 
@@ -46,7 +47,8 @@ void sanitize_device(xml_node device) {
   if (kind == "interface") {
     sanitize_interface(device);
   } else if (kind == "channel" && attribute_text(device, "type") == "unix") {
-    remove_all(device, "source");
+    // libvirt chooses a socket only for a virtio channel.
+    if (!has_value(device.child("target"), "type", "guestfwd")) remove_all(device, "source");
   } else if (kind == "console" || kind == "serial") {
     device.remove_attribute("tty");
     if (attribute_text(device, "type") == "pty") remove_all(device, "source");
@@ -100,8 +102,10 @@ void remove_original_settings(xml_node domain) {
   }
   for (const char* name : {"emulatorpin", "iothreadpin"}) remove_all(domain.child("cputune"), name);
   // sysinfo repeats the UUID, and libvirt requires the two to match.
-  xml_node system = domain.child("sysinfo").child("system");
-  system.remove_child(system.find_child_by_attribute("entry", "name", "uuid"));
+  for (const xml_node sysinfo : domain.children("sysinfo")) {
+    xml_node system = sysinfo.child("system");
+    system.remove_child(system.find_child_by_attribute("entry", "name", "uuid"));
+  }
   // Some libvirt versions reject automatic firmware selection next to an explicit loader.
   xml_node os = domain.child("os");
   if (!os.child("loader").text().empty()) {
@@ -142,6 +146,10 @@ void set_size(xml_node domain, const Instance& instance) {
   if (in_topology != static_cast<unsigned>(instance.vcpus))
     domain.child("cpu").remove_child("topology");
   remove_numa(domain);
+  // QEMU refuses a memory size below one page.
+  xml_node backing = domain.child("memoryBacking");
+  const std::uint64_t page_kib = page_size_kib(backing.child("hugepages").child("page"));
+  if (std::cmp_less(instance.memory_kib, page_kib)) backing.remove_child("hugepages");
 }
 
 void remove_kvm_features(xml_node domain) {

@@ -14,6 +14,7 @@ using Texts = std::vector<std::string>;
 DomainInput with_template(const std::string& devices, const std::string& others = {}) {
   DomainInput input;
   input.instance.name.value = "a-n-1";
+  input.instance.memory_kib = 524288;
   input.instance.address = "10.77.2.1";
   input.instance.mac = "52:54:00:4d:02:01";
   input.instance.domain_template =
@@ -231,6 +232,19 @@ TEST(ForeignTemplates, VolumesAndTheSeedGetFreeSlots) {
   EXPECT_EQ(added(disk("sda", "virtio")), "vdb vdc");
   EXPECT_EQ(added(disk("xvda", "virtio")), "vdb vdc");
   EXPECT_EQ(added(disk("sda", "sata", "<address type='drive' unit='1'/>")), "vda sdc");
+}
+
+TEST(ForeignTemplates, NothingDependsOnAReplacedSetting) {
+  DomainInput input = with_template(
+      "<interface type='network'><bandwidth><inbound average='9' floor='2'/></bandwidth>"
+      "<teaming type='transient' persistent='ua-a'/></interface>"
+      "<channel type='unix'><source path='/forward'/><target type='guestfwd'/></channel>",
+      "<features><tcg/></features><sysinfo type='fwcfg'/>"
+      "<sysinfo type='smbios'><system><entry name='uuid'>old</entry></system></sysinfo>"
+      "<memoryBacking><hugepages><page size='1' unit='G'/></hugepages></memoryBacking>");
+  input.virtualization = "kvm";
+  EXPECT_EQ(found_in(input, "(floor|teaming|tcg|<entry|hugepages)"), Texts{});
+  EXPECT_EQ(found_in(input, "(average|/forward)"), (Texts{"average", "/forward"}));
 }
 
 }  // namespace
