@@ -419,9 +419,11 @@ module PuppetX
         end
 
         def self.instances
-          client.resources.values
-                .select { |row| row['type'] == resource_type.cierzo_type && row['ensure'] != 'absent' }
-                .map { |row| new(name: row['name']) }
+          type = resource_type.cierzo_type
+          names = client.resources.select { |_, row| row['type'] == type && row['ensure'] != 'absent' }.keys
+          # Unlike the status, `get` leaves out the VMs of image builds.
+          names &= client.run('get').fetch(type, {}).keys if names.any?(/\Abuild-/)
+          names.map { |name| new(name: name) }
         end
 
         def state

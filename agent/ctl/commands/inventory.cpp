@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/commands/stored.hpp"
 #include "agent/ctl/subcommand.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/print.hpp"
@@ -70,6 +71,11 @@ manifests::Hash make_inventory(const Context& context, const InventoryGroups& gr
   return inventory;
 }
 
+// The name only saves requests, because a user's resource may have the same prefix.
+bool is_image_build(const Context& context, const std::string& name) {
+  return name.starts_with("build-") && fetch_resource(context, name).resource.temporary;
+}
+
 int run_inventory(Context& context, const InventoryOptions& options) {
   const auto status = api_get<api::StatusView>(context, "/v1/status");
   // One host's view lacks VMs, and a play would skip them without a word.
@@ -78,6 +84,7 @@ int run_inventory(Context& context, const InventoryOptions& options) {
   manifests::Hash hosts;
   for (const api::ResourceRow& resource : status.resources()) {
     if (resource.ensure() != api::DesiredState::running) continue;
+    if (is_image_build(context, resource.name())) continue;
     for (const api::InstanceRow& row : resource.instances()) {
       if (row.address().empty()) continue;
       hosts.push_back({row.name(), host_variables(resource, row)});

@@ -139,6 +139,19 @@ TEST_F(Automation, InventoryGroupsByResourceRoleAndType) {
   EXPECT_EQ(run({"inventory", "--host", "off-a-1"}), exit_failed);
 }
 
+TEST_F(Automation, InventorySkipsTheVmOfAnImageBuild) {
+  store(two_stores_);
+  Declarations build = declarations_in(last_request().body);
+  script("GET /v1/status", message<api::StatusView>(R"(
+      resources { name: 'build-a' ensure: running instances { name: 'x' address: 'a' } })"));
+  for (const bool temporary : {false, true}) {
+    build.resources.front().temporary = temporary;
+    script("GET /v1/resources/build-a", {ApiResponse{200, api::to_json(to_request(build))}});
+    EXPECT_EQ(run({"inventory"}), exit_done) << err_;
+    EXPECT_EQ(out_.find("build-a") == out_.npos, temporary) << out_;
+  }
+}
+
 TEST_F(Automation, InventoryLeavesOutAnAmbiguousGroup) {
   script("GET /v1/status", message<api::StatusView>(R"(
       resources { name: 'shop' ensure: running instances { name: 'x' roles: 'db' address: 'a' } }
