@@ -66,6 +66,22 @@ bool is_public_key(std::string_view key) {
          std::ranges::none_of(key, manifests::is_control);
 }
 
+// True if the text has only words of column names, as "E-Mail Address" or "student_id" do.
+bool is_column_name(const std::string& text) {
+  static constexpr std::string_view words[] = {
+      "account", "address", "display", "email",   "first",   "full",        "id",
+      "key",     "last",    "login",   "mail",    "name",    "participant", "public",
+      "real",    "seat",    "ssh",     "student", "surname", "uid",         "user"};
+  std::string rest = manifests::to_lowercase(text);
+  std::erase_if(rest, [](char c) { return c == ' ' || c == '_' || c == '-'; });
+  do {
+    const auto word = std::ranges::find_if(words, [&](auto one) { return rest.starts_with(one); });
+    if (word == std::end(words)) return false;
+    rest.erase(0, word->size());
+  } while (!rest.empty() && rest != "s");
+  return true;
+}
+
 std::string csv_quoted(const std::string& text) {
   if (text.find_first_of(",;\"") == text.npos) return text;
   std::string out = "\"";
@@ -124,7 +140,14 @@ bool is_roster_header(std::string_view line) {
   const std::string field = manifests::to_lowercase(take_field(line, at));
   const std::string second = manifests::to_lowercase(take_field(line, at));
   return field == "user" || field == "username" || field == "login" || field == "name" ||
-         second == "name" || second == "full name" || second == "full_name" || second == "key";
+         second == "name" || second == "full name" || second == "full_name" || second == "key" ||
+         (is_column_name(field) && is_column_name(second) && field != second);
+}
+
+bool resembles_roster_header(const Seat& seat) {
+  return seat.ssh_key.empty() &&
+         (is_column_name(seat.user) || is_column_name(seat.full_name) ||
+          manifests::consists_of(seat.full_name, "abcdefghijklmnopqrstuvwxyz_- "));
 }
 
 std::string print_roster(const std::vector<Seat>& seats) {

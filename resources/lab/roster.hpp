@@ -28,6 +28,9 @@ struct RosterLine {
 // True for a line of column names, such as "user,name,key".
 [[nodiscard]] bool is_roster_header(std::string_view line);
 
+// True for a seat that could also be column names, such as "student" or "alumno,correo".
+[[nodiscard]] bool resembles_roster_header(const Seat& seat);
+
 // Returns the lines in the form that the catalog stores, which parse_roster_line() accepts.
 [[nodiscard]] std::string print_roster(const std::vector<Seat>& seats);
 

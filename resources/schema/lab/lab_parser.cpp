@@ -147,13 +147,19 @@ class LabReader {
       // A spreadsheet exports an empty row as a line of separators.
       const std::size_t first = line.find_first_not_of(" \t\r,;");
       if (first == line.npos || line[first] == '#') continue;
-      if (std::exchange(is_first, false) && is_roster_header(line)) {
+      const bool can_be_header = std::exchange(is_first, false);
+      if (can_be_header && is_roster_header(line)) {
         if (line.find_first_of(",;\t") != line.npos) continue;
         diagnostics_.push_back(manifests::warning(source.at(begin), prefix_ + "roster",
                                                   "this line is taken for a header, not a user"));
         continue;
       }
       const RosterLine read = parse_roster_line(line);
+      if (can_be_header && read.error.empty() && resembles_roster_header(read.seat)) {
+        diagnostics_.push_back(manifests::warning(
+            source.at(begin), prefix_ + "roster",
+            "'" + read.seat.user + "' gets a seat; if this line is a header, start it with #"));
+      }
       add_seat(read, source.at(begin + read.offset));
       if (line.find("PRIVATE KEY") != line.npos) return;  // Errors would quote the next lines.
     }

@@ -7,6 +7,7 @@
 #include "resources/domain_xml/domain.hpp"
 #include "resources/lab/expiry.hpp"
 #include "resources/lab/isolation.hpp"
+#include "resources/lab/roster.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/schema/conflicts.hpp"
@@ -236,6 +237,20 @@ TEST(Lab, FilterIsStoredInTheMetadata) {
   EXPECT_EQ(read_metadata(metadata_xml(metadata))->port_filter, metadata.port_filter);
   EXPECT_FALSE(
       port_filter_of(admitted(read_class("a\n", "    isolate_seats: false\n")).instances[0]));
+}
+
+TEST(RosterHeader, IsSkippedOrReported) {
+  for (const char* line : {"student,email", "Student ID;E-Mail Address", "uid,first_name,x"}) {
+    EXPECT_TRUE(is_roster_header(line)) << line;
+  }
+  for (const char* line : {"students", "alumno,correo", "student,Student"}) {
+    EXPECT_FALSE(is_roster_header(line)) << line;
+    EXPECT_TRUE(resembles_roster_header(parse_roster_line(line).seat)) << line;
+  }
+  for (const char* line : {"ida", "student1,Student 1", "ana,Ana Key"}) {
+    EXPECT_FALSE(is_roster_header(line)) << line;
+    EXPECT_FALSE(resembles_roster_header(parse_roster_line(line).seat)) << line;
+  }
 }
 
 }  // namespace
