@@ -29,9 +29,9 @@ TEST(RouteTable, IsConsistent) {
 TEST(RouteTable, OnlyKnownPostsAreReads) {
   for (const Route& route : route_table) {
     if (route.method == "GET" || route.mutates == Mutates::yes) continue;
-    EXPECT_TRUE(route.path == "/v1/plan" || route.path == "/v1/plan/host-loss" || route.path == "/v1/backups/list" ||
-                route.path == "/v1/cloud-check" || route.path.ends_with("/logs") ||
-                route.path.ends_with("/renew"))
+    EXPECT_TRUE(route.path == "/v1/plan" || route.path == "/v1/plan/host-loss" ||
+                route.path == "/v1/backups/list" || route.path == "/v1/cloud-check" ||
+                route.path.ends_with("/logs") || route.path.ends_with("/renew"))
         << route.path;
   }
 }
