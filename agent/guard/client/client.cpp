@@ -206,9 +206,11 @@ void GuardClient::set_deadline(Time deadline, Time now) {
   if (shm() == nullptr) return;
   // Count a late extension before overwriting the deadline, which the guard may not have seen pass.
   // If the two clocks differ slightly, either the guard saw it pass or the extension was in time.
-  if (Time{shm()->deadline.load()} <= now) ++shm()->late;
+  const Time previous{shm()->deadline.load()};
+  if (previous <= now) ++shm()->late;
   shm()->deadline = deadline.count();
-  guard::futex_wake(shm()->doorbell);
+  // A timely extension needs no wakeup, because the guard reads the deadline again before it acts.
+  if (previous <= now || deadline < previous) guard::futex_wake(shm()->doorbell);
 }
 
 void GuardClient::set_durations(Duration host_lease, Duration destroy_after) {
