@@ -134,8 +134,11 @@ HostPoll LibvirtCompute::poll() {
       }
     }
     hypervisor_.processes.forget_dead_except(shown);
-    poll.migration_problem =
-        test_driver_ ? "libvirt's test driver does not support it" : migration_problem(connection);
+    if (const unsigned opened = hypervisor_.link.opened(); migration_checked_at_ != opened) {
+      poll.migration_problem = test_driver_ ? "libvirt's test driver does not support it"
+                                            : migration_problem(connection);
+      if (poll.migration_problem.empty()) migration_checked_at_ = opened;
+    }
     poll.migrates = poll.migration_problem.empty();
     for (const auto& domain : poll.vms) {
       // The VM may run although its use of the disk was not recorded, for example because someone

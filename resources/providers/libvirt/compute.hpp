@@ -1,5 +1,6 @@
 // The compute driver for libvirt with QEMU.
 #pragma once
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <string>
@@ -72,6 +73,8 @@ class LibvirtCompute : public ComputeDriver {
   SshGuests& ssh_;
   const LibvirtConsole& console_;
   LibvirtReplication& replication_;
+  // The value of Link::opened() when libvirt was found to support live migration.
+  std::atomic<unsigned> migration_checked_at_ = 0;
   HostMemory memory_;
   RequirementChecker requirements_;
   SeatFirewall firewall_;
