@@ -84,6 +84,17 @@ struct Command {
   Until polled_at;
 };
 
+// Returns -1 while the command runs, and after a signal. Does not block.
+int channel_exit_status(ssh_channel channel) {
+#if LIBSSH_VERSION_INT >= SSH_VERSION_INT(0, 11, 0)
+  std::uint32_t code = 0;
+  const bool is_known = ssh_channel_get_exit_state(channel, &code, nullptr, nullptr) == SSH_OK;
+  return is_known ? static_cast<int>(code) : -1;
+#else
+  return ssh_channel_get_exit_status(channel);
+#endif
+}
+
 }  // namespace
 
 struct SshSession::State {
@@ -312,7 +323,7 @@ void SshSession::State::gather(Command& command) const {
   read(command, false);
   read(command, true);
   const ssh_channel channel = command.channel.get();
-  const int status = ssh_channel_get_exit_status(channel);  // Does not block.
+  const int status = channel_exit_status(channel);
   const bool drained = ssh_channel_poll(channel, 0) <= 0 && ssh_channel_poll(channel, 1) <= 0;
   // A channel closes without a status after a signal, or with the connection.
   const bool ended =

@@ -26,7 +26,7 @@ Read read(const std::string& attributes, const std::string& balancer) {
 }
 
 Instance instance(const Read& read, const std::string& role) {
-  const Type& type = read.own_type ? *read.own_type : built_in("web");
+  const Type type = read.own_type ? *read.own_type : built_in("web");
   const auto all = expand(read.resource.value(), type);
   const auto found = std::find_if(
       all.begin(), all.end(), [&](const Instance& one) { return one.roles.front().value == role; });
@@ -84,7 +84,7 @@ TEST(RoleOverrides, SelectTheGuestChannel) {
 TEST(RoleOverrides, AreNotScriptInputs) {
   const Read plain = read("", ""),
              own = read("", ", vm_mem: 2 GiB, network: cloud-init, user_data: /data");
-  const Type& type = built_in("web");
+  const Type type = built_in("web");
   const auto input = [&](const Read& read) {
     const auto all = expand(*read.resource, type);
     return script_input(*read.resource, type, all, instance(read, "balancer"),

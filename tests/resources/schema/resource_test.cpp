@@ -302,7 +302,7 @@ TEST(Resource, ScaleInRemovesTheLeastLoadedFirst) {
   Resource resource =
       web(std::string(good) + "server: {ips: 10.0.0.11-15, image: a}").resource.value();
   const auto declared = resource;
-  const Type& type = built_in("web");
+  const Type type = built_in("web");
   const auto used = [&](int number, const Loads& loads) {
     EXPECT_EQ(scale(resource, type, {{"server", number}}, loads), Lines{});
     return wanted_positions(resource, server);
@@ -335,7 +335,7 @@ TEST(Resource, ScaleInRemovesTheLeastLoadedFirst) {
 // A removed slot is leaving until its instance is gone or it is declared again.
 TEST(Resource, RemovedSlotsAreLeaving) {
   const RoleName server{"server"};
-  const Type& type = built_in("web");
+  const Type type = built_in("web");
   const auto declared = [](const std::string& ips) {
     return web(std::string(good) + "server: {ips: " + ips + ", image: a}").resource.value();
   };
