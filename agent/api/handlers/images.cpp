@@ -22,7 +22,9 @@ ImageRow row_of(const std::string& image, const HostView& host, const std::strin
     return row;
   }
   row.set_bytes(to_number(bytes_of(content->second)));
-  if (!content->second.files.empty()) row.set_sha256(content->second.files.front().sha256);
+  const auto& files = content->second.files;
+  if (!files.empty())
+    row.set_sha256(files.size() == 1 ? files.front().sha256 : digest_of(content->second));
   row.set_reason(content->second.problem.empty() ? difference
                                                  : "cannot be copied: " + content->second.problem);
   return row;

@@ -55,7 +55,10 @@ def test_an_image_is_copied_to_the_host_that_needs_it_and_boots_there(cluster):
     assert (there / IMAGE).read_bytes() == (here / IMAGE).read_bytes()
     assert (there / f"{IMAGE}.kernel").read_bytes() == (here / "boot" / "vmlinux").read_bytes()
     assert not list(there.glob(".*")), "temporary files were left behind"
-    cluster.wait_until(lambda: {row["sha256"] for row in rows(cluster).values()} == {digest}, 60,
+    cluster.wait_until(lambda: all(row["sha256"] for row in rows(cluster).values()), 60,
                        "both hosts report the image's digest")
+    reported = {row["sha256"] for row in rows(cluster).values()}
+    assert len(reported) == 1
+    assert digest not in reported, "the digest must also cover the kernel and the initrd"
     assert {host: row["reason"] for host, row in rows(cluster).items()} == \
         {"node1": "", "node2": ""}
