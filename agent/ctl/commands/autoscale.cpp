@@ -1,6 +1,7 @@
 // agentctl autoscale simulate MANIFEST TRACE: replays a recorded workload through a role's policy.
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cmath>
 
 #include "agent/ctl/api_client.hpp"
@@ -123,6 +124,14 @@ std::string show_simulation(const api::SimulationView& view, int max, std::size_
   return out;
 }
 
+// Shows how the trace was read, because rates in place of counts are a valid trace too.
+std::string show_peak_rate(const std::vector<TraceSample>& samples) {
+  double peak = 0;
+  for (const TraceSample& one : samples) peak = std::max(peak, one.value / (one.end - one.begin));
+  return fmt::format("peak rate:  {:.2f} per second (the trace's values are read as counts)\n",
+                     peak);
+}
+
 int run_simulate(Context& context, const SimulateOptions& options) {
   const LoadedManifests declared = load_manifests(context, {options.manifest});
   require_valid(context, declared);
@@ -147,7 +156,9 @@ int run_simulate(Context& context, const SimulateOptions& options) {
     view.set_added_wait_s(std::round(added * 100) / 100);
   }
   if (policy.warm > 0) context.err << "warning: the simulation ignores the warm pool\n";
-  print(context, view, show_simulation(view, policy.max, context.columns));
+  std::string text = show_simulation(view, policy.max, context.columns);
+  if (!has_jobs && replay.counts_events) text += show_peak_rate(trace.samples);
+  print(context, view, text);
   return exit_done;
 }
 

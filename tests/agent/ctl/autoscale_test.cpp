@@ -16,7 +16,8 @@ TEST_F(Ctl, SimulateReplaysATraceWithoutAnAgent) {
   EXPECT_TRUE(
       out_.ends_with("VM-hours:   2.0 (the demand fills 2.0; always 8 would take 8.0)\n"
                      "shortfall:  2.0 min with too few ready instances (3.33 % of the time)\n"
-                     "VM starts:  2, with a peak of 3 instances\n"))
+                     "VM starts:  2, with a peak of 3 instances\n"
+                     "peak rate:  300.00 per second (the trace's values are read as counts)\n"))
       << out_;
   EXPECT_EQ(requests(), "");
 }
