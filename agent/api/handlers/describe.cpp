@@ -123,7 +123,8 @@ class Describer {
 
   static std::string describe_replica(const ClusterState& cluster, const HostView& on,
                                       const Replica& replica) {
-    return api::word(replica_state(cluster, on.id, replica)) + ", " + format_bytes(replica.bytes);
+    return api::word(replica_state(cluster, on.id, replica)) + ", " + format_bytes(replica.bytes) +
+           " on disk";
   }
 
   void breakers(const std::function<bool(const InstanceName&)>& wanted, const ResourceName& of) {
