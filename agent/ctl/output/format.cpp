@@ -201,6 +201,14 @@ std::string show_plan(const api::PlanView& view) {
   }
   for (const api::LabCapacityRow& lab : view.labs()) {
     const std::string all = counted(lab.seats(), "seat");
+    const bool is_blocked = std::ranges::any_of(view.blocked(), [&](const api::BlockedRow& row) {
+      return !row.waiting() && row.instance().starts_with(lab.lab() + "-");
+    });
+    if (is_blocked && lab.fitting() == lab.seats() && lab.problem().empty()) {
+      out +=
+          lab.lab() + ": the hosts have capacity for " + all + ", but see the blocked VMs above\n";
+      continue;
+    }
     out += lab.lab() + ": " +
            (lab.fitting() < lab.seats()
                 ? "only " + std::to_string(lab.fitting()) + " of " + all + " fit"

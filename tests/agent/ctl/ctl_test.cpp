@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "agent/config/host_keys.hpp"
+#include "agent/ctl/output/format.hpp"
 #include "agent/ctl/output/progress.hpp"
 #include "manifests/parse.hpp"
 #include "tests/agent/ctl/fixture.hpp"
@@ -636,6 +637,18 @@ TEST_F(Ctl, UsageErrorsExitWithOne) {
   EXPECT_NE(out_.find("\nMaintain hosts:\n  drain "), std::string::npos) << out_;
   EXPECT_EQ(run({"apply", "--help"}), exit_done);
   EXPECT_NE(out_.find("agentctl apply --timeout 5m web.yaml"), std::string::npos);
+}
+
+TEST(PlanOutput, DoesNotSayThatBlockedSeatsFit) {
+  api::PlanView view;
+  api::LabCapacityRow& row = *view.add_labs();
+  row.set_lab("l1");
+  row.set_seats(2);
+  row.set_fitting(2);
+  view.add_blocked()->set_instance("web-server-1");
+  EXPECT_NE(ctl::show_plan(view).find("all seats fit"), std::string::npos);
+  view.add_blocked()->set_instance("l1-vm-ana");
+  EXPECT_EQ(ctl::show_plan(view).find("all seats fit"), std::string::npos);
 }
 
 }  // namespace
