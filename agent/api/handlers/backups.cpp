@@ -287,6 +287,21 @@ bool has_run(const ClusterState& cluster, const DesiredResource& desired) {
   });
 }
 
+// Returns a hint if `name` is an instance, a role or a seat, or else an empty string.
+std::string whole_resource_hint(const Leader& leader, const std::string& name) {
+  const auto& resources = leader.desired().resources();
+  if (resources.contains(ResourceName{name})) return {};
+  std::string owner = name.substr(0, name.find('/'));
+  for (const auto& [resource, desired] : resources) {
+    for (const Instance& instance : desired.instances) {
+      if (instance.name.value == name) owner = resource.value;
+    }
+  }
+  if (owner.empty() || owner == name) return {};
+  return "only whole resources are restored; to get the data of " + name +
+         ", restore a copy: agentctl backup restore " + owner + " --as NAME --first-address IP";
+}
+
 // Declares the resource as stopped. The repeated request then finds it, and restores its disks.
 void declare_restored(const Call& call, Leader& leader, const DesiredResource& source,
                       const std::string& repository, bool dry_run, const BackupAnswer& answer) {
@@ -458,9 +473,13 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
-  const backup::Status* found = await_success(
+  const backup::Status* found = await_query(
       call, leader, make_query(backup::INSPECT, *repository, request.request_id(), request));
   if (found == nullptr) return;
+  if (found->state() != backup::SUCCEEDED) {
+    return call.answer(
+        refused(found->message(), {}, whole_resource_hint(leader, request.resource())));
+  }
   std::string error;
   const auto stored = from_declaration(found->declaration(), error);
   if (!stored || found->backups().empty())
