@@ -44,6 +44,10 @@ class OverflowReader {
     }
     if (const auto* image = require(hash, "image", "an image of the cloud, such as ami-0123abcd")) {
       made.image = word(*image, "image", "an image ID such as ami-0123abcd");
+      for (const char* extension : {".qcow2", ".img", ".raw"}) {
+        if (is_cloud_word(made.image) && made.image.ends_with(extension))
+          reject(*image, "image", "must be an image ID such as ami-0123abcd, not a file");
+      }
     }
     if (const auto* types = require(hash, "types", "instance types such as [c6i.large]")) {
       for (const manifests::Value& type : as_list(*types)) {

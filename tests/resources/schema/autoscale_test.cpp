@@ -44,6 +44,12 @@ TEST(AutoscaleField, TheTypeHasADefaultPolicy) {
   }
 }
 
+TEST(AutoscaleField, AnOverflowImageCannotBeAFile) {
+  const std::string more = "      overflow: {cloud: aws, max: 1, image: web.qcow2, types: [t]}\n";
+  EXPECT_NE(policy_of(read_autoscaled_shop("{min: 2}", more)).find("not a file"),
+            std::string::npos);
+}
+
 TEST(AutoscaleField, AManifestCanReplaceTheDefault) {
   EXPECT_EQ(
       policy_of(read_autoscaled_shop("{metric: cpu, warm: 2, scale_in_delay: 10m}")),
