@@ -105,6 +105,8 @@ class AutoscaleReader {
     std::string text = scalar_text(*value).value_or("");
     const auto& attributes = context_.resource.attributes;
     if (const auto named = attributes.find(text); named != attributes.end()) text = named->second;
+    if (key == "target" && policy_.metric.name == cpu_metric && text.ends_with('%'))
+      text.pop_back();
     const auto number = manifests::parse_double(text);
     const bool may_be_zero = key != "target";
     if (number && *number >= (may_be_zero ? 0 : 0.001) && *number <= metric_gauge_max) {

@@ -50,6 +50,12 @@ TEST(AutoscaleField, AnOverflowImageCannotBeAFile) {
             std::string::npos);
 }
 
+TEST(AutoscaleField, OnlyACpuTargetCanBeAPercentage) {
+  EXPECT_EQ(policy_of(read_autoscaled_shop("{metric: cpu, target: 60%}")),
+            policy_of(read_autoscaled_shop("{metric: cpu, target: 60}")));
+  EXPECT_FALSE(read_autoscaled_shop("{target: 60%}").resource.has_value());
+}
+
 TEST(AutoscaleField, AManifestCanReplaceTheDefault) {
   EXPECT_EQ(
       policy_of(read_autoscaled_shop("{metric: cpu, warm: 2, scale_in_delay: 10m}")),
