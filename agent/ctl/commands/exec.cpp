@@ -31,8 +31,13 @@ api::ExecText as_text(const api::ExecView& view) {
   return shown;
 }
 
-// Returns what the output lacks, as lines for standard error.
-std::string exec_notes(const api::ExecText& result) {
+// Returns hints and what the output lacks, as lines for standard error.
+std::string exec_notes(const ExecOptions& options, const api::ExecText& result) {
+  constexpr int command_not_found = 127;
+  if (result.exit_code() == command_not_found && !options.command.empty() &&
+      options.command.front().find_first_of(" |;&<>") != std::string::npos) {
+    return "exec: the command runs without a shell; to use one, write: -- sh -c 'COMMAND'\n";
+  }
   const std::string rest = " was truncated at 256 KiB; redirect it to a file in the VM\n";
   return (result.output_truncated() ? "exec: the output" + rest : "") +
          (result.errors_truncated() ? "exec: the error output" + rest : "");
@@ -57,7 +62,7 @@ int exec_in_one(Context& context, const ExecOptions& options, const GuestTarget&
   print(context, result, result.output());
   context.out.flush();
   if (context.output == Output::table) context.err << result.errors();
-  context.err << exec_notes(result);
+  context.err << exec_notes(options, result);
   if (!result.timed_out()) return result.exit_code();
   context.err << "exec: " << timeout_text(options) << "\n";
   return exit_timed_out;
@@ -84,7 +89,7 @@ int exec_in_all(Context& context, const ExecOptions& options,
     const std::string& name = result.instance();
     print_prefixed(context.out, name, result.exec().output());
     print_prefixed(context.err, name, result.exec().errors());
-    print_prefixed(context.err, name, exec_notes(result.exec()));
+    print_prefixed(context.err, name, exec_notes(options, result.exec()));
     if (!result.ok()) {
       print_prefixed(context.err, name, "failed: " + result.error());
     } else if (result.exec().output().empty()) {
