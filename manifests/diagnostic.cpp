@@ -53,6 +53,9 @@ Diagnostic unknown_name(Position at, std::string what, std::string_view name,
                         std::vector<std::string> known, std::string expected) {
   Diagnostic result = error_at(std::move(at), std::move(what), std::move(expected));
   result.nearest = nearest(name, known).value_or("");
+  const bool means_memory = name == "memory" || name == "mem" || name == "ram";
+  if (means_memory && std::count(known.begin(), known.end(), "vm_mem") > 0)
+    result.nearest = "vm_mem";
   const std::size_t colon = name.find(':');
   if (colon != name.npos && name.substr(colon, 2) != "::") {
     result.expected += "; add a space after ':'";

@@ -56,6 +56,11 @@ TEST(AutoscaleField, OnlyACpuTargetCanBeAPercentage) {
   EXPECT_FALSE(read_autoscaled_shop("{target: 60%}").resource.has_value());
 }
 
+TEST(UnknownAttribute, MemorySuggestsVmMem) {
+  const std::string said = policy_of(read_autoscaled_shop("{min: 2}", "    memory: 1 GiB\n"));
+  EXPECT_NE(said.find("did you mean 'vm_mem'?"), std::string::npos) << said;
+}
+
 TEST(AutoscaleField, AManifestCanReplaceTheDefault) {
   EXPECT_EQ(
       policy_of(read_autoscaled_shop("{metric: cpu, warm: 2, scale_in_delay: 10m}")),
