@@ -1,5 +1,9 @@
 find_package(fmt REQUIRED)
 find_package(utf8cpp REQUIRED)
+if(NOT TARGET utf8cpp)  # Version 4 has renamed the target.
+  add_library(utf8cpp INTERFACE)
+  target_link_libraries(utf8cpp INTERFACE utf8cpp::utf8cpp)
+endif()
 find_package(yaml-cpp REQUIRED)
 
 cierzo_library(manifests . puppet LINKS utf8cpp yaml-cpp)

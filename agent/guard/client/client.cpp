@@ -203,14 +203,15 @@ Time GuardClient::deadline() const {
 }
 
 void GuardClient::set_deadline(Time deadline, Time now) {
-  if (shm() == nullptr) return;
+  guard::SharedMemory* const shared = shm();
+  if (shared == nullptr) return;
   // Count a late extension before overwriting the deadline, which the guard may not have seen pass.
   // If the two clocks differ slightly, either the guard saw it pass or the extension was in time.
-  const Time previous{shm()->deadline.load()};
-  if (previous <= now) ++shm()->late;
-  shm()->deadline = deadline.count();
+  const Time previous{shared->deadline.load()};
+  if (previous <= now) ++shared->late;
+  shared->deadline = deadline.count();
   // A timely extension needs no wakeup, because the guard reads the deadline again before it acts.
-  if (previous <= now || deadline < previous) guard::futex_wake(shm()->doorbell);
+  if (previous <= now || deadline < previous) guard::futex_wake(shared->doorbell);
 }
 
 void GuardClient::set_durations(Duration host_lease, Duration destroy_after) {
