@@ -14,6 +14,9 @@ using namespace std::chrono_literals;
 constexpr Duration report_timeout = 3s;     // How long placement waits for all hosts to report.
 constexpr Duration probe_timeout = 1500ms;  // Shorter than a request may stay queued.
 constexpr Duration probe_lifetime = 1min;   // Long enough for `plan` and then `apply`.
+// Ceph's tools can take seconds, and a host gives them 5 s. After a shorter wait, the first host to
+// report would get all VMs.
+constexpr Duration pool_report_timeout = 6s;
 
 }  // namespace
 
@@ -35,7 +38,8 @@ void StorageController::update_wanted() {
   std::set<std::string> sources(declared_.begin(), declared_.end());
   for (const auto& [source, asked] : probed_) sources.insert(source);
   std::erase_if(awaited_, [&](const auto& entry) { return !sources.contains(entry.first); });
-  for (const std::string& source : sources) awaited_.emplace(source, now + report_timeout);
+  for (const std::string& source : sources)
+    awaited_.emplace(source, now + (source == pool_source ? pool_report_timeout : report_timeout));
   wanted_.assign(sources.begin(), sources.end());
 }
 
