@@ -80,8 +80,11 @@ std::string last_percentage(std::string_view output) {
 
 // The sink is also called while the program prints nothing.
 ImageImporter::Ended ImageImporter::run(std::vector<std::string> words, const Sink& sink,
-                                        const std::string& input) const {
+                                        const std::string& input,
+                                        const std::string& input_file) const {
   const std::string name = words.front();
+  if (!input_file.empty())
+    words.insert(words.begin(), {"sh", "-c", R"(exec "$@" <"$0")", input_file});
   // The program has a process group of its own, and would outlive a killed caller.
   words.insert(words.begin(), {"setpriv", "--no-new-privs", "--pdeathsig", "KILL"});
   Child program(words);
@@ -111,7 +114,7 @@ std::string ImageImporter::output_of(const std::vector<std::string>& words,
 }
 
 HashedFile ImageImporter::capture(const std::vector<std::string>& words, const std::string& step,
-                                  const std::string& input) const {
+                                  const std::string& input, const std::string& input_file) const {
   StagedFile file(directory_);
   Sha256 hash;
   const auto keep = [&](std::string_view bytes) {
@@ -119,7 +122,7 @@ HashedFile ImageImporter::capture(const std::vector<std::string>& words, const s
     hash.add(bytes);
     observer_(step, format_bytes(file.size()));
   };
-  const Ended ended = run(words, keep, input);
+  const Ended ended = run(words, keep, input, input_file);
   if (ended.status != 0) refuse(step + " failed: " + ended.errors);
   return {std::move(file), hash.end()};
 }
@@ -216,7 +219,8 @@ HashedFile ImageImporter::to_qcow2(HashedFile source) const {
     if (format.kind == Kind::tar) {
       source = extract_disk(source.file);
     } else if (format.kind == Kind::compressed) {
-      source = capture({format.name, "-d", "-c", "-f", path}, "decompressing");
+      // The sandbox of xz 5.6 forbids opening a file through another process's descriptor.
+      source = capture({format.name, "-d", "-c", "-f"}, "decompressing", {}, path);
     } else if (format.name == "raw" && !may_be_raw_disk(source.file)) {
       refuse("it is no disk image in any of the formats qcow2, raw, VMDK, VDI, VHD and VHDX");
     } else {

@@ -57,11 +57,14 @@ class ImageImporter {
   };
   using Sink = std::function<void(std::string_view)>;
 
-  Ended run(std::vector<std::string> words, const Sink& sink, const std::string& input = {}) const;
+  // The standard input of the program is `input`, or the content of `input_file`.
+  Ended run(std::vector<std::string> words, const Sink& sink, const std::string& input = {},
+            const std::string& input_file = {}) const;
   [[nodiscard]] std::string output_of(const std::vector<std::string>& words,
                                       const std::string& step) const;
   [[nodiscard]] HashedFile capture(const std::vector<std::string>& words, const std::string& step,
-                                   const std::string& input = {}) const;
+                                   const std::string& input = {},
+                                   const std::string& input_file = {}) const;
   void read(const std::string& path, const std::string& step, const Sink& sink) const;
   [[nodiscard]] HashedFile extract_disk(const StagedFile& archive) const;
   void verify(const StagedFile& file, const std::string& format) const;
