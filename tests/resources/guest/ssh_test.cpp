@@ -365,7 +365,9 @@ TEST_F(SshTest, control_characters_from_the_peer_are_replaced) {
   const int rude = listen_instead();
   std::thread greeter([rude] {
     const int client = accept4(rude, nullptr, nullptr, SOCK_CLOEXEC);
-    const std::string_view greeting = "SSH-\x1b[2J\r\n";
+    // A banner, and SSH_MSG_DISCONNECT with a description. (RFC 4253, 11.1)
+    using std::string_view_literals::operator""sv;
+    const auto greeting = "SSH-2.0-x\r\n\0\0\0\x1c\7\1\0\0\0\2\0\0\0\7bye\x1b[2J\0\0\0\0padding"sv;
     EXPECT_EQ(send(client, greeting.data(), greeting.size(), MSG_NOSIGNAL),
               static_cast<ssize_t>(greeting.size()));
     std::this_thread::sleep_for(1s);  // Lets the client read it before the close.
@@ -375,7 +377,7 @@ TEST_F(SshTest, control_characters_from_the_peer_are_replaced) {
   while (outcome.kind == FailureKind::no_capacity) outcome = answer();
   greeter.join();
   close(rude);
-  EXPECT_NE(outcome.text.find("SSH-?[2J"), std::string::npos) << outcome.text;
+  EXPECT_NE(outcome.text.find("bye?[2J"), std::string::npos) << outcome.text;
 }
 
 TEST_F(SshTest, sets_the_clock_and_powers_off) {
