@@ -76,7 +76,9 @@ struct TargetBinder {
   }
   template <class Value>
   CLI::Option* operator()(Value* value) const {
-    return app.add_option(option.name, *value, option.help);
+    // CLI11 2.4 rejects an argument's name such as ROLE=N.
+    const std::string name = option.name.substr(0, option.name.find_first_of("=:"));
+    return app.add_option(name, *value, option.help);
   }
 };
 
