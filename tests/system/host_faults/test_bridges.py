@@ -59,7 +59,7 @@ def test_a_vm_waits_for_a_missing_bridge(cluster):
     host = cluster.host(1)
     text = samples.manifest("bare", "late", {"node": "10.88.9.1"})
     samples.apply(cluster, host, text, "--no-wait", name="late.yaml")
-    cluster.wait_until(lambda: "has no network that contains 10.88.9.1" in
+    cluster.wait_until(lambda: "the bridge br7 does not exist" in
                        samples.instances(cluster, "late")[OTHER]["reason"], 30,
                        "status reports the missing network")
     host.run("sh", "-c", "ip link add br7 type bridge && ip link set br7 up")
