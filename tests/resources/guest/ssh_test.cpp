@@ -123,6 +123,9 @@ class SshTest : public testing::Test {
   // Replaces sshd with a plain listening socket.
   int listen_instead() {
     stop_sshd();
+    // The killed sshd may hold its port for another moment.
+    EXPECT_EQ(unshare(CLONE_NEWNET), 0);
+    EXPECT_TRUE(run_program({"ip", "link", "set", "lo", "up"}, 5s).ok);
     const int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const int yes = 1;
     setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
@@ -365,12 +368,22 @@ TEST_F(SshTest, control_characters_from_the_peer_are_replaced) {
   const int rude = listen_instead();
   std::thread greeter([rude] {
     const int client = accept4(rude, nullptr, nullptr, SOCK_CLOEXEC);
-    // A banner, and SSH_MSG_DISCONNECT with a description. (RFC 4253, 11.1)
+    const auto send_text = [client](std::string_view text) {
+      EXPECT_EQ(send(client, text.data(), text.size(), MSG_NOSIGNAL), std::ssize(text));
+    };
+    send_text("SSH-2.0-x\r\n");
+    // libssh replaces the peer's text with a socket error if it still has something to send, so
+    // wait for its banner and its first packet.
+    char byte = 0;
+    while (recv(client, &byte, 1, 0) == 1 && byte != '\n') continue;
+    std::uint32_t length = 0;
+    EXPECT_EQ(recv(client, &length, sizeof length, MSG_WAITALL), 4);
+    std::string packet(ntohl(length), '\0');
+    EXPECT_EQ(recv(client, packet.data(), packet.size(), MSG_WAITALL), std::ssize(packet));
+    // SSH_MSG_DISCONNECT with a description. (RFC 4253, 11.1)
     using std::string_view_literals::operator""sv;
-    const auto greeting = "SSH-2.0-x\r\n\0\0\0\x1c\7\1\0\0\0\2\0\0\0\7bye\x1b[2J\0\0\0\0padding"sv;
-    EXPECT_EQ(send(client, greeting.data(), greeting.size(), MSG_NOSIGNAL),
-              static_cast<ssize_t>(greeting.size()));
-    std::this_thread::sleep_for(1s);  // Lets the client read it before the close.
+    send_text("\0\0\0\x1c\7\1\0\0\0\2\0\0\0\7bye\x1b[2J\0\0\0\0padding"sv);
+    while (recv(client, &byte, 1, 0) == 1) continue;  // The client closes first.
     close(client);
   });
   Outcome outcome = answer();
