@@ -3,6 +3,13 @@
 #include <algorithm>
 
 namespace cierzo {
+namespace {
+
+// A timeline is a range of generations, so it needs no field in records or replicas. A disk that
+// uses up its range only has one more replica retained.
+constexpr std::uint64_t timeline_length = 1'000'000;
+
+}  // namespace
 
 // A recovered cluster's terms are above those of its past, and no disk has 2^32 generations.
 std::uint64_t first_trusted_generation(const ClusterState& cluster) {
@@ -20,6 +27,10 @@ void change_replication(const ClusterState& cluster, const StateIndex& index, Di
     last = std::max(last, seen->link.generation);
   }
   record.replication = {state, last + 1, record.replication.replica};
+}
+
+void begin_timeline(ReplicationRecord& record) {
+  record.generation += (timeline_length - record.generation % timeline_length) % timeline_length;
 }
 
 void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
@@ -44,10 +55,11 @@ const HostedReplica* find_current_replica(const StateIndex& index, const DiskRec
   return nullptr;
 }
 
-bool may_be_last_copy(const ClusterState& cluster, const Replica& replica,
-                      const std::string& disk_id) {
-  return replica.complete &&
-         (replica.disk_id != disk_id || replica.generation < first_trusted_generation(cluster));
+bool may_be_last_copy(const ClusterState& cluster, const ReplicationRecord& record,
+                      const Replica& replica, const std::string& disk_id) {
+  const bool diverged = replica.generation / timeline_length < record.generation / timeline_length;
+  return replica.complete && (diverged || replica.disk_id != disk_id ||
+                              replica.generation < first_trusted_generation(cluster));
 }
 
 const HostedReplica* find_complete_replica(const StateIndex& index, const InstanceName& name) {

@@ -30,6 +30,11 @@ namespace cierzo {
 void change_replication(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
                         ReplicationState state);
 
+// Raises the generation to the first of a new timeline, because the instance continues on a disk
+// that may lack data of its replicas. The record must not name a current replica. A second call
+// changes nothing. (rule 25.5)
+void begin_timeline(ReplicationRecord& record);
+
 // Makes the record name this replica as the instance's next disk.
 void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
                      const HostedReplica& replica);
@@ -39,9 +44,10 @@ void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskR
                                                         const DiskRecord& record);
 
 // True when an outdated replica may have data that the disk with this ID lacks, so that it must be
-// retained and not erased: it belongs to a former disk, or predates a recovery. (rule 25.5)
-[[nodiscard]] bool may_be_last_copy(const ClusterState& cluster, const Replica& replica,
-                                    const std::string& disk_id);
+// retained and not erased: it belongs to a former disk or timeline, or predates a recovery.
+// (rule 25.5)
+[[nodiscard]] bool may_be_last_copy(const ClusterState& cluster, const ReplicationRecord& record,
+                                    const Replica& replica, const std::string& disk_id);
 
 // The newest complete replica on a host that answers, or nullptr. It may lack acknowledged writes,
 // so only an administrator promotes it.

@@ -58,6 +58,18 @@ const RetainedDisk* find_recorded_disk(const HostView& host, const DiskRecord& r
   return newest;
 }
 
+// True when the record's host answers and has the recorded disk, in use or retained.
+bool is_disk_available(const StateIndex& index, const DiskRecord& record) {
+  const HostView* host = index.host(record.host);
+  if (record.abandoned || !answers(host)) return false;
+  const auto is_recorded = [&](const Observed* seen) {
+    return seen->host == record.host && seen->incarnation >= record.incarnation &&
+           (seen->presence != Presence::absent || seen->overlay);
+  };
+  return std::ranges::any_of(index.observed(record.instance), is_recorded) ||
+         find_recorded_disk(*host, record) != nullptr;
+}
+
 // True when the instance may have run without a record, because the cluster was recovered from an
 // older catalog.
 bool may_lack_record(const ClusterState& cluster, const DesiredResource& desired) {
@@ -122,6 +134,8 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
     follow_promotion(record);
     return record;
   }
+  // An available disk is retained when it is replaced, and has all the data of its replicas.
+  if (replaced && !is_disk_available(index_, record)) begin_timeline(replication);
   apply_reports(instance, is_stored, record);
   end_finished_steps(record);
   const bool needed = needs_record(instance) || !record.restore.empty() || record.reset ||

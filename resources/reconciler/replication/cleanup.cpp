@@ -51,7 +51,8 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
   // A replica beside the disk itself protects against nothing.
   const bool useless = s.vm && s.vm->host == old.host->id && disk_id == old.replica->disk_id;
   if (!superseded && !unwanted && !useless) return close_replica(ctx, old, "it is outdated");
-  if (may_be_last_copy(ctx.cluster, *old.replica, disk_id)) {
+  const ReplicationRecord& record = ctx.ledger().records().of(s.instance).replication;
+  if (may_be_last_copy(ctx.cluster, record, *old.replica, disk_id)) {
     return try_on_replica(ctx, old, Replicate::Step::retain,
                           "it may have data that the disk lacks");
   }

@@ -309,7 +309,7 @@ Decision Redundancy::rebuild(const Subject& s) {
   }
   for (const HostedReplica& old : ctx_.index.replicas(s.name)) {
     if (!there.lacks_space || old.host != &host) continue;
-    if (may_be_last_copy(ctx_.cluster, *old.replica, vm.link.layout.id)) {
+    if (may_be_last_copy(ctx_.cluster, record.replication, *old.replica, vm.link.layout.id)) {
       return try_step(s, host.id, Replicate{ReplicaStep::retain, old.replica->generation},
                       "it may have data that the disk lacks");
     }

@@ -28,24 +28,6 @@ std::string replica_advice(const Context& ctx, const Subject& s) {
          s.name.value + " --force";
 }
 
-// Retains the replica of a missing disk that a restore replaces, because it may be the last copy.
-// A disk from a backup keeps its ID, so the replica would later be erased as an older state of the
-// restored disk. (rule 25.5)
-Decision retain_last_replica(Context& ctx, const Subject& s, const DiskRecord& record) {
-  const HostedReplica* last = find_complete_replica(ctx.index, s.name);
-  if (!last || record.replication.state == ReplicationState::promoting) return Decision::pass();
-  if (!record.abandoned &&
-      !find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance, record, s.copies)) {
-    return Decision::pass();
-  }
-  if (const Action* sent = ctx.index.replicating(s.name, last->host->id)) {
-    return ctx.wait(s.name, ReasonCode::action_in_progress, ctx.describe_progress(*sent));
-  }
-  return ctx.emit(s.name, last->host->id,
-                  Replicate{Replicate::Step::retain, last->replica->generation},
-                  "it may have data that the restored disk lacks");
-}
-
 }  // namespace
 
 std::string storage_advice(const Instance& instance, const Reason& refusal) {
@@ -84,10 +66,7 @@ Decision restore_disk(Context& ctx, const Subject& s) {
         s.name, ReasonCode::host_unreachable,
         why + "; " + (s.copies.unknown.empty() ? why_unreachable(host) : s.copies.unknown));
   }
-  if (!s.vm) {
-    if (const Decision decision = retain_last_replica(ctx, s, record)) return decision;
-    return ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
-  }
+  if (!s.vm) return ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
   if (s.vm->run == RunState::running) return take_down(ctx, s, why);
   if (s.vm->run == RunState::stopping) {
     return ctx.wait(s.name, ReasonCode::action_in_progress, why);
