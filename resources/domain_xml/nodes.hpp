@@ -28,8 +28,8 @@ std::string printed(pugi::xml_node node);
 // the first that is no CD-ROM or floppy. A null node when there is none.
 pugi::xml_node own_disk(pugi::xml_node devices);
 
-// Parses the instance's template, with stand-ins for the values that only its host knows. Returns
-// false if there is none or it is invalid.
+// Parses the instance's template, with placeholders for the values that only its host knows.
+// Returns false if there is none or it is invalid.
 bool load_template(const Instance& instance, pugi::xml_document& document);
 
 // Returns the size of a <page> of <hugepages>; 0 for a null node.

@@ -121,6 +121,7 @@ api::ExecView run_in_guest(const Context& context, const std::string& instance,
     if (!refusal || !refusal->is_busy || std::chrono::steady_clock::now() >= give_up) {
       return value_or_throw(std::move(answer));
     }
+    // The agent rejects requests above its limit instead of queuing them.
     std::this_thread::sleep_for(context.poll);
   }
 }
