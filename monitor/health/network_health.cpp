@@ -10,8 +10,9 @@ using namespace std::chrono_literals;
 
 // The caller asks after each poll of the host, which comes every 2 s.
 constexpr Duration uplink_interval = 1500ms;
-// ARP probes are broadcasts, so they are frequent only for what fails.
-constexpr Duration arp_interval = 10s;
+// ARP probes are broadcasts, so they are frequent only for what fails. A silent switch port must
+// still be suspect before the default health check of a role on another host is failing (10 s).
+constexpr Duration arp_interval = 5s;
 // How long a failure must last to be reported. That of the gateway exceeds arp_interval, so that
 // every host has noticed the failure of a router before one reports it.
 constexpr Duration uplink_timeout = 3s, address_timeout = 8s, gateway_timeout = 15s;

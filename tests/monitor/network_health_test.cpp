@@ -42,7 +42,15 @@ TEST_F(NetworkHealthTest, AWorkingNetworkReportsNothingAndIsProbedRarely) {
   run(60s);
   EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::answers, false}));
   EXPECT_EQ(vm(), Reachability{});
-  EXPECT_EQ(broadcasts_, 6);
+  EXPECT_EQ(broadcasts_, 10);
+}
+
+// A default health check is failing 10 s after its first failure, and the probe takes up to 1 s.
+TEST_F(NetworkHealthTest, ASilentSwitchPortIsSuspectBeforeADependentRoleIsFailing) {
+  run(2s);
+  gateway_ = false;
+  run(8s);
+  EXPECT_TRUE(network().suspect);
 }
 
 TEST_F(NetworkHealthTest, AnUplinkIsSuspectAtOnceAndFaultyOnlyIfItStaysDown) {
@@ -67,7 +75,7 @@ TEST_F(NetworkHealthTest, ALostProbeIsNoFault) {
   address_.clear();
   run(2s);
   address_ = "silent";
-  run(14s);
+  run(10s);
   EXPECT_EQ(vm().fault, "");
   run(2s);
   EXPECT_EQ(vm(), (Reachability{"10.0.0.5", "silent", true}));
