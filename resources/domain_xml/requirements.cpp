@@ -71,13 +71,17 @@ class RequirementList {
     const std::string type = value_of(domain, "type");
     const std::string mode = cpu.attribute("mode").as_string("custom");
     const std::string check = cpu.attribute("check").as_string(type == "kvm" ? "partial" : "none");
-    std::string value = cpu.child_value("model");
-    if (mode != "custom" || check != "partial" || value.empty()) return;
+    const std::string model = cpu.child_value("model");
+    const bool is_custom = mode == "custom" && !model.empty();
+    if (check != "partial" || (!is_custom && mode != "host-model")) return;
+    std::string required, unneeded;
     for (const xml_node feature : cpu.children("feature")) {
-      if (feature.attribute("policy") && !has_value(feature, "policy", "require"))
-        value += "," + value_of(feature, "name");
+      const bool is_required =
+          !feature.attribute("policy") || has_value(feature, "policy", "require");
+      (is_required ? required : unneeded) += "," + value_of(feature, "name");
     }
-    add("cpu", type + ":" + value);
+    if (is_custom) add("cpu", type + ":" + model + unneeded);
+    if (!required.empty()) add("cpu-features", type + ":" + required.substr(1));
   }
 
   void add_device(xml_node device, bool is_first_interface) {
@@ -193,6 +197,23 @@ MachineVersion version_of(const std::string& machine) {
   return {};
 }
 
+// Returns a <cpu> element that needs only these features. libvirt compares only CPUs with a model,
+// so this is the smallest model, less the one feature of it that TCG lacks.
+std::string cpu_with_features(const std::vector<std::string>& names) {
+  pugi::xml_document document;
+  xml_node cpu = document.append_child("cpu");
+  set_attribute(cpu, "mode", "custom");
+  set_text(cpu, "model", "486");
+  const auto add_feature = [&](const char* policy, const std::string& name) {
+    const xml_node feature = cpu.append_child("feature");
+    set_attribute(feature, "policy", policy);
+    set_attribute(feature, "name", name);
+  };
+  if (std::ranges::count(names, std::string("vme")) == 0) add_feature("disable", "vme");
+  for (const std::string& name : names) add_feature("require", name);
+  return printed(cpu);
+}
+
 }  // namespace
 
 std::vector<std::string> find_requirements(const Instance& instance) {
@@ -228,6 +249,20 @@ std::string required_cpu_xml(const std::string& value) {
     set_attribute(feature, "name", name);
   }
   return printed(cpu);
+}
+
+std::string missing_cpu_feature(const std::string& value,
+                                const std::function<bool(const std::string&)>& is_incompatible) {
+  std::vector<std::string> names;
+  std::istringstream list(value);
+  for (std::string name; std::getline(list, name, ',');) names.push_back(name);
+  if (!is_incompatible(cpu_with_features(names))) return {};
+  // A host that rejects even the bare model says nothing about the features.
+  if (is_incompatible(cpu_with_features({}))) return {};
+  for (const std::string& name : names) {
+    if (is_incompatible(cpu_with_features({name}))) return name;
+  }
+  return {};
 }
 
 bool lacks_cpu_model(const std::string& capabilities, const std::string& model) {

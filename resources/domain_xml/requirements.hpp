@@ -1,5 +1,6 @@
 // What a domain template needs from a host, and the choice of its machine type. Pure.
 #pragma once
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -28,6 +29,7 @@ namespace cierzo {
 //   machine              ARCHITECTURE/MACHINE; either may be empty
 //   boot-firmware        efi,ARCHITECTURE/MACHINE; not needed by an image with its own kernel
 //   cpu                  kvm: or qemu: as for emulator, then MODEL[,UNNEEDED FEATURE...]
+//   cpu-features         kvm: or qemu: as for emulator, then FEATURE[,FEATURE...]
 [[nodiscard]] std::vector<std::string> find_requirements(const Instance& instance);
 
 // True if a host leaves the template's first interface where it is, and so needs NAME. That is the
@@ -37,6 +39,11 @@ namespace cierzo {
 
 // Converts MODEL[,UNNEEDED FEATURE...] to a <cpu> element.
 [[nodiscard]] std::string required_cpu_xml(const std::string& value);
+
+// Returns the first of FEATURE[,FEATURE...] that a host is known to lack, or an empty string.
+// `is_incompatible` compares a <cpu> element with the host, and returns false if it cannot tell.
+[[nodiscard]] std::string missing_cpu_feature(
+    const std::string& value, const std::function<bool(const std::string&)>& is_incompatible);
 
 // These two read libvirt's domain capabilities, and return false if the answer is unknown.
 [[nodiscard]] bool lacks_cpu_model(const std::string& capabilities, const std::string& model);

@@ -202,6 +202,40 @@ TEST(ForeignTemplates, UefiAndACheckedCpuModelAreRequirements) {
   EXPECT_NE(required_cpu_xml("Haswell,hle").find(R"("disable" name="hle")"), std::string::npos);
 }
 
+TEST(ForeignTemplates, CheckedCpuFeaturesAreRequirements) {
+  const auto needs = [](const std::string& start) {
+    const std::string rest =
+        "<feature policy='require' name='vmx'/><feature name='aes'/>"
+        "<feature policy='force' name='hle'/></cpu>";
+    return find_requirements(with_template("", start + rest).instance);
+  };
+  const std::string features = "needs:cpu-features:qemu:vmx,aes";
+  EXPECT_EQ(needs("<cpu check='partial'><model>Haswell</model>"),
+            (Texts{features, "needs:cpu:qemu:Haswell,hle"}));
+  EXPECT_EQ(needs("<cpu mode='host-model' check='full'>"), Texts{features});
+  EXPECT_EQ(needs("<cpu mode='host-model' check='none'>"), Texts{});
+  EXPECT_EQ(needs("<cpu mode='host-passthrough' check='partial'>"), Texts{});
+  EXPECT_EQ(needs("<cpu><model>Haswell</model>"), Texts{});  // Unchecked with TCG.
+}
+
+TEST(ForeignTemplates, ACpuFeatureIsMissingOnlyIfItAloneIsRejected) {
+  const auto has = [](const std::string& cpu, const std::string& policy, const std::string& name) {
+    return cpu.find(policy + "\" name=\"" + name) != std::string::npos;
+  };
+  const auto tcg = [&](const std::string& cpu) {
+    return has(cpu, "require", "vmx") || !has(cpu, "disable", "vme");
+  };
+  EXPECT_EQ(missing_cpu_feature("aes,vmx", tcg), "vmx");
+  EXPECT_EQ(missing_cpu_feature("aes,vme", tcg), "vme");
+  EXPECT_EQ(missing_cpu_feature("aes", tcg), "");
+  EXPECT_EQ(missing_cpu_feature("aes", [](const std::string&) { return true; }), "");
+  // The hypervisor has one feature, and the physical CPU has the other.
+  const auto split = [&](const std::string& cpu) {
+    return has(cpu, "require", "hypervisor") && has(cpu, "require", "monitor");
+  };
+  EXPECT_EQ(missing_cpu_feature("hypervisor,monitor", split), "");
+}
+
 TEST(ForeignTemplates, UnknownCapabilitiesExcludeNoHost) {
   EXPECT_TRUE(lacks_uefi("<c><os><enum name='firmware'/></os></c>"));
   EXPECT_FALSE(lacks_uefi("<c><os><enum name='firmware'><value>efi</value></enum></os></c>"));

@@ -114,6 +114,19 @@ std::string check_cpu_model(const Connection& connection, const std::string& vir
   return is_missing ? "lacks the CPU model " + model : "";
 }
 
+// With KVM, libvirt accepts a feature that either the hypervisor or the physical CPU has.
+std::string check_cpu_features(const Connection& connection, const std::string& virtualization,
+                               const std::string& value) {
+  const std::string feature = missing_cpu_feature(value, [&](const std::string& cpu) {
+    const int result = virConnectCompareHypervisorCPU(connection.get(), nullptr, "x86_64", nullptr,
+                                                      virtualization.c_str(), cpu.c_str(), 0);
+    return result == VIR_CPU_COMPARE_INCOMPATIBLE &&
+           (virtualization != "kvm" ||
+            virConnectCompareCPU(connection.get(), cpu.c_str(), 0) == VIR_CPU_COMPARE_INCOMPATIBLE);
+  });
+  return feature.empty() ? "" : "lacks the CPU feature " + feature;
+}
+
 template <class Object>
 using Owned = std::unique_ptr<Object, int (*)(Object*)>;
 
@@ -135,6 +148,7 @@ std::string RequirementChecker::ask_libvirt(const std::string& kind, const std::
   if (kind == "machine") return check_machine_type(connection, value);
   if (kind == "boot-firmware") return check_firmware(connection, virtualization_, value);
   if (kind == "cpu") return check_cpu_model(connection, virtualization_, value);
+  if (kind == "cpu-features") return check_cpu_features(connection, virtualization_, value);
   if (kind == "module") {
     const Text xml(virConnectGetDomainCapabilities(connection.get(), nullptr, nullptr, nullptr,
                                                    virtualization_.c_str(), 0));
@@ -194,8 +208,8 @@ std::string RequirementChecker::evaluate(const std::string& requirement) {
              " of its template";
     }
   }
-  if (kind == "emulator" || kind == "cpu") {
-    // Both are replaced together with the kind of virtualization.
+  if (kind == "emulator" || kind == "cpu" || kind == "cpu-features") {
+    // These are replaced together with the kind of virtualization.
     if (!value.starts_with(virtualization_ + ":")) return {};
     value.erase(0, virtualization_.size() + 1);
     if (kind == "emulator") kind = "file";
