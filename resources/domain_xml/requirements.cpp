@@ -39,7 +39,8 @@ class RequirementList {
     // Hosts report only the capabilities of their default emulators.
     const std::string_view emulator = devices.child_value("emulator");
     if (emulator.empty() || emulator.starts_with("/usr/bin/qemu-system-")) {
-      if (has_value(os, "firmware", "efi")) add("boot-firmware", "efi," + machine);
+      if (has_value(os, "firmware", "efi"))
+        add("boot-firmware", (needs_secure_boot(os) ? "secure-boot," : "efi,") + machine);
       if (machine.starts_with("x86_64/") || machine.starts_with('/')) add_cpu(domain);
     }
     const xml_node own = own_disk(devices);
@@ -56,6 +57,14 @@ class RequirementList {
   }
   static unsigned long number_of(xml_node node, const char* name) {
     return std::strtoul(node.attribute(name).value(), nullptr, 0);
+  }
+  static bool needs_secure_boot(xml_node os) {
+    const auto is_enabled = [&](const char* name) {
+      return has_value(os.child("firmware").find_child_by_attribute("feature", "name", name),
+                       "enabled", "yes");
+    };
+    return is_enabled("secure-boot") || is_enabled("enrolled-keys") ||
+           has_value(os.child("loader"), "secure", "yes");
   }
 
   void add(const std::string& kind, const std::string& value) {
@@ -285,6 +294,17 @@ bool lacks_uefi(const std::string& capabilities) {
     if (std::string_view(kind.child_value()) == "efi") return false;
   }
   return !kinds.empty() && os.child("loader").child("value").empty();
+}
+
+bool lacks_secure_loader(const std::string& capabilities) {
+  pugi::xml_document document;
+  if (!document.load_buffer(capabilities.data(), capabilities.size())) return false;
+  const xml_node loader = document.document_element().child("os").child("loader");
+  const xml_node choices = loader.find_child_by_attribute("enum", "name", "secure");
+  for (const xml_node choice : choices.children("value")) {
+    if (std::string_view(choice.child_value()) == "yes") return false;
+  }
+  return !choices.child("value").empty();
 }
 
 MachineTypes read_machine_types(const std::string& capabilities) {

@@ -27,7 +27,7 @@ namespace cierzo {
 //   program              the name of a program
 //   module               spice or qxl, which distributions package apart from QEMU
 //   machine              ARCHITECTURE/MACHINE; either may be empty
-//   boot-firmware        efi,ARCHITECTURE/MACHINE; not needed by an image with its own kernel
+//   boot-firmware        efi or secure-boot, then ,ARCHITECTURE/MACHINE; needed like a boot-file
 //   cpu                  kvm: or qemu: as for emulator, then MODEL[,UNNEEDED FEATURE...]
 //   cpu-features         kvm: or qemu: as for emulator, then FEATURE[,FEATURE...]
 [[nodiscard]] std::vector<std::string> find_requirements(const Instance& instance);
@@ -45,9 +45,10 @@ namespace cierzo {
 [[nodiscard]] std::string missing_cpu_feature(
     const std::string& value, const std::function<bool(const std::string&)>& is_incompatible);
 
-// These two read libvirt's domain capabilities, and return false if the answer is unknown.
+// These read libvirt's domain capabilities, and return false if the answer is unknown.
 [[nodiscard]] bool lacks_cpu_model(const std::string& capabilities, const std::string& model);
 [[nodiscard]] bool lacks_uefi(const std::string& capabilities);
+[[nodiscard]] bool lacks_secure_loader(const std::string& capabilities);
 
 // The machine types of a host, by architecture. The key "" has those of its own architecture.
 using MachineTypes = std::map<std::string, std::set<std::string>>;

@@ -236,6 +236,26 @@ TEST(ForeignTemplates, ACpuFeatureIsMissingOnlyIfItAloneIsRejected) {
   EXPECT_EQ(missing_cpu_feature("hypervisor,monitor", split), "");
 }
 
+TEST(ForeignTemplates, SecureBootIsARequirement) {
+  const auto needs = [](const std::string& xml) {
+    return find_requirements(with_template("", "<os firmware='efi'>" + xml + "</os>").instance);
+  };
+  const Texts secure{"needs:boot-firmware:secure-boot,/"};
+  EXPECT_EQ(needs("<loader secure='yes'/>"), secure);
+  EXPECT_EQ(needs("<firmware><feature enabled='yes' name='secure-boot'/></firmware>"), secure);
+  EXPECT_EQ(needs("<firmware><feature enabled='yes' name='enrolled-keys'/></firmware>"), secure);
+  EXPECT_EQ(needs("<firmware><feature enabled='no' name='secure-boot'/></firmware>"),
+            Texts{"needs:boot-firmware:efi,/"});
+  EXPECT_EQ(needs("<loader secure='yes'>/a</loader>"), Texts{"needs:boot-file:/a"});
+
+  const std::string start = "<c><os><loader><enum name='secure'>",
+                    end = "</enum></loader></os></c>";
+  EXPECT_TRUE(lacks_secure_loader(start + "<value>no</value>" + end));
+  EXPECT_FALSE(lacks_secure_loader(start + "<value>yes</value><value>no</value>" + end));
+  EXPECT_FALSE(lacks_secure_loader(start + end));
+  EXPECT_FALSE(lacks_secure_loader("<c/>"));
+}
+
 TEST(ForeignTemplates, UnknownCapabilitiesExcludeNoHost) {
   EXPECT_TRUE(lacks_uefi("<c><os><enum name='firmware'/></os></c>"));
   EXPECT_FALSE(lacks_uefi("<c><os><enum name='firmware'><value>efi</value></enum></os></c>"));

@@ -80,6 +80,16 @@ std::string check_machine_type(const Connection& connection, const std::string& 
          " instead";
 }
 
+// libvirt reports a secure loader only for firmware that uses SMM, but also selects Secure Boot
+// firmware without it. Only the descriptors show that kind. An unreadable one may describe it.
+bool may_describe_secure_boot(const std::filesystem::path& descriptor) {
+  std::ifstream file(descriptor);
+  for (std::string line; std::getline(file, line);) {
+    if (line.find("\"secure-boot\"") != line.npos) return true;
+  }
+  return !file.eof();
+}
+
 std::string check_firmware(const Connection& connection, const std::string& virtualization,
                            const std::string& value) {
   const std::string platform = value.substr(value.find(',') + 1);
@@ -90,7 +100,12 @@ std::string check_firmware(const Connection& connection, const std::string& virt
   const Text xml(virConnectGetDomainCapabilities(
       connection.get(), nullptr, architecture.empty() ? nullptr : architecture.c_str(),
       machine.empty() ? nullptr : machine.c_str(), virtualization.c_str(), 0));
-  return xml && lacks_uefi(xml.get()) ? "lacks UEFI firmware (OVMF)" : "";
+  if (!xml) return {};
+  if (lacks_uefi(xml.get())) return "lacks UEFI firmware (OVMF)";
+  const bool is_missing = value.starts_with("secure-boot,") && lacks_secure_loader(xml.get()) &&
+                          !has_child("/usr/share/qemu/firmware", may_describe_secure_boot) &&
+                          !has_child("/etc/qemu/firmware", may_describe_secure_boot);
+  return is_missing ? "lacks UEFI firmware with Secure Boot" : "";
 }
 
 // An unusable model may still start: the template can disable the missing features, and with KVM
