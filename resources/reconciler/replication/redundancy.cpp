@@ -180,7 +180,8 @@ void Redundancy::update_record(const Subject& s) {
     records.edit(s.instance).replication.state = ReplicationState::in_sync;  // rule 25.1
   } else if (replication.state == ReplicationState::degraded && link.state == Link::none &&
              !storage_traits(s.instance.disk).replicated) {
-    records.edit(s.instance).replication = {};
+    // The generation stays, because replicas of an earlier timeline may still exist. (rule 25.5)
+    records.edit(s.instance).replication = {ReplicationState::none, replication.generation};
   }
 }
 
