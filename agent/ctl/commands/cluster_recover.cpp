@@ -42,7 +42,11 @@ std::string next_steps(const api::RecoverView& view) {
   }
   return out +
          "  agentctl plan                        list undeclared VMs, then apply or delete their "
-         "resources\n";
+         "resources\n"
+         "  agentctl disk list                   list replicas and retained disks\n"
+         "Check the data of replicated VMs. A VM that moved after this catalog was written can\n"
+         "start on an older disk. Its newer replica is then retained until it expires. To use it:\n"
+         "  agentctl disk restore INSTANCE --id ID\n";
 }
 
 Refusal needs_yes(const Context& context, const RecoverOptions& options,

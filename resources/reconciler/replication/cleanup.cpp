@@ -53,8 +53,7 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
   if (!superseded && !unwanted && !useless) return close_replica(ctx, old, "it is outdated");
   const ReplicationRecord& record = ctx.ledger().records().of(s.instance).replication;
   if (may_be_last_copy(ctx.cluster, record, *old.replica, disk_id)) {
-    return try_on_replica(ctx, old, Replicate::Step::retain,
-                          "it may have data that the disk lacks");
+    return try_on_replica(ctx, old, Replicate::Step::retain, why_retained(ctx, *old.replica));
   }
   return try_on_replica(ctx, old, Replicate::Step::erase,
                         unwanted     ? "the disk is no longer replicated"
@@ -83,6 +82,13 @@ Decision collect_replica(Context& ctx, const HostedReplica& one) {
 }
 
 }  // namespace
+
+std::string why_retained(const Context& ctx, const Replica& replica) {
+  if (replica.generation >= first_trusted_generation(ctx.cluster)) {
+    return "it may have data that the disk lacks";
+  }
+  return "it predates the recovery and may be newer than the disk; check the VM's data";
+}
 
 Decision tidy_replicas(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);

@@ -17,4 +17,7 @@ Decision erase_replicas(Context& ctx, const InstanceName& name);
 // and then moves to the retention area, because it may be the last copy of the data.
 void collect_replicas(Context& ctx);
 
+// Returns the reason for the action that retains an outdated replica.
+[[nodiscard]] std::string why_retained(const Context& ctx, const Replica& replica);
+
 }  // namespace cierzo::reconciler

@@ -312,7 +312,7 @@ Decision Redundancy::rebuild(const Subject& s) {
     if (!there.lacks_space || old.host != &host) continue;
     if (may_be_last_copy(ctx_.cluster, record.replication, *old.replica, vm.link.layout.id)) {
       return try_step(s, host.id, Replicate{ReplicaStep::retain, old.replica->generation},
-                      "it may have data that the disk lacks");
+                      why_retained(ctx_, *old.replica));
     }
     return try_step(s, host.id, Replicate{ReplicaStep::erase, old.replica->generation},
                     "it is outdated, and the next replica needs its space");

@@ -69,6 +69,7 @@ TEST_F(Ctl, ClusterRecoverNeedsTheHostNameTyped) {
   EXPECT_EQ(join(sent().lost(), " "), "node2 node4");
   EXPECT_EQ(join(sent().addresses(), " "), "node3=10.0.0.3");
   EXPECT_NE(out_.find("Next:\n  agentctl hosts "), std::string::npos) << out_;
+  EXPECT_NE(out_.find("start on an older disk"), std::string::npos) << out_;
   EXPECT_EQ(run({"cluster", "recover", "--yes"}), exit_done);
   EXPECT_FALSE(sent().dry_run());
   EXPECT_EQ(run({"cluster", "recover", "--yes", "--dry-run"}), exit_done) << "needs no terminal";
