@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/runtime/clock.hpp"

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "agent/api/handlers/hosts_view.hpp"
-#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/views/hosts_view.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/config/address.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/runtime/clock.hpp"

@@ -18,7 +18,8 @@ cierzo_library(schema schema schema/backup schema/cloud schema/export schema/lab
   DEPENDS backup cloud)
 cierzo_library(recipe recipe DEPENDS schema storage)
 cierzo_library(scheduler scheduler HOT DEPENDS desired storage)
-cierzo_library(reconciler reconciler reconciler/steps reconciler/cloud reconciler/replication
+cierzo_library(reconciler reconciler reconciler/steps reconciler/steps/migration
+  reconciler/steps/storage reconciler/cloud reconciler/replication
   HOT DEPENDS cloud desired scheduler)
 
 if(CIERZO_PURE_ONLY)

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/views/status_view.hpp"
 
 namespace cierzo::api {
 namespace {

@@ -12,7 +12,7 @@
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
-#include "resources/reconciler/steps/network_faults.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
 #include "resources/scheduler/affinity.hpp"

@@ -5,7 +5,7 @@
 #include <tuple>
 
 #include "resources/reconciler/predicates.hpp"
-#include "resources/reconciler/steps/live_migration.hpp"
+#include "resources/reconciler/steps/migration/live_migration.hpp"
 #include "resources/scheduler/placement.hpp"
 
 namespace cierzo {

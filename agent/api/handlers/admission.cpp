@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "agent/api/handlers/changes.hpp"
-#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
@@ -17,7 +17,7 @@
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/diff.hpp"
-#include "resources/reconciler/steps/original.hpp"
+#include "resources/reconciler/steps/storage/original.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "resources/scheduler/disk_defaults.hpp"
 #include "resources/scheduler/placement.hpp"

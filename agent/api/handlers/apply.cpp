@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "agent/api/handlers/admission.hpp"
-#include "agent/api/handlers/backups_view.hpp"
 #include "agent/api/handlers/changes.hpp"
-#include "agent/api/handlers/hosts_view.hpp"
 #include "agent/api/handlers/labs.hpp"
-#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/backups_view.hpp"
+#include "agent/api/views/hosts_view.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/cluster/revisions.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"

@@ -3,8 +3,8 @@
 #include <sstream>
 
 #include "agent/api/handlers/changes.hpp"
-#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/cluster/cloud_catalog.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"

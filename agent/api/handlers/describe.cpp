@@ -4,10 +4,10 @@
 #include <set>
 #include <utility>
 
-#include "agent/api/handlers/autoscale_view.hpp"
 #include "agent/api/handlers/events.hpp"
-#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/autoscale_view.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "monitor/status/status.hpp"

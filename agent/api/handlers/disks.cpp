@@ -3,8 +3,8 @@
 #include <set>
 
 #include "agent/api/handlers/changes.hpp"
-#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/storage/records.hpp"

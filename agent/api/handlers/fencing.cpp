@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "agent/api/handlers/changes.hpp"
-#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/proto/codec.hpp"
 #include "manifests/nearest.hpp"
 

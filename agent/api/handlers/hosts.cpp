@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "agent/api/handlers/changes.hpp"
-#include "agent/api/handlers/hosts_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/hosts_view.hpp"
 #include "agent/proto/codec.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/reconciler/rebalance.hpp"

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "agent/api/handlers/changes.hpp"
-#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/leader/leader.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/image_format.hpp"

@@ -1,7 +1,7 @@
 // Requests for the guest of an instance. The leader finds its host, and the handlers run there.
 
-#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "manifests/nearest.hpp"
 #include "monitor/status/status.hpp"
 

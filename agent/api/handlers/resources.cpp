@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "agent/api/handlers/changes.hpp"
-#include "agent/api/handlers/hosts_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/hosts_view.hpp"
 #include "agent/cluster/revisions.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
@@ -16,7 +16,7 @@
 #include "resources/desired/secrets.hpp"
 #include "resources/lab/expiry.hpp"
 #include "resources/reconciler/diff.hpp"
-#include "resources/reconciler/steps/original.hpp"
+#include "resources/reconciler/steps/storage/original.hpp"
 
 namespace cierzo::api {
 namespace {

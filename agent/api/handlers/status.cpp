@@ -1,11 +1,11 @@
 // The status of the cluster and of its hosts.
 #include <utility>
 
-#include "agent/api/handlers/autoscale_view.hpp"
-#include "agent/api/handlers/backups_view.hpp"
-#include "agent/api/handlers/hosts_view.hpp"
-#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/autoscale_view.hpp"
+#include "agent/api/views/backups_view.hpp"
+#include "agent/api/views/hosts_view.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "monitor/status/status.hpp"
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "resources/reconciler/context.hpp"
-#include "resources/reconciler/steps/image_distribution.hpp"
+#include "resources/reconciler/steps/storage/image_distribution.hpp"
 
 namespace cierzo::reconciler {
 

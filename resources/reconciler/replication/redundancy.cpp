@@ -6,7 +6,7 @@
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/failover.hpp"
-#include "resources/reconciler/steps/evacuation.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {

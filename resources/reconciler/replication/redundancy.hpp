@@ -10,7 +10,7 @@
 #include <string>
 
 #include "resources/reconciler/context.hpp"
-#include "resources/reconciler/steps/image_distribution.hpp"
+#include "resources/reconciler/steps/storage/image_distribution.hpp"
 #include "resources/scheduler/replica_placement.hpp"
 
 namespace cierzo::reconciler {

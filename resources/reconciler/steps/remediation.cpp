@@ -4,7 +4,7 @@
 
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
-#include "resources/reconciler/steps/network_faults.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 
 namespace cierzo::reconciler {
 namespace {

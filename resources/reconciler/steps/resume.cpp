@@ -1,7 +1,7 @@
 #include "resources/reconciler/steps/resume.hpp"
 
-#include "resources/reconciler/steps/data_protection.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
+#include "resources/reconciler/steps/storage/data_protection.hpp"
 
 namespace cierzo::reconciler {
 

@@ -4,8 +4,8 @@
 
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
-#include "resources/reconciler/steps/evacuation.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 
 namespace cierzo::reconciler {

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "resources/reconciler/steps/circuit_breaker.hpp"
-#include "resources/reconciler/steps/data_protection.hpp"
-#include "resources/reconciler/steps/evacuation.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
+#include "resources/reconciler/steps/storage/data_protection.hpp"
 
 namespace cierzo::reconciler {
 namespace {

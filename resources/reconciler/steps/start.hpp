@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "resources/reconciler/context.hpp"
-#include "resources/reconciler/steps/image_distribution.hpp"
+#include "resources/reconciler/steps/storage/image_distribution.hpp"
 
 namespace cierzo::reconciler {
 

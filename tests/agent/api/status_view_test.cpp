@@ -1,5 +1,5 @@
 // The reason codes of the status rows, on which agentctl bases its advice.
-#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/views/status_view.hpp"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 
 #include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/plan.hpp"
-#include "resources/reconciler/steps/network_faults.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "tests/resources/reconciler/fake_cluster.hpp"
 
 namespace cierzo::test {

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "resources/reconciler/plan.hpp"
-#include "resources/reconciler/steps/original.hpp"
+#include "resources/reconciler/steps/storage/original.hpp"
 #include "tests/resources/reconciler/fake_cluster.hpp"
 
 namespace cierzo::test {

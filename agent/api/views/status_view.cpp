@@ -1,4 +1,4 @@
-#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/views/status_view.hpp"
 
 #include <algorithm>
 #include <variant>

@@ -1,4 +1,4 @@
-#include "resources/reconciler/steps/live_migration.hpp"
+#include "resources/reconciler/steps/migration/live_migration.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -7,9 +7,9 @@
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/replication/redundancy.hpp"
-#include "resources/reconciler/steps/data_protection.hpp"
-#include "resources/reconciler/steps/evacuation.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/start.hpp"
+#include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo::reconciler {

@@ -1,4 +1,4 @@
-#include "resources/reconciler/steps/data_protection.hpp"
+#include "resources/reconciler/steps/storage/data_protection.hpp"
 
 #include <utility>
 

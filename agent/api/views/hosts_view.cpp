@@ -1,8 +1,8 @@
-#include "agent/api/handlers/hosts_view.hpp"
+#include "agent/api/views/hosts_view.hpp"
 
 #include <algorithm>
 
-#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/state_index.hpp"

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "resources/reconciler/context.hpp"
-#include "resources/reconciler/steps/live_migration.hpp"
+#include "resources/reconciler/steps/migration/live_migration.hpp"
 
 namespace cierzo::reconciler {
 

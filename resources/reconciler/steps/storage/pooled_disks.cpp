@@ -1,4 +1,4 @@
-#include "resources/reconciler/steps/pooled_disks.hpp"
+#include "resources/reconciler/steps/storage/pooled_disks.hpp"
 
 #include <algorithm>
 #include <map>

@@ -1,4 +1,4 @@
-#include "resources/reconciler/steps/original.hpp"
+#include "resources/reconciler/steps/storage/original.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "resources/reconciler/steps/evacuation.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "agent/api/handlers/autoscale_view.hpp"
+#include "agent/api/views/autoscale_view.hpp"
 
 #include <algorithm>
 

@@ -1,9 +1,9 @@
-#include "resources/reconciler/steps/network_faults.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 
 #include <algorithm>
 #include <optional>
 
-#include "resources/reconciler/steps/evacuation.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
 
 namespace cierzo::reconciler {
 namespace {

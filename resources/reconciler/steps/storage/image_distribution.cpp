@@ -1,4 +1,4 @@
-#include "resources/reconciler/steps/image_distribution.hpp"
+#include "resources/reconciler/steps/storage/image_distribution.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "agent/api/handlers/backups_view.hpp"
+#include "agent/api/views/backups_view.hpp"
 
 #include <algorithm>
 

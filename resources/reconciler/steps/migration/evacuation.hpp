@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "resources/reconciler/context.hpp"
-#include "resources/reconciler/steps/live_migration.hpp"
+#include "resources/reconciler/steps/migration/live_migration.hpp"
 #include "resources/reconciler/steps/rolling_update.hpp"
 
 namespace cierzo::reconciler {
