@@ -36,7 +36,9 @@ const std::vector<Library>& libraries() {
       {"resources/schema", true, {"backup", "cloud", "export", "lab", "legacy"}},
       {"resources/recipe", true},
       {"resources/scheduler", true},
-      {"resources/reconciler", true, {"cloud", "replication", "steps"}},
+      {"resources/reconciler",
+       true,
+       {"cloud", "replication", "steps", "steps/migration", "steps/storage"}},
       {"resources/os"},
       {"resources/providers"},
       {"resources/backup/restic"},
@@ -73,7 +75,7 @@ const std::vector<Library>& libraries() {
       {"agent/leader", false, {"backup", "controllers"}},
       {"agent/telemetry"},
       {"agent/ui"},
-      {"agent/api", false, {"handlers"}},
+      {"agent/api", false, {"handlers", "views"}},
       {"agent/api/http"},
       {"agent/puppet"},
       {"agent/ctl/output", true},
@@ -120,7 +122,7 @@ constexpr Gate gate_table[] = {
     {"agent/proto/(peer|resource)\\.pb\\.h", "(tests/)?agent/proto/.*"},
     // The API messages take a second to compile, so lower libraries keep them out of their headers.
     {"agent/proto/api\\.pb\\.h",
-     "agent/.*\\.cpp|agent/(api/handlers|ctl)/.*|agent/api/route_table\\.hpp|tests/.*"},
+     "agent/.*\\.cpp|agent/(api/handlers|api/views|ctl)/.*|agent/api/route_table\\.hpp|tests/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},
     {"utf8(\\.h|/.*)", "manifests/utf8\\.cpp"},
     {"tao/.*", "manifests/puppet/.*"},
@@ -336,7 +338,6 @@ std::vector<std::string> crowded_directories(const std::vector<File>& files) {
   for (const File& file : files) {
     if (is_cpp(file.path) && !file.path.starts_with("tests/")) ++counts[directory_of(file.path)];
   }
-  counts.erase("agent/api/handlers");
   counts.erase("agent/ctl/commands");
   counts.erase("resources/reconciler/steps");
   std::vector<std::string> found;
