@@ -1,5 +1,6 @@
 #include "resources/providers/libvirt/backup/captures.hpp"
 
+#include <optional>
 #include <thread>
 
 namespace cierzo::libvirt {
