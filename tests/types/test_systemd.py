@@ -98,6 +98,7 @@ def survives(node, scripts, daemon, send):
     output_of(guest, f"su worker -c 'cd /tmp; {send}'")
     job = wait_until(lambda: guest.shell("pgrep -f '^sleep 3000'")[1], 60, "the job runs")
     output_of(guest, f"kill -9 $(pidof {daemon})")
+    wait_until(lambda: guest.shell(f"pgrep -x {daemon}")[0] == 1, 30, f"{daemon} has ended")
     assert node.run(check)[0] == 1
     assert node.run(start) == (0, "")
     assert node.run(check) == (0, "")

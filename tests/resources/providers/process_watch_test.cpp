@@ -30,7 +30,7 @@ class ProcessWatchTest : public ::testing::Test {
   void start(std::vector<std::string> more) {
     end();
     // The process blocks on its standard input.
-    std::vector<std::string> words = {"sh",    "-c",     "read nothing",
+    std::vector<std::string> words = {"sh",    "-c",     "echo; read nothing",
                                       "qemu",  "-name",  "guest=a,debug-threads=on",
                                       "-uuid", name.uuid};
     words.insert(words.end(), more.begin(), more.end());
@@ -39,16 +39,18 @@ class ProcessWatchTest : public ::testing::Test {
     arguments.push_back(nullptr);
     int input[2], begun[2];
     ASSERT_EQ(pipe2(input, O_CLOEXEC), 0);
-    ASSERT_EQ(pipe2(begun, O_CLOEXEC), 0);  // Closed by exec, which sets the command line.
+    ASSERT_EQ(pipe2(begun, O_CLOEXEC), 0);
     pid_ = fork();
     if (pid_ == 0) {
       dup2(input[0], STDIN_FILENO);
+      dup2(begun[1], STDOUT_FILENO);
       execv("/bin/sh", arguments.data());
       _exit(127);
     }
     close(begun[1]);
-    char nothing = 0;
-    ASSERT_EQ(read(begun[0], &nothing, 1), 0);
+    // Only the shell's output proves that its command line is set: exec closes files before that.
+    char newline = 0;
+    ASSERT_EQ(read(begun[0], &newline, 1), 1);
     close(begun[0]);
     close(input[0]);
     input_ = input[1];

@@ -92,6 +92,11 @@ class Head:
         """Returns the pid of a daemon, ignoring its forked helpers, or 0 if it is not running."""
         return min([int(word) for word in self.run(f"pidof {daemon}")[1].split()], default=0)
 
+    def kill(self, daemon):
+        """Kills a daemon, and waits until it has exited."""
+        self.run(f"kill -9 $(pidof {daemon})")  # A forked helper may already have exited.
+        wait_until(lambda: not self.pid(daemon), 10, f"{daemon} has exited")
+
 
 def local_head():
     """Returns a head that runs the fake directly in the enclosure."""
@@ -181,7 +186,7 @@ pbs_mom -H {node}""")
         assert status == 0, output
         yield
     finally:
-        head.run("kill -9 $(pidof pbs_mom)")
+        head.kill("pbs_mom")
 
 
 @contextlib.contextmanager
@@ -222,8 +227,7 @@ def test_a_second_start_changes_nothing(head):
 def test_a_killed_daemon_fails_the_health_check_and_restarts_with_its_queue(
         head, daemon):
     job = send_job(head)
-    head.run(f"kill -9 $(pidof {daemon})")  # A forked helper may already have exited.
-    wait_until(lambda: not head.pid(daemon), 10, f"{daemon} has exited")
+    head.kill(daemon)
     status, output = head.script("head-check")
     assert status == 1 and output == f"{daemon} is not running\n"
     assert head.script("head-start") == (0, "")
@@ -315,7 +319,7 @@ def test_leave_requeues_only_the_rerunnable_jobs_of_a_lost_node(head):
     assert head.script("head-start", CIERZO_ATTRIBUTE_NODE_SLOTS="2") == (0, "")
     assert join(head, "q-compute-1") == (0, "")
     with job_on(head, "q-compute-1", "-r y", "-r n") as (again, once):
-        head.run("kill -9 $(pidof pbs_mom)")
+        head.kill("pbs_mom")
         assert leave(head, "q-compute-1") == (0, "")
         assert set(head.nodes()) == {"q-compute-2"}
         jobs = head.jobs()
@@ -359,7 +363,8 @@ def test_starting_a_drained_node_cancels_its_drain(head):
 
 def test_the_job_of_a_rebooted_node_is_requeued_instead_of_completed(head):
     with job_on(head, "q-compute-1") as (job,):
-        head.run("kill -9 $(pidof pbs_mom sleep); rm -f /run/cierzo.pbs_mom")
+        head.kill("pbs_mom")
+        head.run("kill -9 $(pidof sleep); rm -f /run/cierzo.pbs_mom")
         assert head.script("compute-start", CIERZO_NAME="q-compute-1") == (0, "")
         assert head.jobs()[job] in ("Q", "R")
 
@@ -371,7 +376,8 @@ AT_FIRST = "[ -e $0.asked ] && exec $real \"$@\"; [ $1 != -x ] || : >$0.asked; "
 @pytest.mark.parametrize("answer", ["echo 'cannot connect to trqauthd' >&2; exit 1", "exit 0"])
 def test_a_booting_node_retries_until_the_head_lists_its_jobs(head, answer):
     with job_on(head, "q-compute-1") as (job,):
-        head.run(f"kill -9 $(pidof pbs_mom sleep); rm -f /run/cierzo.pbs_mom {DIRECTORY}/first/*.asked")
+        head.kill("pbs_mom")
+        head.run(f"kill -9 $(pidof sleep); rm -f /run/cierzo.pbs_mom {DIRECTORY}/first/*.asked")
         with broken(head, "pbsnodes", AT_FIRST + answer):
             assert head.script("compute-start", CIERZO_NAME="q-compute-1") == (0, "")
         wait_until(lambda: head.jobs()[job] == "Q" or head.pid("sleep"), 10,
@@ -454,8 +460,7 @@ def test_maui_replaces_pbs_sched(head):
     assert head.pid("maui") and not head.pid("pbs_sched")
     assert head.script("head-check", **maui) == (0, "")
     with job_on(head, "q-compute-1"):
-        head.run("kill -9 $(pidof maui)")
-        wait_until(lambda: not head.pid("maui"), 10, "maui has exited")
+        head.kill("maui")
         assert head.script("head-check", **maui) == (1, "maui is not running\n")
         assert head.script("head-start", **maui) == (0, "")
     assert head.script("head-stop", **maui) == (0, "")
@@ -520,8 +525,7 @@ def test_nodes_and_slots_follow_the_manifest_and_foreign_nodes_are_kept(head):
 
 
 def test_a_refused_qmgr_command_is_reported_with_its_reason(head):
-    head.run("kill -9 $(pidof pbs_sched)")
-    wait_until(lambda: not head.pid("pbs_sched"), 10, "pbs_sched has exited")
+    head.kill("pbs_sched")
     assert head.run("qmgr -c 'delete node q-compute-2'")[0] == 0
     status, output = head.script("head-start",
                                  CIERZO_NAMES_COMPUTE="nobody-knows-it q-compute-1 q-compute-2")
