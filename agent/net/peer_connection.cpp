@@ -21,6 +21,9 @@ constexpr std::uint64_t unread_log_interval = 100'000;
 // Image chunks are requested one at a time, so more would be duplicates.
 constexpr int bulk_queued_max = 4;
 constexpr milliseconds tunnel_linger{1000};  // Time for the last data to be sent.
+// A ping waits behind megabytes of a VM's memory, and a reconnect loses data and fails the
+// migration. The tunnel therefore gets more time than the connections that carry heartbeats.
+constexpr milliseconds tunnel_link_timeout{10'000};
 constexpr milliseconds replaced_link_linger{1000};
 constexpr milliseconds bulk_idle_timeout{10'000};
 
@@ -109,11 +112,13 @@ std::uint32_t PeerConnection::data_link() const {
 }
 
 // The connection queues until it is established. Returns nothing if descriptors have run out.
-std::optional<PeerConnection::DataConnection> PeerConnection::connect_data(int queued_max) const {
+std::optional<PeerConnection::DataConnection> PeerConnection::connect_data(int queued_max,
+                                                                           Duration timeout) const {
   try {
     const std::uint32_t link = data_link();
     const std::string endpoint = endpoint_of(peer_.addresses[link]).value_or("");
-    zmq::socket_t socket = shared_.socket_to(endpoint, peer_.public_key);
+    zmq::socket_t socket = sending_socket(shared_.context, endpoint, peer_.public_key,
+                                          {shared_.public_key, shared_.config.secret_key}, timeout);
     socket.set(zmq::sockopt::immediate, 0);
     socket.set(zmq::sockopt::sndhwm, queued_max);
     socket.connect(endpoint);
@@ -125,7 +130,9 @@ std::optional<PeerConnection::DataConnection> PeerConnection::connect_data(int q
 
 // Late, lost or duplicate image chunks are harmless, because the peer asks again.
 bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
-  if (!bulk_ || bulk_->link != data_link()) bulk_ = connect_data(bulk_queued_max);
+  if (!bulk_ || bulk_->link != data_link()) {
+    bulk_ = connect_data(bulk_queued_max, shared_.config.link_timeout);
+  }
   if (!bulk_) return false;
   bulk_used_ = now;
   shared_.request_tick();
@@ -142,7 +149,8 @@ void PeerConnection::set_tunnel_open(bool is, Instant now) {
     tunnel_closed_at_ = now;
     return shared_.request_tick();
   }
-  tunnel_ = connect_data(queued_messages_max);  // Without it, the migration times out.
+  // Without a connection, the migration times out.
+  tunnel_ = connect_data(queued_messages_max, tunnel_link_timeout);
 }
 
 bool PeerConnection::send_tunnel(const std::string& bytes) {

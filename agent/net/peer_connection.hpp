@@ -66,7 +66,7 @@ class PeerConnection {
   void update_status();
   void send_answers();
   [[nodiscard]] std::uint32_t data_link() const;
-  [[nodiscard]] std::optional<DataConnection> connect_data(int queued_max) const;
+  [[nodiscard]] std::optional<DataConnection> connect_data(int queued_max, Duration timeout) const;
   void refuse_oversized(std::size_t bytes);
   void refuse_version(const Hello& hello, Instant now);
   void set_version_refusal(std::string reason);

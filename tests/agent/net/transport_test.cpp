@@ -112,13 +112,33 @@ TEST_F(TransportTest, an_open_tunnel_raises_the_rate_limit) {
         return second.passed.size() == parts;
       },
       60s))
-      << second.passed.size();
+      << second.passed.size() << " of " << part.offset;
   EXPECT_TRUE(std::is_sorted(second.passed.begin(), second.passed.end()));
   EXPECT_TRUE(first.transport->send(two, result("beside")));
   EXPECT_TRUE(eventually(io_, [&] { return second.has("beside"); }));
   EXPECT_EQ(second.link().unread, 0U);
   first.transport->set_tunnel_open(two, false);
   EXPECT_TRUE(eventually(io_, [&] { return !first.transport->send(two, part); }));
+}
+
+TEST_F(TransportTest, a_tunnel_loses_nothing_while_its_receiver_is_busy) {
+  Host first(io_, one, keys_one_, {peer(two, keys_two_)});
+  Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
+  first.transport->set_peers({peer(two, keys_two_, second.transport->endpoint())});
+  first.transport->set_tunnel_open(two, true);
+  second.transport->set_tunnel_open(one, true);
+  TunnelPart part;
+  part.bytes = std::string(tunnel_bytes_max, 'x');
+  for (int i = 0; i < 8; ++i) {
+    while (first.transport->send(two, part)) ++part.offset;
+    std::this_thread::sleep_for(300ms);  // The receiver reads nothing for one link timeout.
+    const std::size_t before = second.passed.size();
+    ASSERT_TRUE(eventually(io_, [&] { return second.passed.size() > before; }));
+  }
+  ASSERT_GT(part.offset, std::uint64_t{received_messages_max});
+  EXPECT_TRUE(eventually(io_, [&] { return second.passed.size() == part.offset; }))
+      << second.passed.size() << " of " << part.offset;
+  EXPECT_TRUE(std::ranges::is_sorted(second.passed));
 }
 
 TEST_F(TransportTest, a_removed_key_is_refused_at_once) {
