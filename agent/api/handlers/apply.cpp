@@ -11,6 +11,8 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/cluster/revisions.hpp"
+#include "agent/leader/backup/assignment.hpp"
+#include "agent/leader/backup/coordinator.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
@@ -21,6 +23,22 @@
 
 namespace cierzo::api {
 namespace {
+
+// Returns the resource's backup history without its lineage if the change empties backed-up disks.
+// Their backups must not displace the earlier ones.
+std::optional<backup::History> end_lineage(Leader& leader, const DesiredResource& after,
+                                           bool new_disks) {
+  const auto& histories = leader.backups().records().histories;
+  const auto found = histories.find(after.resource->name.value);
+  if (found == histories.end()) return std::nullopt;
+  const auto before = leader.desired().resources().find(after.resource->name);
+  if (before != leader.desired().resources().end() &&
+      !replaces_backed_up_disks(leader.cluster(), before->second, after, new_disks))
+    return std::nullopt;
+  backup::History history = found->second;
+  history.clear_lineage();
+  return history;
+}
 
 // Returns whether one of its VMs needs an SSH key that the resource does not have.
 bool lacks_ssh_key(const Resource& resource, const Type& type) {
@@ -149,6 +167,8 @@ void apply_changes(const Call& call, Leader& leader, const Declarations& declara
       const auto left = disks_on_drained_hosts(leader.cluster(), resource.name);
       if (!left.empty()) return call.answer(would_lose_disks(left));
     }
+    if (const auto history = end_lineage(leader, made.resources[i], requested.new_disks))
+      values[backup_history_key(resource.name.value)] = history->SerializeAsString();
     changed.push_back({0,
                        wall_clock(),
                        call.request.user,

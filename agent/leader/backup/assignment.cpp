@@ -4,8 +4,10 @@
 
 #include "resources/backup/policy.hpp"
 #include "resources/model/restart_policy.hpp"
+#include "resources/model/spec.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/volume_changes.hpp"
 #include "resources/scheduler/placement.hpp"
 
 namespace cierzo {
@@ -257,6 +259,44 @@ bool is_provisioned(const ClusterState& cluster, const DesiredResource& desired)
                     (seen != vm->roles.end() && !seen->second.configured_digest.empty());
            });
   });
+}
+
+bool replaces_backed_up_disks(const ClusterState& cluster, const DesiredResource& before,
+                              const DesiredResource& after, bool new_disks) {
+  const std::set<RoleName> roles = covered_roles(before);
+  return std::ranges::any_of(before.instances, [&](const Instance& was) {
+    if (!is_backed_up(was, roles)) return false;
+    const Instance* now = find_instance(after, was.name.value);
+    // With the option, an instance of another name may take its place.
+    if (now == nullptr) return new_disks && !after.surplus.contains(was.name);
+    const auto is_kept = [&](const auto& volume) {
+      const auto kept = now->volumes.find(volume.first);
+      return kept != now->volumes.end() && kept->second.mount == volume.second.mount;
+    };
+    const bool stays_local = !storage_traits(was.disk).survives_host_loss &&
+                             !storage_traits(now->disk).survives_host_loss;
+    return (was.disk != now->disk && !stays_local) || !std::ranges::all_of(was.volumes, is_kept) ||
+           (was.image != now->image && !has_data_on_volumes(was, *now, cluster));
+  });
+}
+
+int count_outdated_disks(const ClusterState& cluster, const DesiredResource& desired) {
+  const StateIndex index(cluster);
+  const std::set<RoleName> roles = covered_roles(desired);
+  return static_cast<int>(std::ranges::count_if(desired.instances, [&](const Instance& instance) {
+    const Observed* vm = index.copies(instance).right();
+    if (!is_backed_up(instance, roles) || !vm || vm->spec_digest.empty()) return false;
+    return image_of(vm->spec_digest) != instance.image ||
+           !has_same_disks(vm->spec_digest, instance.spec_digest) ||
+           !has_same_volumes(vm->spec_digest, instance.spec_digest);
+  }));
+}
+
+bool empties_backed_up_disk(const ClusterState& cluster, const Action& action) {
+  const auto* start = std::get_if<StartVm>(&action.work);
+  if (start == nullptr || !start->new_disk) return false;
+  const DesiredResource* desired = find_declared(cluster, start->instance.resource.value);
+  return desired && is_backed_up(start->instance, covered_roles(*desired));
 }
 
 bool jobs_conflict(const backup::Job& one, const backup::Job& other) {

@@ -31,6 +31,19 @@ struct Assignment {
 // True when all roles that the policy covers have been started.
 [[nodiscard]] bool is_provisioned(const ClusterState& cluster, const DesiredResource& desired);
 
+// True when the changed declaration replaces a backed-up disk or volume by an empty one. A new root
+// disk does not count if the data is on volumes. `new_disks` is the option of the request.
+[[nodiscard]] bool replaces_backed_up_disks(const ClusterState& cluster,
+                                            const DesiredResource& before,
+                                            const DesiredResource& after, bool new_disks);
+
+// Counts the backed-up VMs whose disks a rolling update has yet to change.
+[[nodiscard]] int count_outdated_disks(const ClusterState& cluster, const DesiredResource& desired);
+
+// True when the action gives a backed-up instance an empty disk, as a stateless one gets in a
+// failover.
+[[nodiscard]] bool empties_backed_up_disk(const ClusterState& cluster, const Action& action);
+
 // True when the two jobs must not run at the same time.
 [[nodiscard]] bool jobs_conflict(const backup::Job& one, const backup::Job& other);
 

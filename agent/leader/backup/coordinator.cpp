@@ -70,6 +70,19 @@ std::string describe_success(const backup::Job& job, const backup::Status& resul
   }
 }
 
+// Begins a lineage if the backup needs one, and returns true in that case. A lineage that begins
+// before a rolling update has replaced the disks lasts only until the next VM is updated. Its name
+// ends with the number of outdated VMs, as in "3fa9c1d2-2".
+bool renew_lineage(const ClusterState& cluster, const backup::Job& job, backup::History& history) {
+  const std::string& lineage = history.lineage();
+  if (!lineage.empty() && lineage.find('-') == lineage.npos) return false;
+  const int outdated = count_outdated_disks(cluster, *find_declared(cluster, job.resource()));
+  const std::string suffix = "-" + std::to_string(outdated);
+  if (lineage.ends_with(suffix)) return false;
+  history.set_lineage(job.id() + (outdated > 0 ? suffix : ""));
+  return true;
+}
+
 // The failure of a manual job does not change the schedule.
 void note_result(const backup::Job& job, const backup::Status& result, std::int64_t now,
                  backup::History& history) {
@@ -155,6 +168,10 @@ void BackupCoordinator::catalog_changed(const election::Catalog& catalog) {
 // A verification may use the failover capacity, and gives it back when a VM needs it.
 void BackupCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
   if (records_.repositories.empty()) return;
+  for (const Action& action : plan.actions) {
+    if (empties_backed_up_disk(cluster, action))
+      emptied_.insert(std::get<StartVm>(action.work).instance.resource.value);
+  }
   std::set<InstanceName> without_capacity;
   for (const Blocked& blocked : plan.blocked) {
     if (blocked.reason.code == ReasonCode::insufficient_capacity)
@@ -431,8 +448,7 @@ void BackupCoordinator::begin(Round& round, backup::Job job) {
   job.mutable_parts()->Assign(assignment.parts.begin(), assignment.parts.end());
   job.mutable_warnings()->Assign(assignment.warnings.begin(), assignment.warnings.end());
   backup::History history = round.records.histories[job.resource()];
-  if (job.kind() == backup::BACKUP && history.lineage().empty()) {
-    history.set_lineage(job.id());
+  if (job.kind() == backup::BACKUP && renew_lineage(round.cluster(), job, history)) {
     round.put(job.resource(), history);
     emptied_.erase(job.resource());
   }

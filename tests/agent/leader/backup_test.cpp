@@ -323,5 +323,34 @@ TEST_F(BackupJobs, AManualBackupNamesTheDisksThatItLeavesOut) {
   EXPECT_NE(assign_job(state, job).warnings.at(0).find("/data.qcow2"), std::string::npos);
 }
 
+TEST_F(BackupJobs, BackupsFromBeforeARollingUpdateAreNotDisplacedByLaterOnes) {
+  vms_[0].spec_digest = cluster().desired[0].instances[0].spec_digest;
+  resource_.slots[{"db"}][0].image = "b.qcow2";
+  declare();
+  run_for(2min);
+  const std::string of_old_disk = started_.front().lineage();
+  run_for(1h, true);
+  EXPECT_EQ(started_.back().lineage(), of_old_disk) << "a stalled update is pruned as usual";
+  vms_[0].spec_digest = cluster().desired[0].instances[0].spec_digest;
+  run_for(1h, true);
+  const std::string of_new_disk = started_.back().lineage();
+  EXPECT_NE(of_new_disk, of_old_disk);
+  run_for(1h, true);
+  EXPECT_EQ(started_.back().lineage(), of_new_disk);
+}
+
+TEST_F(BackupJobs, ALineageEndsWhenThePlannerStartsAVmOnANewDisk) {
+  run_for(2min);
+  const std::string first = started_.back().lineage();
+  for (const bool new_disk : {false, true}) {
+    Plan plan;
+    plan.actions.push_back(
+        {{"shop-db-1"}, host_.id, StartVm{cluster().desired[0].instances[0], {}, new_disk}, ""});
+    leader_->after_plan(cluster(), plan);
+    run_for(1h);
+    EXPECT_EQ(started_.back().lineage() != first, new_disk);
+  }
+}
+
 }  // namespace
 }  // namespace cierzo
