@@ -98,9 +98,15 @@ void note_result(const backup::Job& job, const backup::Status& result, std::int6
     history.set_unfrozen(job.unfrozen());
     if (scheduled) history.set_prune_due(true);
   } else if (job.kind() == backup::VERIFY) {
-    // The result of an older backup says nothing about the current ones.
+    // The result of an older backup says nothing about the current ones. A failure of the one that
+    // the status shows as verified still counts.
     const bool is_old = !scheduled && !job.backup().empty() && job.backup() != history.last_id();
-    if (!is_old) history.set_verify_error(error);
+    const bool refutes = !ok && !job.backup().empty() && job.backup() == history.verified_id();
+    if (!is_old || refutes) history.set_verify_error(error);
+    if (refutes && !result.backups().empty() && result.backups(0).verification_failed()) {
+      history.clear_verified_at();
+      history.clear_verified_id();
+    }
     if (ok || scheduled) history.set_verify_failures(ok ? 0 : history.verify_failures() + 1);
     if (!ok) return history.set_verify_failed_at(now);
     if (result.backups().empty() || result.backups(0).time() < history.verified_at()) return;

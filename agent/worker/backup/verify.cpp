@@ -252,6 +252,7 @@ void verify_backup(const TaskContext& context) {
   const bool is_damaged = outcome.text.find(" is damaged") != std::string::npos;
   if (outcome.kind == FailureKind::no_capacity || !(has_booted || is_damaged))
     throw Refused{outcome};
+  context.result.mutable_backups(0)->set_verification_failed(!outcome.ok());
   const Outcome recorded =
       guarded([&] { record_result(context, opened.stored(), outcome, directory.path); });
   if (!outcome.ok()) throw Refused{outcome};

@@ -89,6 +89,13 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
   }
   backup::History history() const { return leader_->records().histories.at("shop"); }
 
+  void run_by_hand(backup::Kind kind, const std::string& repository, const std::string& id = {}) {
+    backup::Job job = leader_->make_job("hand" + std::to_string(++ids_), kind, "shop", repository);
+    job.set_user("alice");
+    if (!id.empty()) job.set_backup(id);
+    commit({{backup_job_key(job.id()), job.SerializeAsString()}});
+    run_for(task_takes_ + 2s);
+  }
   void request_restore() {
     resource_.backup.clear();
     declare();
@@ -126,7 +133,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
   std::vector<std::string> canceled_, hooks_;
   Duration task_takes_ = 20s;
   std::uint64_t free_memory_kib_ = 0;
-  bool fails_ = false, silent_ = false;
+  bool fails_ = false, silent_ = false, damaged_ = false;
 
  private:
   bool send(HostId to, const PeerMessage& sent) override {
@@ -145,6 +152,10 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
                        : fails_                     ? backup::FAILED
                                                     : backup::SUCCEEDED);
       status.add_backups()->set_time(7);
+      status.mutable_backups(0)->set_verification_failed(damaged_);
+      for (const backup::Task& task : started_) {
+        if (task.id() == id) status.mutable_backups(0)->set_id(task.backup());
+      }
     }
     executor_.post([this, to, reply] { leader_->received(to, {reply.SerializeAsString()}); });
     return true;
@@ -350,6 +361,20 @@ TEST_F(BackupJobs, ALineageEndsWhenThePlannerStartsAVmOnANewDisk) {
     run_for(1h);
     EXPECT_EQ(started_.back().lineage() != first, new_disk);
   }
+}
+
+TEST_F(BackupJobs, ABackupThatFailsALaterVerificationIsNoLongerVerified) {
+  run_for(1min);
+  const std::string first = history().last_id();
+  run_by_hand(backup::VERIFY, "nas", first);
+  run_by_hand(backup::BACKUP, "nas");
+  fails_ = true;
+  run_by_hand(backup::VERIFY, "nas", first);
+  EXPECT_NE(history().verify_error(), "");
+  EXPECT_EQ(history().verified_at(), 7) << "the fault was the host's";
+  damaged_ = true;
+  run_by_hand(backup::VERIFY, "nas", first);
+  EXPECT_EQ(history().verified_at(), 0);
 }
 
 }  // namespace
