@@ -83,6 +83,12 @@ bool renew_lineage(const ClusterState& cluster, const backup::Job& job, backup::
   return true;
 }
 
+// A job in another repository says nothing about the schedule. True if there is no policy.
+bool uses_policy_repository(const DesiredResource& desired, const backup::Job& job) {
+  const auto policy = parse_backup_policy(desired.resource->backup);
+  return !policy || policy->repository == job.repository();
+}
+
 // The failure of a manual job does not change the schedule.
 void note_result(const backup::Job& job, const backup::Status& result, std::int64_t now,
                  backup::History& history) {
@@ -553,7 +559,8 @@ void BackupCoordinator::finish(Round& round, backup::Job job, const std::string&
   job.set_message(error.empty() ? describe_success(job, result)
                                 : describe_job(job) + " failed: " + error);
   job.clear_parts();
-  if (find_declared(round.cluster(), job.resource()) != nullptr) {
+  const DesiredResource* desired = find_declared(round.cluster(), job.resource());
+  if (desired != nullptr && uses_policy_repository(*desired, job)) {
     backup::History history = round.records.histories[job.resource()];
     note_result(job, result, deps_.wall_seconds(), history);
     round.put(job.resource(), history);

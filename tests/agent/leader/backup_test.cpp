@@ -377,5 +377,21 @@ TEST_F(BackupJobs, ABackupThatFailsALaterVerificationIsNoLongerVerified) {
   EXPECT_EQ(history().verified_at(), 0);
 }
 
+TEST_F(BackupJobs, ABackupToAnotherRepositoryDoesNotHideAFailingSchedule) {
+  commit({{repository_key("usb"), backup::Repository().SerializeAsString()}});
+  task_takes_ = 1s;
+  run_for(30s);
+  const std::string last = history().last_id();
+  fails_ = true;
+  run_for(1h + 10min);
+  fails_ = false;
+  run_by_hand(backup::BACKUP, "usb");
+  EXPECT_NE(history().backup_error(), "");
+  EXPECT_EQ(history().last_id(), last);
+  run_for(20min);
+  EXPECT_EQ(history().backup_error(), "") << "the retries continue";
+  EXPECT_EQ(history().repository(), "nas");
+}
+
 }  // namespace
 }  // namespace cierzo
