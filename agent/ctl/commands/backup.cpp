@@ -73,10 +73,15 @@ bool is_over(const api::BackupJobRow& job) {
 
 // Prints the job's steps until it has ended. It waits through leader changes and restarts.
 void await_job(Context& context, const WaitOptions& options, api::BackupJobRow& job) {
-  Waiting waiting(context, options.timeout);
-  std::string step;
+  Context polling = context;
+  Waiting waiting(polling, options.timeout);
+  std::string step, shown;
   Duration printed{};
   do {
+    // The end of a short job is noticed soon, and a long one is polled at the usual rate.
+    polling.poll =
+        std::clamp(std::chrono::duration_cast<std::chrono::milliseconds>(waiting.elapsed() / 100),
+                   context.poll / 10, context.poll);
     const auto answer = waiting.ask<api::BackupJobsView>("GET", "/v1/backups/jobs");
     const auto* refusal = std::get_if<Refusal>(&answer);
     waiting.report_problem(refusal ? refusal->message : "");
@@ -94,7 +99,8 @@ void await_job(Context& context, const WaitOptions& options, api::BackupJobRow& 
       waiting.print_line(describe_step(job));
       printed = waiting.elapsed();
     }
-    if (job.done_bytes() > 0) waiting.overwrite(describe_step(job));
+    const std::string line = describe_step(job);
+    if (job.done_bytes() > 0 && std::exchange(shown, line) != line) waiting.overwrite(line);
   } while (waiting.again());
   throw Refusal{exit_failed,
                 fmt::format("job {} has not ended within {} s, and continues", job.id(),
