@@ -23,6 +23,8 @@ constexpr Duration query_limit = 45s, stream_limit = 5min;
 constexpr Duration bulk_limit = 15min;
 constexpr std::uint64_t progress_bytes_min = 16 << 10;  // An idle restic moves a few bytes, too.
 constexpr Duration watch_interval = 100ms;
+// A stream may make up for this much time that it has lost, as while restic starts or stalls.
+constexpr Duration rate_credit = 1s;
 constexpr std::size_t stream_buffer_bytes = 1 << 20, hole_bytes = 64 << 10;
 constexpr std::size_t text_bytes_max = 256 << 20;
 constexpr std::size_t forget_ids_max = 5000;  // For the limit on the size of arguments.
@@ -242,7 +244,7 @@ Restic::Stored Restic::copy_stream(const Words& reader, std::uint64_t bytes, con
   while (const auto count = source.read(buffer)) {
     std::span<const char> rest(buffer.data(), *count);
     if (access_.rate > 0 && !is_zero(rest)) {
-      paid_until = std::max(paid_until, steady_now() - watch_interval) +
+      paid_until = std::max(paid_until, steady_now() - rate_credit) +
                    Duration(static_cast<std::int64_t>(*count * 1'000'000'000 / access_.rate));
       for (; paid_until > steady_now(); check())
         control_.pause(std::min(paid_until - steady_now(), watch_interval));
