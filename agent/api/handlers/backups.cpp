@@ -18,7 +18,7 @@ namespace cierzo::api {
 namespace {
 
 constexpr std::uint64_t default_backup_rate = 200 << 20;  // Bytes per second.
-constexpr std::size_t repositories_max = 32, open_backup_jobs_max = 256;
+constexpr std::size_t repositories_max = 32, open_backup_jobs_max = 256, query_hosts_max = 3;
 
 BackupAnswer backup_answer(const std::string& message) {
   BackupAnswer answer;
@@ -32,7 +32,7 @@ void answer_pending(const Call& call) {
   call.reply(answer);
 }
 
-// The functions that return a pointer answer the call when they return null.
+// The functions that return a pointer or an optional answer the call when they return none.
 
 const backup::Repository* find_repository(const Call& call, const Leader& leader, std::string name,
                                           const std::string& resource = {}) {
@@ -82,23 +82,41 @@ bool has_request_id(const Call& call, const std::string& id) {
   return !id.empty();
 }
 
-// Returns the result once the task has ended, even if it has failed.
-const backup::Status* await_query(const Call& call, Leader& leader, const backup::Task& task) {
-  const std::vector<HostId> hosts = backup_hosts(leader.cluster());
+// Returns the result once the task has ended, even if it has failed. One host may lack the mount of
+// the repository, so the next one repeats a failed task. The error names the hosts.
+std::optional<backup::Status> await_query(const Call& call, Leader& leader, backup::Task task) {
+  std::vector<HostId> hosts = backup_hosts(leader.cluster());
   if (hosts.empty()) {
     call.answer(refused("no host with a hypervisor is online", {}, "see: agentctl hosts"));
-    return nullptr;
+    return std::nullopt;
   }
-  const backup::Status* result = leader.backups().query(hosts.front(), task);
-  if (result == nullptr) answer_pending(call);
-  return result;
+  // A second attempt to create a repository could leave two.
+  hosts.resize(std::min(hosts.size(), task.kind() == backup::INIT ? 1 : query_hosts_max));
+  const std::string id = task.id();
+  std::map<std::string, std::vector<std::string>> failed;  // The hosts, by their error.
+  for (const HostId host : hosts) {
+    task.set_id(id + "-" + std::to_string(host.value));
+    const backup::Status* result = leader.backups().query(host, task);
+    if (result == nullptr) {
+      answer_pending(call);
+      return std::nullopt;
+    }
+    if (result->state() == backup::SUCCEEDED) return *result;
+    failed[result->message()].push_back(leader.host_name(host));
+  }
+  backup::Status failure;
+  failure.set_state(backup::FAILED);
+  failure.set_message(manifests::join(failed, ". Also ", [](const auto& entry) {
+    return "on " + manifests::join(entry.second, ", ") + ": " + entry.first;
+  }));
+  return failure;
 }
 
-const backup::Status* await_success(const Call& call, Leader& leader, const backup::Task& task) {
-  const backup::Status* result = await_query(call, leader, task);
-  if (result == nullptr || result->state() == backup::SUCCEEDED) return result;
+std::optional<backup::Status> await_success(const Call& call, Leader& leader, backup::Task task) {
+  auto result = await_query(call, leader, std::move(task));
+  if (!result || result->state() == backup::SUCCEEDED) return result;
   call.answer(refused(result->message(), {}));
-  return nullptr;
+  return std::nullopt;
 }
 
 void add_rows(const Leader& leader, const std::string& repository, const backup::Status& result,
@@ -220,9 +238,9 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
     return call.answer(refused("there are too many repositories", {}, "remove one first"));
   // A repository that has vanished must not be replaced by an empty one in its mount point.
   const backup::Kind open = stored ? backup::LIST : backup::INIT;
-  const backup::Status* opened =
+  const auto opened =
       await_success(call, leader, make_query(open, repository, change.request_id()));
-  if (opened == nullptr) return;
+  if (!opened) return;
   const std::string subject = "repository " + change.name();
   // If a generated password fits, an earlier leader has created the repository for this request.
   const bool created = opened->created() || (!stored && change.password_generated());
@@ -232,7 +250,8 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
   answer.set_created(created);
   bool pending = false;
   const std::vector<HostId> hosts = backup_hosts(leader.cluster());
-  for (std::size_t i = 1; i < hosts.size(); ++i) {
+  // The first host has opened a new repository, but any host may have opened a stored one.
+  for (std::size_t i = stored ? 0 : 1; i < hosts.size(); ++i) {
     const std::string name = leader.host_name(hosts[i]);
     const backup::Status* seen = leader.backups().query(
         hosts[i], make_query(backup::LIST, repository, change.request_id() + name));
@@ -434,8 +453,8 @@ void list_backups(const Call& call, Leader& leader, const BackupRequest& request
   for (const auto& [name, repository] : all) {
     if (only && only != &repository) continue;
     const backup::Task task = make_query(backup::LIST, repository, request.request_id(), request);
-    const backup::Status* result = (only ? await_success : await_query)(call, leader, task);
-    if (result == nullptr) return;
+    const auto result = (only ? await_success : await_query)(call, leader, task);
+    if (!result) return;
     if (result->state() == backup::FAILED) answer.add_warnings(result->message());
     add_rows(leader, name, *result, answer);
   }
@@ -473,9 +492,9 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
-  const backup::Status* found = await_query(
+  const auto found = await_query(
       call, leader, make_query(backup::INSPECT, *repository, request.request_id(), request));
-  if (found == nullptr) return;
+  if (!found) return;
   if (found->state() != backup::SUCCEEDED) {
     return call.answer(
         refused(found->message(), {}, whole_resource_hint(leader, request.resource())));
@@ -532,8 +551,8 @@ void request_pruning(const Call& call, Leader& leader, const BackupRequest& requ
   task.set_policy(desired->resource->backup);
   task.set_all_clusters(request.all_clusters());
   task.set_dry_run(true);
-  const backup::Status* result = await_success(call, leader, task);
-  if (result == nullptr) return;
+  const auto result = await_success(call, leader, task);
+  if (!result) return;
   BackupAnswer answer;
   add_rows(leader, repository->name(), *result, answer);
   call.reply(answer);

@@ -207,6 +207,23 @@ Assignment assign_verification(const ClusterState& cluster, const StateIndex& in
   return best ? Assignment{{part_on(*best)}} : wait_for("no host of its pool is available");
 }
 
+// A host may lack the mount of the repository. One that makes the resource's backups has it.
+// Without such a host the jobs take turns, so that a repeated job can succeed.
+Assignment assign_pruning(const ClusterState& cluster, const StateIndex& index,
+                          const DesiredResource* desired, const backup::Job& job) {
+  const std::vector<HostId> hosts = backup_hosts(cluster);
+  if (hosts.empty()) return wait_for("no host is available");
+  if (desired != nullptr) {
+    const std::set<RoleName> roles = covered_roles(*desired);
+    for (const Instance& instance : desired->instances) {
+      const Observed* vm = index.copies(instance).right();
+      if (vm && is_backed_up(instance, roles) && std::ranges::count(hosts, vm->host) > 0)
+        return {{part_on(vm->host)}};
+    }
+  }
+  return {{part_on(hosts[job.number() % hosts.size()])}};
+}
+
 }  // namespace
 
 const DesiredResource* find_declared(const ClusterState& cluster, const std::string& name) {
@@ -236,8 +253,7 @@ Assignment assign_job(const ClusterState& cluster, const backup::Job& job) {
   if (job.kind() == backup::BACKUP)
     return assign_backup(cluster, index, *desired, !job.user().empty());
   if (job.kind() == backup::RESTORE) return assign_restore(cluster, index, *desired, job);
-  const std::vector<HostId> hosts = backup_hosts(cluster);
-  return hosts.empty() ? wait_for("no host is available") : Assignment{{part_on(hosts.front())}};
+  return assign_pruning(cluster, index, desired, job);
 }
 
 std::uint64_t spare_memory_kib(const ClusterState& cluster, HostId host) {

@@ -51,6 +51,31 @@ class BackupRequests : public test::RouterTest {
     }
     return history.lineage().empty();
   }
+
+  // Repeats a request while it is pending. The hosts in `mounted_` find one backup.
+  api::ApiResponse query(const std::string& what, api::BackupRequest request = {}) {
+    request.set_request_id(random_id());
+    for (int round = 0; round < 5; ++round) {
+      const auto answer = ask("POST", "/v1/backups/" + what, api::to_json(request)).value();
+      if (answer.status != 200 ||
+          !std::get<api::BackupAnswer>(api::from_json<api::BackupAnswer>(answer.body)).pending())
+        return answer;
+      for (const auto& [host, sent] : std::exchange(sent_, {})) {
+        const auto* bytes = std::get_if<BackupMessage>(&sent);
+        backup::Message message, reply;
+        if (!bytes || !message.ParseFromString(bytes->bytes) || !message.has_start()) continue;
+        backup::Status& status = *reply.mutable_status();
+        status.set_id(message.start().id());
+        status.set_state(mounted_.contains(host) ? backup::SUCCEEDED : backup::FAILED);
+        if (mounted_.contains(host)) status.add_backups()->set_id("05016a91");
+        if (!mounted_.contains(host)) status.set_message("repository nas is missing");
+        leader_->backups().received(host, {reply.SerializeAsString()});
+      }
+    }
+    return {0, "still pending"};
+  }
+
+  std::set<HostId> mounted_{HostId{2}};
 };
 
 TEST_F(BackupRequests, AChangeThatEmptiesBackedUpDisksEndsTheLineageInTheSameWrite) {
@@ -64,6 +89,15 @@ TEST_F(BackupRequests, AChangeThatEmptiesBackedUpDisksEndsTheLineageInTheSameWri
   EXPECT_FALSE(ends_lineage(new_image, data));
   EXPECT_FALSE(ends_lineage([&](Resource& shop) { shop.volumes = data; }));
   EXPECT_FALSE(ends_lineage([](Resource& shop) { shop.memory_kib *= 2; }));
+}
+
+TEST_F(BackupRequests, AnotherHostListsARepositoryThatTheFirstOneLacks) {
+  const api::ApiResponse listed = query("list");
+  EXPECT_NE(listed.body.find("05016a91"), std::string::npos) << listed.body;
+  mounted_.clear();
+  const api::ApiResponse failed = query("list");
+  EXPECT_NE(failed.body.find("on node1, node2: repository nas is missing"), std::string::npos)
+      << failed.body;
 }
 
 }  // namespace

@@ -393,5 +393,22 @@ TEST_F(BackupJobs, ABackupToAnotherRepositoryDoesNotHideAFailingSchedule) {
   EXPECT_EQ(history().repository(), "nas");
 }
 
+TEST_F(BackupJobs, PruningDoesNotDependOnTheFirstHost) {
+  ClusterState state = cluster();
+  state.hosts.emplace_back(host_).id = state.observed[0].host = {2};
+  backup::Job job = leader_->make_job("prune", backup::PRUNE, "shop", "nas");
+  const auto hosts_of_two_jobs = [&] {
+    std::set<std::uint32_t> hosts;
+    for (const int number : {1, 2}) {
+      job.set_number(number);
+      hosts.insert(assign_job(state, job).parts.at(0).host());
+    }
+    return hosts;
+  };
+  EXPECT_EQ(hosts_of_two_jobs(), std::set<std::uint32_t>({2}));
+  state.observed.clear();
+  EXPECT_EQ(hosts_of_two_jobs(), std::set<std::uint32_t>({1, 2}));
+}
+
 }  // namespace
 }  // namespace cierzo
