@@ -536,19 +536,30 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
 }
 
 void request_pruning(const Call& call, Leader& leader, const BackupRequest& request) {
-  const DesiredResource* desired = find_backed_up(call, leader, request.resource());
-  if (desired == nullptr) return;
+  const std::string& name = request.resource();
+  const ClusterState cluster = leader.cluster();
+  const DesiredResource* desired = find_declared(cluster, name);
+  if (name.empty()) return call.answer(usage("the request needs a resource"));
+  if (request.id().empty() && desired == nullptr) {
+    return call.answer(not_found("there is no resource " + name,
+                                 "to delete a backup of a deleted resource, add --id ID"));
+  }
+  if (!request.id().empty() && (desired || leader.desired().unreadable().contains({name}))) {
+    return call.answer(refused(name + " exists, so its policy decides which backups are kept", {},
+                               "change `backup.keep`, and run the command without --id"));
+  }
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
   if (!request.dry_run()) {
     backup::Job job = job_of(call, leader, backup::PRUNE, request, repository->name());
+    job.set_backup(request.id());
     job.set_all_clusters(request.all_clusters());
     *job.mutable_confirmed() = request.confirmed();
     return submit_job(call, leader, job);
   }
   if (!has_request_id(call, request.request_id())) return;
   backup::Task task = make_query(backup::PRUNE, *repository, request.request_id(), request);
-  task.set_policy(desired->resource->backup);
+  if (desired != nullptr) task.set_policy(desired->resource->backup);
   task.set_all_clusters(request.all_clusters());
   task.set_dry_run(true);
   const auto result = await_success(call, leader, task);

@@ -222,9 +222,10 @@ int run_backup_prune(Context& context, const BackupOptions& options) {
     api::BackupRequest request = backup_request(options);
     request.set_dry_run(true);
     const api::BackupAnswer expired = ask_until_answered(context, "prune", request);
-    const std::string effect = expired.backups().empty()
-                                   ? "no backup of " + options.resource + " has expired\n"
-                                   : "these backups have expired:\n" + show_backups(expired);
+    const std::string effect =
+        expired.backups().empty() ? "no backup of " + options.resource + " has expired\n"
+        : options.id.empty()      ? "these backups have expired:\n" + show_backups(expired)
+                                  : "these backups will be deleted:\n" + show_backups(expired);
     if (options.dry_run) {
       print(context, expired, effect);
       return exit_done;
@@ -417,9 +418,11 @@ std::vector<Option> declare_backup_restore(BackupOptions& options) {
 }
 
 std::vector<Option> declare_backup_prune(BackupOptions& options) {
-  return job_options(options, {Option("--all-clusters", &options.all_clusters,
-                                      "Include the backups that other clusters made"),
-                               yes_option(options.yes), dry_run_option(options.dry_run)});
+  return job_options(options,
+                     {Option("--id ID", &options.id, "Delete this backup of a deleted resource"),
+                      Option("--all-clusters", &options.all_clusters,
+                             "Include the backups that other clusters made"),
+                      yes_option(options.yes), dry_run_option(options.dry_run)});
 }
 
 std::vector<Option> declare_backup_cancel(BackupOptions& options) {
@@ -508,7 +511,8 @@ const Registration backup_prune_subcommand(
      .summary = "Delete the backups that the policy does not keep",
      .description = R"(
 Also deletes incomplete backups. The newest backup and the newest verified one
-are always kept. Needs confirmation.
+are always kept. A deleted resource has no policy, so --id names the backup to
+delete. Needs confirmation.
 )",
      .examples = {"agentctl backup prune myweb --dry-run"}},
     declare_backup_prune, run_backup_prune);

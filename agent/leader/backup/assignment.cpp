@@ -249,6 +249,10 @@ Assignment assign_job(const ClusterState& cluster, const backup::Job& job) {
   const StateIndex index(cluster);
   const DesiredResource* desired = find_declared(cluster, job.resource());
   if (job.kind() == backup::VERIFY) return assign_verification(cluster, index, desired);
+  if (job.kind() == backup::PRUNE && !job.backup().empty()) {
+    return desired ? give_up(job.resource() + " was declared again")
+                   : assign_pruning(cluster, index, nullptr, job);
+  }
   if (desired == nullptr) return give_up(job.resource() + " was deleted");
   if (job.kind() == backup::BACKUP)
     return assign_backup(cluster, index, *desired, !job.user().empty());

@@ -64,6 +64,9 @@ std::string describe_success(const backup::Job& job, const backup::Status& resul
     case backup::RESTORE:
       return describe_job(job) + " is complete";
     default:
+      if (!job.backup().empty() && !result.backups().empty())
+        return "removed backup " + job.backup() + " of " + job.resource() + " from " +
+               job.repository();
       return "removed " + std::to_string(result.backups_size()) + " expired backup" +
              (result.backups_size() == 1 ? "" : "s") + " of " + job.resource() + " from " +
              job.repository();

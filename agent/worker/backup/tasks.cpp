@@ -35,6 +35,18 @@ void inspect_backup(const TaskContext& context) {
   *context.result.mutable_declaration() = opened.declaration();
 }
 
+// Only the backups of a deleted resource are removed by their ID. It has no policy.
+StoredBackup find_named_backup(const std::vector<StoredBackup>& backups, const backup::Task& task) {
+  const auto found = std::ranges::find(backups, task.backup(), &StoredBackup::id);
+  if (found != backups.end() && found->complete) return *found;
+  refuse(FailureKind::not_found,
+         "there is no backup " + task.backup() + " of " + task.resource() + " in repository " +
+             task.repository().name() +
+             (task.all_clusters()
+                  ? ""
+                  : " that this cluster made; for another cluster's, add --all-clusters"));
+}
+
 void prune_backups(const TaskContext& context) {
   const backup::Task& task = context.task;
   std::vector<StoredBackup> backups = list_stored(context);
@@ -42,7 +54,9 @@ void prune_backups(const TaskContext& context) {
   std::erase_if(backups, [&](const StoredBackup& one) { return !is_in_scope(one, scope); });
   const KeepCounts keep = parse_backup_policy(task.policy()).value_or(BackupPolicy{}).keep;
   std::vector<std::string> snapshots;
-  for (const StoredBackup& one : find_expired_backups(backups, keep)) {
+  backups = task.backup().empty() ? find_expired_backups(backups, keep)
+                                  : std::vector{find_named_backup(backups, task)};
+  for (const StoredBackup& one : backups) {
     const auto& confirmed = task.confirmed();
     if (one.complete && !confirmed.empty() && std::ranges::count(confirmed, one.id) == 0) continue;
     snapshots.insert(snapshots.end(), one.snapshots.begin(), one.snapshots.end());

@@ -100,5 +100,18 @@ TEST_F(BackupRequests, AnotherHostListsARepositoryThatTheFirstOneLacks) {
       << failed.body;
 }
 
+TEST_F(BackupRequests, OnlyTheBackupOfADeletedResourceIsPrunedByItsId) {
+  api::BackupRequest request;
+  request.set_resource("shop");
+  EXPECT_NE(query("prune", request).body.find("--id ID"), std::string::npos);
+  request.set_id("05016a91");
+  ASSERT_EQ(query("prune", request).status, 200);
+  backup::Job job;
+  job.ParseFromString(written_.at(0).at(0).value.value());
+  EXPECT_EQ(job.backup(), "05016a91");
+  store(plain("shop", "10.0.0.11"));
+  EXPECT_NE(query("prune", request).body.find("shop exists"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace cierzo

@@ -410,5 +410,16 @@ TEST_F(BackupJobs, PruningDoesNotDependOnTheFirstHost) {
   EXPECT_EQ(hosts_of_two_jobs(), std::set<std::uint32_t>({1, 2}));
 }
 
+TEST_F(BackupJobs, ABackupIsRemovedByItsIdOnlyWhileItsResourceIsNotDeclared) {
+  resource_.backup.clear();
+  declare();
+  run_by_hand(backup::PRUNE, "nas", "05016a91");
+  EXPECT_EQ(started(backup::PRUNE), 0);
+  commit({{resource_key(resource_.name), std::nullopt}});
+  run_by_hand(backup::PRUNE, "nas", "05016a91");
+  ASSERT_EQ(started(backup::PRUNE), 1);
+  EXPECT_EQ(started_.back().backup(), "05016a91");
+}
+
 }  // namespace
 }  // namespace cierzo

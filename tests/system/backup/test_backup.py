@@ -61,3 +61,12 @@ def test_the_policy_verifies_the_backup_in_isolation(cluster, store, listener):
     with pytest.raises(BlockingIOError):  # The test VM has tried as well.
         listener.accept()
     assert backups.leftovers(cluster) == []
+
+
+def test_a_backup_of_the_deleted_resource_is_removed_by_its_id(cluster, store):
+    first, second = store.summary()["last_id"], backup(cluster, "create", "db")["job"]["backup"]
+    assert "db exists" in backups.failure(cluster, "prune", "db", "--id", second, "--yes")
+    cluster.agentctl(cluster.leader(), "delete", "--yes", "db", seconds=backups.SECONDS)
+    assert "confirmation is required" in backups.failure(cluster, "prune", "db", "--id", second)
+    backup(cluster, "prune", "db", "--id", second, "--yes")
+    assert [row["id"] for row in backups.listed(cluster, "db")] == [first]
