@@ -4,6 +4,7 @@ The tests use one VM with a replicated disk and a volume, and run in this order.
 verification runs during the restore, which saves time.
 """
 
+import re
 import socket
 
 import pytest
@@ -61,6 +62,23 @@ def test_the_policy_verifies_the_backup_in_isolation(cluster, store, listener):
     with pytest.raises(BlockingIOError):  # The test VM has tried as well.
         listener.accept()
     assert backups.leftovers(cluster) == []
+
+
+def test_the_metrics_report_the_backups(cluster, store):
+    def metrics():
+        text = cluster.leader().run("/usr/bin/python3", "-c", "import urllib.request as r; print("
+                                    "r.urlopen('http://127.0.0.1:7480/metrics').read().decode())")
+        return {name: float(value) for name, value in
+                re.findall(r'^cierzo_backup_(\w+)\{resource="db"\} (\S+)$', text, re.MULTILINE)}
+    earliest, found, latest = store.summary(), metrics(), store.summary()
+    assert earliest["age_s"] <= found.pop("age_seconds") <= latest["age_s"]
+    assert earliest["verified_age_s"] <= found.pop("verified_age_seconds") <= latest["verified_age_s"]
+    assert found == {"interval_seconds": 3600, "verify_interval_seconds": 7 * 86400, "failing": 0}
+
+    (nas := cluster.directory / "nas").rename(away := cluster.directory / "away")
+    assert "is missing" in backups.failure(cluster, "create", "db")
+    away.rename(nas)
+    assert metrics()["failing"] == 1
 
 
 def test_a_backup_of_the_deleted_resource_is_removed_by_its_id(cluster, store):
