@@ -167,8 +167,8 @@ Decision ImageDistribution::spread(const Subject& s) {
     replicated_.insert(image);
     return Decision::pass();
   }
-  if (!may_copy_image(s.instance) || !fails_over(s.instance) || !has_source(image))
-    return Decision::pass();
+  // An instance that waits for its lost host needs the image too, once its disk is abandoned.
+  if (!may_copy_image(s.instance) || !has_source(image)) return Decision::pass();
   const HostView* best = nullptr;
   int best_failures = 0;
   for (const HostView& host : ctx_.cluster.hosts) {
@@ -186,8 +186,9 @@ Decision ImageDistribution::spread(const Subject& s) {
   }
   const HostView& source = *sources(image).hosts.front();
   if (!best || transfers().sending[source.id] >= sent_by_host_max) return Decision::pass();
-  return transfer(s, *best,
-                  "only " + source.name + " has the image, and failover needs it on a second host");
+  const char* need = fails_over(s.instance) ? "failover needs it on a second host"
+                                            : "it must survive the loss of that host";
+  return transfer(s, *best, "only " + source.name + " has the image, and " + need);
 }
 
 }  // namespace cierzo::reconciler

@@ -2,7 +2,7 @@
 //
 //   no host that has the image can take an instance -> to a host that could
 //   a running instance is updated to another image  -> to the host where it runs
-//   only one host has a running instance's image    -> to a second host, for failover
+//   only one host has a running instance's image    -> to a second host, to survive a host loss
 //
 // The command only begins the transfer. The receiving host reports its progress and its failure, so
 // a new leader can continue it and no command lasts for an hour.
