@@ -209,6 +209,7 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
     return ctx.block(s.name, why.code, std::move(why.text));
   }
   const HostView& host = *placement.host;
+  if (const Decision decision = images.fetch_for_balance(s, request, host)) return decision;
   const Failure* failure = failed_start(s.copies.tried, host.id);
   if (failure) {
     if (const Decision decision = ctx.back_off(s.name, "start on " + host.name, *failure))

@@ -11,6 +11,19 @@ namespace {
 constexpr int sent_by_host_max = 2;          // Images at once. A host receives one at a time.
 constexpr std::size_t hosts_with_image = 2;  // The image then survives the loss of a host.
 
+int siblings_on(const PlacementRequest& request, const HostView& host) {
+  const auto found = request.siblings->find(host.id);
+  return found == request.siblings->end() ? 0 : found->second;
+}
+
+// True when a transfer of the instance's image to the host has failed, or its command has.
+bool has_transfer_failed(const Context& ctx, const Subject& s, const HostView& to) {
+  const ImageCopy* copy = copy_to(to, s.instance.image);
+  return (copy && copy->failure.count > 0) ||
+         ctx.cluster.action_failures.contains(
+             action_key(s.name, to.id, CopyImage{s.instance.image, {}, {}, {}}));
+}
+
 }  // namespace
 
 ImageDistribution::Transfers& ImageDistribution::transfers() {
@@ -139,6 +152,26 @@ Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementReq
     decision = transfer(s, *to, "no host with the image can run " + s.name.value + ": " + why);
   }
   if (is_receiving(to->id, image)) ctx_.ledger().take(to->id, s.instance);
+  return decision;
+}
+
+Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementRequest& request,
+                                              const HostView& chosen) {
+  if (!has_local_data(s.instance) || !s.copies.disks.empty() || !may_copy_image(s.instance) ||
+      request.towards == chosen.id) {
+    return Decision::pass();
+  }
+  const HostView* to = place_copy(request, ctx_.ledger());
+  if (!to || siblings_on(request, *to) >= siblings_on(request, chosen) ||
+      has_transfer_failed(ctx_, s, *to)) {
+    return Decision::pass();
+  }
+  const auto delay = check_transfer(s.instance.image, *to);
+  if (delay && !delay->waiting) return Decision::pass();
+  const Decision decision =
+      delay ? ctx_.wait(s.name, ReasonCode::image_transfer, delay->why)
+            : transfer(s, *to, "needed to spread the role of " + s.name.value + " over the hosts");
+  if (is_receiving(to->id, s.instance.image)) ctx_.ledger().take(to->id, s.instance);
   return decision;
 }
 

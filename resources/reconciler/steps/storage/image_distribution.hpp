@@ -1,6 +1,7 @@
 // Copies an image to a host that lacks it, from a host that has it. That happens when
 //
 //   no host that has the image can take an instance -> to a host that could
+//   a new local disk would unbalance a role         -> to a host with fewer of its instances
 //   a running instance is updated to another image  -> to the host where it runs
 //   only one host has a running instance's image    -> to a second host, to survive a host loss
 //
@@ -40,6 +41,10 @@ class ImageDistribution {
   // the transfer has begun, the instance has its capacity on that host.
   Decision fetch_for_start(const Subject& s, const PlacementRequest& request,
                            const Reason& unplaced);
+  // Makes an instance without a disk wait for its image on a host that has fewer siblings than
+  // `chosen`, if its data will bind it to its first host. Passes once that transfer has failed.
+  Decision fetch_for_balance(const Subject& s, const PlacementRequest& request,
+                             const HostView& chosen);
   // Sends the image to a host that could take an evacuated instance, and notes that in `leaving`.
   Decision send_ahead(const Subject& s, const PlacementRequest& request, Leaving& leaving);
   // Sends an image that only one host has to a second host.
