@@ -12,6 +12,9 @@ namespace {
 // pipes would keep the agent waiting. Each reader saves the start of its stream in a size-limited
 // file and discards the rest. It uses `cat`, which does not buffer. The script waits for the
 // readers at most two seconds after the command ends: a trapped signal interrupts `wait`.
+//
+// `timeout` misses processes in another session, which `su -c` starts, and busybox's kills only its
+// child. They are found by CIERZO_RUN in their environment, as in qemu_agent_protocol.cpp.
 constexpr std::string_view around_command = R"sh(
 here=$(umask 077; mkdir -p /run/cierzo && mktemp -d /run/cierzo/exec.XXXXXX) &&  # for mktemp
   mkfifo "$here/1" "$here/2" || exit 125
@@ -21,8 +24,14 @@ first=$!
 take "$here/err" <"$here/2" >/dev/null 2>&1 &
 second=$!
 command -v timeout >/dev/null && set -- timeout -s KILL "$limit" "$@"
-"$@" >"$here/1" 2>"$here/2"
+CIERZO_RUN=$here "$@" >"$here/1" 2>"$here/2"
 status=$?
+if [ $status = 137 ]; then
+  for left in $(grep -ls "CIERZO_RUN=$here" /proc/[0-9]*/environ); do
+    left=${left#/proc/}
+    kill -s KILL "${left%/environ}" 2>/dev/null
+  done
+fi
 trap : USR1
 { sleep 2; kill -s USR1 $$; } </dev/null >/dev/null 2>&1 &
 wait $first $second

@@ -81,6 +81,20 @@ TEST_P(GuestTools, ExecIsBoundedInTimeAndOutput) {
   EXPECT_LT(std::chrono::steady_clock::now() - began, 15s);
 }
 
+// `su -c` starts a session too. Each process holds a lock for as long as it lives.
+TEST_P(GuestTools, ExecTimeoutKillsOtherSessionsButNoEarlierDaemon) {
+  const auto start = [&](const std::string& lock, const std::string& then) {
+    const std::string script =
+        "exec 9>\"$0\"; flock 9; setsid sleep 15 >/dev/null 2>&1 & echo locked; " + then;
+    return run(exec_script({"sh", "-c", script, directory_ + lock}, 1s));
+  };
+  EXPECT_EQ(start("/daemon", "exit"), 0);
+  EXPECT_EQ(start("/child", "wait"), 137);
+  EXPECT_EQ(out_, "locked\n");
+  EXPECT_TRUE(run_program({"flock", directory_ + "/child", "true"}, 5s).ok) << "the child lives";
+  EXPECT_EQ(run_program({"flock", "-n", directory_ + "/daemon", "true"}, 5s).status, 1);
+}
+
 TEST_P(GuestTools, LogsContinueFromTheirOffsets) {
   log("server-start", "one\ntwo\nthree\n");
   log("other-start", "x");
