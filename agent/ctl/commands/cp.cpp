@@ -48,6 +48,9 @@ int run_cp(Context& context, const CopyOptions& options) {
     const Downloaded copy = download(context, target, from->path, destination);
     result.set_path(copy.path.string());
     skipped += copy.skipped;
+    if (!copy.problem.empty()) {
+      result.set_error("copied only the readable files to " + result.path() + ": " + copy.problem);
+    }
   };
   const auto report = [&](const api::InstanceResult& result) {
     (result.ok() ? context.out : context.err)

@@ -54,8 +54,11 @@ echo "$to"
 echo "$kept"
 )sh";
 
-// Packs the path in $1, and prints the archive's size and name. GNU tar exits with 1 if a file has
-// changed meanwhile, which is usual while a class is working.
+constexpr std::size_t tar_errors_max = 20;  // Further ones are only counted.
+
+// Packs the path in $1, and prints the archive's size and name. If tar has failed but has left a
+// valid archive, as it does after an unreadable file, its messages follow. GNU tar exits with 1 if
+// a file has changed meanwhile, which is usual while a class is working.
 constexpr const char* pack_script = R"sh(set -e
 from=$1
 case $from in /*) ;; *) cd; from=$PWD/$from ;; esac
@@ -63,10 +66,15 @@ case $from in /*) ;; *) cd; from=$PWD/$from ;; esac
 from=$(readlink -f "$from")
 archive=$(mktemp)
 status=0
-tar -cf "$archive" -C "${from%/*}/" "./${from##*/}" || status=$?
+errors=$(tar -cf "$archive" -C "${from%/*}/" "./${from##*/}" 2>&1) || status=$?
 if [ $status = 1 ] && tar --version 2>/dev/null | grep -q GNU; then status=0; fi
-[ $status = 0 ] || { rm -f "$archive"; exit 1; }
+if [ $status != 0 ] && ! { members=$(tar -tf "$archive" 2>/dev/null) && [ -n "$members" ]; }; then
+  rm -f "$archive"
+  printf '%s\n' "$errors" >&2
+  exit 1
+fi
 echo $(wc -c <"$archive") "$archive"
+[ $status = 0 ] || printf '%s\n' "${errors:-tar failed with status $status}"
 )sh";
 
 // Arguments: the archive, the size of a piece, its number, and "last" or "more".
@@ -135,6 +143,18 @@ std::string first_line_of(const std::string& text) {
   return strip_control_characters(text.substr(0, text.find('\n')));
 }
 
+// Joins the remaining lines, which are messages of the guest's tar.
+std::string read_tar_errors(std::istream& lines) {
+  std::string text;
+  std::size_t count = 0;
+  for (std::string line; std::getline(lines >> std::ws, line);) {
+    if (++count > tar_errors_max) continue;
+    text += (text.empty() ? "" : " | ") + brief(strip_control_characters(line));
+  }
+  if (count > tar_errors_max) text += " | and " + std::to_string(count - tar_errors_max) + " more";
+  return text;
+}
+
 // `budget` has the bytes that are still allowed. A sparse file can be far larger than its archive.
 void copy_plain_files(const fs::path& from, const fs::path& to, std::uintmax_t& budget,
                       Downloaded& result) {
@@ -196,7 +216,8 @@ Downloaded download(const Context& context, const GuestTarget& target, const std
   const GuestShell shell(context, target, path);
   std::uintmax_t size = 0;
   std::string remote;
-  std::istringstream(shell.run(pack_script, {shell.path})) >> size >> remote;
+  std::istringstream packed(shell.run(pack_script, {shell.path}));
+  packed >> size >> remote;
   if (size > transfer_bytes_max) {
     shell.run("rm -f \"$1\"", {remote});
     throw too_large(path);
@@ -216,7 +237,9 @@ Downloaded download(const Context& context, const GuestTarget& target, const std
   for (const fs::path& part : fs::path(shell.path).lexically_normal().relative_path()) {
     if (!part.empty() && part != "." && part != "..") name = part;
   }
-  return unpack_untrusted(archive, name, destination);
+  Downloaded result = unpack_untrusted(archive, name, destination);
+  result.problem = read_tar_errors(packed);
+  return result;
 }
 
 // GNU tar writes nothing outside an empty directory ("Security" in its manual). A filter that

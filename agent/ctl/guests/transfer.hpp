@@ -34,6 +34,7 @@ Uploaded upload(const Context& context, const GuestTarget& target, const PackedF
 struct Downloaded {
   std::filesystem::path path;
   std::size_t skipped = 0;  // Links, devices and other special files.
+  std::string problem{};  // Names the files that the guest could not read; empty if there are none.
 };
 // Copies `path` from the guest, with the same rule for `destination`. The guest is not trusted, so
 // only directories and regular files arrive, without their owners and special mode bits.

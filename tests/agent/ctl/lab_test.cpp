@@ -1,4 +1,6 @@
 // The subcommands that work on several guests, and those of labs.
+#include <unistd.h>
+
 #include "agent/ctl/guests/transfer.hpp"
 #include "resources/os/subprocess.hpp"
 #include "tests/agent/ctl/fixture.hpp"
@@ -80,6 +82,55 @@ TEST_F(Ctl, CopyHasTheNameThatWasGiven) {
   copy("/week2/.");
   EXPECT_TRUE(std::filesystem::exists(top + "/guest/task"));
   EXPECT_FALSE(std::filesystem::exists(top + "/guest/week2"));
+}
+
+TEST_F(Ctl, CollectingDeliversTheReadableFilesAndNamesTheOthers) {
+  namespace fs = std::filesystem;
+  const std::string top = directory_.path, request = "POST /v1/instances/c-db-ana/exec?wait=300";
+  file("work/answer", "42");
+  for (const char* name : {"a", "b", "c", "d"}) {
+    fs::permissions(file(std::string("work/secret-") + name, "text"), fs::perms::none);
+  }
+  fs::permissions(file("bin/tar", "#!/bin/sh\nexec busybox tar \"$@\"\n"), fs::perms::owner_all);
+  script("GET /v1/status", class_status());
+  // Runs the guest's script for packing on this machine, and repeats the command with its result.
+  const auto collect = [&](const std::string& source, const std::string& path) {
+    const std::vector<std::string> words = {"cp", "c-db-ana:" + top + source, top + "/out/"};
+    fs::remove_all(top + "/out");
+    script(request, {api::refused("it is stopped", {})});
+    run(words);
+    const auto sent =
+        std::get<api::ExecRequest>(api::from_json<api::ExecRequest>(last_request().body));
+    std::vector<std::string> command = {"env", "PATH=" + path, "TMPDIR=" + top};
+    if (geteuid() == 0) {
+      command.insert(command.end(), {"setpriv", "--inh-caps=-all", "--bounding-set=-all"});
+    }
+    command.insert(command.end(), sent.command().begin(), sent.command().end());
+    const ProgramResult result = run_program(command, std::chrono::seconds(30));
+    api::ExecView packed, piece;
+    packed.set_exit_code(result.status);
+    *(result.ok ? packed.mutable_output() : packed.mutable_errors()) = result.output;
+    std::string size, archive;
+    std::istringstream(result.output) >> size >> archive;
+    std::ifstream in(archive, std::ios::binary);
+    piece.set_output(std::string(std::istreambuf_iterator<char>(in), {}));
+    script(request, {ApiResponse{200, api::to_json(packed)}, {200, api::to_json(piece)}});
+    return run(words);
+  };
+  for (const std::string& path : {std::string("/usr/bin:/bin"), top + "/bin:/usr/bin:/bin"}) {
+    SCOPED_TRACE(path);
+    if (!run_program({"env", "PATH=" + path, "tar", "--help"}, std::chrono::seconds(30)).ok) {
+      GTEST_SKIP() << "not run: this host has no busybox";
+    }
+    EXPECT_EQ(collect("/work", path), exit_failed);
+    EXPECT_TRUE(fs::exists(top + "/out/work/answer")) << err_;
+    for (const char* name : {"secret-a", "secret-b", "secret-c", "secret-d"}) {
+      EXPECT_NE(err_.find(name), err_.npos) << err_;
+    }
+    EXPECT_EQ(collect("/work/secret-a", path), exit_failed);
+    EXPECT_NE(err_.find("secret-a"), err_.npos) << err_;
+    EXPECT_EQ(collect("/work/answer", path), exit_done) << err_;
+  }
 }
 
 TEST_F(Ctl, CollectedArchiveYieldsOnlyPlainFiles) {
