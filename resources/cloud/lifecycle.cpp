@@ -16,6 +16,9 @@ using State = CloudInstance::State;
 constexpr Duration useless_retry_first = std::chrono::minutes(1);
 constexpr int useless_retry_steps = 4;
 
+// The reason code of an instance that was accepted, but for which the cloud then had no capacity.
+constexpr const char* no_capacity_reason = "Server.InsufficientInstanceCapacity";
+
 LaunchUpdate end_launch(CloudLaunch launch, LaunchPhase phase, Cause cause, std::string text,
                         std::int64_t wall_seconds) {
   if (launch.is_ending()) cause = Cause::none;
@@ -115,11 +118,15 @@ LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
   // A pending instance may not have its public address yet.
   if (seen.state == State::running && !seen.endpoint.empty()) next.endpoint = seen.endpoint;
   if (seen.state == State::pending || seen.state == State::running) return {next};
+  const LaunchPhase phase =
+      seen.state == State::terminated ? LaunchPhase::terminated : LaunchPhase::terminating;
+  if (seen.reason == no_capacity_reason) {
+    return end_launch(next, phase, Cause::no_capacity,
+                      seen.id + " did not start (" + seen.reason + ")", wall_seconds);
+  }
   const std::string text = seen.id + " was stopped or terminated outside of Cierzo" +
                            (seen.reason.empty() ? "" : " (" + seen.reason + ")");
-  const bool is_gone = seen.state == State::terminated;
-  return end_launch(next, is_gone ? LaunchPhase::terminated : LaunchPhase::terminating,
-                    Cause::halted, text, wall_seconds);
+  return end_launch(next, phase, Cause::halted, text, wall_seconds);
 }
 
 LaunchUpdate take_listing(const CloudLaunch& launch, const std::vector<CloudInstance>& listed,

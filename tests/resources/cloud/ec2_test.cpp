@@ -70,6 +70,28 @@ TEST_F(Ec2Driver, CapacityThrottlingAndATerminatedTokenAreRecognized) {
   EXPECT_EQ(launch(error(400, "IdempotentInstanceTerminated")).error, CloudError::terminated);
 }
 
+TEST_F(Ec2Driver, LackOfCapacityAfterAnAcceptedLaunchTriesTheNextTypeAtOnce) {
+  cloud.subnets = {"subnet-a"};
+  LaunchOrder order;
+  order.overflow.types = {"large", "medium", "small"};
+  LaunchHistory history;
+  const auto type_after = [&](const std::string& state, const std::string& reason) {
+    CloudLaunch accepted;
+    accepted.id = "i-1";
+    responses = {
+        page(item("i-1", state, "<stateReason><code>" + reason + "</code></stateReason>"))};
+    LaunchProgress progress;
+    const LaunchUpdate update =
+        take_listing(accepted, driver.list(cloud, "owner").instances, progress, Time{}, 1);
+    note_launch_end(history, update, order.overflow.types.size(), false, Time{});
+    return make_launch(order, cloud, {}, history, {}).request.type;
+  };
+  EXPECT_EQ(type_after("shutting-down", "Server.InsufficientInstanceCapacity"), "medium");
+  EXPECT_EQ(type_after("terminated", "Server.InsufficientInstanceCapacity"), "small");
+  EXPECT_EQ(type_after("terminated", "Server.SpotInstanceTermination"), "large");
+  EXPECT_EQ(history.retry_at, Time{});
+}
+
 TEST_F(Ec2Driver, NotFoundIsNoProofOfATermination) {
   responses = {error(400, "InvalidInstanceID.NotFound")};
   EXPECT_EQ(driver.terminate(cloud, "i-1").error, CloudError::unknown);
