@@ -71,10 +71,10 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
       what, known->min_instances, wanted, resource.name.value);
 }
 
-// Chooses the `number` slots that stay in use. A scale-in removes the least loaded ones.
-void choose_slots(Resource& resource, const RoleName& role, int number, const Loads& loads,
-                  const std::set<std::string>& borrowed) {
-  const std::set<int> before = wanted_positions(resource, role);
+// Chooses the `number` slots that stay in use. `before` has the positions that were in use. A
+// scale-in removes the least loaded ones.
+void choose_slots(Resource& resource, const RoleName& role, const std::set<int>& before, int number,
+                  const Loads& loads, const std::set<std::string>& borrowed) {
   const auto known = loads.find(role);
   const auto load = [&](const Slot& slot) {
     if (known == loads.end()) return 0;
@@ -162,7 +162,7 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
       errors.push_back(std::move(error));
       continue;
     }
-    choose_slots(scaled, role, number, loads, borrowed);
+    choose_slots(scaled, role, wanted_positions(resource, role), number, loads, borrowed);
     const bool as_declared =
         number == declared_count(resource, role).value_or(slots_of(resource, role));
     if (as_declared) {
@@ -232,6 +232,28 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
     }
   }
   return notices;
+}
+
+void give_back_borrowed(const Resource& before, Resource& declared, const ClusterState& cluster) {
+  const std::set<std::string> borrowed = cloud_addresses(cluster, before.name);
+  if (borrowed.empty()) return;
+  const Loads loads = loads_of(cluster, before.name);
+  for (const auto& [role, slots] : declared.slots) {
+    if (!before.overflow.contains(role) || !before.slots.contains(role)) continue;
+    const std::set<int> wanted = wanted_positions(before, role);
+    std::set<int> used;  // The positions in `declared` of the addresses that were in use.
+    bool borrows = false;
+    for (const Slot& old : before.slots.at(role)) {
+      const auto slot = std::ranges::find(slots, old.address, &Slot::address);
+      if (slot == slots.end() || !wanted.contains(old.position)) continue;
+      used.insert(slot->position);
+      borrows = borrows || borrowed.contains(old.address);
+    }
+    const int number = wanted_count(declared, role);
+    if (borrows && number < std::ssize(used)) {
+      choose_slots(declared, role, used, number, loads, borrowed);
+    }
+  }
 }
 
 void carry_over_leaving_slots(const Resource& before, Resource& declared, const Type& type,

@@ -43,6 +43,10 @@ inline constexpr int load_of_absent = -1;
 [[nodiscard]] std::vector<std::string> carry_over_scaling(const Resource& before,
                                                           Resource& declared, const Type& type);
 
+// Chooses the slots as scale() does, for each role that has cloud instances and that `declared`
+// makes smaller. It follows carry_over_scaling().
+void give_back_borrowed(const Resource& before, Resource& declared, const ClusterState& cluster);
+
 // Adds to `declared.leaving` the slots of `before`, including its leaving ones, that the new
 // manifest drops. It skips a slot if its address is `taken`, if its position and thus its name is
 // still declared, or if the type no longer has its role and thus its scripts.
