@@ -31,8 +31,12 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
   if (!s.vm && find_overflow(*s.desired.resource, s.instance)) {
     const CloudLaunch* launch = s.copies.launch;
     if (launch) {
-      const bool is_new = launch->endpoint.empty() || ctx.plan.cloud.gateway_ready;
-      return launch->is_ending() || !is_new || ctx.cluster.cloud.launch_errors.contains(s.name);
+      const CloudState& cloud = ctx.cluster.cloud;
+      if (launch->is_ending() || cloud.launch_errors.contains(s.name)) return true;
+      if (!launch->endpoint.empty()) return !ctx.plan.cloud.gateway_ready;
+      // Only a listing reports the endpoint.
+      return cloud.cloud_errors.contains(launch->cloud) ||
+             std::chrono::seconds(seconds_used(*launch, cloud.wall_seconds)) >= boot_timeout;
     }
     const auto is_its = [&](const LaunchOrder& order) { return order.instance.name == s.name; };
     if (std::ranges::any_of(ctx.plan.cloud.launches, is_its)) return false;
