@@ -53,7 +53,7 @@ class CloudController final : public Controller {
     for (const auto& [name, change] : changes_) {
       if (change.launch) state.launches.emplace(name, *change.launch);
     }
-    state.history = history_;
+    state.history = {history_.begin(), history_.end()};
     for (const auto& [name, launch] : state.launches) {
       const auto progress = progress_.find(launch.request.token);
       if (progress == progress_.end() || progress->second.error.empty()) continue;
@@ -95,6 +95,9 @@ class CloudController final : public Controller {
     std::optional<CloudLaunch> launch{};
     std::string event{};  // Emitted when it is committed.
   };
+  struct History : LaunchHistory {
+    int losses = 0;  // Consecutive instances that were billed and lost before they were useful.
+  };
   struct Poll {
     bool listing = false;
     Time last{}, next = Time{};
@@ -129,9 +132,9 @@ class CloudController final : public Controller {
   }
 
   // Returns the instance's history under the settings that its role has now.
-  LaunchHistory& history_of(const InstanceName& name, const Overflow& overflow) {
-    LaunchHistory& history = history_[name];
-    if (history.overflow != overflow) history = {overflow};
+  History& history_of(const InstanceName& name, const Overflow& overflow) {
+    History& history = history_[name];
+    if (history.overflow != overflow) history = {{overflow}};
     return history;
   }
 
@@ -180,11 +183,15 @@ class CloudController final : public Controller {
     const auto overflow = roles.find(launch.role);
     const auto cloud = stored_.clouds.find(launch.cloud);
     if (overflow == roles.end() || cloud == stored_.clouds.end()) return nullptr;
-    LaunchHistory& history = history_of(launch.instance, overflow->second);
+    History& history = history_of(launch.instance, overflow->second);
     const bool served = answered_.contains(launch.request.token) &&
                         std::chrono::seconds(seconds_used(launch, wall_time())) >= useful_lifetime;
+    // The pauses after lost instances grow to hours, so unbilled failures do not count toward them.
+    const bool is_loss = update.cause == LaunchUpdate::Cause::halted;
+    if (is_loss) history.failures = history.losses;
     note_launch_end(history, update, overflow->second.types.size() * cloud->second.subnets.size(),
                     served, context_.now());
+    if (is_loss) history.losses = history.failures;
     return &history;
   }
 
@@ -420,7 +427,7 @@ class CloudController final : public Controller {
   Time changed_at_{};                               // The last change of a record.
   std::map<std::string, LaunchProgress> progress_;  // By token.
   std::set<std::string> answered_;                  // The tokens whose guest has answered.
-  std::map<InstanceName, LaunchHistory> history_;
+  std::map<InstanceName, History> history_;
   std::map<std::string, Poll> polls_;  // By cloud.
   Lifetime lifetime_;
 };
