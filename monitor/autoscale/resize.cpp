@@ -148,4 +148,40 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
   return best;
 }
 
+std::vector<std::string> find_unlaunched(const ClusterState& cluster, const Resource& resource,
+                                         const RoleName& role) {
+  std::vector<std::string> addresses;
+  if (resource.in_cloud.empty() || !resource.slots.contains(role)) return addresses;
+  const std::set<std::string> launched = cloud_addresses(cluster, resource.name);
+  for (const Slot& slot : resource.slots.at(role)) {
+    if (resource.in_cloud.contains(slot.address) && !launched.contains(slot.address)) {
+      addresses.push_back(slot.address);
+    }
+  }
+  return addresses;
+}
+
+std::optional<Resource> return_to_hosts(ClusterState cluster, const ResourceName& resource,
+                                        const RoleName& role) {
+  if (cluster.maintenance || assess_mass_failure(cluster.hosts, cluster.mass_failure_share).on) {
+    return std::nullopt;
+  }
+  // The planner replaces an ending launch as soon as it is gone, so this looks ahead to that time.
+  CloudState& cloud = cluster.cloud;
+  std::erase_if(cloud.launches, [](const auto& entry) { return entry.second.is_ending(); });
+  std::erase_if(cloud.vms, [&](const auto& vm) { return !cloud.launches.contains(vm.first); });
+  const auto desired = std::ranges::find_if(
+      cluster.desired, [&](const DesiredResource& one) { return one.resource->name == resource; });
+  const auto index = static_cast<std::size_t>(desired - cluster.desired.begin());
+  const CapacityShortage before = capacity_shortage(cluster);
+  std::optional<Resource> best;
+  Resource tried = *desired->resource;
+  for (const std::string& address : find_unlaunched(cluster, *desired->resource, role)) {
+    tried.in_cloud.erase(address);
+    if (!growth_obstacle(cluster, index, tried, before).empty()) break;
+    best = tried;
+  }
+  return best;
+}
+
 }  // namespace cierzo

@@ -1,6 +1,8 @@
 // Applies a recommendation as far as the cluster's capacity allows. Pure.
 #pragma once
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "resources/model/cluster_state.hpp"
 
@@ -18,5 +20,17 @@ struct Resized {
 // so it can take a few 100 ms in a large cluster that is full.
 [[nodiscard]] Resized resize_role(const ClusterState& cluster, const ResourceName& resource,
                                   const RoleName& role, int recommended);
+
+// Returns the role's addresses that autoscaling has sent to the cloud, and whose launch is missing
+// or ending.
+[[nodiscard]] std::vector<std::string> find_unlaunched(const ClusterState& cluster,
+                                                       const Resource& resource,
+                                                       const RoleName& role);
+
+// Lets those addresses use the hosts again, as far as a scale-out would. Returns the resource to
+// store, or none if nothing changes. It simulates host losses like resize_role().
+[[nodiscard]] std::optional<Resource> return_to_hosts(ClusterState cluster,
+                                                      const ResourceName& resource,
+                                                      const RoleName& role);
 
 }  // namespace cierzo

@@ -50,6 +50,7 @@ class AutoscaleController final : public Controller {
         if (status.policy != policy) tracked_.erase(key);  // A new policy waits like a new leader.
         status.policy = policy;
         status.reading = read_scaling_input(cluster, *index, i, role);
+        tracked_[key].has_unlaunched = !find_unlaunched(cluster, resource, role).empty();
       }
     }
     tick();
@@ -60,14 +61,15 @@ class AutoscaleController final : public Controller {
     // One change at a time, because each is judged by the capacity that the others leave.
     for (auto& [key, status] : statuses_) {
       if (!is_current_ || context_.catalog.is_writing() || !leader_.is_active()) return;
-      if (resize(key, status, tracked_[key])) return;
+      if (resize(key, status, tracked_[key]) || reclaim(key, tracked_[key])) return;
     }
   }
 
  private:
   struct Tracked {
     ScalingMemory memory;
-    Time retry_at{};
+    Time retry_at{}, reclaim_at{};
+    bool has_unlaunched = false;  // An address that was sent to the cloud has no instance there.
     std::optional<Time> complete_at;  // When the metrics were last complete, or tracking began.
     ProgramCount program;             // The last result.
     bool program_saw_all = false;     // Its input lacked no metric.
@@ -189,6 +191,20 @@ class AutoscaleController final : public Controller {
         lifetime_.bind([this, key, text](WriteOutcome outcome, const std::string&) {
           if (outcome == WriteOutcome::committed) emit(key, text);
         }));
+    return true;
+  }
+
+  // Takes back from the cloud the addresses without an instance for which the hosts now have
+  // capacity. Returns true if it began a write.
+  bool reclaim(const AutoscaledRole& key, Tracked& tracked) {
+    if (!tracked.has_unlaunched || context_.now() < tracked.reclaim_at) return false;
+    const auto changed = return_to_hosts(leader_.cluster(), key.first, key.second);
+    if (!changed) {
+      tracked.reclaim_at = context_.now() + capacity_retry;
+      return false;
+    }
+    context_.catalog.write({{resource_key(key.first), encode_resource(*changed)}},
+                           [](WriteOutcome, const std::string&) {});
     return true;
   }
 
