@@ -157,9 +157,15 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
   const ArpReplies replies = send_arp_requests(all);
   for (const auto& [cidr, target] : gateways) {
     if (!replies.contains(target)) continue;
-    result.networks[cidr].gateway_answers = !replies.at(target).empty();
-    // The real uplink may be a port that looks like a VM's, such as the tap of a VPN.
-    if (!replies.at(target).empty()) result.networks[cidr].uplink_fault.clear();
+    NetworkFindings::Network& found = result.networks[cidr];
+    const bool answers = !replies.at(target).empty();
+    if (!answers || found.uplink_fault.empty()) {
+      found.gateway_answers = answers;
+    } else if (last_uplinks_[target.first].empty()) {
+      // The real uplink may be a port that looks like a VM's, such as the tap of a VPN. The gateway
+      // may also be a VM of this host, so its answer is no evidence against other hosts.
+      found.uplink_fault.clear();
+    }
   }
   for (const auto& [vm, target] : vms) {
     if (!replies.contains(target)) continue;
