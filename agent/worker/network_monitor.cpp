@@ -9,15 +9,15 @@ namespace {
 
 constexpr Duration network_probe_deadline = std::chrono::seconds(5);
 
-// Returns none unless the guest should answer by now. One without a guest agent gets as long as any
-// guest gets to boot.
+// Returns none unless the guest should answer by now. One whose guest agent is missing or has
+// stopped responding gets as long as any guest gets to boot.
 std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time now) {
-  if (!local.vm || !local.watch) return std::nullopt;
+  if (!local.vm || !local.watch || local.run != RunState::running) return std::nullopt;
   Observed seen;
   local.watch->describe(seen);
   const Time since = std::max(local.since, local.watch->answers_since());
   const bool is_due =
-      seen.network_digest.empty() ? now - since >= boot_timeout : seen.guest_answers;
+      (!seen.network_digest.empty() && seen.guest_answers) || now - since >= boot_timeout;
   const VmMetadata& metadata = local.vm->metadata;
   const std::string& address = local.address.empty() ? metadata.address : local.address;
   if (!is_due || address.empty()) return std::nullopt;

@@ -67,6 +67,8 @@ const Instance* find_suspect(Context& ctx, const Subject& s) {
     if (network.suspect || !network.fault.empty()) return &other.instance;
     const Reachability& probed = other.vm->reachability;
     if (probed.address != other.instance.address) continue;
+    // A hung guest fails its probes until it is reset, which says nothing about the network.
+    if (!other.vm->guest_answers && !other.vm->network_digest.empty()) continue;
     if (probed.suspect && (which == s.which || depends_on(s, other.instance))) {
       return &other.instance;
     }

@@ -1,0 +1,61 @@
+// Tests which VMs a worker probes on their network.
+#include "tests/agent/worker/fixture.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+using test::app1;
+
+// A worker with one configured guest.
+class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
+ protected:
+  void SetUp() override {
+    HostDrivers drivers = provider_.drivers();
+    drivers.network = this;
+    WorkerConfig config;
+    config.self = HostId{2};
+    config.boot = "boot";
+    config.state_id = "state";
+    config.networks = {{"shop", "10.0.0.0/8", "br0", "", {}}};
+    worker_ = std::make_unique<Worker>(dependencies(drivers, guard_), std::move(config));
+    worker_->start();
+    executor_.run_for(100ms);
+    worker_->command(command(1, start_vm(1)));
+    ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+    Configure configure;
+    configure.incarnation = {test::worker_term, 1};
+    configure.address = "10.0.0.11";
+    configure.digest = "network-digest";
+    worker_->command(command(2, configure));
+    ASSERT_TRUE(executor_.run_until([this] { return !seen()->network_digest.empty(); }, 10s));
+  }
+
+  NetworkFindings probe(const NetworkQuery& request) override {
+    NetworkFindings found{{{"10.0.0.0/8", {}}}};
+    for (const ProbeTarget& vm : request.targets) found.targets[vm.instance] = fault_;
+    return found;
+  }
+
+  std::string fault_;
+};
+
+TEST_F(NetworkMonitorTest, AHungGuestIsUnreachableOnceItCouldHaveRebooted) {
+  provider_.set_guest_silent(app1, true);
+  ASSERT_TRUE(executor_.run_until([this] { return !seen()->guest_answers; }, 2min));
+  fault_ = "it does not answer";
+  executor_.run_for(100s);
+  EXPECT_EQ(seen()->reachability.fault, "");
+  executor_.run_for(40s);
+  EXPECT_EQ(seen()->reachability.fault, fault_);
+}
+
+TEST_F(NetworkMonitorTest, APausedVmIsNotProbed) {
+  provider_.pause(app1);
+  fault_ = "it does not answer";
+  executor_.run_for(5min);
+  EXPECT_EQ(seen()->reachability.fault, "");
+}
+
+}  // namespace
+}  // namespace cierzo
