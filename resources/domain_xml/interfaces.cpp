@@ -45,7 +45,8 @@ void fit_to_network(xml_node interface, const DomainInput& input) {
     set_attribute(child(interface, "virtualport"), "type", "openvswitch");
     // The port's ID is that of the original VM.
     interface.child("virtualport").child("parameters").remove_attribute("interfaceid");
-  } else if (interface.remove_child("virtualport")) {
+  } else {
+    remove_all(interface, "virtualport");
     remove_all(interface, "vlan");
   }
   // A larger MTU loses packets, and a smaller one lowers that of the whole bridge.
@@ -96,6 +97,12 @@ void set_interfaces(xml_node devices, const DomainInput& input, const std::strin
     set_attribute(interface.append_child("mac"), "address",
                   interface == primary ? input.instance.mac : derive_mac(uuid, position));
   }
+}
+
+std::string describe_vlan_removal(xml_node vlan) {
+  return std::string("the VLAN tag ") + vlan.child("tag").attribute("id").value() +
+         " is removed if its interface gets the VM's address, unless it is on the Open vSwitch "
+         "bridge of that network. Check that the network's bridge in agentd.yaml is in that VLAN";
 }
 
 }  // namespace cierzo

@@ -1,4 +1,4 @@
-// Connects the network interfaces of a domain. Only domain.cpp uses this.
+// Connects the network interfaces of a domain. Only this directory uses this.
 #pragma once
 #include <string>
 
@@ -15,5 +15,8 @@ namespace cierzo {
 // addresses that are derived from `uuid`, unless theirs are marked type='static'. Throws
 // std::invalid_argument if there is neither a bridge nor an interface.
 void set_interfaces(pugi::xml_node devices, const DomainInput& input, const std::string& uuid);
+
+// Returns the warning for the <vlan> of an interface. Only a host knows whether it is removed.
+[[nodiscard]] std::string describe_vlan_removal(pugi::xml_node vlan);
 
 }  // namespace cierzo

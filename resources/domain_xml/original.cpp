@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "resources/domain_xml/domain.hpp"
+#include "resources/domain_xml/interfaces.hpp"
 #include "resources/domain_xml/nodes.hpp"
 
 namespace cierzo {
@@ -56,6 +57,10 @@ void warn_of_host_state(xml_node domain, std::vector<std::string>& warnings) {
     warnings.push_back(
         "it is on libvirt's network default, which exists only within this host. Give it an "
         "address in a network of the cluster with --ip");
+  }
+  for (const xml_node interface : devices.children("interface")) {
+    if (const xml_node vlan = interface.child("vlan"))
+      warnings.push_back(describe_vlan_removal(vlan));
   }
   if (devices.child("tpm"))
     warnings.push_back(

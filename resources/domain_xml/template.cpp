@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "manifests/source.hpp"
+#include "resources/domain_xml/interfaces.hpp"
 
 namespace cierzo {
 namespace {
@@ -129,6 +130,10 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
     found.push_back(manifests::error_at(
         place(other), where, "has a second root element, <" + std::string(other.name()) + ">"));
     break;
+  }
+  for (const pugi::xml_node interface : domain.child("devices").children("interface")) {
+    if (const pugi::xml_node vlan = interface.child("vlan"))
+      found.push_back(manifests::warning(place(vlan), where, describe_vlan_removal(vlan)));
   }
   return found;
 }

@@ -23,8 +23,8 @@ using PlaceholderValues = std::map<std::string, std::string>;
 [[nodiscard]] std::string fill_placeholders(const std::string& text,
                                             const PlaceholderValues& values);
 
-// Returns all errors of a template, with positions in `file`. `where` names the attribute in the
-// messages. It does not check whether libvirt accepts the content.
+// Returns all errors and warnings of a template, with positions in `file`. `where` names the
+// attribute in the messages. It does not check whether libvirt accepts the content.
 [[nodiscard]] std::vector<manifests::Diagnostic> template_errors(const std::string& text,
                                                                  const std::string& file,
                                                                  const std::string& where);

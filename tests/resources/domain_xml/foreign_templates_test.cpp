@@ -4,7 +4,9 @@
 #include <regex>
 
 #include "resources/domain_xml/domain.hpp"
+#include "resources/domain_xml/inspect.hpp"
 #include "resources/domain_xml/requirements.hpp"
+#include "resources/domain_xml/template.hpp"
 
 namespace cierzo::test {
 namespace {
@@ -85,6 +87,18 @@ TEST(ForeignTemplates, AnInterfaceThatIsOnTheBridgeAlreadyGetsTheAddress) {
   const DomainInput input = with_template(on_bridge("br1") + on_bridge("br0"));
   EXPECT_EQ(found_in(input, bridges), (Texts{"br1", "br0"}));
   EXPECT_EQ(found_in(input, macs).at(1), input.instance.mac);
+}
+
+TEST(ForeignTemplates, TheMainInterfaceLosesItsVlanTagWithAWarningAndIsMonitored) {
+  const DomainInput input = with_template(
+      on_bridge("br0", "<target dev='main'/><vlan><tag id='42'/></vlan>") +
+      on_bridge("br1", "<target dev='storage'/>") + on_bridge("br2", "<vlan><tag id='7'/></vlan>"));
+  EXPECT_EQ(found_in(input, "tag id=\"(\\d+)"), Texts{"7"});
+  EXPECT_EQ(bridge_ports(domain_xml(input)).at(0).bridge, "br0");
+  const auto warnings = template_errors(input.instance.domain_template, "t.xml", "vm_domain");
+  ASSERT_EQ(warnings.size(), 2U);
+  EXPECT_FALSE(manifests::has_errors(warnings));
+  EXPECT_TRUE(warnings[0].expected.starts_with("the VLAN tag 42 is removed"));
 }
 
 TEST(ForeignTemplates, SettingsThatFitTheNetworkStay) {

@@ -54,6 +54,13 @@ TEST(OriginalDomain, DisksThatCannotBeCopiedAreObstacles) {
   EXPECT_FALSE(read_original("<domain").obstacles.empty());
 }
 
+TEST(OriginalDomain, AVlanTagCausesAWarning) {
+  const OriginalDomain original = read_original(
+      original_with("<interface type='bridge'><vlan><tag id='42'/></vlan></interface>"));
+  ASSERT_EQ(original.warnings.size(), 1U);
+  EXPECT_TRUE(original.warnings[0].starts_with("the VLAN tag 42 is removed"));
+}
+
 TEST(OriginalDomain, AnyBridgedInterfaceCanBeTheMainOne) {
   const std::string xml = original_with(R"(
     <interface type='bridge'><mac address='52:54:00:00:00:0a'/></interface>
