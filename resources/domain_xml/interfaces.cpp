@@ -70,6 +70,7 @@ std::string derive_mac(const std::string& uuid, int position) {
 }
 
 xml_node find_or_add_primary(xml_node devices, const DomainInput& input) {
+  if (const xml_node named = find_interface(devices, input.instance.mac)) return named;
   for (const xml_node interface : devices.children("interface")) {
     if (is_on_bridge(interface, input.bridge)) return interface;
   }

@@ -57,6 +57,13 @@ pugi::xml_node own_disk(pugi::xml_node devices) {
   return own;
 }
 
+xml_node find_interface(xml_node devices, const std::string& mac) {
+  for (const xml_node interface : devices.children("interface")) {
+    if (!mac.empty() && has_value(interface.child("mac"), "address", mac)) return interface;
+  }
+  return {};
+}
+
 bool load_template(const Instance& instance, pugi::xml_document& document) {
   if (instance.domain_template.empty()) return false;
   // The UUID and the path of a local disk differ for each VM.

@@ -28,6 +28,9 @@ std::string printed(pugi::xml_node node);
 // the first that is no CD-ROM or floppy. A null node when there is none.
 pugi::xml_node own_disk(pugi::xml_node devices);
 
+// Returns the first interface with that MAC address, or a null node.
+pugi::xml_node find_interface(pugi::xml_node devices, const std::string& mac);
+
 // Parses the instance's template, with placeholders for the values that only its host knows.
 // Returns false if there is none or it is invalid.
 bool load_template(const Instance& instance, pugi::xml_document& document);

@@ -100,8 +100,7 @@ OriginalDomain read_original(const std::string& xml) {
   for (const xml_node disk : devices.children("disk"))
     read_original_disk(disk, disk == boot, original);
   for (const xml_node interface : devices.children("interface")) {
-    if (!has_value(interface, "type", "bridge")) continue;
-    original.bridged_macs.emplace_back(interface.child("mac").attribute("address").value());
+    original.macs.emplace_back(interface.child("mac").attribute("address").value());
   }
   warn_of_host_state(domain, original.warnings);
   return original;

@@ -23,7 +23,7 @@ struct OriginalDomain {
   std::vector<OriginalDisk> disks{};  // The boot disk is first.
   // Sentences on why the domain cannot be imported, and on what its copy will lack.
   std::vector<std::string> obstacles{}, warnings{};
-  std::vector<std::string> bridged_macs{};  // Of all interfaces that are on a bridge.
+  std::vector<std::string> macs{};  // Of all interfaces.
 };
 
 // `xml` is libvirt's own output, which has sizes in KiB. Malformed XML is an obstacle.

@@ -20,7 +20,8 @@ using pugi::xml_node;
 
 class RequirementList {
  public:
-  explicit RequirementList(const Instance& instance) : address_(instance.address) {}
+  explicit RequirementList(const Instance& instance)
+      : address_(instance.address), mac_(instance.mac) {}
 
   void add_domain(xml_node domain) {
     const xml_node os = domain.child("os"), devices = domain.child("devices");
@@ -44,8 +45,10 @@ class RequirementList {
       if (machine.starts_with("x86_64/") || machine.starts_with('/')) add_cpu(domain);
     }
     const xml_node own = own_disk(devices);
+    const xml_node named = find_interface(devices, mac_);
+    const xml_node first_choice = named ? named : devices.child("interface");
     for (const xml_node device : devices.children()) {
-      if (device != own) add_device(device, device == devices.child("interface"));
+      if (device != own) add_device(device, device == first_choice);
     }
   }
 
@@ -133,9 +136,9 @@ class RequirementList {
     const xml_node source = interface.child("source");
     add("filter", value_of(interface.child("filterref"), "filter"));
     // Only the host knows whether a later interface is on the bridge, so that the first one stays.
+    const bool may_stay = !prefix.empty() && interface != find_interface(interface.parent(), mac_);
     std::string condition;
-    for (xml_node later = interface;
-         !prefix.empty() && (later = later.next_sibling("interface"));) {
+    for (xml_node later = interface; may_stay && (later = later.next_sibling("interface"));) {
       if (value_of(later, "type") != "bridge") continue;
       condition += "/" + value_of(later.child("source"), "bridge");
     }
@@ -180,7 +183,7 @@ class RequirementList {
     if (is_numeric && !is_on_every_host) add("address", address);
   }
 
-  std::string address_;
+  std::string address_, mac_;
   std::set<std::string> all_;
 };
 

@@ -70,7 +70,7 @@ void describe_adoption(const api::LocalHostView& host, const Original& original,
   view.add_effects("leave " + original.name +
                    " and its disks unchanged, and keep it from starting while the copy runs");
   api::append(*view.mutable_warnings(), original.warnings);
-  if (original.bridged_macs.size() > 1) {
+  if (original.macs.size() > 1) {
     view.add_warnings("it has several interfaces, and " + adoption.address + " goes to " +
                       original.mac +
                       ". To choose another, give its address with --ip while the VM runs");
@@ -97,12 +97,12 @@ void write_template(const api::LocalHostView& host, const Original& original,
                 "remove it, or choose another file with --template"};
 }
 
-// Returns the MAC address of the bridged interface that has the address, or else the default one.
+// Returns the MAC address of the interface that has the address, or else the default one.
 std::string find_main_mac(const api::LocalHostView& host, const Original& original,
                           const std::string& address) {
   if (!original.running || address.empty()) return original.mac;
   Original candidate = original;
-  for (const std::string& mac : original.bridged_macs) {
+  for (const std::string& mac : original.macs) {
     candidate.mac = mac;
     if (mac != original.mac && find_address(host, candidate) == address) return mac;
   }

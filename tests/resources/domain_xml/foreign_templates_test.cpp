@@ -89,6 +89,23 @@ TEST(ForeignTemplates, AnInterfaceThatIsOnTheBridgeAlreadyGetsTheAddress) {
   EXPECT_EQ(found_in(input, macs).at(1), input.instance.mac);
 }
 
+TEST(ForeignTemplates, AnInterfaceThatHasTheMacAddressAlreadyIsTheMainOne) {
+  const std::string lan =
+      "<interface type='direct'><source dev='eth0'/><mac address='52:54:00:4d:02:01'/></interface>";
+  const std::string other_mac = "02:00:00:00:00:01";
+  const std::string fixed = "<mac address='" + other_mac + "' type='static'/>";
+  DomainInput input = with_template(on_bridge("storage", fixed) + lan);
+  EXPECT_EQ(found_in(input, bridges), (Texts{"storage", "br0"}));
+  EXPECT_EQ(found_in(input, macs), (Texts{other_mac, input.instance.mac}));
+  EXPECT_EQ(find_requirements(input.instance),
+            (Texts{"needs:first-interface:eth0", "needs:interface:storage"}));
+
+  input = with_template(lan + on_bridge("br0", fixed));
+  EXPECT_EQ(found_in(input, macs), (Texts{input.instance.mac, other_mac}));
+  EXPECT_EQ(find_requirements(input.instance),
+            (Texts{"needs:first-interface:eth0", "needs:interface:br0"}));
+}
+
 TEST(ForeignTemplates, TheMainInterfaceLosesItsVlanTagWithAWarningAndIsMonitored) {
   const DomainInput input = with_template(
       on_bridge("br0", "<target dev='main'/><vlan><tag id='42'/></vlan>") +

@@ -61,13 +61,13 @@ TEST(OriginalDomain, AVlanTagCausesAWarning) {
   EXPECT_TRUE(original.warnings[0].starts_with("the VLAN tag 42 is removed"));
 }
 
-TEST(OriginalDomain, AnyBridgedInterfaceCanBeTheMainOne) {
+TEST(OriginalDomain, AnyInterfaceCanBeTheMainOne) {
   const std::string xml = original_with(R"(
     <interface type='bridge'><mac address='52:54:00:00:00:0a'/></interface>
     <interface type='bridge'><mac address='52:54:00:00:00:0b'/></interface>)");
   const OriginalDomain original = read_original(xml);
-  ASSERT_EQ(original.bridged_macs.size(), 2U);
-  const std::string text = template_of_original(xml, {}, original.bridged_macs[1]);
+  ASSERT_EQ(original.macs.size(), 3U);
+  const std::string text = template_of_original(xml, {}, original.macs[1]);
   EXPECT_NE(text.find(R"(:0a" type="static")"), text.npos);
   EXPECT_EQ(text.find(R"(:0b" type="static")"), text.npos);
 }
