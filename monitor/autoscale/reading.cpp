@@ -65,6 +65,12 @@ bool has_all_metrics(const Type& type, const std::map<RoleName, RoleSums>& roles
   });
 }
 
+// True when a scale-in could take a worker whose load is unknown, and end its job. While any worker
+// reports a load, resize_role() keeps the silent ones and removes only the idle ones.
+bool may_hide_jobs(const RoleType& role, const RoleSums& workers) {
+  return role.metrics && workers.silent > 0 && workers.sum("load").value_or(0) == 0;
+}
+
 void read_warm_pool(const StateIndex& index, const DesiredResource& desired, const RoleName& role,
                     RoleReading& reading) {
   for (const InstanceName& name : desired.warm) {
@@ -128,6 +134,9 @@ RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& in
     input.running = roles[running->role].sum(running->name).value_or(0);
     input.complete = input.complete && roles[running->role].is_complete(running->name);
   }
+  const bool may_run_jobs =
+      policy.kind == PolicyKind::queue && (!policy.running || input.running > 0);
+  if (may_run_jobs && may_hide_jobs(*desired.type->role(role), roles[role])) input.complete = false;
   return reading;
 }
 

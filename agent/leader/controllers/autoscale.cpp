@@ -112,9 +112,10 @@ class AutoscaleController final : public Controller {
     status.updated = now;
     if (!tracked.complete_at || (seen.value && seen.complete)) tracked.complete_at = now;
     if (problem.empty() && now - *tracked.complete_at >= missing_metrics_grace) {
-      problem = (status.policy.kind == PolicyKind::program ? "a metric"
-                                                           : to_string(status.policy.metric)) +
-                " is missing or incomplete; check the metrics script with agentctl logs";
+      const PolicyKind kind = status.policy.kind;
+      problem = kind == PolicyKind::program ? "a metric" : to_string(status.policy.metric);
+      if (kind == PolicyKind::queue && seen.value) problem += " or the load of an instance";
+      problem += " is missing or incomplete; check the metrics script with agentctl logs";
     }
     if (problem.empty() != status.problem.empty()) {
       emit(key, problem.empty() ? "its metrics are complete again" : "cannot scale in: " + problem);
