@@ -4,6 +4,7 @@
 
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
 
 namespace cierzo {
@@ -15,8 +16,9 @@ constexpr Duration startup_period = std::chrono::minutes(2);
 struct RoleSums {
   MetricValues sums;
   std::map<std::string, int> reporters;
-  int expected = 0;  // The instances that should report.
-  int silent = 0;    // Those of them that report nothing.
+  int expected = 0;              // The instances that should report.
+  int silent = 0;                // Those of them that report nothing.
+  bool has_unreachable = false;  // Clients cannot reach a VM, so its metrics miss their demand.
 
   void add(const MetricValues& values, int vcpus) {
     ++expected;
@@ -30,7 +32,7 @@ struct RoleSums {
   }
   [[nodiscard]] bool is_complete(const std::string& name) const {
     const auto found = reporters.find(name);
-    return (found == reporters.end() ? 0 : found->second) == expected;
+    return !has_unreachable && (found == reporters.end() ? 0 : found->second) == expected;
   }
   [[nodiscard]] std::optional<double> sum(const std::string& name) const {
     if (const auto found = sums.find(name); found != sums.end()) return found->second;
@@ -103,9 +105,12 @@ RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& in
     const Instance& instance = desired.instances[which];
     const Copies copies = index.copies(resource, which);
     const Observed* vm = copies.right();
+    const bool is_unreachable =
+        vm && !reconciler::describe_network_fault(cluster, index, instance, *vm).empty();
     for (const RoleName& name : instance.roles) {
+      if (is_unreachable) roles[name].has_unreachable = true;
       if (name == role && vm) {
-        const bool serving = is_serving(*desired.type->role(role), *vm);
+        const bool serving = !is_unreachable && is_serving(*desired.type->role(role), *vm);
         input.ready += serving ? 1 : 0;
         roles[name].add(without_startup_load(role_of(*vm, name).metrics, policy, instance, serving,
                                              cluster.now - vm->since),

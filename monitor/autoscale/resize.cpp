@@ -8,6 +8,7 @@
 #include "resources/desired/scaling.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 
 namespace cierzo {
 namespace {
@@ -42,20 +43,23 @@ int count_busy(const DesiredResource& desired, const RoleName& role, const Loads
   return busy == 0 ? 0 : busy + unknown;
 }
 
-// Ranks the instances that do not serve yet below all others. Their load is unknown, which would
-// keep them at the cost of those that serve. A queue's workers may have jobs all the same.
+// Ranks the instances that do not serve, or that clients cannot reach, below all others. They would
+// otherwise stay at the cost of those that serve. A queue's worker must also be known to be idle.
 void rank_unready_last(const ClusterState& cluster, std::size_t resource, const RoleName& role,
                        Loads& loads) {
   const DesiredResource& desired = cluster.desired[resource];
-  if (desired.resource->autoscale.at(role).kind == PolicyKind::queue) return;
+  const bool is_queue = desired.resource->autoscale.at(role).kind == PolicyKind::queue;
   const StateIndex index(cluster);
   const RoleType& type = *desired.type->role(role);
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Instance& instance = desired.instances[which];
     if (position_in(instance, role) == 0) continue;
     const Observed* vm = index.copies(resource, which).right();
-    const bool serves_now = vm && vm->run == RunState::running && serves(type, *vm) &&
-                            (!type.start || !role_of(*vm, role).configured_digest.empty());
+    if (is_queue && (!vm || role_of(*vm, role).load != 0)) continue;
+    const bool serves_now =
+        vm && vm->run == RunState::running && serves(type, *vm) &&
+        (!type.start || !role_of(*vm, role).configured_digest.empty()) &&
+        reconciler::describe_network_fault(cluster, index, instance, *vm).empty();
     if (!serves_now) loads[role][instance.address] = load_of_absent;
   }
 }

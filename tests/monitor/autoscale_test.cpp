@@ -4,7 +4,9 @@
 #include <cmath>
 
 #include "monitor/autoscale/replay.hpp"
+#include "monitor/autoscale/resize.hpp"
 #include "resources/autoscale/metric_values.hpp"
+#include "resources/desired/desired.hpp"
 
 namespace cierzo {
 namespace {
@@ -126,6 +128,76 @@ TEST(Autoscale, AQueueAloneGrowsOncePerBootAndNeverEndsWithWorkLeft) {
   EXPECT_EQ(role.see(1, 90s), 3);
   EXPECT_EQ(role.see(1, 1h), 1);
   EXPECT_EQ(role.see(0, 2min), 0);
+}
+
+// A balancer and two idle servers, whose VMs all run on one host.
+class IdleSite : public testing::Test {
+ protected:
+  void deploy(PolicyKind kind) {
+    Type type;
+    for (const RoleName& name : {server_, balancer_}) {
+      RoleType& role = type.roles.emplace_back();
+      role.name = name;
+      role.most.reset();
+      role.metrics = Metrics{"metrics"};
+    }
+    type.scripts["metrics"] = "true";
+    Resource resource;
+    resource.name = ResourceName{"shop"};
+    resource.slots[balancer_] = {{"10.0.0.10", "vm.qcow2", 1}};
+    resource.slots[server_] = {{"10.0.0.11", "vm.qcow2", 1}, {"10.0.0.12", "vm.qcow2", 2}};
+    resource.autoscale[server_] = {.min = 1, .max = 2, .kind = kind, .metric = {balancer_, "load"}};
+    cluster_ = {};
+    cluster_.desired.push_back(make_desired(std::make_shared<const Resource>(resource),
+                                            std::make_shared<const Type>(type)));
+    HostView& host = cluster_.hosts.emplace_back();
+    host.id = HostId{1};
+    host.state = HostState::online;
+    host.inventory_known = true;
+    for (const Instance& instance : cluster_.desired[0].instances) {
+      Observed& vm = cluster_.observed.emplace_back();
+      vm.name = instance.name;
+      vm.host = host.id;
+      vm.presence = Presence::present;
+      vm.reachability.address = instance.address;
+      vm.roles[instance.roles.front()].load = 0;
+      vm.roles[instance.roles.front()].metrics = {{"load", 0}};
+    }
+  }
+  Observed& vm(const std::string& name) {
+    return *std::ranges::find(cluster_.observed, InstanceName{name}, &Observed::name);
+  }
+  [[nodiscard]] ScalingInput input() const {
+    return read_scaling_input(cluster_, StateIndex(cluster_), 0, server_).input;
+  }
+  // Returns the positions of the servers that a scale-in to one keeps.
+  [[nodiscard]] std::set<int> kept() const {
+    return wanted_positions(resize_role(cluster_, ResourceName{"shop"}, server_, 1).resource,
+                            server_);
+  }
+
+  const RoleName server_{"server"}, balancer_{"balancer"};
+  ClusterState cluster_;
+};
+
+TEST_F(IdleSite, AScaleInTakesTheUnreachableServer) {
+  for (const PolicyKind kind : {PolicyKind::target, PolicyKind::queue}) {
+    deploy(kind);
+    EXPECT_EQ(kept(), std::set{1});
+    vm("shop-server-1").reachability.fault = "it does not answer";
+    EXPECT_EQ(input().ready, 1);
+    EXPECT_TRUE(input().complete);
+    EXPECT_EQ(kept(), std::set{2});
+  }
+  vm("shop-server-1").roles[server_].load = 1;
+  EXPECT_EQ(kept(), std::set{1}) << "a queue's job must not be interrupted";
+}
+
+TEST_F(IdleSite, AnUnreachableBalancerDoesNotProveALowDemand) {
+  deploy(PolicyKind::target);
+  EXPECT_TRUE(input().complete);
+  vm("shop-balancer-1").reachability.fault = "it does not answer";
+  EXPECT_FALSE(input().complete);
 }
 
 TEST(MetricValues, GarbageIsMissing) {
