@@ -5,6 +5,7 @@
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/expand.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/predicates.hpp"
@@ -80,13 +81,29 @@ std::set<std::string> find_borrowed(const ClusterState& cluster, const DesiredRe
   return borrowed;
 }
 
+// Returns the loads with which scale() adds a slot that has no VM on a host. It would otherwise
+// prefer a warm VM, which cannot move to the cloud. A slot with a cloud instance comes first.
+Loads prefer_slot_for_cloud(const StateIndex& index, const Resource& resource,
+                            const RoleName& role) {
+  const std::set<int> used = wanted_positions(resource, role);
+  Loads preferred;
+  for (const Slot& slot : resource.slots.at(role)) {
+    if (used.contains(slot.position)) continue;
+    const Observed* vm = index.may_run(instance_name(resource.name, role, slot));
+    if (vm && vm->host == HostId{}) return {{role, {{slot.address, 0}}}};
+    if (!vm) preferred[role][slot.address] = 0;
+  }
+  return preferred;
+}
+
 // Adds instances that skip the hosts, whose remaining capacity is reserved for failover.
 void grow_in_cloud(const ClusterState& cluster, std::size_t index, const RoleName& role,
-                   int recommended, const CapacityShortage& before, const Loads& loads,
-                   Resized& best) {
+                   int recommended, const CapacityShortage& before, Resized& best) {
+  const StateIndex vms(cluster);
   while (best.count < recommended) {
     Resource grown = best.resource;
     const Type& type = *cluster.desired[index].type;
+    const Loads loads = prefer_slot_for_cloud(vms, grown, role);
     if (!scale(grown, type, {{role.value, best.count + 1}}, loads).empty()) return;
     const std::set<int> old = wanted_positions(best.resource, role);
     const std::set<int> now = wanted_positions(grown, role);
@@ -147,7 +164,7 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
   }
   best.limit = std::move(limit);
   if (desired->resource->overflow.contains(role)) {
-    grow_in_cloud(cluster, index, role, recommended, before, loads, best);
+    grow_in_cloud(cluster, index, role, recommended, before, best);
   }
   return best;
 }
