@@ -11,6 +11,7 @@
 #include "agent/proto/json.hpp"
 #include "agent/runtime/clock.hpp"
 #include "monitor/autoscale/resize.hpp"
+#include "monitor/autoscale/stalled_queue.hpp"
 
 namespace cierzo {
 namespace {
@@ -51,6 +52,7 @@ class AutoscaleController final : public Controller {
         status.policy = policy;
         status.reading = read_scaling_input(cluster, *index, i, role);
         tracked_[key].has_unlaunched = !find_unlaunched(cluster, resource, role).empty();
+        if (policy.running) tracked_[key].loaded = count_loaded_instances(cluster, *index, i, role);
       }
     }
     tick();
@@ -70,9 +72,12 @@ class AutoscaleController final : public Controller {
     ScalingMemory memory;
     Time retry_at{}, reclaim_at{};
     bool has_unlaunched = false;  // An address that was sent to the cloud has no instance there.
-    std::optional<Time> complete_at;  // When the metrics were last complete, or tracking began.
-    ProgramCount program;             // The last result.
-    bool program_saw_all = false;     // Its input lacked no metric.
+    int loaded = 0;               // The instances that run a queue's work.
+    std::optional<Time> waiting_since;  // For measure_unusable_capacity().
+    double unusable = 0;                // Its last result.
+    std::optional<Time> complete_at;    // When the metrics were last complete, or tracking began.
+    ProgramCount program;               // The last result.
+    bool program_saw_all = false;       // Its input lacked no metric.
     std::optional<Time> program_due = Time{};  // None while it runs.
     Lifetime lifetime;
   };
@@ -108,6 +113,9 @@ class AutoscaleController final : public Controller {
     ScalingInput seen = input;
     if (status.policy.kind == PolicyKind::program && !tracked.program_saw_all)
       seen.complete = false;
+    tracked.unusable =
+        measure_unusable_capacity(status.policy, input, tracked.loaded, now, tracked.waiting_since);
+    seen.running += tracked.unusable;
     status.recommendation = recommend(status.policy, seen, now, tracked.memory);
     status.updated = now;
     if (!tracked.complete_at || (seen.value && seen.complete)) tracked.complete_at = now;
@@ -175,7 +183,8 @@ class AutoscaleController final : public Controller {
     if (wanted <= current) status.limit.clear();
     if (wanted == current || context_.now() < tracked.retry_at) return false;
     const Resized resized = resize_role(leader_.cluster(), key.first, key.second, wanted);
-    const std::string why = explain(status.policy, status.reading.input, status.recommendation);
+    std::string why = explain(status.policy, status.reading.input, status.recommendation);
+    if (tracked.unusable > 0) why += "; the present instances do not take the queued work";
     if (resized.count != wanted) tracked.retry_at = context_.now() + capacity_retry;
     const bool is_newly_limited = status.limit.empty() && !resized.limit.empty();
     status.limit = resized.limit;
