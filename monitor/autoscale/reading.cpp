@@ -20,13 +20,14 @@ struct RoleSums {
   int silent = 0;                // Those of them that report nothing.
   bool has_unreachable = false;  // Clients cannot reach a VM, so its metrics miss their demand.
 
-  void add(const MetricValues& values, int vcpus) {
+  void add(const MetricValues& values) {
     ++expected;
     if (values.size() == values.count(cpu_counter) + values.count(rate_name(cpu_counter))) ++silent;
     for (const auto& [name, value] : values) {
       if (name == cpu_counter || name == cpu_metric) continue;
       const bool is_cpu = name == rate_name(cpu_counter);
-      sums[is_cpu ? cpu_metric : name] += is_cpu ? value / vcpus : value;
+      // The counter is the average of the guest's CPUs, so it jumps when one goes offline.
+      sums[is_cpu ? cpu_metric : name] += is_cpu ? std::min(value, 100.0) : value;
       ++reporters[is_cpu ? cpu_metric : name];
     }
   }
@@ -48,12 +49,12 @@ bool is_serving(const RoleType& role, const Observed& vm) {
 
 // A VM that is starting up is busy with itself, and would otherwise call for the next one. Its CPU
 // use counts as 0 until it serves, and then at most as the target for a while.
-MetricValues without_startup_load(MetricValues values, const AutoscalePolicy& policy,
-                                  const Instance& instance, bool serving, Duration age) {
+MetricValues without_startup_load(MetricValues values, const AutoscalePolicy& policy, bool serving,
+                                  Duration age) {
   const auto cpu = values.find(rate_name(cpu_counter));
   if (cpu == values.end() || policy.metric.name != cpu_metric || age >= startup_period)
     return values;
-  cpu->second = std::min(cpu->second, serving ? policy.target * instance.vcpus : 0);
+  cpu->second = std::min(cpu->second, serving ? policy.target : 0);
   return values;
 }
 
@@ -112,14 +113,13 @@ RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& in
       if (name == role && vm) {
         const bool serving = !is_unreachable && is_serving(*desired.type->role(role), *vm);
         input.ready += serving ? 1 : 0;
-        roles[name].add(without_startup_load(role_of(*vm, name).metrics, policy, instance, serving,
-                                             cluster.now - vm->since),
-                        instance.vcpus);
+        roles[name].add(without_startup_load(role_of(*vm, name).metrics, policy, serving,
+                                             cluster.now - vm->since));
         continue;
       }
       // The work of a lost instance has not reached the others' metrics yet.
       if (name == role && !vm && copies.unknown.empty() && !copies.lost_seen) continue;
-      roles[name].add(vm ? role_of(*vm, name).metrics : MetricValues{}, instance.vcpus);
+      roles[name].add(vm ? role_of(*vm, name).metrics : MetricValues{});
     }
   }
   for (const auto& [name, one] : roles) {

@@ -18,7 +18,7 @@ inline constexpr double metric_value_max = 0x1p53;   // For a counter; larger on
 // The CPU use of a VM in percent of all its vCPUs. No script of the type reports it: the host reads
 // the guest's counter `cpu_counter` if an autoscaling policy needs it.
 inline constexpr const char* cpu_metric = "cpu";
-// The busy time of all vCPUs in hundredths of a second.
+// The average busy time of the guest's CPUs in hundredths of a second.
 inline constexpr const char* cpu_counter = "cpu_ticks_total";
 
 // True for [a-z][a-z0-9_]* of at most 64 characters.

@@ -378,9 +378,13 @@ namespace {
 std::string monitoring_script(const std::string& kind, const RoleCheck& check) {
   std::string text = first_line(kind, check.role.value, "");
   if (check.cpu) {
-    // The first line of /proc/stat has user, nice, system, idle, iowait, irq and softirq time.
-    text += "(read -r _ u n s _ _ i q _ </proc/stat && echo " + std::string(cpu_counter) +
-            "=$((u + n + s + i + q)))\n";
+    // The first line of /proc/stat has user, nice, system, idle, iowait, irq and softirq time. A
+    // line for each CPU follows. Only the guest knows their number in a cloud.
+    text +=
+        "({ read -r _ u n s _ _ i q _; cpus=0\n"
+        "  while read -r name _ && [ \"${name#cpu}\" != \"$name\" ]; do cpus=$((cpus + 1)); done\n"
+        "} </proc/stat && echo " +
+        std::string(cpu_counter) + "=$(((u + n + s + i + q) / cpus)))\n";
   }
   if (interpreter_of(check.text).empty()) return text + "cd /\n" + check.text + "\n";
   text += prelude;

@@ -342,6 +342,20 @@ TEST_P(Sandbox, a_health_check_returns_its_status_and_records_nothing) {
   EXPECT_EQ(run(check_script(check)), 2);
 }
 
+TEST_P(Sandbox, the_cpu_time_is_the_average_of_the_guests_cpus) {
+  write("stat",
+        "cpu  600 20 100 9000 500 30 50 0 0 0\ncpu0 300 10 50 4500 250 15 25 0 0 0\n"
+        "cpu1 300 10 50 4500 250 15 25 0 0 0\nintr 1 2 3\nctxt 4\n");
+  RoleCheck metrics;
+  metrics.role = {"server"};
+  metrics.text = "echo load=1";
+  metrics.cpu = true;
+  EXPECT_EQ(run("mount --bind " + (directory_ / "stat").string() + " /proc/stat\n" +
+                metrics_script(metrics)),
+            0);
+  EXPECT_EQ(printed_, "cpu_ticks_total=400\nload=1\n");
+}
+
 TEST_P(Sandbox, a_guest_gets_its_address_and_names) {
   const Configure configure{
       {}, "10.77.1.11", "", "web-server-1", "127.0.0.1 localhost\n10.1 a'$b\n", "n1"};
