@@ -137,7 +137,15 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
   // An available disk is retained when it is replaced, and has all the data of its replicas.
   if (replaced && !is_disk_available(index_, record)) begin_timeline(replication);
   apply_reports(instance, is_stored, record);
+  const std::string restore = record.restore;
+  const HostView* restorer = index_.host(record.restore_host);
   end_finished_steps(record);
+  // No report dates a disk in the pool, so the next start would replace the restored one. A host
+  // that does not answer may have finished the restore.
+  if (storage_traits(instance.disk).pooled && record.restore != restore &&
+      !(answers(restorer) && find_retained(restorer, restore))) {
+    record.abandoned = false;
+  }
   const bool needed = needs_record(instance) || !record.restore.empty() || record.reset ||
                       replication.state != ReplicationState::none;
   return needed ? record : blank_record(instance.name);

@@ -527,6 +527,9 @@ void FakeCluster::perform(const Action& action) {
       pooled_.erase(name);
     else if (!copy)
       copies_.erase({name.value, action.on.value});
+  } else if (const auto* restore = std::get_if<RestoreDisk>(&action.work)) {
+    std::erase_if(hosts_.at(action.on.value - 1).retained,
+                  [&](const RetainedDisk& disk) { return disk.id == restore->id; });
   } else if (const auto* step = std::get_if<Replicate>(&action.work)) {
     replicate(name, *step, hosts_.at(action.on.value - 1));
   } else if (!copy) {

@@ -88,6 +88,8 @@ class Scenario {
       return reset(command);
     else if (keyword == "abandon")
       return abandon({command.words.at(0)});
+    else if (keyword == "restore")
+      return restore({command.words.at(0)}, command.option("on"));
     else if (keyword == "scale")
       return cluster_.scale(command.words.at(0), {command.options.begin(), command.options.end()});
     else if (keyword == "retype")
@@ -122,6 +124,18 @@ class Scenario {
  private:
   std::string abandon(const InstanceName& instance) {
     const DiskDecision decision = abandon_disk(cluster_.cluster(), instance);
+    if (decision.outcome == DiskDecision::Outcome::changed) cluster_.store(decision.record);
+    return decision.text + "\n";
+  }
+
+  // The host first gets a retained disk in the Ceph pool, as from a backup.
+  std::string restore(const InstanceName& instance, const std::string& host) {
+    RetainedDisk& disk = cluster_.host(host).retained.emplace_back();
+    disk.id = "0000000a";
+    disk.instance = instance;
+    disk.image = "vm.qcow2";
+    disk.pooled = true;
+    const DiskDecision decision = request_restore(cluster_.cluster(), instance, disk.id);
     if (decision.outcome == DiskDecision::Outcome::changed) cluster_.store(decision.record);
     return decision.text + "\n";
   }
