@@ -349,7 +349,12 @@ void LossSimulation::fail_over_to_replica(const Placed& placed,
   } else {
     const HostView& host = *index_.host(record.replica);
     replica_hosts_[placed.instance] = &host;
-    std::string why = cannot_take(for_return(*ledger_.of(host.id)), *placed.instance).text;
+    const FreeCapacity capacity = for_return(*ledger_.of(host.id));
+    Reason lacks = cannot_take(capacity, *placed.instance);
+    if (lacks.code == ReasonCode::image_missing && can_fetch_image(*placed.instance)) {
+      lacks = cannot_take_with_image(capacity, *placed.instance);
+    }
+    std::string why = lacks.text;
     if (why.empty()) why = ledger_.storage_problem(*placed.instance, host).text;
     if (host.maintenance) why = "is in maintenance";
     if (!pool_rank(*placed.instance, host)) why = "is not in its pool";

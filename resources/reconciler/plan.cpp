@@ -115,7 +115,7 @@ constexpr Step step_table[] = {
     {When::always, stateless<finish_migration>},
     {When::always, stateless<stop_duplicate>},
     {When::always, stateless<reset_disk>},
-    {When::always, stateless<promote_replica>},
+    {When::always, [](Steps& x, auto& s) { return promote_replica(x.ctx, x.images, s); }},
     {When::always, stateless<restore_disk>},
     // The VM is stopped or made to run.
     {When::unwanted, [](Steps& x, auto& s) { return x.shutdown.stop(s); }},

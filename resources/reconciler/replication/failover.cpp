@@ -138,7 +138,7 @@ bool can_restart_on_replica(Context& ctx, const Subject& s) {
          why_cannot_start(ctx, s, *replica->host).empty();
 }
 
-Decision promote_replica(Context& ctx, const Subject& s) {
+Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject& s) {
   DiskRecords& records = ctx.ledger().records();
   const ReplicationRecord replication = records.of(s.instance).replication;
   if (s.desired.resource->ensure == Ensure::absent) return Decision::pass();
@@ -163,6 +163,7 @@ Decision promote_replica(Context& ctx, const Subject& s) {
   }
   const HostedReplica* replica = find_promotable(ctx, s);
   if (!replica) return Decision::pass();  // The instance waits for whichever host returns first.
+  if (const Decision decision = images.fetch_for_disk(s, *replica->host)) return decision;
   // The promotion would tie the instance to a host that cannot run it, though its own may return.
   if (const std::string lacks = why_cannot_start(ctx, s, *replica->host); !lacks.empty()) {
     if (s.vm) return Decision::pass();

@@ -7,6 +7,7 @@
 // The instance then starts as on any local disk, and the former disk is retained when it reappears.
 #pragma once
 #include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/storage/image_distribution.hpp"
 
 namespace cierzo::reconciler {
 
@@ -18,6 +19,6 @@ namespace cierzo::reconciler {
 [[nodiscard]] bool can_restart_on_replica(Context& ctx, const Subject& s);
 
 // Begins a promotion if the primary is lost, is drained, or cannot run the VM, or continues one.
-Decision promote_replica(Context& ctx, const Subject& s);
+Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject& s);
 
 }  // namespace cierzo::reconciler

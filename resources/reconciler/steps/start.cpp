@@ -257,6 +257,8 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (must_leave_disk_behind(ctx, s, disk) || must_give_up(ctx, s, disk)) {
     return place_and_start(ctx, images, s, &disk);
   }
+  if (const Decision decision = images.fetch_for_disk(s, *ctx.index.host(disk.host)))
+    return decision;
   return start_on_disk(ctx, s, disk);
 }
 

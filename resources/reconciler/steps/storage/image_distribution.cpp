@@ -175,6 +175,19 @@ Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementR
   return decision;
 }
 
+Decision ImageDistribution::fetch_for_disk(const Subject& s, const HostView& to) {
+  const FreeCapacity capacity = for_return(*ctx_.ledger().of(to.id));
+  const bool lacks_only_image =
+      cannot_take(capacity, s.instance).code == ReasonCode::image_missing &&
+      cannot_take_with_image(capacity, s.instance).empty() && !to.maintenance &&
+      pool_rank(s.instance, to) && ctx_.ledger().storage_problem(s.instance, to).empty();
+  if (!lacks_only_image || !may_copy_image(s.instance)) return Decision::pass();
+  const auto delay = check_transfer(s.instance.image, to);
+  if (!delay) return transfer(s, to, "needed to start " + s.name.value + " there");
+  return delay->waiting ? ctx_.wait(s.name, ReasonCode::image_transfer, delay->why)
+                        : Decision::pass();
+}
+
 Decision ImageDistribution::send_ahead(const Subject& s, const PlacementRequest& request,
                                        Leaving& leaving) {
   const HostView* to = may_copy_image(s.instance) ? place_copy(request, ctx_.ledger()) : nullptr;
@@ -191,6 +204,15 @@ Decision ImageDistribution::send_ahead(const Subject& s, const PlacementRequest&
 
 Decision ImageDistribution::spread(const Subject& s) {
   const std::string& image = s.instance.image;
+  if (storage_traits(s.instance.disk).replicated && may_copy_image(s.instance)) {
+    // A failover starts the declared image, which may be newer than that of the replica.
+    const ReplicationRecord& record = ctx_.ledger().records().of(s.instance).replication;
+    const HostView* to = has_replica(record) ? ctx_.index.host(record.replica) : nullptr;
+    if (to && StateIndex::answers(*to) && !to->maintenance && !to->images.contains(image) &&
+        unusable_image(*to, image).empty() && !check_transfer(image, *to)) {
+      return transfer(s, *to, "needed for the failover of " + s.name.value);
+    }
+  }
   if (replicated_.contains(image)) return Decision::pass();
   std::size_t having = 0;
   for (const HostView& host : ctx_.cluster.hosts) {

@@ -3,6 +3,7 @@
 //   no host that has the image can take an instance -> to a host that could
 //   a new local disk would unbalance a role         -> to a host with fewer of its instances
 //   a running instance is updated to another image  -> to the host where it runs
+//   the host of a disk or of a replica lacks it     -> to that host
 //   only one host has a running instance's image    -> to a second host, to survive a host loss
 //
 // The command only begins the transfer. The receiving host reports its progress and its failure, so
@@ -45,9 +46,12 @@ class ImageDistribution {
   // `chosen`, if its data will bind it to its first host. Passes once that transfer has failed.
   Decision fetch_for_balance(const Subject& s, const PlacementRequest& request,
                              const HostView& chosen);
+  // Sends the image to the host of the instance's disk or replica, if the VM needs nothing else to
+  // start there.
+  Decision fetch_for_disk(const Subject& s, const HostView& to);
   // Sends the image to a host that could take an evacuated instance, and notes that in `leaving`.
   Decision send_ahead(const Subject& s, const PlacementRequest& request, Leaving& leaving);
-  // Sends an image that only one host has to a second host.
+  // Sends an image that only one host has to a second host, and a new image to the replica's host.
   Decision spread(const Subject& s);
 
  private:
