@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "resources/common/ipv4.hpp"
 #include "resources/common/units.hpp"
@@ -230,6 +231,7 @@ Reason disk_space_problem(const FreeCapacity& capacity, std::uint64_t bytes) {
 
 FreeCapacity for_return(FreeCapacity capacity) {
   capacity.memory_free_kib = capacity.memory_returning_kib;
+  capacity.cpus_free += std::exchange(capacity.cpus_for_promotions, 0);
   return capacity;
 }
 
@@ -290,6 +292,8 @@ void CapacityLedger::reserve_for_promotion(HostId id, const Instance& instance) 
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
   capacity->memory_free_kib -= std::min(capacity->memory_free_kib, instance.memory_kib);
+  capacity->cpus_free -= instance.vcpus;
+  capacity->cpus_for_promotions += instance.vcpus;
 }
 
 FreeCapacity* CapacityLedger::of(HostId id) {

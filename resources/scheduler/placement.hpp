@@ -26,6 +26,7 @@ struct FreeCapacity {
   int cpus_kept = 0;
   std::uint64_t memory_returning_kib = 0;  // See HostCapacity.
   std::uint64_t disk_free_bytes = 0;       // Meaningless if the host's disk_total_bytes is 0.
+  int cpus_for_promotions = 0;             // Already subtracted from cpus_free.
 
   void take(std::uint64_t memory_kib, int cpus);
   void give_back(std::uint64_t memory_kib, int cpus);
@@ -34,7 +35,7 @@ struct FreeCapacity {
 // Returns why the host has no space for `bytes` more; empty if it has, or if its space is unknown.
 [[nodiscard]] Reason disk_space_problem(const FreeCapacity& capacity, std::uint64_t bytes);
 
-// Returns the capacity for a VM that restarts on its host, which may use the reserved memory.
+// Returns the capacity for a VM that restarts on its host, which may use what is reserved.
 [[nodiscard]] FreeCapacity for_return(FreeCapacity capacity);
 
 // The free capacity of all hosts, in the order of ClusterState::hosts, and their affinity state.
@@ -58,8 +59,8 @@ class CapacityLedger {
   [[nodiscard]] std::uint64_t disk_needed(const Instance& instance, HostId host) const;
   void take(HostId id, const Instance& instance);
   void give_back(HostId id, const Instance& instance);  // Undoes take().
-  // Keeps the instance's memory free on the host of its replica. A VM that starts on its own disk
-  // may still use it (for_return()), and so does the instance after a promotion.
+  // Keeps the instance's memory and vCPUs free on the host of its replica. A VM that starts on its
+  // own disk may still use them (for_return()), and so does the instance after a promotion.
   void reserve_for_promotion(HostId id, const Instance& instance);
   // Protects capacity from the instance's dependents, until forget_kept() is called.
   void keep(HostId id, const Instance& instance);
