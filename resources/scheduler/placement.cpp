@@ -153,6 +153,19 @@ std::string other_image(const PlacementRequest& request, const HostView& host) {
              : "has a different " + instance.image + " than " + request.live_from->name;
 }
 
+// Returns why the instance's disks do not fit on the host. A live migration first closes the
+// replica, which frees the space that is promised to it, but not what it has allocated.
+Reason space_problem(const PlacementRequest& request, const CapacityLedger& ledger,
+                     FreeCapacity capacity) {
+  const std::uint64_t needed = ledger.disk_needed(*request.instance, capacity.host->id);
+  const auto& replicas = capacity.host->replicas;
+  const auto open = std::ranges::find_if(replicas, [&](const Replica& replica) {
+    return request.live_from && replica.port != 0 && replica.instance == request.instance->name;
+  });
+  if (open != replicas.end()) capacity.disk_free_bytes += needed - std::min(needed, open->bytes);
+  return disk_space_problem(capacity, needed);
+}
+
 // Builds the sentence that names every host and what it lacks.
 class Refusals {
  public:
@@ -465,7 +478,7 @@ Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
   }
   if (why.empty()) why = ineligible(live_problem(request, *capacity.host));
   if (why.empty() && state_problem(*capacity.host).empty()) {
-    why = disk_space_problem(capacity, ledger.disk_needed(instance, capacity.host->id));
+    why = space_problem(request, ledger, capacity);
   }
   const bool returns = request.home == capacity.host->id && !request.live_from;
   if (why.empty()) {
@@ -510,7 +523,7 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
         !uplink_problem(request, host).empty() ||
         !ledger.storage_problem(instance, host, request.live_from != nullptr).empty() ||
         !cannot_take_with_image(capacity, instance, request.beside_kept).empty() ||
-        !disk_space_problem(capacity, ledger.disk_needed(instance, host.id)).empty() ||
+        !space_problem(request, ledger, capacity).empty() ||
         !ledger.affinity().against(instance, host.id).empty()) {
       return std::nullopt;
     }

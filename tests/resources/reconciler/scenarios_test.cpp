@@ -439,6 +439,8 @@ class Scenario {
         host.capacity.disk_total_bytes = host.capacity.disk_free_bytes = std::stoull(value) << 30;
       else if (name == "disk-free")
         host.capacity.disk_free_bytes = std::stoull(value) << 30;
+      else if (name == "replica-size")
+        host.replicas.at(0).bytes = std::stoull(value) << 30;
       else if (name == "reserved")
         host.capacity.memory_reserved_kib = std::stoull(value) * 1024;
       else if (name == "ceph")
