@@ -101,6 +101,10 @@ void LibvirtReplication::change_link(const InstanceName& name, const Replicate& 
   const auto end_backup = [&] {
     hypervisor_.captures.abort(name, domain->handle.get(), "a change of the replica");
   };
+  // A sync that cannot connect is retried forever, and must not cancel a backup each time.
+  if (step.step == Replicate::Step::copy && hypervisor_.captures.contains(name)) {
+    probe_replica_server(replica_host(step.address), step.port);
+  }
   if (step.step != Replicate::Step::detach) end_backup();
   const DiskPaths paths = paths_of(*domain->metadata);
   BlockGraph graph(domain->handle.get(), paths);

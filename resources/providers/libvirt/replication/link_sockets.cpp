@@ -2,6 +2,7 @@
 
 #include <linux/sockios.h>
 #include <linux/tcp.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -9,13 +10,18 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <filesystem>
+#include <memory>
 #include <string>
+
+#include "resources/os/error.hpp"
 
 namespace cierzo::libvirt {
 namespace {
 
 constexpr std::uint8_t tcp_established = 1;  // <linux/tcp.h> has the fields but not the states.
+constexpr timeval server_probe_timeout{2, 0};
 
 tcp_info tcp_info_of(const UniqueFd& socket) {
   tcp_info info{};
@@ -78,6 +84,30 @@ std::optional<std::uint64_t> LinkSockets::received_while_waiting() const {
 
 void LinkSockets::shut_down() const {
   for (const UniqueFd& socket : sockets_) ::shutdown(socket.get(), SHUT_RDWR);
+}
+
+void probe_replica_server(const std::string& host, std::uint16_t port) {
+  const std::string service = std::to_string(port);
+  const std::string failure =
+      "cannot connect to the replica at " + host + " port " + service + ": ";
+  addrinfo hints{}, *found = nullptr;
+  hints.ai_socktype = SOCK_STREAM;
+  if (const int error = ::getaddrinfo(host.c_str(), service.c_str(), &hints, &found); error != 0) {
+    refuse(failure + ::gai_strerror(error));
+  }
+  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, ::freeaddrinfo);
+  int error = 0;
+  for (const addrinfo* at = found; at != nullptr; at = at->ai_next) {
+    const UniqueFd socket(::socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    if (socket &&
+        ::setsockopt(socket.get(), SOL_SOCKET, SO_SNDTIMEO, &server_probe_timeout,
+                     sizeof server_probe_timeout) == 0 &&
+        ::connect(socket.get(), at->ai_addr, at->ai_addrlen) == 0) {
+      return;
+    }
+    error = errno == EINPROGRESS ? ETIMEDOUT : errno;
+  }
+  refuse(failure + std::strerror(error));
 }
 
 }  // namespace cierzo::libvirt

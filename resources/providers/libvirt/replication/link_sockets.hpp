@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "resources/os/unique_fd.hpp"
@@ -26,5 +27,9 @@ class LinkSockets {
  private:
   std::vector<UniqueFd> sockets_;
 };
+
+// Opens and closes a TCP connection to a replica's server. It waits up to 2 s for each address of
+// the host, and throws Refused if none accepts.
+void probe_replica_server(const std::string& host, std::uint16_t port);
 
 }  // namespace cierzo::libvirt

@@ -1,0 +1,58 @@
+// Tests the replication driver as far as libvirt's test driver allows. It has no QEMU monitor.
+#include <arpa/inet.h>
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+
+#include <filesystem>
+
+#include "resources/os/unique_fd.hpp"
+#include "resources/providers/libvirt/replication/driver.hpp"
+#include "tests/resources/providers/fixture.hpp"
+
+namespace cierzo::libvirt {
+namespace {
+
+TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {
+  std::string why;
+  const auto host = make_test_host(HostKind::test_driver, why);
+  StartVm start = start_of(1, 1);
+  start.instance.disk = Disk::replicated;
+  const InstanceName& name = start.instance.name;
+  const Outcome started = host->drivers().compute.create(start);
+  ASSERT_TRUE(started.ok()) << started.text;
+
+  // All connections of a process to the test driver have the same VMs.
+  LibvirtConfig config;
+  config.uri = "test:///default";
+  config.state_directory = config.images_directory = testing::TempDir() + "cierzo-replica-sync";
+  const Disks disks(config.images_directory, config.state_directory);
+  Hypervisor hypervisor(config);
+  LibvirtReplication replication(config, hypervisor, disks);
+  const auto is_connected = [&] { return guarded([&] { (void)hypervisor.link.get(); }).ok(); };
+  ASSERT_TRUE(host->wait(is_connected, 10));
+  TaskControl backup;
+  hypervisor.captures.add(name, backup);
+
+  // A bound socket refuses connections until it listens.
+  const UniqueFd server(socket(AF_INET, SOCK_STREAM, 0));
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  socklen_t size = sizeof address;
+  ASSERT_EQ(bind(server.get(), reinterpret_cast<sockaddr*>(&address), size), 0);
+  ASSERT_EQ(getsockname(server.get(), reinterpret_cast<sockaddr*>(&address), &size), 0);
+  Replicate copy{Replicate::Step::copy, 1};
+  copy.address = "127.0.0.1";
+  copy.port = ntohs(address.sin_port);
+  const Outcome refused = replication.perform(name, copy);
+  EXPECT_NE(refused.text.find("Connection refused"), std::string::npos) << refused.text;
+  EXPECT_FALSE(backup.is_canceled());
+
+  ASSERT_EQ(listen(server.get(), 1), 0);
+  (void)replication.perform(name, copy);
+  EXPECT_TRUE(backup.is_canceled());
+  std::filesystem::remove_all(config.state_directory);
+}
+
+}  // namespace
+}  // namespace cierzo::libvirt
