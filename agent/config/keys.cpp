@@ -296,7 +296,8 @@ const std::vector<Key>& keys() {
          keep(f.number(0, links_max - 1), d.config.replication_link);
        }},
       {"replication.rate_limit", "100 MiB",
-       "The most data per second that the sync of one replicated disk sends from this host, or 0 "
+       "The most data per second that a sync sends from this host for each root disk or volume, or "
+       "0 "
        "for no limit. The VM's own writes are not limited.",
        [](Draft& d, const Field& f) {
          if (const auto kib = f.memory_kib(0)) d.config.replication.rate = *kib * 1024;
