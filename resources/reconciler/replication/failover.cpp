@@ -163,7 +163,11 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
   }
   const HostedReplica* replica = find_promotable(ctx, s);
   if (!replica) return Decision::pass();  // The instance waits for whichever host returns first.
-  if (const Decision decision = images.fetch_for_disk(s, *replica->host)) return decision;
+  // A VM that still exists must not wait for a transfer, which may never succeed. Its replica's
+  // host gets the image in a later step.
+  if (!s.vm) {
+    if (const Decision decision = images.fetch_for_disk(s, *replica->host)) return decision;
+  }
   // The promotion would tie the instance to a host that cannot run it, though its own may return.
   if (const std::string lacks = why_cannot_start(ctx, s, *replica->host); !lacks.empty()) {
     if (s.vm) return Decision::pass();
