@@ -416,7 +416,8 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
     FreeCapacity& capacity = *ledger_.of(replica_hosts_.at(instance)->id);
     const FreeCapacity before = capacity;
     ledger_.take(capacity.host->id, *instance);
-    capacity.memory_free_kib = before.memory_free_kib;  // The replica has reserved both.
+    capacity.memory_free_kib = before.memory_free_kib;  // The replica has reserved all three.
+    capacity.cpus_free = before.cpus_free;
     capacity.disk_free_bytes = before.disk_free_bytes;
   }
   for (const auto& [placed, at] : waiting) {
