@@ -26,17 +26,19 @@ int count_loaded_instances(const ClusterState& cluster, const StateIndex& index,
 }
 
 double measure_unusable_capacity(const AutoscalePolicy& policy, const ScalingInput& input,
-                                 int loaded, Time now, std::optional<Time>& waiting_since) {
+                                 int loaded, Time now, QueueStall& stall) {
+  if (input.complete && input.value && *input.value <= policy.high_water) stall.loaded.reset();
   // Without `running`, a long queue adds instances anyway.
   const bool waits = policy.running && input.value.value_or(0) > policy.high_water &&
                      input.complete && input.ready >= input.desired;
   if (!waits) {
-    waiting_since.reset();
+    stall.since.reset();
     return 0;
   }
-  if (!waiting_since) waiting_since = now;
-  if (now - *waiting_since < stall_grace) return 0;
-  return std::max(loaded * policy.target - input.running, policy.target);
+  if (!stall.since) stall.since = now;
+  if (now - *stall.since < stall_grace) return 0;
+  if (!stall.loaded) stall.loaded = loaded;
+  return std::max(std::min(loaded, *stall.loaded) * policy.target - input.running, policy.target);
 }
 
 }  // namespace cierzo

@@ -8,6 +8,12 @@
 
 namespace cierzo {
 
+// The memory of measure_unusable_capacity() between the calls for one role.
+struct QueueStall {
+  std::optional<Time> since;  // Since when work waits although all instances are ready.
+  std::optional<int> loaded;  // The loaded instances at the first stall, until the queue is short.
+};
+
 // Returns the number of the role's instances that report a load. `resource` is an index into
 // `cluster.desired`.
 [[nodiscard]] int count_loaded_instances(const ClusterState& cluster, const StateIndex& index,
@@ -16,11 +22,10 @@ namespace cierzo {
 // Returns the capacity that a stalled queue cannot use, in the queue's unit, or 0. Added to
 // ScalingInput::running, it makes recommend() ask for the instances of the queued work on top of
 // the `loaded` ones, and for at least one more than the sum of all work needs. Neither bound grows
-// with idle instances, so a job that can never run does not take the role to `max`.
-//
-// `waiting_since` is the memory between the calls for one role.
+// with the instances that it adds, even if other work moves to them. A job that can never run
+// therefore does not take the role to `max`.
 [[nodiscard]] double measure_unusable_capacity(const AutoscalePolicy& policy,
                                                const ScalingInput& input, int loaded, Time now,
-                                               std::optional<Time>& waiting_since);
+                                               QueueStall& stall);
 
 }  // namespace cierzo

@@ -73,11 +73,11 @@ class AutoscaleController final : public Controller {
     Time retry_at{}, reclaim_at{};
     bool has_unlaunched = false;  // An address that was sent to the cloud has no instance there.
     int loaded = 0;               // The instances that run a queue's work.
-    std::optional<Time> waiting_since;  // For measure_unusable_capacity().
-    double unusable = 0;                // Its last result.
-    std::optional<Time> complete_at;    // When the metrics were last complete, or tracking began.
-    ProgramCount program;               // The last result.
-    bool program_saw_all = false;       // Its input lacked no metric.
+    QueueStall stall;             // For measure_unusable_capacity().
+    double unusable = 0;          // Its last result.
+    std::optional<Time> complete_at;  // When the metrics were last complete, or tracking began.
+    ProgramCount program;             // The last result.
+    bool program_saw_all = false;     // Its input lacked no metric.
     std::optional<Time> program_due = Time{};  // None while it runs.
     Lifetime lifetime;
   };
@@ -114,7 +114,7 @@ class AutoscaleController final : public Controller {
     if (status.policy.kind == PolicyKind::program && !tracked.program_saw_all)
       seen.complete = false;
     tracked.unusable =
-        measure_unusable_capacity(status.policy, input, tracked.loaded, now, tracked.waiting_since);
+        measure_unusable_capacity(status.policy, input, tracked.loaded, now, tracked.stall);
     seen.running += tracked.unusable;
     status.recommendation = recommend(status.policy, seen, now, tracked.memory);
     status.updated = now;
