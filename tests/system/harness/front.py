@@ -34,7 +34,9 @@ class FrontCluster(Cluster):
 
     def close(self):
         super().close()
-        subprocess.run(["ip", "link", "delete", "front"], capture_output=True, check=False)
+        # The kernel removes a dead host's ports too late for the next cluster, which reuses them.
+        for name in ("front", *(f"front{host.number}" for host in self.hosts)):
+            subprocess.run(["ip", "link", "delete", name], capture_output=True, check=False)
 
     def configuration(self, host):
         front = f"  - {{name: front, cidr: 10.88.0.0/24, bridge: br1, gateway: {GATEWAY}}}\n"
