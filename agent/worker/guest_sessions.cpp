@@ -89,6 +89,12 @@ void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& reque
   std::string why;
   const auto guest = worker_.guest(name, why);
   if (!guest) return answer(api::refused(name.value + " " + why, {}, "see: agentctl status"));
+  if (guest->is_booting()) {  // The client repeats the request.
+    return answer(api::failure(429, "the guest of " + name.value + " is still booting",
+                               "if it has booted, check that it runs the QEMU guest agent: "
+                               "agentctl console " +
+                                   name.value));
+  }
   if (!guest->answers()) return answer(unresponsive(name));
   if (commands_ >= commands_max) {
     return answer(

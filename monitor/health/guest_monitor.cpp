@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "resources/common/text.hpp"
+#include "resources/model/restart_policy.hpp"
 
 namespace cierzo {
 namespace {
@@ -390,6 +391,11 @@ void GuestMonitor::was_reset() {
   answered(false);
   answers_since_ = executor_.now();  // Also if the guest was already unresponsive.
   turn_after(ping_every);
+}
+
+bool GuestMonitor::is_booting() const {
+  return !answers_ && knowledge_.boot.empty() && error_.empty() &&
+         executor_.now() - answers_since_ < boot_timeout;
 }
 
 bool GuestMonitor::all_settled() const { return answers_ && checks_.all_settled(executor_.now()); }

@@ -51,6 +51,8 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   [[nodiscard]] bool answers() const { return answers_; }
   // Returns when answers() last changed.
   [[nodiscard]] Time answers_since() const { return answers_since_; }
+  // True while the guest has not yet answered in this boot, for at most `boot_timeout`.
+  [[nodiscard]] bool is_booting() const;
   [[nodiscard]] bool role_failing(const RoleName& role) const;
   // Fills in what is known of the guest, its roles and their checks.
   void describe(Observed& observed) const;

@@ -49,16 +49,20 @@ std::string timeout_text(const ExecOptions& options) {
 }
 
 api::ExecText exec_in(const Context& context, const ExecOptions& options, const GuestTarget& target,
-                      const std::string& input) {
+                      const std::string& input,
+                      std::function<void(const std::string&)> on_wait = {}) {
   return as_text(
       run_in_guest(context, target.instance,
                    options.as_seat_user ? as_user(target.seat, options.command) : options.command,
-                   input, options.timeout));
+                   input, options.timeout, std::move(on_wait)));
 }
 
 int exec_in_one(Context& context, const ExecOptions& options, const GuestTarget& target,
                 const std::string& input) {
-  const api::ExecText result = exec_in(context, options, target, input);
+  const api::ExecText result =
+      exec_in(context, options, target, input, [&](const std::string& why) {
+        context.err << "exec: waiting, because " << why << std::endl;
+      });
   print(context, result, result.output());
   context.out.flush();
   if (context.output == Output::table) context.err << result.errors();

@@ -8,6 +8,7 @@
 #include <set>
 #include <sstream>
 #include <thread>
+#include <utility>
 
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
@@ -105,7 +106,8 @@ std::vector<std::string> as_user(const std::string& user, const std::vector<std:
 
 api::ExecView run_in_guest(const Context& context, const std::string& instance,
                            const std::vector<std::string>& command, const std::string& input,
-                           std::chrono::seconds timeout) {
+                           std::chrono::seconds timeout,
+                           std::function<void(const std::string&)> on_wait) {
   api::ExecRequest request;
   api::append(*request.mutable_command(), command);
   request.set_input(input);
@@ -121,7 +123,8 @@ api::ExecView run_in_guest(const Context& context, const std::string& instance,
     if (!refusal || !refusal->is_busy || std::chrono::steady_clock::now() >= give_up) {
       return value_or_throw(std::move(answer));
     }
-    // The agent rejects requests above its limit instead of queuing them.
+    if (on_wait) std::exchange(on_wait, nullptr)(refusal->message);
+    // The agent rejects such requests instead of queuing them.
     std::this_thread::sleep_for(context.poll);
   }
 }

@@ -34,9 +34,11 @@ struct GuestTargets {
                                                const std::vector<std::string>& command);
 
 // Runs a command in a guest. Any thread may call it. Throws Refusal if the command did not run.
+// While the guest boots or its host is busy, it waits for up to `timeout` and calls `on_wait` once.
 [[nodiscard]] api::ExecView run_in_guest(const Context& context, const std::string& instance,
                                          const std::vector<std::string>& command,
-                                         const std::string& input, std::chrono::seconds timeout);
+                                         const std::string& input, std::chrono::seconds timeout,
+                                         std::function<void(const std::string& why)> on_wait = {});
 
 // Calls `work` for each target on up to `parallel` threads. An exception fails only that target.
 // The calling thread passes each result to `report` as soon as it is complete. It then prints all

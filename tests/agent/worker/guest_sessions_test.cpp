@@ -79,9 +79,9 @@ TEST_F(GuestsTest, ExecExplainsWhyAGuestIsUnavailable) {
   EXPECT_NE(ask(body).body.find("shop-app-1 has no VM on this host"), std::string::npos);
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(500ms);
-  const std::string booting = ask(body).body;
-  EXPECT_NE(booting.find("the guest of shop-app-1 is not responding"), std::string::npos);
-  EXPECT_NE(booting.find("agentctl logs shop-app-1"), std::string::npos) << booting;
+  const auto booting = ask(body);
+  EXPECT_EQ(booting.status, 429) << "so that the client waits";
+  EXPECT_NE(booting.body.find("the guest of shop-app-1 is still booting"), std::string::npos);
   executor_.run_for(10s);
   provider_.pause(app1);
   executor_.run_for(1s);
