@@ -7,6 +7,7 @@
 #include "resources/common/units.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
+#include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/volume_changes.hpp"
@@ -254,11 +255,14 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
     to.removes_disks = !shared && !before.instances.empty();
     return;
   }
-  std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone;
+  std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone, terminated;
   const ByName wanted = by_name(after);
   for (const Instance& old : before.instances) {
     const auto now = wanted.find(old.name);
-    if (now == wanted.end())
+    const bool loses_disk = now == wanted.end() || old.image != now->second->image;
+    if (loses_disk && needs_cloud(*before.resource, old))
+      terminated.push_back(old.name.value);
+    else if (now == wanted.end())
       gone.push_back(old.name.value);
     else if (old.image != now->second->image)
       (old.volumes.empty() ? on_new_disk : on_new_root).push_back(old.name.value);
@@ -278,6 +282,9 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
     to.effects.push_back(
         (shared ? "VMs to remove: " : "VMs to remove, with their disks retained: ") + listed(gone));
   }
+  if (!terminated.empty())
+    to.effects.push_back("Cloud instances to terminate, which deletes their disks: " +
+                         listed(terminated));
   if (!restarted.empty())
     to.effects.push_back("VMs to restart on their current disks, " + how + ": " +
                          listed(restarted));
