@@ -151,6 +151,8 @@ void image_warnings(const DesiredResource& desired, const std::vector<HostView>&
     const auto near = manifests::nearest(instance.image, {known.begin(), known.end()});
     std::string problem = "no eligible host has the image '" + instance.image + "'" +
                           (near ? "; did you mean '" + *near + "'?" : "");
+    if (!desired.resource->imported_from.empty())
+      problem = "the first apply copies the original VM's disk to the image " + instance.image;
     for (const HostView& host : hosts) {
       const std::string why = unusable_image(host, instance.image);
       if (why.empty()) continue;
