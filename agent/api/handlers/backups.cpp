@@ -321,6 +321,18 @@ std::string whole_resource_hint(const Leader& leader, const std::string& name) {
          ", restore a copy: agentctl backup restore " + owner + " --as NAME --first-address IP";
 }
 
+// Returns an instance of another resource that has one of the addresses of `restored`, or null.
+const Instance* find_address_user(const Leader& leader, const DesiredResource& restored) {
+  for (const auto& [name, other] : leader.desired().resources()) {
+    if (other.resource->ensure == Ensure::absent) continue;
+    for (const Instance& instance : other.instances) {
+      if (std::ranges::count(restored.instances, instance.address, &Instance::address) > 0)
+        return &instance;
+    }
+  }
+  return nullptr;
+}
+
 // Declares the resource as stopped. The repeated request then finds it, and restores its disks.
 void declare_restored(const Call& call, Leader& leader, const DesiredResource& source,
                       const std::string& repository, bool dry_run, const BackupAnswer& answer) {
@@ -525,6 +537,10 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   const auto target = leader.desired().resources().find(resource.name);
   if (target != leader.desired().resources().end())
     return restore_into(call, leader, request, source, target->second, listed, answer);
+  if (const Instance* user = find_address_user(leader, source)) {
+    return call.answer(refused("the address " + user->address + " is used by " + user->name.value,
+                               {}, "give the restored VMs free addresses with --first-address IP"));
+  }
   const std::string expired = describe_expiry(resource, call.host.wall_seconds());
   if (!expired.empty())
     answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");

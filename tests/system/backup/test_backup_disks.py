@@ -34,7 +34,8 @@ def test_a_disk_is_restored_in_place_and_as_a_copy(cluster, disk):
     backup(cluster, "create", disk)
     store.write("newer")
 
-    assert "10.77.7.1" in backups.failure(cluster, "restore", disk, "--as", "copy", "--yes")
+    refusal = backups.failure(cluster, "restore", disk, "--as", "copy", "--yes")
+    assert "10.77.7.1" in refusal and "--first-address" in refusal
     backup(cluster, "restore", disk, "--as", "copy", "--first-address", "10.77.7.2", "--yes")
     copy = Store(cluster, "copy", table)
     assert (copy.read(), store.read()) == ("saved", "newer")
