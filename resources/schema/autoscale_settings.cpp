@@ -198,6 +198,9 @@ class AutoscaleReader {
     if (is_cpu && policy_.metric.role == role_.name && policy_.target >= 100) {
       reject(*find("target"), "target", "must be below 100 (percent of the VM's vCPUs)");
     }
+    // A fraction such as 0.7 would keep even idle VMs at `max`.
+    if (is_cpu && policy_.target < 1)
+      reject(*find("target"), "target", "must be a percentage from 1, such as 70");
     const Value* headroom = find("headroom");
     if (!headroom) return;
     const std::string text = scalar_text(*headroom).value_or("");

@@ -100,6 +100,8 @@ TEST(AutoscaleField, ErrorsNameTheValueAndItsPosition) {
        "handle"},
       {"{target: 0}", "8:27: web.shop.server.autoscale.target: must be a number above 0, got 0"},
       {"{metric: cpu, target: 100}", "8:40: web.shop.server.autoscale.target: must be below 100"},
+      {"{metric: cpu, target: 0.7}",
+       "8:40: web.shop.server.autoscale.target: must be a percentage"},
       {"{metric: cpu, min: 0}",
        "8:37: web.shop.server.autoscale.min: cannot be 0, because no instance"},
       {"{queue: balancer.load, low_water: 5, high_water: 2}",
