@@ -97,7 +97,8 @@ Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance, 
     return {ReasonCode::insufficient_capacity,
             "has " + mebibytes(memory) + " of free memory but the VM needs " +
                 mebibytes(instance.memory_kib) +
-                (capacity.memory_returning_kib < memory_kept + instance.memory_kib
+                (capacity.host->capacity.memory_reserved_kib == 0 ||
+                         capacity.memory_returning_kib < memory_kept + instance.memory_kib
                      ? ""
                      : " (another " + mebibytes(capacity.host->capacity.memory_reserved_kib) +
                            " is reserved for the host)")};

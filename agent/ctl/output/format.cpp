@@ -59,6 +59,20 @@ std::string show_rows(const Changes& changes, bool is_plan) {
   return out;
 }
 
+// Consecutive instances that are blocked for the same reason share a line.
+std::string blocked_lines(const api::PlanView& view) {
+  std::string out;
+  for (auto row = view.blocked().begin(); row != view.blocked().end();) {
+    const api::BlockedRow& first = *row;
+    out += (first.waiting() ? "waiting " : "blocked ") + first.instance();
+    while (++row != view.blocked().end() && !first.waiting() && !row->waiting() &&
+           row->reason() == first.reason())
+      out += ", " + row->instance();
+    out += ": " + first.reason() + "\n";
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string double_quoted(const std::string& text) {
@@ -195,10 +209,7 @@ std::string show_plan(const api::PlanView& view) {
   std::string out = warning_lines(view.warnings()) + show_rows(view.changes(), true);
   if (!view.changes().empty()) out += "\n";
   for (const api::ActionRow& action : view.actions()) out += action.text() + "\n";
-  for (const api::BlockedRow& blocked : view.blocked()) {
-    out += (blocked.waiting() ? "waiting " : "blocked ") + blocked.instance() + ": " +
-           blocked.reason() + "\n";
-  }
+  out += blocked_lines(view);
   for (const api::LabCapacityRow& lab : view.labs()) {
     const std::string all = counted(lab.seats(), "seat");
     const bool is_blocked = std::ranges::any_of(view.blocked(), [&](const api::BlockedRow& row) {

@@ -639,6 +639,17 @@ TEST_F(Ctl, UsageErrorsExitWithOne) {
   EXPECT_NE(out_.find("agentctl apply --timeout 5m web.yaml"), std::string::npos);
 }
 
+TEST(PlanOutput, PrintsACommonReasonOnce) {
+  api::PlanView view;
+  for (const char* name : {"a-1", "a-2", "b-1"}) {
+    api::BlockedRow& row = *view.add_blocked();
+    row.set_instance(name);
+    row.set_reason(name[0] == 'a' ? "no memory" : "no image");
+  }
+  const std::string text = ctl::show_plan(view);
+  EXPECT_TRUE(text.starts_with("blocked a-1, a-2: no memory\nblocked b-1: no image\n")) << text;
+}
+
 TEST(PlanOutput, DoesNotSayThatBlockedSeatsFit) {
   api::PlanView view;
   api::LabCapacityRow& row = *view.add_labs();
