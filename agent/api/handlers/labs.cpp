@@ -36,9 +36,9 @@ ApiResponse no_seat(const Resource& lab, const std::string& seat) {
   std::vector<std::string> users;
   for (const Seat& one : seats_of(lab)) users.push_back(one.user);
   const auto near = manifests::nearest(seat, users);
-  return not_found(lab.name.value + " has no seat " + seat,
-                   near ? "did you mean '" + *near + "'?"
-                        : "list the seats with: agentctl status " + lab.name.value);
+  return not_found(
+      lab.name.value + " has no seat " + seat,
+      near ? "did you mean '" + *near + "'?" : "its seats are: " + manifests::join(users, ", "));
 }
 
 std::vector<SeatCapacity> capacity_of(const ClusterState& cluster,

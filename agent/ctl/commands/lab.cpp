@@ -16,11 +16,15 @@ struct CardsOptions {
 };
 
 int run_lab_cards(Context& context, const CardsOptions& options) {
+  if (options.file.ends_with(".pdf")) {
+    throw Refusal{exit_failed, "cards are written as HTML or CSV, not as PDF",
+                  "use --out cards.html, and print that file from a browser"};
+  }
   auto view = api_get<api::SeatsView>(context, resource_path(options.name) + "/seats");
   for (const std::string& seat : options.seats) {
     if (std::ranges::count(view.seats(), seat, &api::SeatRow::user) > 0) continue;
     throw Refusal{exit_failed, options.name + " has no seat " + seat,
-                  "list the seats with: agentctl status " + options.name};
+                  "its seats are: " + manifests::join(view.seats(), ", ", &api::SeatRow::user)};
   }
   erase_rows(*view.mutable_seats(), [&](const api::SeatRow& row) {
     return !options.seats.empty() && std::ranges::count(options.seats, row.user()) == 0;

@@ -170,6 +170,8 @@ TEST_F(Ctl, CardsAreHtmlOrCsv) {
   }
   EXPECT_EQ(out_.find("p2"), out_.npos);
   EXPECT_EQ(run({"lab", "cards", "c", "carl"}), exit_failed);
+  EXPECT_NE(err_.find("its seats are: ana, ben"), err_.npos) << err_;
+  EXPECT_EQ(run({"lab", "cards", "--out", "cards.pdf", "c"}), exit_failed);
 }
 
 TEST_F(Ctl, LabResetNeedsConfirmation) {
