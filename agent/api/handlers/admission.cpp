@@ -180,8 +180,13 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
       }
       for (const std::string& requirement : instance.requirements) {
         const auto answer = host.storage.find(requirement);
-        if (answer == host.storage.end() || !answer->second.starts_with(warning_prefix)) continue;
-        add(answer->second.substr(warning_prefix.size()));
+        if (answer == host.storage.end()) {  // libvirt needs seconds when it first probes QEMU.
+          if (StateIndex::answers(host))
+            add("has not yet checked what the template needs; for the result, run: agentctl plan "
+                "FILE");
+        } else if (answer->second.starts_with(warning_prefix)) {
+          add(answer->second.substr(warning_prefix.size()));
+        }
       }
     }
   }

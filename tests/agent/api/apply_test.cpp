@@ -51,6 +51,23 @@ class ChangeTest : public test::RouterTest {
   }
 };
 
+TEST_F(ChangeTest, PlanNamesAHostThatHasNotCheckedTheTemplate) {
+  leader_hosts_ = hosts_;
+  Report report;
+  report.host = HostId{1};
+  report.term = test::term;
+  report.lease_epoch = 1;
+  report.hypervisor_answers = true;
+  leader_->report(report);
+  Declarations request = plain("shop", "10.0.0.11");
+  request.resources[0].domain_template =
+      "<domain type='kvm'><os><type arch='x86_64' machine='pc-0.14'>hvm</type></os><devices>"
+      "<disk type='file' device='disk'><source file='/old.qcow2'/><target dev='vda'/></disk>"
+      "</devices></domain>";
+  const std::string text = api::to_json(plan(request));
+  EXPECT_NE(text.find("node1 has not yet checked what the template needs"), text.npos) << text;
+}
+
 TEST_F(ChangeTest, AnImageChangeRemovesNoDisk) {
   const auto with = [](const std::string& image) {
     Declarations request = plain("shop", "10.0.0.11");
