@@ -102,7 +102,7 @@ class Cluster:
                     run("mount", "-t", "tmpfs", "-o", f"size={disk_space}", "tmpfs", str(disks))
                     self._mounts.append(disks)
                 host.power_on()
-                host.share_capabilities(CACHE / "capabilities")
+                host.share_capabilities(CACHE / "emulators")
                 host.start_libvirtd()
         except BaseException:
             self.close()

@@ -273,7 +273,7 @@ class Host:
                 shutil.copy2(file, own)
             return
         self.start_libvirtd()
-        self.virsh("domcapabilities", "--virttype", "qemu")
+        self.virsh("capabilities")  # Probes every emulator.
         cache.mkdir(parents=True, exist_ok=True)
         for file in own.glob("*.xml"):
             shutil.copy2(file, cache)
