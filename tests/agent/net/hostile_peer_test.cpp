@@ -70,7 +70,7 @@ class Hostile : public TransportTest {
       return host_.has(text);
     };
     EXPECT_TRUE(eventually(io_, arrived, 20s)) << text;
-    EXPECT_EQ(host_.received.back().first, three);
+    EXPECT_GT(std::ranges::count(host_.received, std::pair(three, text)), 0) << text;
   }
 
   [[nodiscard]] PeerStatus link_of_two() const { return host_.transport->peers().at(0); }
