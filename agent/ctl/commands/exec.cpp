@@ -49,20 +49,17 @@ std::string timeout_text(const ExecOptions& options) {
 }
 
 api::ExecText exec_in(const Context& context, const ExecOptions& options, const GuestTarget& target,
-                      const std::string& input,
-                      std::function<void(const std::string&)> on_wait = {}) {
+                      const std::string& input) {
   return as_text(
-      run_in_guest(context, target.instance,
+      run_in_guest(context, target,
                    options.as_seat_user ? as_user(target.seat, options.command) : options.command,
-                   input, options.timeout, std::move(on_wait)));
+                   input, options.timeout));
 }
 
-int exec_in_one(Context& context, const ExecOptions& options, const GuestTarget& target,
+int exec_in_one(Context& context, const ExecOptions& options, GuestTarget target,
                 const std::string& input) {
-  const api::ExecText result =
-      exec_in(context, options, target, input, [&](const std::string& why) {
-        context.err << "exec: waiting, because " << why << std::endl;
-      });
+  target.on_wait = [&](const std::string& why) { report_wait(context, why); };
+  const api::ExecText result = exec_in(context, options, target, input);
   print(context, result, result.output());
   context.out.flush();
   if (context.output == Output::table) context.err << result.errors();

@@ -104,18 +104,18 @@ std::vector<std::string> as_user(const std::string& user, const std::vector<std:
   return {"su", "-s", "/bin/sh", "-c", "cd && exec " + manifests::join(command, " ", quote), user};
 }
 
-api::ExecView run_in_guest(const Context& context, const std::string& instance,
+api::ExecView run_in_guest(const Context& context, const GuestTarget& target,
                            const std::vector<std::string>& command, const std::string& input,
-                           std::chrono::seconds timeout,
-                           std::function<void(const std::string&)> on_wait) {
+                           std::chrono::seconds timeout) {
   api::ExecRequest request;
   api::append(*request.mutable_command(), command);
   request.set_input(input);
-  const std::string path = "/v1/instances/" + encode_path_segment(instance) +
+  const std::string path = "/v1/instances/" + encode_path_segment(target.instance) +
                            "/exec?wait=" + std::to_string(timeout.count());
   const std::string body = api::to_json(request);
   // Other clients count against the agent's limits too, so wait for a command to end.
   const auto give_up = std::chrono::steady_clock::now() + timeout;
+  auto on_wait = target.on_wait;
   for (;;) {
     auto answer =
         ask_view<api::ExecView>(context, "POST", path, body, timeout + 2 * answer_deadline);
@@ -129,6 +129,10 @@ api::ExecView run_in_guest(const Context& context, const std::string& instance,
   }
 }
 
+void report_wait(const Context& context, const std::string& why) {
+  context.err << context.subcommand << ": waiting, because " << why << std::endl;
+}
+
 int for_each_target(Context& context, const std::vector<GuestTarget>& targets,
                     std::uint32_t parallel,
                     const std::function<void(const GuestTarget&, api::InstanceResult&)>& work,
@@ -138,25 +142,38 @@ int for_each_target(Context& context, const std::vector<GuestTarget>& targets,
   std::mutex mutex;
   std::condition_variable changed;
   std::vector<std::size_t> finished;
+  bool has_waited = false;
+  std::string wait_reason;  // Empty again once it is printed.
+  const auto on_wait = [&](const std::string& why) {
+    const std::lock_guard lock(mutex);
+    if (!std::exchange(has_waited, true)) wait_reason = why;
+    changed.notify_one();
+  };
   std::vector<std::jthread> threads;
   while (threads.size() < std::min<std::size_t>(parallel, targets.size())) {
     threads.emplace_back([&] {
       for (std::size_t which = next++; which < targets.size(); which = next++) {
-        run_for_target(targets[which], results[which], work);
+        run_for_target({targets[which].instance, targets[which].seat, on_wait}, results[which],
+                       work);
         const std::lock_guard lock(mutex);
         finished.push_back(which);
         changed.notify_one();
       }
     });
   }
-  for (std::size_t reported = 0; reported < targets.size(); ++reported) {
+  for (std::size_t reported = 0; reported < targets.size();) {
     std::unique_lock lock(mutex);
-    while (!changed.wait_for(lock, progress_every, [&] { return finished.size() > reported; })) {
+    const auto has_news = [&] { return finished.size() > reported || !wait_reason.empty(); };
+    while (!changed.wait_for(lock, progress_every, has_news)) {
       context.err << fmt::format("{}: waiting for {} of {}", context.subcommand,
                                  targets.size() - reported, targets.size())
                   << std::endl;
     }
-    const api::InstanceResult& result = results[finished[reported]];
+    if (!wait_reason.empty()) {
+      report_wait(context, std::exchange(wait_reason, {}));
+      continue;
+    }
+    const api::InstanceResult& result = results[finished[reported++]];
     lock.unlock();
     if (context.output == Output::table) report(result);
   }

@@ -16,6 +16,8 @@ inline constexpr std::size_t exec_input_max = 100 * 1024;  // The guest agent's 
 struct GuestTarget {
   std::string instance;
   std::string seat{};  // The user of its seat. Empty outside a lab.
+  // Receives the reason when a command must wait. Called on the thread of run_in_guest().
+  std::function<void(const std::string& why)> on_wait{};
 };
 
 struct GuestTargets {
@@ -35,14 +37,17 @@ struct GuestTargets {
 
 // Runs a command in a guest. Any thread may call it. Throws Refusal if the command did not run.
 // While the guest boots or its host is busy, it waits for up to `timeout` and calls `on_wait` once.
-[[nodiscard]] api::ExecView run_in_guest(const Context& context, const std::string& instance,
+[[nodiscard]] api::ExecView run_in_guest(const Context& context, const GuestTarget& target,
                                          const std::vector<std::string>& command,
-                                         const std::string& input, std::chrono::seconds timeout,
-                                         std::function<void(const std::string& why)> on_wait = {});
+                                         const std::string& input, std::chrono::seconds timeout);
+
+// Prints why a command waits. Only the main thread may call it.
+void report_wait(const Context& context, const std::string& why);
 
 // Calls `work` for each target on up to `parallel` threads. An exception fails only that target.
-// The calling thread passes each result to `report` as soon as it is complete. It then prints all
-// results as JSON or YAML, or else a summary, and returns exit_done if all have succeeded.
+// The calling thread passes each result to `report` as soon as it is complete, and prints the
+// reason of the first wait. It then prints all results as JSON or YAML, or else a summary, and
+// returns exit_done if all have succeeded.
 int for_each_target(Context& context, const std::vector<GuestTarget>& targets,
                     std::uint32_t parallel,
                     const std::function<void(const GuestTarget&, api::InstanceResult&)>& work,

@@ -125,8 +125,7 @@ struct GuestShell {
     // The guest agent sets no HOME, so root's relative paths need `su` too.
     if (!path.starts_with('/'))
       arguments = as_user(target.seat.empty() ? "root" : target.seat, arguments);
-    const api::ExecView view =
-        run_in_guest(context, target.instance, arguments, input, transfer_step_limit);
+    const api::ExecView view = run_in_guest(context, target, arguments, input, transfer_step_limit);
     if (view.exit_code() == 0) return view.output();
     const std::string error = brief(strip_control_characters(view.errors()));
     throw Refusal{exit_failed, view.timed_out() ? "the copy timed out in the guest"

@@ -62,6 +62,20 @@ TEST_F(Ctl, ExecWaitsForABusyHostButRepeatsNothingElse) {
   EXPECT_EQ(run({"exec", "c/ana/db", "--", "ls"}), exit_failed);
 }
 
+TEST_F(Ctl, ExecAndCopySayOnceWhyTheyWait) {
+  const ApiResponse booting = api::failure(429, "the guest is still booting", {});
+  const ApiResponse done{200, api::to_json(api::ExecView{})};
+  script("GET /v1/status", class_status());
+  script("POST /v1/instances/c-db-ana/exec?wait=60", {booting, booting, done});
+  EXPECT_EQ(run({"exec", "c-db-ana", "--", "ls"}), exit_done);
+  EXPECT_EQ(err_, "exec: waiting, because the guest is still booting\n");
+
+  script("POST /v1/instances/c-db-ana/exec?wait=300", {booting, booting, done});
+  script("POST /v1/instances/c-db-ben/exec?wait=300", {booting, done});
+  EXPECT_EQ(run({"cp", file("task", "text"), "c/db:/srv/"}), exit_done);
+  EXPECT_EQ(err_, "cp: waiting, because the guest is still booting\ncp: 2 of 2 succeeded\n");
+}
+
 TEST_F(Ctl, CopyHasTheNameThatWasGiven) {
   const std::string top = directory_.path;
   file("week2/task", "text");

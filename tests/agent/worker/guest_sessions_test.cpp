@@ -89,6 +89,16 @@ TEST_F(GuestsTest, ExecExplainsWhyAGuestIsUnavailable) {
   EXPECT_EQ(ask(api::ExecRequest()).status, 400) << "no command";
 }
 
+TEST_F(GuestsTest, ExecDoesNotWaitForAGuestThatHangsAfterItsBoot) {
+  boot();
+  provider_.set_guest_silent(app1, true);
+  executor_.run_for(60s);
+  const auto hung = ask(test::make<api::ExecRequest>(test::Texts{"id"}, ""));
+  EXPECT_EQ(hung.status, 409);
+  EXPECT_NE(hung.body.find("the guest of shop-app-1 is not responding"), std::string::npos);
+  EXPECT_NE(hung.body.find("agentctl logs shop-app-1"), std::string::npos) << hung.body;
+}
+
 TEST_F(GuestsTest, LogsAreTheConsoleAndTheScripts) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {},
