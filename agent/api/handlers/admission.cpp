@@ -137,7 +137,7 @@ bool is_image_missing(const Instance& instance, const std::vector<HostView>& hos
 }
 
 // A missing image is only a warning, because it can be added later.
-void image_warnings(const DesiredResource& desired, const std::vector<HostView>& hosts,
+void image_warnings(const DesiredResource& desired, bool is_new, const std::vector<HostView>& hosts,
                     std::vector<std::string>& warnings) {
   if (desired.resource->ensure != Ensure::running) return;
   std::set<std::string> checked;
@@ -151,7 +151,7 @@ void image_warnings(const DesiredResource& desired, const std::vector<HostView>&
     const auto near = manifests::nearest(instance.image, {known.begin(), known.end()});
     std::string problem = "no eligible host has the image '" + instance.image + "'" +
                           (near ? "; did you mean '" + *near + "'?" : "");
-    if (!desired.resource->imported_from.empty())
+    if (is_new && !desired.resource->imported_from.empty())
       problem = "the first apply copies the original VM's disk to the image " + instance.image;
     for (const HostView& host : hosts) {
       const std::string why = unusable_image(host, instance.image);
@@ -436,7 +436,11 @@ Declared declared(const Declarations& request, const Desired& desired,
   for (const DesiredResource& resource : made.resources) {
     pool_warnings(*resource.resource, cluster.hosts, made.warnings);
     rule_warnings(resource, all, made.warnings);
-    image_warnings(resource, cluster.hosts, made.warnings);
+    // A resource with a revision comes from an export of the catalog.
+    const ResourceName& name = resource.resource->name;
+    const bool is_new = !known.contains(name) &&
+                        std::ranges::find(request.resources, name, &Resource::name)->revision == 0;
+    image_warnings(resource, is_new, cluster.hosts, made.warnings);
     template_warnings(resource, cluster.hosts, made.warnings);
   }
   return made;

@@ -393,6 +393,23 @@ TEST_F(RouterTest, WarnsOfAMissingImage) {
   EXPECT_EQ(warnings("/srv/other.img"), none) << "no host has checked this path";
 }
 
+TEST_F(RouterTest, OnlyTheFirstApplyOfAnImportMakesItsImage) {
+  Declarations request = plain("wiki", "10.0.0.1");
+  request.resources.at(0).imported_from = "6da8eb75-0251-51dd-a26c-0aee8ec7634c";
+  leader_hosts_ = hosts_;
+  Report report;
+  report.host = HostId{1};
+  report.term = term;
+  report.lease_epoch = 1;
+  report.hypervisor_answers = true;
+  leader_->report(report);
+  const auto plan = [&] { return ask("POST", "/v1/plan", test::json(request))->body; };
+  EXPECT_NE(plan().find("the first apply copies"), std::string::npos) << plan();
+  store(request);
+  EXPECT_NE(plan().find("plain.wiki.app: no eligible host has the image"), std::string::npos)
+      << plan();
+}
+
 TEST_F(RouterTest, NamesTheInstanceThatHasTheAddress) {
   store(plain("old", "10.0.0.1"));
   Declarations request = plain("new", "10.0.0.1");
