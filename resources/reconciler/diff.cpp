@@ -243,8 +243,16 @@ bool enables_rolling_update(const DesiredResource& before, const DesiredResource
   return before.resource->update == Update::manual && after.resource->update == Update::rolling;
 }
 
+// True when a rolling update replaces the cloud instance.
+bool is_replaced(const DesiredResource& after, const Instance& instance, const CloudLaunch& launch,
+                 const ClusterState& cluster) {
+  return after.resource->update == Update::rolling &&
+         !launch_difference(cluster, *after.resource, instance, launch).empty();
+}
+
 // Adds the effects on the existing VMs.
-void add_effects(const DesiredResource& before, const DesiredResource& after, Difference& to) {
+void add_effects(const DesiredResource& before, const DesiredResource& after,
+                 const ClusterState& cluster, Difference& to) {
   if (before.resource->ensure == Ensure::absent) return;
   const bool shared = !storage_traits(before.resource->disk).managed;
   if (after.resource->ensure == Ensure::absent) {
@@ -257,12 +265,18 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
   }
   std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone, terminated;
   const ByName wanted = by_name(after);
+  const bool stops = after.resource->ensure == Ensure::stopped;
   for (const Instance& old : before.instances) {
     const auto now = wanted.find(old.name);
-    const bool loses_disk = now == wanted.end() || old.image != now->second->image;
-    if (loses_disk && needs_cloud(*before.resource, old))
-      terminated.push_back(old.name.value);
-    else if (now == wanted.end())
+    // A cloud instance is never restarted, and the settings of a host's VM do not apply to it.
+    const CloudLaunch* launch = find_launch(cluster, old.name);
+    if (launch || needs_cloud(*before.resource, old)) {
+      if (launch &&
+          (stops || now == wanted.end() || is_replaced(after, *now->second, *launch, cluster)))
+        terminated.push_back(old.name.value);
+      continue;
+    }
+    if (now == wanted.end())
       gone.push_back(old.name.value);
     else if (old.image != now->second->image)
       (old.volumes.empty() ? on_new_disk : on_new_root).push_back(old.name.value);
@@ -273,7 +287,6 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
       volumes_gone.push_back(name + " of " + old.name.value);
     }
   }
-  const bool stops = after.resource->ensure == Ensure::stopped;
   const bool manual = after.resource->update == Update::manual;
   const std::string how = stops    ? "at their next start"
                           : manual ? "at their next stop and start (update: manual)"
@@ -350,9 +363,10 @@ bool has_disk_of_other_image(const ClusterState& cluster, const Instance& instan
 
 }  // namespace
 
-Difference difference(const DesiredResource* before, const DesiredResource& after) {
+Difference difference(const DesiredResource* before, const DesiredResource& after,
+                      const ClusterState& cluster) {
   Difference made{before ? details_of(*before, after) : details_of_new(*after.resource), {}};
-  if (before) add_effects(*before, after, made);
+  if (before) add_effects(*before, after, cluster, made);
   add_cloud_effects(before ? before->resource.get() : nullptr, *after.resource, made);
   return made;
 }

@@ -15,8 +15,10 @@ struct Difference {
   bool removes_disks = false;        // One of the effects deletes disks.
 };
 
-// `before` is null for a new resource.
-[[nodiscard]] Difference difference(const DesiredResource* before, const DesiredResource& after);
+// `before` is null for a new resource. `cluster` tells which instances run in a cloud, and matters
+// only for the effects.
+[[nodiscard]] Difference difference(const DesiredResource* before, const DesiredResource& after,
+                                    const ClusterState& cluster = {});
 
 // The instances that the change would start on a new disk although their disk has data: they are
 // stateful or on a shared disk, and get another image or another kind of disk. Another image is

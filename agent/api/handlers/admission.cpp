@@ -198,7 +198,8 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
 }
 
 // Describes the change to one resource. `before` is the stored resource, or null.
-api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& after) {
+api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& after,
+                         const ClusterState& cluster) {
   api::ChangeRow row = api::change_row(
       after.resource->name.value, before ? api::ChangeKind::changed : api::ChangeKind::created);
   row.set_ensure(desired_state(after.resource->ensure));
@@ -207,7 +208,7 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
     row.set_change(api::ChangeKind::unchanged);
     return row;
   }
-  const Difference changed = difference(before, after);
+  const Difference changed = difference(before, after, cluster);
   api::append(*row.mutable_details(), changed.details);
   api::append(*row.mutable_effects(), changed.effects);
   row.set_removes_disks(changed.removes_disks);
@@ -360,7 +361,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     made.resources.push_back(make_desired(
         std::make_shared<const Resource>(merged), type,
         before == known.end() ? std::map<RoleKey, Outputs>{} : before->second.outputs));
-    made.changes.push_back(change_of(was, made.resources.back()));
+    made.changes.push_back(change_of(was, made.resources.back(), cluster));
     report_disks(disks, was, resource, request, cluster, made);
     check_planned(request, made.changes.back(), made.errors);
     if (was) {
