@@ -119,13 +119,16 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
     const DesiredResource& desired = cluster.desired[i];
     if (desired.resource->name != resource) continue;
     for (const RoleType& role : desired.type->roles) {
-      if (!role.metrics) continue;
+      const bool is_elastic = desired.resource->overflow.contains(role.name) ||
+                              desired.resource->autoscale.contains(role.name);
+      if (!role.metrics && !is_elastic) continue;
       auto& known = loads[role.name];
       for (std::size_t which = 0; which < desired.instances.size(); ++which) {
         const Instance& instance = desired.instances[which];
         if (position_in(instance, role.name) == 0) continue;
         const Copies copies = index.copies(i, which);
         const Observed* vm = copies.right();
+        if (!role.metrics) known[instance.address] = 0;
         if (!vm && copies.unknown.empty()) known[instance.address] = load_of_absent;
         if (!vm) continue;
         const auto seen = vm->roles.find(role.name);
