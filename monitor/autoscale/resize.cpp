@@ -65,24 +65,9 @@ void rank_unready_last(const ClusterState& cluster, std::size_t resource, const 
   }
 }
 
-// Returns the cloud instances that a scale-in gives back first. One that runs a queue's jobs is not
-// among them, because a drain would end the jobs at its deadline.
-std::set<std::string> find_borrowed(const ClusterState& cluster, const DesiredResource& desired,
-                                    const RoleName& role, const Loads& loads) {
-  std::set<std::string> borrowed = cloud_addresses(cluster, desired.resource->name);
-  const auto known = loads.find(role);
-  if (desired.resource->autoscale.at(role).kind != PolicyKind::queue || known == loads.end()) {
-    return borrowed;
-  }
-  std::erase_if(borrowed, [&](const std::string& address) {
-    const auto load = known->second.find(address);
-    return load == known->second.end() || load->second > 0;
-  });
-  return borrowed;
-}
-
 // Returns the loads with which scale() adds a slot that has no VM on a host. It would otherwise
-// prefer a warm VM, which cannot move to the cloud. A slot with a cloud instance comes first.
+// prefer a warm VM, which must be discarded to free its address. A slot with a cloud instance comes
+// first.
 Loads prefer_slot_for_cloud(const StateIndex& index, const Resource& resource,
                             const RoleName& role) {
   const std::set<int> used = wanted_positions(resource, role);
@@ -134,7 +119,7 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
   }
   Loads loads = loads_of(cluster, resource);
   if (recommended < current) rank_unready_last(cluster, index, role, loads);
-  const std::set<std::string> borrowed = find_borrowed(cluster, *desired, role, loads);
+  const std::set<std::string> borrowed = cloud_addresses(cluster, resource);
   const auto scaled_to = [&](int count) {
     Resized made{*desired->resource, count};
     const auto errors =

@@ -71,6 +71,11 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
       what, known->min_instances, wanted, resource.name.value);
 }
 
+bool follows_queue(const Resource& resource, const RoleName& role) {
+  const auto policy = resource.autoscale.find(role);
+  return policy != resource.autoscale.end() && policy->second.kind == PolicyKind::queue;
+}
+
 // Chooses the `number` slots that stay in use. `before` has the positions that were in use. A
 // scale-in removes the least loaded ones.
 void choose_slots(Resource& resource, const RoleName& role, const std::set<int>& before, int number,
@@ -89,7 +94,9 @@ void choose_slots(Resource& resource, const RoleName& role, const std::set<int>&
   const auto rank = [&](const Slot& slot) {
     if (!before.contains(slot.position)) return Rank::unused;
     if (load(slot) == load_of_absent) return Rank::absent;
-    return borrowed.contains(slot.address) ? Rank::in_cloud : Rank::on_host;
+    // A drain would end the jobs of a queue's worker at its deadline.
+    const bool runs_jobs = follows_queue(resource, role) && load(slot) > 0;
+    return borrowed.contains(slot.address) && !runs_jobs ? Rank::in_cloud : Rank::on_host;
   };
   // The slots to keep sort first: by rank, then by descending load, then by position.
   std::vector<std::tuple<Rank, int, int, std::string>> order;
@@ -237,12 +244,13 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
   return notices;
 }
 
-void give_back_borrowed(const Resource& before, Resource& declared, const ClusterState& cluster) {
+void choose_remaining_slots(const Resource& before, Resource& declared,
+                            const ClusterState& cluster) {
   const std::set<std::string> borrowed = cloud_addresses(cluster, before.name);
-  if (borrowed.empty()) return;
+  if (borrowed.empty() && declared.autoscale.empty()) return;
   const Loads loads = loads_of(cluster, before.name);
   for (const auto& [role, slots] : declared.slots) {
-    if (!before.overflow.contains(role) || !before.slots.contains(role)) continue;
+    if (!before.slots.contains(role)) continue;
     const std::set<int> wanted = wanted_positions(before, role);
     std::set<int> used;  // The positions in `declared` of the addresses that were in use.
     bool borrows = false;
@@ -253,7 +261,7 @@ void give_back_borrowed(const Resource& before, Resource& declared, const Cluste
       borrows = borrows || borrowed.contains(old.address);
     }
     const int number = wanted_count(declared, role);
-    if (borrows && number < std::ssize(used)) {
+    if ((borrows || follows_queue(declared, role)) && number < std::ssize(used)) {
       choose_slots(declared, role, used, number, loads, borrowed);
     }
   }

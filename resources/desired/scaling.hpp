@@ -31,7 +31,7 @@ inline constexpr int load_of_absent = -1;
 
 // Scales roles to the numbers in `wanted`. For unknown roles, too few addresses or numbers below
 // the type's minimum, it returns all errors and changes nothing. A scale-in removes the addresses
-// of `borrowed` before any other that has a VM.
+// of `borrowed` before any other that has a VM, unless they run the jobs of a queue.
 [[nodiscard]] std::vector<std::string> scale(Resource& resource, const Type& type,
                                              const std::map<std::string, int>& wanted,
                                              const Loads& loads,
@@ -43,9 +43,10 @@ inline constexpr int load_of_absent = -1;
 [[nodiscard]] std::vector<std::string> carry_over_scaling(const Resource& before,
                                                           Resource& declared, const Type& type);
 
-// Chooses the slots as scale() does, for each role that has cloud instances and that `declared`
-// makes smaller. It follows carry_over_scaling().
-void give_back_borrowed(const Resource& before, Resource& declared, const ClusterState& cluster);
+// Chooses the slots as scale() does, for each role that has cloud instances or follows a queue, and
+// that `declared` makes smaller. It follows carry_over_scaling().
+void choose_remaining_slots(const Resource& before, Resource& declared,
+                            const ClusterState& cluster);
 
 // Adds to `declared.leaving` the slots of `before`, including its leaving ones, that the new
 // manifest drops. It skips a slot if its address is `taken`, if its position and thus its name is

@@ -353,7 +353,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     if (stored != nullptr) {
       std::ranges::move(carry_over_scaling(*stored, merged, *type),
                         std::back_inserter(made.warnings));
-      give_back_borrowed(*stored, merged, cluster);
+      choose_remaining_slots(*stored, merged, cluster);
       carry_over_leaving_slots(*stored, merged, *type, taken);
     }
     const DesiredResource* const was = stored ? &before->second : nullptr;
