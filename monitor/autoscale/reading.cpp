@@ -117,8 +117,8 @@ RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& in
                                              cluster.now - vm->since));
         continue;
       }
-      // The work of a lost instance has not reached the others' metrics yet.
-      if (name == role && !vm && copies.unknown.empty() && !copies.lost_seen) continue;
+      // The scale-in delay gives the work of a lost instance time to reach the others' metrics.
+      if (name == role && !vm && copies.unknown.empty()) continue;
       roles[name].add(vm ? role_of(*vm, name).metrics : MetricValues{});
     }
   }
