@@ -237,6 +237,9 @@ void GuestMonitor::take_metrics(const RoleCheck& metrics, const GuestProgress& p
       std::ranges::any_of(last.values, [](const auto& value) { return is_counter(value.first); });
   if (has_counter && now - last.at < metrics.every / 2) return;
   Sample sample{read_load(progress.last_lines), parse_metrics(progress.last_lines), now};
+  // With its other metrics, an instance whose load is invalid would pass for an idle one.
+  if (!sample.load && ("\n" + progress.last_lines).find("\nload=") != std::string::npos)
+    std::erase_if(sample.values, [](const auto& value) { return value.first != cpu_counter; });
   add_rates(sample.values, last.values, now - last.at);
   const bool same = sample.load == last.load && sample.values == last.values;
   last = std::move(sample);

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <cmath>
 #include <cstdlib>
 #include <iterator>
 #include <optional>
@@ -510,7 +511,10 @@ std::optional<int> read_load(std::string_view printed) {
   std::optional<int> load;
   std::istringstream lines{std::string(printed)};
   for (std::string line; std::getline(lines, line);) {
-    if (line.starts_with(key)) load = whole_number(line.substr(key.size()));
+    if (!line.starts_with(key)) continue;
+    load.reset();
+    // Rounding up keeps any load from counting as idle.
+    for (const auto& [name, value] : parse_metrics(line)) load = static_cast<int>(std::ceil(value));
   }
   return load;
 }

@@ -557,8 +557,9 @@ TEST(Guest, every_script_states_its_purpose) {
 TEST(Guest, the_load_is_read_from_the_last_load_line) {
   EXPECT_EQ(read_load("jobs=3\nload=7\n"), 7);
   EXPECT_EQ(read_load("load=0"), 0);
+  EXPECT_EQ(read_load("load=0.2"), 1);
   EXPECT_EQ(read_load("load=7\nload=8\nqueue=1"), 8) << "the last one counts";
-  for (const char* none : {"", "load", "load=", "load=-1", "load=1.5", "load= 1", "load=many",
+  for (const char* none : {"", "load", "load=", "load=-1", "load=NaN", "load= 1", "load=many",
                            "load=99999999999", "payload=3", "7"}) {
     EXPECT_EQ(read_load(none), std::nullopt) << none;
   }
