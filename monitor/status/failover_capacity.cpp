@@ -5,6 +5,7 @@
 
 #include "resources/common/text.hpp"
 #include "resources/model/cloud/view.hpp"
+#include "resources/reconciler/cloud/overflow.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/scheduler/replica_placement.hpp"
@@ -182,6 +183,10 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
   if (const Action* start = index_.in_flight<StartVm>(instance.name)) {
     on = start->on;
   } else if (const Observed* copy = copies.right()) {
+    if (reconciler::gives_way_to_cloud(*desired.resource, instance, *copy)) {
+      ledger_.give_back(copy->host, instance);
+      return missing.push_back(placed);
+    }
     on = copy->host;
   } else if (copies.unknown.empty() && (!copies.lost || fails_over(*placed.instance))) {
     missing.push_back(placed);

@@ -123,6 +123,7 @@ constexpr Step step_table[] = {
     {When::unknown, stateless<await_host>},
     {When::settled, stateless<yield_to_original>},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
+    {When::paused, stateless<discard_warm_vm>},
     {When::paused, stateless<resume_vm>},
     {When::halted, stateless<remove_halted_vm>},
     // A running VM is moved or restarted on purpose.

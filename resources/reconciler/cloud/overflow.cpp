@@ -239,6 +239,17 @@ void place_overflow_last(const Context& ctx, std::size_t resource,
   });
 }
 
+bool gives_way_to_cloud(const Resource& resource, const Instance& instance, const Observed& vm) {
+  return resource.in_cloud.contains(instance.address) && vm.host != HostId{} &&
+         vm.run != RunState::running && vm.paused_under == 0 && vm.checks_digest.empty();
+}
+
+Decision discard_warm_vm(Context& ctx, const Subject& s) {
+  if (!gives_way_to_cloud(*s.desired.resource, s.instance, *s.vm)) return Decision::pass();
+  return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), true},
+                  "a cloud instance needs the address of this warm VM");
+}
+
 Decision start_or_launch(Context& ctx, ImageDistribution& images, const Subject& s) {
   for (const auto& [name, vm] : ctx.cluster.cloud.vms) {
     if (ctx.cluster.cloud.launches.at(name).address != s.instance.address) continue;

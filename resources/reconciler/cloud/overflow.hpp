@@ -12,6 +12,13 @@ namespace cierzo::reconciler {
 // overflow does not take their capacity.
 void place_overflow_last(const Context& ctx, std::size_t resource, std::vector<std::size_t>& order);
 
+// True for a warm VM whose address a scale-out has given to the cloud, until that VM has stopped.
+[[nodiscard]] bool gives_way_to_cloud(const Resource& resource, const Instance& instance,
+                                      const Observed& vm);
+
+// Stops such a VM instead of resuming it in the capacity that is reserved for failover.
+Decision discard_warm_vm(Context& ctx, const Subject& s);
+
 // Starts an absent instance on a host or, if none has the capacity, orders its launch.
 Decision start_or_launch(Context& ctx, ImageDistribution& images, const Subject& s);
 
