@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/failover.hpp"
@@ -94,6 +95,25 @@ DiskRedundancy describe_redundancy(const Context& ctx, const Subject& s, const D
   return entry;
 }
 
+// Returns the instances that are about to fail over to a host of the scheduler's choice.
+std::vector<Subject> find_failovers(const Context& ctx) {
+  std::vector<Subject> found;
+  const auto is_online = [](const HostView& host) { return host.state == HostState::online; };
+  if (std::ranges::all_of(ctx.cluster.hosts, is_online)) return found;
+  for (const std::size_t resource : by_priority(ctx.cluster.desired)) {
+    const DesiredResource& desired = ctx.cluster.desired[resource];
+    if (desired.resource->ensure != Ensure::running) continue;
+    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+      Subject s = ctx.subject(resource, which);
+      const bool is_down = s.copies.live.empty() && (s.copies.lost || s.copies.on_unreachable_host);
+      const bool needs_host = !s.copies.launch && !needs_cloud(*desired.resource, s.instance) &&
+                              !ctx.index.in_flight<StartVm>(s.name);
+      if (is_down && needs_host && fails_over(s.instance)) found.push_back(std::move(s));
+    }
+  }
+  return found;
+}
+
 }  // namespace
 
 Redundancy::Redundancy(Context& ctx, ImageDistribution& images) : ctx_(ctx), images_(images) {
@@ -117,6 +137,31 @@ Decision Redundancy::try_step(const Subject& s, HostId on, Replicate step, std::
   return ctx_.emit(s.name, on, std::move(step), std::move(reason));
 }
 
+// Takes the capacity for the failovers of at least this priority that the plan has not yet started.
+// The caller gives it back.
+std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(int priority) {
+  if (!failovers_) failovers_.emplace(find_failovers(ctx_));
+  const std::map<HostId, int> no_siblings;
+  std::vector<std::pair<HostId, const Instance*>> taken;
+  for (const Subject& s : *failovers_) {
+    const auto starts_it = [&](const Action& action) {
+      return std::holds_alternative<StartVm>(action.work) && action.instance == s.name;
+    };
+    if (s.desired.resource->priority < priority || ctx_.reservations.has_home(s.name) ||
+        std::ranges::any_of(ctx_.plan.actions, starts_it)) {
+      continue;
+    }
+    const PlacementRequest request{&s.instance, &no_siblings, &s.copies.tried};
+    const HostView* host = cierzo::place(request, ctx_.ledger()).host;
+    if (!host && may_copy_image(s.instance) && images_.has_source(s.instance.image))
+      host = place_copy(request, ctx_.ledger());
+    if (!host) continue;
+    ctx_.ledger().take(host->id, s.instance);
+    taken.emplace_back(host->id, &s.instance);
+  }
+  return taken;
+}
+
 ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
   const std::string image = s.vm ? image_of(s.vm->spec_digest) : s.instance.image;
   ReplicaRequest request{&s.instance, ctx_.index.host(primary), image, replica_bytes(s)};
@@ -126,7 +171,14 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
        find_step_failure(ctx_, s, primary, ReplicaStep::copy))) {
     request.avoid = last;
   }
-  return place_replica(request, ctx_.ledger());
+  // A replica keeps its capacity for good, so a VM that is down comes first.
+  const auto taken = reserve_failovers(s.desired.resource->priority);
+  ReplicaPlacement there = place_replica(request, ctx_.ledger());
+  for (const auto& [host, instance] : taken) ctx_.ledger().give_back(host, *instance);
+  if (!there.host && !taken.empty() && place_replica(request, ctx_.ledger()).host)
+    there.problem +=
+        "; capacity is reserved for the failover of " + taken.back().second->name.value;
+  return there;
 }
 
 // Returns why the VM must give up the record's replica; empty when it need not.

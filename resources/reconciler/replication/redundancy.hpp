@@ -7,7 +7,9 @@
 // when they have to wait, and report() gives their reason once nothing else is left to do.
 #pragma once
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "resources/reconciler/context.hpp"
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
@@ -37,6 +39,7 @@ class Redundancy {
  private:
   void update_record(const Subject& s);
   std::string why_replica_is_lost(const Subject& s);
+  std::vector<std::pair<HostId, const Instance*>> reserve_failovers(int priority);
   ReplicaPlacement place(const Subject& s, HostId primary);
   Decision detach(const Subject& s);
   Decision continue_sync(const Subject& s);
@@ -46,8 +49,9 @@ class Redundancy {
 
   Context& ctx_;
   ImageDistribution& images_;
-  std::map<HostId, int> syncs_;  // By primary.
-  Reason pending_;               // What the current instance's replica waits for.
+  std::map<HostId, int> syncs_;                    // By primary.
+  Reason pending_;                                 // What the current instance's replica waits for.
+  std::optional<std::vector<Subject>> failovers_;  // Found when the first replica is placed.
 };
 
 // Makes a VM give up its replica, because a live migration cannot take the link along (rule 25.9).
