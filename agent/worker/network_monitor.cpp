@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/model/restart_policy.hpp"
+#include "resources/model/spec.hpp"
 
 namespace cierzo {
 namespace {
@@ -10,15 +11,16 @@ namespace {
 constexpr Duration network_probe_deadline = std::chrono::seconds(5);
 
 // Returns none unless the guest should answer by now. One whose guest agent is missing or has
-// stopped responding gets as long as any guest gets to boot.
+// stopped responding gets as long as any guest gets to boot. The loss of SSH does not pause the
+// probes, because a network fault causes it too.
 std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time now) {
   if (!local.vm || !local.watch || local.run != RunState::running) return std::nullopt;
   Observed seen;
   local.watch->describe(seen);
   const Time since = std::max(local.since, local.watch->answers_since());
-  const bool is_due =
-      (!seen.network_digest.empty() && seen.guest_answers) || now - since >= boot_timeout;
   const VmMetadata& metadata = local.vm->metadata;
+  const bool may_be_up = seen.guest_answers || is_managed_by_ssh(metadata.spec_digest);
+  const bool is_due = (!seen.network_digest.empty() && may_be_up) || now - since >= boot_timeout;
   const std::string& address = local.address.empty() ? metadata.address : local.address;
   if (!is_due || address.empty()) return std::nullopt;
   const auto fails = [](const auto& role) { return role.second.failures > 0; };

@@ -92,6 +92,10 @@ Size size_of(std::string_view digest) {
 
 std::string image_of(std::string_view digest) { return std::string(field_value(digest, "image")); }
 
+bool is_managed_by_ssh(std::string_view digest) {
+  return field_value(digest, "channel").starts_with("ssh");
+}
+
 bool has_same_volumes(std::string_view running, std::string_view wanted) {
   return field_value(running, "volumes") == field_value(wanted, "volumes");
 }

@@ -25,6 +25,9 @@ struct Size {
 // The image that a digest names, or the empty string.
 [[nodiscard]] std::string image_of(std::string_view digest);
 
+// True when the guest of a VM with this digest is managed by SSH, and thus through its network.
+[[nodiscard]] bool is_managed_by_ssh(std::string_view digest);
+
 // True when VMs with these digests have the same volumes, with the same sizes and mount points.
 [[nodiscard]] bool has_same_volumes(std::string_view running, std::string_view wanted);
 

@@ -21,7 +21,9 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
     worker_ = std::make_unique<Worker>(dependencies(drivers, guard_), std::move(config));
     worker_->start();
     executor_.run_for(100ms);
-    worker_->command(command(1, start_vm(1)));
+    StartVm start = start_vm(1);
+    start.instance.spec_digest = spec_digest_;
+    worker_->command(command(1, start));
     ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
     Configure configure;
     configure.incarnation = {test::worker_term, 1};
@@ -37,8 +39,20 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
     return found;
   }
 
-  std::string fault_;
+  std::string fault_, spec_digest_;
 };
+
+struct SshNetworkMonitorTest : NetworkMonitorTest {
+  SshNetworkMonitorTest() { spec_digest_ = "memory=1024|channel=ssh as root|image=mini.qcow2"; }
+};
+
+TEST_F(SshNetworkMonitorTest, AFaultThatBreaksSshIsReportedAtOnce) {
+  provider_.set_guest_silent(app1, true);
+  ASSERT_TRUE(executor_.run_until([this] { return !seen()->guest_answers; }, 2min));
+  fault_ = "another system uses its address";
+  executor_.run_for(20s);
+  EXPECT_EQ(seen()->reachability.fault, fault_);
+}
 
 TEST_F(NetworkMonitorTest, AHungGuestIsUnreachableOnceItCouldHaveRebooted) {
   provider_.set_guest_silent(app1, true);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "resources/model/spec.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 
 namespace cierzo::reconciler {
@@ -67,8 +68,10 @@ const Instance* find_suspect(Context& ctx, const Subject& s) {
     if (network.suspect || !network.fault.empty()) return &other.instance;
     const Reachability& probed = other.vm->reachability;
     if (probed.address != other.instance.address) continue;
-    // A hung guest fails its probes until it is reset, which says nothing about the network.
-    if (!other.vm->guest_answers && !other.vm->network_digest.empty()) continue;
+    // A hung guest fails its probes until it is reset, which says nothing about the network. Over
+    // SSH, a network fault looks the same.
+    const bool is_silent = !other.vm->guest_answers && !other.vm->network_digest.empty();
+    if (is_silent && !is_managed_by_ssh(other.vm->spec_digest)) continue;
     if (probed.suspect && (which == s.which || depends_on(s, other.instance))) {
       return &other.instance;
     }
