@@ -101,6 +101,8 @@ OriginalDomain read_original(const std::string& xml) {
     read_original_disk(disk, disk == boot, original);
   for (const xml_node interface : devices.children("interface")) {
     original.macs.emplace_back(interface.child("mac").attribute("address").value());
+    if (const auto bridge = interface.child("source").attribute("bridge"))
+      original.macs_by_bridge.emplace(bridge.value(), original.macs.back());
   }
   warn_of_host_state(domain, original.warnings);
   return original;

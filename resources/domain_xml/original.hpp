@@ -23,7 +23,8 @@ struct OriginalDomain {
   std::vector<OriginalDisk> disks{};  // The boot disk is first.
   // Sentences on why the domain cannot be imported, and on what its copy will lack.
   std::vector<std::string> obstacles{}, warnings{};
-  std::vector<std::string> macs{};  // Of all interfaces.
+  std::vector<std::string> macs{};                      // Of all interfaces.
+  std::map<std::string, std::string> macs_by_bridge{};  // Of the first interface on each bridge.
 };
 
 // `xml` is libvirt's own output, which has sizes in KiB. Malformed XML is an obstacle.

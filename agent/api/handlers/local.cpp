@@ -22,6 +22,8 @@ void get_local_host(const Call& call) {
   view.set_images(config.images);
   view.set_state(config.state);
   view.set_hypervisor(config.hypervisor);
+  for (const NetworkConfig& network : config.networks)
+    (*view.mutable_bridges())[network.cidr] = network.bridge;
   for (const election::Member& member : call.cluster.members().all()) {
     if (member.id == config.self) view.set_witness(member.witness);
   }

@@ -10,6 +10,7 @@
 #include "manifests/print.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/units.hpp"
+#include "resources/model/network.hpp"
 #include "resources/os/files.hpp"
 
 namespace cierzo::ctl {
@@ -73,7 +74,8 @@ void describe_adoption(const api::LocalHostView& host, const Original& original,
   if (original.macs.size() > 1) {
     view.add_warnings("it has several interfaces, and " + adoption.address + " goes to " +
                       original.mac +
-                      ". To choose another, give its address with --ip while the VM runs");
+                      ", which is attached to the bridge of that address. To choose another, give "
+                      "its address with --ip while the VM runs");
   }
   if (original.disks.size() > 1) {
     view.add_warnings(
@@ -97,16 +99,25 @@ void write_template(const api::LocalHostView& host, const Original& original,
                 "remove it, or choose another file with --template"};
 }
 
-// Returns the MAC address of the interface that has the address, or else the default one.
+// Returns the MAC address of the interface that has the address. Failing that, it takes one that is
+// on the bridge of that address, or of any guest network if `address` is empty, or else the first.
 std::string find_main_mac(const api::LocalHostView& host, const Original& original,
                           const std::string& address) {
-  if (!original.running || address.empty()) return original.mac;
-  Original candidate = original;
-  for (const std::string& mac : original.macs) {
-    candidate.mac = mac;
-    if (mac != original.mac && find_address(host, candidate) == address) return mac;
+  if (original.running && !address.empty() && original.macs.size() > 1) {
+    Original candidate = original;
+    for (const std::string& mac : original.macs) {
+      candidate.mac = mac;
+      if (find_address(host, candidate) == address) return mac;
+    }
   }
-  return original.mac;
+  std::vector<std::string> connected;
+  for (const auto& [cidr, bridge] : host.bridges()) {
+    const auto mac = original.macs_by_bridge.find(bridge);
+    const bool fits = address.empty() || network_of({{{}, cidr, bridge, {}, {}}}, address);
+    if (fits && mac != original.macs_by_bridge.end()) connected.push_back(mac->second);
+  }
+  const auto first = std::ranges::find_first_of(original.macs, connected);
+  return first == original.macs.end() ? original.mac : *first;
 }
 
 int run_import(Context& context, const ImportOptions& options) {

@@ -1,6 +1,7 @@
 """`agentctl import` adopts a libvirt VM. The original never changes or runs beside its copy."""
 
 import hashlib
+import re
 import signal
 
 import pytest
@@ -61,6 +62,19 @@ def fingerprint(host, name, *disks):
     """The definition of a domain and the checksums of its disks."""
     return [host.virsh("dumpxml", "--inactive", name),
             *(hashlib.sha256(disk.read_bytes()).hexdigest() for disk in disks)]
+
+
+def test_the_address_goes_to_the_interface_on_the_guest_network(cluster):
+    host = cluster.host(2)
+    harness_guest.UnmanagedVm(cluster, host, "nas")
+    xml = host.virsh("dumpxml", "--inactive", "nas")
+    host.virsh("destroy", "nas")
+    lan_mac = re.search("<mac address='(.*?)'", xml)[1]
+    storage = "<interface type='bridge'><source bridge='br-storage'/></interface>"
+    xml = xml.replace("<interface", storage + "<interface", 1)
+    host.virsh("define", samples.write(cluster, "original.xml", xml))
+    assert lan_mac in cluster.agentctl(host, "import", "--ip", ADDRESS, "--template",
+                                       cluster.directory / "nas.template.xml", "nas")
 
 
 def test_further_disks_are_copied_too(cluster):
