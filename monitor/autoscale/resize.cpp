@@ -34,7 +34,7 @@ int count_busy(const DesiredResource& desired, const RoleName& role, const Loads
   if (desired.resource->autoscale.at(role).kind != PolicyKind::queue || known == loads.end()) {
     return 0;
   }
-  int busy = 0, unknown = 0;  // A scale-in keeps the instances without a load first.
+  int busy = 0, unknown = 0;  // An instance without a load may be busy too.
   for (const Instance& instance : desired.instances) {
     if (position_in(instance, role) == 0) continue;
     const auto load = known->second.find(instance.address);

@@ -90,13 +90,14 @@ void choose_slots(Resource& resource, const RoleName& role, const std::set<int>&
   const auto lacks_vm = [&](const Slot& slot) {
     return known == loads.end() || !known->second.contains(slot.address) ? 1 : 0;
   };
-  enum class Rank { on_host, in_cloud, absent, unused };
+  enum class Rank { busy, on_host, in_cloud, absent, unused };
   const auto rank = [&](const Slot& slot) {
     if (!before.contains(slot.position)) return Rank::unused;
     if (load(slot) == load_of_absent) return Rank::absent;
     // A drain would end the jobs of a queue's worker at its deadline.
-    const bool runs_jobs = follows_queue(resource, role) && load(slot) > 0;
-    return borrowed.contains(slot.address) && !runs_jobs ? Rank::in_cloud : Rank::on_host;
+    if (follows_queue(resource, role) && load(slot) > 0)
+      return known->second.contains(slot.address) ? Rank::busy : Rank::on_host;
+    return borrowed.contains(slot.address) ? Rank::in_cloud : Rank::on_host;
   };
   // The slots to keep sort first: by rank, then by descending load, then by position.
   std::vector<std::tuple<Rank, int, int, std::string>> order;
