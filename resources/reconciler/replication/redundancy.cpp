@@ -105,6 +105,7 @@ std::vector<Subject> find_failovers(const Context& ctx) {
     if (desired.resource->ensure != Ensure::running) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       Subject s = ctx.subject(resource, which);
+      if (s.copies.lost && s.copies.lost->maintenance) continue;  // Its failover is suspended.
       const bool is_down = s.copies.live.empty() && (s.copies.lost || s.copies.on_unreachable_host);
       const bool needs_host = !s.copies.launch && !needs_cloud(*desired.resource, s.instance) &&
                               !ctx.index.in_flight<StartVm>(s.name);
@@ -137,8 +138,8 @@ Decision Redundancy::try_step(const Subject& s, HostId on, Replicate step, std::
   return ctx_.emit(s.name, on, std::move(step), std::move(reason));
 }
 
-// Takes the capacity for the failovers of at least this priority that the plan has not yet started.
-// The caller gives it back.
+// Takes the capacity for the failovers of this priority that the plan has not yet started.
+// The caller gives it back. Higher priorities already have theirs (grant_claims).
 std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(int priority) {
   if (!failovers_) failovers_.emplace(find_failovers(ctx_));
   const std::map<HostId, int> no_siblings;
@@ -147,7 +148,7 @@ std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(in
     const auto starts_it = [&](const Action& action) {
       return std::holds_alternative<StartVm>(action.work) && action.instance == s.name;
     };
-    if (s.desired.resource->priority < priority || ctx_.reservations.has_home(s.name) ||
+    if (s.desired.resource->priority != priority || ctx_.reservations.has_home(s.name) ||
         std::ranges::any_of(ctx_.plan.actions, starts_it)) {
       continue;
     }
