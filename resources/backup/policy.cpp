@@ -100,7 +100,8 @@ std::string normalize_repository_url(const std::string& url, std::string& error)
 }
 
 bool is_backed_up(const Instance& instance, const std::set<RoleName>& roles) {
-  if (roles.empty()) return instance.stateful;
+  // A shared disk has no image from which a restore could make an empty one.
+  if (roles.empty()) return instance.stateful || !storage_traits(instance.disk).managed;
   return std::ranges::any_of(instance.roles,
                              [&](const RoleName& role) { return roles.contains(role); });
 }

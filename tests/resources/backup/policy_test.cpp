@@ -158,6 +158,15 @@ TEST(VerificationGroups, AreTheSeatsOfALabWithUnchangedInputs) {
   EXPECT_EQ(verification_groups(desired_web("")).at(0).instances.size(), 4U);
 }
 
+TEST(BackupPolicy, CoversSharedDisksWhichNoImageCanReplace) {
+  Instance stateless;
+  stateless.roles = {{"server"}};
+  EXPECT_FALSE(is_backed_up(stateless, {}));
+  stateless.disk = Disk::shared;
+  EXPECT_TRUE(is_backed_up(stateless, {}));
+  EXPECT_FALSE(is_backed_up(stateless, {{"database"}}));
+}
+
 TEST(RestoredCopy, ExcludesTheOriginalOfAnImportOnlyAtTheSameAddress) {
   Resource copy = web_with("").resource.value();
   copy.imported_from = "uuid";
