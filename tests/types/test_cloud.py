@@ -9,7 +9,7 @@ import re
 
 import pytest
 
-from harness import vms
+from harness import backups, vms
 from deployment import Deployment
 
 HOSTS = 1
@@ -25,6 +25,7 @@ generic:
     server:
       ip: 10.77.3.30
       image: cloud.qcow2
+      stateful: true
       start: |
         cat /srv/page
         hostname >/srv/started
@@ -103,6 +104,16 @@ def test_a_vm_restarted_on_its_disk_keeps_its_identity(cluster, cloud):
     assert output_of(cloud, "cat /var/lib/cloud/data/instance-id "
                      "/etc/ssh/ssh_host_ed25519_key.pub") == before
     assert output_of(cloud, "cat /srv/runs") == "once", "user data must run once per disk"
+
+
+def test_a_vm_restored_under_its_name_gets_its_new_address(cluster, cloud):
+    backups.add_repository(cluster, "nas", cluster.directory / "nas")
+    output_of(cloud, "echo saved >/srv/data")
+    backups.backup(cluster, "create", "cloud")
+    cluster.agentctl(cluster.leader(), "delete", "cloud", "--yes", seconds=300)
+    backups.backup(cluster, "restore", "cloud", "--first-address", "10.77.3.31", "--yes")
+    assert "10.77.3.31/16" in output_of(cloud, "ip -4 -o addr")
+    assert output_of(cloud, "cat /srv/data") == "saved"
 
 
 def test_the_seed_is_deleted_with_the_vm(cluster, cloud):
