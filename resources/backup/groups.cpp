@@ -1,9 +1,46 @@
 #include "resources/backup/groups.hpp"
 
+#include <algorithm>
+
+#include "resources/backup/policy.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/lab/seats.hpp"
+#include "resources/model/cloud/view.hpp"
 
 namespace cierzo {
+namespace {
+
+// The recursion ends because types have no cycles.
+bool depends_on_cloud_image(const DesiredResource& desired, const RoleName& role) {
+  const auto lacks_image = [&](const Instance* one) {
+    return !has_host_image(*desired.resource, *one);
+  };
+  const auto depends = [&](const RoleName& other) {
+    return depends_on_cloud_image(desired, other);
+  };
+  return std::ranges::any_of(members(desired.instances, role), lacks_image) ||
+         std::ranges::any_of(desired.type->role(role)->after, depends);
+}
+
+DesiredResource without_cloud_roles(const DesiredResource& desired) {
+  const auto rest = std::make_shared<Resource>(*desired.resource);
+  const BackupPolicy policy = parse_backup_policy(rest->backup).value_or(BackupPolicy{});
+  const auto has_data = [&](const Instance* one) { return is_backed_up(*one, policy.roles); };
+  for (const auto& [role, slots] : rest->slots) {
+    if (depends_on_cloud_image(desired, role) &&
+        std::ranges::none_of(members(desired.instances, role), has_data)) {
+      rest->scaled[role] = 0;
+    }
+  }
+  return make_desired(rest, desired.type);
+}
+
+}  // namespace
+
+bool has_host_image(const Resource& resource, const Instance& instance) {
+  const auto* overflow = find_overflow(resource, instance);
+  return !overflow || !overflow->second.only || overflow->second.image != instance.image;
+}
 
 std::vector<DesiredResource> verification_groups(const DesiredResource& desired) {
   std::vector<DesiredResource> groups;
@@ -15,7 +52,7 @@ std::vector<DesiredResource> verification_groups(const DesiredResource& desired)
       std::erase_if(slots, [&](const Slot& slot) { return slot.seat != seat.user; });
     groups.push_back(make_desired(lab, desired.type));
   }
-  if (groups.empty()) groups.push_back(desired);
+  if (groups.empty()) groups.push_back(without_cloud_roles(desired));
   return groups;
 }
 

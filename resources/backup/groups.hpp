@@ -6,7 +6,11 @@
 
 namespace cierzo {
 
-// Returns a lab of one seat for each seat of a lab, and any other resource as a whole.
+// False if the instance has only the image of a cloud, which no backup contains.
+[[nodiscard]] bool has_host_image(const Resource& resource, const Instance& instance);
+
+// Returns a lab of one seat for each seat of a lab, and any other resource as one group. That group
+// lacks the roles without a host image, and their dependent roles unless those are backed up.
 [[nodiscard]] std::vector<DesiredResource> verification_groups(const DesiredResource& desired);
 
 }  // namespace cierzo

@@ -1,9 +1,11 @@
 // Verifies a backup: boots all VMs of its resource in a sandbox from the repository alone, starts
 // their roles in the order of the type, and runs their health checks.
 #include <algorithm>
+#include <set>
 
 #include "agent/runtime/clock.hpp"
 #include "agent/worker/backup/tasks.hpp"
+#include "manifests/join.hpp"
 #include "resources/backup/groups.hpp"
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
@@ -222,8 +224,18 @@ int boot_and_check(const TaskContext& context, OpenBackup& opened, const std::st
                    bool& has_booted) {
   std::map<std::string, Image> images;
   int passed = 0;
-  for (const DesiredResource& group : verification_groups(read_desired(opened.declaration())))
+  const DesiredResource desired = read_desired(opened.declaration());
+  std::set<std::string> left_out;
+  for (const Instance& instance : desired.instances) left_out.insert(instance.name.value);
+  for (const DesiredResource& group : verification_groups(desired)) {
     passed += check_group(context, opened, group, directory, images, has_booted);
+    for (const Instance& instance : group.instances) left_out.erase(instance.name.value);
+  }
+  if (!left_out.empty()) {
+    context.control.warn(
+        "not verified, for lack of a cloud's image: " + manifests::join(left_out, ", ") +
+        ". Give each cloud-only role an `image` for the hosts");
+  }
   return passed;
 }
 

@@ -167,6 +167,21 @@ TEST(BackupPolicy, CoversSharedDisksWhichNoImageCanReplace) {
   EXPECT_FALSE(is_backed_up(stateless, {{"database"}}));
 }
 
+TEST(VerificationGroups, LeaveOutRolesThatNeedTheCloudButNoData) {
+  const Read read = read_manifest(R"(generic: {g: {ensure: running,
+      edge: {ip: 10.0.0.1, image: a, after: proxy}, proxy: {ip: 10.0.0.2, image: a, after: app},
+      app: {ip: 10.0.0.3, overflow: {cloud: aws, max: 1, image: ami-1, types: [t], only: true}},
+      archive: {ip: 10.0.0.4, image: a, after: app, stateful: true},
+      cache: {ip: 10.0.0.5, image: a}}})",
+                                  "g.yaml");
+  ASSERT_TRUE(read.resource) << testing::PrintToString(read.messages);
+  const auto groups = verification_groups(make_desired(
+      std::make_shared<Resource>(*read.resource), std::make_shared<Type>(read.own_type.value())));
+  std::set<std::string> names;
+  for (const Instance& instance : groups.at(0).instances) names.insert(instance.name.value);
+  EXPECT_EQ(names, (std::set<std::string>{"g-archive-1", "g-cache-1"}));
+}
+
 TEST(RestoredCopy, ExcludesTheOriginalOfAnImportOnlyAtTheSameAddress) {
   Resource copy = web_with("").resource.value();
   copy.imported_from = "uuid";
