@@ -83,6 +83,9 @@ void Leader::update_images_wanted() {
     for (const Instance& instance : resource.instances) {
       if (instance.image.starts_with('/')) images.insert(instance.image);
     }
+    for (const auto& [unused, instance] : resource.surplus) {  // A backup stores their images too.
+      if (instance.image.starts_with('/')) images.insert(instance.image);
+    }
   }
   images_wanted_.assign(images.begin(), images.end());
   for (const std::string& image : images) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/backup/groups.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/spec.hpp"
@@ -66,29 +67,39 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
   return {{part_on(copies.disks.front()->host)}};
 }
 
+// Returns the images from which the resource's disks are made, now or after a scale-out.
+std::set<std::string> base_images(const DesiredResource& desired) {
+  std::set<std::string> images;
+  const auto add = [&](const Instance& instance) {
+    if (storage_traits(instance.disk).managed && has_host_image(*desired.resource, instance))
+      images.insert(instance.image);
+  };
+  for (const Instance& instance : desired.instances) add(instance);
+  for (const auto& [name, instance] : desired.surplus) add(instance);
+  return images;
+}
+
 // The images of the other roles go with the first part whose host has them.
 Assignment add_other_images(const ClusterState& cluster, const StateIndex& index,
                             const DesiredResource& desired, std::vector<backup::Part> parts) {
   std::set<std::string> missing;
-  for (const Instance& instance : desired.instances) {
+  for (const std::string& image : base_images(desired)) {
     const auto stores = [&](const backup::Part& part) {
-      return std::ranges::count(part.images(), instance.image) > 0;
+      return std::ranges::count(part.images(), image) > 0;
     };
-    if (!storage_traits(instance.disk).managed || std::ranges::any_of(parts, stores)) continue;
-    const auto has_image = [&](HostId id) {
-      return index.host(id)->images.contains(instance.image);
-    };
+    if (std::ranges::any_of(parts, stores)) continue;
+    const auto has_image = [&](HostId id) { return index.host(id)->images.contains(image); };
     auto part = std::ranges::find_if(parts, [&](auto& one) { return has_image({one.host()}); });
     if (part == parts.end()) {
       const std::vector<HostId> hosts = backup_hosts(cluster);
       const auto host = std::ranges::find_if(hosts, has_image);
       if (host == hosts.end()) {  // A backup without an image is better than none.
-        missing.insert(instance.image);
+        missing.insert(image);
         continue;
       }
       part = parts.insert(parts.end(), part_on(*host));
     }
-    part->add_images(instance.image);
+    part->add_images(image);
   }
   Assignment assignment{std::move(parts)};
   for (const std::string& image : missing) {
@@ -176,11 +187,8 @@ Assignment assign_restore(const ClusterState& cluster, const StateIndex& index,
   for (const HostId host : backup_hosts(cluster)) {
     for (const auto& [image, digest] : index.host(host)->images) provided.insert(image);
   }
-  for (const Instance& instance : desired.instances) {
-    if (!parts.empty() && storage_traits(instance.disk).managed &&
-        provided.insert(instance.image).second) {
-      parts.front().add_images(instance.image);
-    }
+  for (const std::string& image : base_images(desired)) {
+    if (!parts.empty() && provided.insert(image).second) parts.front().add_images(image);
   }
   return {std::move(parts)};
 }

@@ -421,5 +421,22 @@ TEST_F(BackupJobs, ABackupIsRemovedByItsIdOnlyWhileItsResourceIsNotDeclared) {
   EXPECT_EQ(started_.back().backup(), "05016a91");
 }
 
+TEST_F(BackupJobs, TheImagesOfUnusedAddressesAreStoredAndRestored) {
+  resource_.slots[{"db"}].push_back({"10.0.0.2", "b.qcow2", 2});
+  resource_.count[{"db"}] = 1;
+  host_.images["b.qcow2"] = "e";
+  declare();
+  const auto images = [&](backup::Kind kind) {
+    backup::Job job = leader_->make_job("job", kind, "shop", "nas");
+    job.add_parts()->set_instance("shop-db-1");
+    const backup::Part part = assign_job(cluster(), job).parts.at(0);
+    return std::vector<std::string>(part.images().begin(), part.images().end());
+  };
+  const std::vector<std::string> both{"a.qcow2", "b.qcow2"};
+  EXPECT_EQ(images(backup::BACKUP), both);
+  host_.images.clear();
+  EXPECT_EQ(images(backup::RESTORE), both);
+}
+
 }  // namespace
 }  // namespace cierzo
