@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "resources/model/unreachable_hosts.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
 namespace {
