@@ -188,8 +188,8 @@ class Sections:
             self.result[name] = measure()
             log(f"   {self.result[name]}")
         except Exception as error:  # The other sections can still run.
-            log(f"   failed: {error}")
-            self._record_problem(name, str(error).partition("\n")[0])
+            log(f"   failed: {str(error) or repr(error)}")
+            self._record_problem(name, str(error).partition("\n")[0] or repr(error))
 
     def _record_problem(self, name, why):
         self.result[name], self.failed = {"problem": why}, True
