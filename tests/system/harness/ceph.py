@@ -34,6 +34,10 @@ osd pool default size = 1
 osd pool default pg autoscale mode = off
 osd crush chooseleaf type = 0
 auth allow insecure global id reclaim = false
+# The read lease of a placement group lasts 80 % of this, and must outlast freeze(). A request that
+# finds it expired makes the group "laggy" until a second OSD answers, and there is none. See
+# https://github.com/ceph/ceph-container/issues/1682.
+osd heartbeat grace = 3600
 [mon]
 mon data = {directory}/mon
 mon data avail crit = 1
@@ -126,6 +130,12 @@ class Ceph:
     def images(self):
         """The names of the images in the pool."""
         return self.run("rbd", "ls", POOL).split()
+
+    def save_logs(self, directory):
+        """Copies the daemons' logs to `directory`."""
+        directory.mkdir(parents=True, exist_ok=True)
+        for log in (*self.directory.glob("*.log"), *self.directory.glob("*.out")):
+            shutil.copy(log, directory)
 
     def freeze(self):
         """Stops the daemons, so that every request hangs as if Ceph were unreachable."""

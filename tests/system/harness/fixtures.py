@@ -22,6 +22,8 @@ def pytest_runtest_makereport(item, call):
     if call.when == "call" and report.failed and cluster is not None:
         directory = LOGS / item.name
         cluster.save_logs(directory)
+        if hasattr(cluster, "ceph"):
+            cluster.ceph.save_logs(directory / "ceph")
         report.sections.append(("cluster", f"the hosts' logs are in {directory}"))
 
 
