@@ -28,7 +28,8 @@ Text ask(const DomainFound& domain, const std::string& request, int seconds) {
 // that the guest agent refuses, as it does while a backup has frozen the file systems.
 Text ask_despite_pause(const DomainFound& domain, const std::string& request, int seconds) {
   const auto until = std::chrono::steady_clock::now() + guest_pause_limit;
-  for (;; std::this_thread::sleep_for(guest_pause_poll)) {  // The poll interval.
+  // No event announces that the file systems are thawed, so this polls.
+  for (;; std::this_thread::sleep_for(guest_pause_poll)) {
     Text answer = ask(domain, request, seconds);
     if (answer || std::chrono::steady_clock::now() > until) return answer;
     const Error error = last_error();
