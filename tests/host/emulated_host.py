@@ -14,8 +14,9 @@ import time
 from harness import enclosure
 from harness.waiting import wait_until
 
-# `agentctl cluster init` finds the host's address from the default route. The network is isolated.
-NETWORK = "user,id=lan,restrict=on,net=10.0.2.0/24,host=10.0.2.2"
+# `agentctl cluster init` finds the host's address from the default route. The host reaches the
+# addresses of the enclosure, which is isolated.
+NETWORK = "user,id=lan,net=10.0.2.0/24,host=10.0.2.2"
 
 # These kernel options disable features that are slow under emulation. The TSC rate is passed
 # explicitly: calibration fails on a busy test machine, and other clock sources are slow.

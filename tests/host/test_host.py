@@ -11,6 +11,8 @@ import subprocess
 import pytest
 
 from harness import enclosure
+from harness.ceph import POOL, Ceph
+from harness.network import run
 from harness.waiting import Timeout, wait_until
 from emulated_host import EmulatedHost
 
@@ -171,15 +173,20 @@ def assert_written(host, file, pattern):
     host.type(f"qemu-io -r -U -c 'read -P {pattern} 0 4k' {file}")
 
 
+def assert_confined(host):
+    """Checks that the VM's QEMU runs unprivileged and under its AppArmor profile."""
+    profile = host.type(f"cat /proc/$({QEMU_PID})/attr/current")
+    assert re.fullmatch(r"libvirt-\S+ \(enforce\)", profile)
+    assert host.type(f"ps -o user:20= -p $({QEMU_PID})") == "libvirt-qemu"
+
+
 def test_a_vm_that_apparmor_confines_writes_to_its_replica(host):
     host.type(ADD_NODE2)
     wait_until(lambda: re.search(r"node2 .*online", host.short("agentctl hosts")),
                REPLICATION_SECONDS, "node2 is online", host.log, poll=3)
     host.type(APPLY)
     wait_for_driver(host, "quorum")
-    profile = host.type(f"cat /proc/$({QEMU_PID})/attr/current")
-    assert re.fullmatch(r"libvirt-\S+ \(enforce\)", profile)
-    assert host.type(f"ps -o user:20= -p $({QEMU_PID})") == "libvirt-qemu"
+    assert_confined(host)
     assert host.type("find /var/lib/libvirt -name keys.psk") == "", "the key must not stay there"
     write(host, 1)
     assert_written(host, f"{REPLICA}/disk.qcow2", 1)
@@ -222,3 +229,25 @@ def test_a_vm_that_apparmor_confines_is_backed_up_and_restored(host):
     write(host, 6)
     host.type("agentctl backup restore safe --yes")
     assert_written(host, f"/var/lib/cierzo/disks/{VM}.qcow2", 5)
+
+
+def test_a_vm_that_apparmor_confines_writes_to_ceph(host):
+    """Follows docs/guides/ceph.md. Ceph runs outside the emulated host."""
+    host.type("agentctl delete safe --yes")
+    run("ip", "address", "add", "10.99.0.1/32", "dev", "lo")
+    with Ceph("10.99.0.1") as ceph:
+        host.type(f"""set -e; umask 077
+            echo '{ceph.keyring.read_text("utf-8")}' >/etc/ceph/ceph.client.cierzo.keyring
+            echo 'ceph: {{monitors: [{ceph.address}], pool: {POOL}}}' >>/etc/cierzo/agentd.yaml
+            sed -i 's/disk: replicated/disk: rbd/' /root/safe.yaml
+            systemctl restart agentd""")
+        wait_until(lambda: host.shell("agentctl apply --no-wait /root/safe.yaml")[0] == 0,
+                   REPLICATION_SECONDS, "the host has found the pool",
+                   lambda: host.short("agentctl plan /root/safe.yaml"), poll=3)
+        wait_until(lambda: host.short(f"virsh domstate {VM}") == "running", REPLICATION_SECONDS,
+                   f"{VM} runs", host.log, poll=3)
+        assert_confined(host)
+        write(host, 7)
+        [image] = [name for name in ceph.images() if VM in name]
+        ceph.run("rbd", "export", f"{POOL}/{image}", ceph.directory / "disk.raw")
+        assert (ceph.directory / "disk.raw").read_bytes()[:4096] == bytes([7]) * 4096
