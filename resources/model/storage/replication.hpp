@@ -60,7 +60,7 @@ struct ReplicaLink {
   std::uint64_t generation = 0;
   std::uint64_t bytes = 0, done = 0;  // The progress of the copy.
   std::string error{};                // Why it has failed.
-  bool own_disk_fails = false;        // It has failed because the primary cannot write.
+  bool own_disk_fails = false;        // It has failed because of the primary's own disk.
   DiskLayout layout{};                // Set for every VM with `disk: replicated`, unless unknown.
   bool operator==(const ReplicaLink&) const = default;
 };

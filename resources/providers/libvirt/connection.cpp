@@ -28,7 +28,7 @@ constexpr int descriptor_headroom = 64;
 struct LinkState {
   std::string uri;
   std::shared_ptr<VmEventSink> sink;
-  const std::shared_ptr<OwnWriteErrors> write_errors = std::make_shared<OwnWriteErrors>();
+  const std::shared_ptr<OwnDiskErrors> disk_errors = std::make_shared<OwnDiskErrors>();
 
   mutable std::mutex mutex;
   std::condition_variable changed;
@@ -79,7 +79,7 @@ void on_agent(virConnectPtr, virDomainPtr domain, int state, int, void* opaque) 
                        virDomainGetName(domain));
 }
 
-using SharedErrors = std::shared_ptr<OwnWriteErrors>;
+using SharedErrors = std::shared_ptr<OwnDiskErrors>;
 void free_errors(void* opaque) { delete static_cast<SharedErrors*>(opaque); }
 
 void on_quorum_error(virConnectPtr, virDomainPtr domain, const char*, long long, unsigned,
@@ -203,7 +203,7 @@ bool serve(const State& state) {
       virConnectRegisterCloseCallback(connection.get(), on_close, weak, free_weak) == 0;
   if (!watched) free_weak(weak);
   {
-    const Registrations registrations(connection.get(), state->sink, state->write_errors);
+    const Registrations registrations(connection.get(), state->sink, state->disk_errors);
     // Enabled last, so that no keepalive message arrives during the calls above.
     virConnectSetKeepAlive(connection.get(), keepalive_seconds, keepalive_count);
     std::unique_lock lock(state->mutex);
@@ -300,7 +300,7 @@ unsigned Link::opened() const {
   return state_->opened;
 }
 
-OwnWriteErrors& Link::own_write_errors() const { return *state_->write_errors; }
+OwnDiskErrors& Link::own_disk_errors() const { return *state_->disk_errors; }
 
 bool Link::failed(const Connection& connection) {
   if (virConnectIsAlive(connection.get()) != 0) return false;

@@ -12,7 +12,7 @@
 
 #include "resources/providers/event_sink.hpp"
 #include "resources/providers/libvirt/handle.hpp"
-#include "resources/providers/libvirt/replication/write_errors.hpp"
+#include "resources/providers/libvirt/replication/disk_errors.hpp"
 
 namespace cierzo::libvirt {
 
@@ -37,7 +37,7 @@ class Link {
   // Counts the connections to the daemon. When it changes, cached responses may be stale.
   [[nodiscard]] unsigned opened() const;
 
-  [[nodiscard]] OwnWriteErrors& own_write_errors() const;
+  [[nodiscard]] OwnDiskErrors& own_disk_errors() const;
 
   // Call it after a failed call. Returns true, and gives up the connection, if that is dead.
   bool failed(const Connection& connection);

@@ -12,6 +12,14 @@
 namespace cierzo::libvirt {
 namespace {
 
+TEST(OwnDiskErrors, include_a_read_that_the_replica_has_served) {
+  OwnDiskErrors errors;
+  errors.take_event("db", R"({"node-name":"cz-peer-2-0","type":"read","error":"I/O error"})");
+  EXPECT_FALSE(errors.has("db"));
+  errors.take_event("db", R"({"node-name":"libvirt-1-format","type":"read","error":"I/O error"})");
+  EXPECT_TRUE(errors.has("db"));
+}
+
 TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {
   std::string why;
   const auto host = make_test_host(HostKind::test_driver, why);

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "resources/os/files.hpp"
-#include "resources/providers/libvirt/replication/write_errors.hpp"
+#include "resources/providers/libvirt/replication/disk_errors.hpp"
 #include "resources/storage/replica/nbd_server.hpp"
 
 namespace cierzo::libvirt {

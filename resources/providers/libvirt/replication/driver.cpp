@@ -121,7 +121,7 @@ void LibvirtReplication::change_link(const InstanceName& name, const Replicate& 
     if (is_linked && before.generation != step.generation) refuse("the VM has another replica");
     if (step.step == Replicate::Step::copy) {
       if (is_linked) return;
-      hypervisor_.link.own_write_errors().forget(name.value);
+      hypervisor_.link.own_disk_errors().forget(name.value);
       graph.copy(step, replica_host(step.address), config_.replication.rate);
     } else if (before.state == LinkIs::copied) {
       with_vm_paused(*domain, [&] { graph.attach(); });
@@ -196,8 +196,8 @@ void LibvirtReplication::disconnect(const InstanceName& name, std::uint64_t gene
 void LibvirtReplication::check_link(const PolledVm& vm, Known& known) {
   ReplicaLink& link = known.graph.link;
   const bool is_linked = link.state == LinkIs::attached || link.state == LinkIs::failed;
-  if (is_linked && hypervisor_.link.own_write_errors().has(vm.metadata.instance.value)) {
-    fail_link(link, "a write to the disk failed; check the storage of its host");
+  if (is_linked && hypervisor_.link.own_disk_errors().has(vm.metadata.instance.value)) {
+    fail_link(link, "the disk had an I/O error; check the storage of its host");
     link.own_disk_fails = true;
     return;
   }

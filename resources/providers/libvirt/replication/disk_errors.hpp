@@ -1,5 +1,6 @@
-// Remembers the VMs whose own disk has failed a write beneath a quorum. The VM's pause does not say
-// which side has failed, but QEMU's event QUORUM_REPORT_BAD does. Any thread may use it.
+// Remembers the VMs whose own disk has failed beneath a quorum. Only QEMU's event QUORUM_REPORT_BAD
+// shows that: a failed write pauses the VM whichever side has failed, and a failed read is served
+// by the replica. Any thread may use it.
 #pragma once
 #include <mutex>
 #include <set>
@@ -11,12 +12,12 @@ namespace cierzo::libvirt {
 // The node names of the NBD clients begin with this.
 inline constexpr const char* peer_node_prefix = "cz-peer-";
 
-class OwnWriteErrors {
+class OwnDiskErrors {
  public:
   // `details` is the event's JSON. A full file system is left out, because it can recover.
   void take_event(const std::string& domain, std::string_view details) {
     const auto has = [&](std::string_view text) { return details.find(text) != details.npos; };
-    if (has(peer_node_prefix) || has("\"read\"") || has("No space left")) return;
+    if (has(peer_node_prefix) || has("No space left")) return;
     const std::lock_guard lock(mutex_);
     domains_.insert(domain);
   }
