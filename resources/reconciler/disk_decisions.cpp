@@ -257,7 +257,10 @@ DiskDecision request_promotion(const ClusterState& cluster, const InstanceName& 
   record.instance = name;
   record.resource = found.instance->resource;
   begin_promotion(cluster, index, record, *replica);
-  if (!in_sync) begin_timeline(record.replication);
+  if (!in_sync) {
+    begin_timeline(record.replication);
+    record.volumes.clear();  // The replica may be older than some of them.
+  }
   return {Verdict::changed,
           name.value + " continues on its replica on " + host.name +
               (in_sync ? ", which is in sync"

@@ -29,14 +29,20 @@ bool may_have_disk(const InstanceName& name, const ClusterState& cluster) {
   });
 }
 
-// True when a VM of the instance runs, and has not yet moved its data to the declared volumes. A
-// new root disk has no data to move.
-bool runs_without_volumes(const Instance& instance, const ClusterState& cluster) {
-  return std::ranges::any_of(cluster.observed, [&](const Observed& vm) {
-    if (vm.name != instance.name || vm.presence == Presence::absent) return false;
-    const bool mounted = !vm.network_digest.empty() || vm.new_disk;
-    return !mounted || !has_same_volumes(vm.spec_digest, instance.spec_digest);
-  });
+// True when the root disk may still have the data of a volume that the instance declares.
+bool may_be_unfilled(const Instance& instance, const std::string& volume,
+                     const ClusterState& cluster) {
+  const auto found = cluster.disk_records.find(instance.name);
+  const DiskRecord* record = found == cluster.disk_records.end() ? nullptr : &found->second;
+  if (record && record->volumes.contains(volume)) return false;
+  // The record follows the reports with a delay, and a stateless instance has none.
+  bool has_vm = false;
+  for (const Observed& vm : cluster.observed) {
+    if (vm.name != instance.name || vm.presence == Presence::absent) continue;
+    if (!has_mounted_volumes(vm, instance)) return true;
+    has_vm = true;
+  }
+  return !has_vm && record && record->host != HostId{};
 }
 
 void check_volume_change(const Instance& was, const Instance& now, const ClusterState& cluster,
@@ -121,9 +127,9 @@ std::string take_disk_space(const Instance* was, const Instance& now, const Stat
 
 bool has_data_on_volumes(const Instance& before, const Instance& after,
                          const ClusterState& cluster) {
-  const auto is_old = [&](const auto& volume) { return before.volumes.contains(volume.first); };
-  return !after.volumes.empty() && std::ranges::all_of(after.volumes, is_old) &&
-         !runs_without_volumes(before, cluster);
+  return !after.volumes.empty() && std::ranges::all_of(after.volumes, [&](const auto& volume) {
+    return before.volumes.contains(volume.first) && !may_be_unfilled(before, volume.first, cluster);
+  });
 }
 
 std::vector<std::string> find_unsafe_volume_changes(const DesiredResource& before,

@@ -9,8 +9,8 @@
 
 namespace cierzo {
 
-// True when the instance's data is on volumes that a new root disk would find again: it had them
-// before, gets no further one, and no VM of it still runs without them.
+// True when the instance's data is on volumes that a new root disk would find again: a VM has
+// mounted each of them, or no VM has run at all.
 [[nodiscard]] bool has_data_on_volumes(const Instance& before, const Instance& after,
                                        const ClusterState& cluster);
 

@@ -77,6 +77,15 @@ bool may_lack_record(const ClusterState& cluster, const DesiredResource& desired
   return recovered && !recovered->settled.contains(desired.resource->name);
 }
 
+void update_volumes(const Instance& instance, const Observed* newest, DiskRecord& record) {
+  std::erase_if(record.volumes, [&](const auto& name) { return !instance.volumes.contains(name); });
+  // The next disk may be older than some of the volumes.
+  if (record.abandoned || !record.restore.empty()) return record.volumes.clear();
+  if (!newest || newest->incarnation != record.incarnation) return;
+  if (!has_mounted_volumes(*newest, instance)) return;
+  for (const auto& [name, volume] : instance.volumes) record.volumes.insert(name);
+}
+
 std::string describe_host(const HostView* host) {
   if (host == nullptr) return "a host that was removed from the cluster";
   return host->name + (host->state == HostState::lost ? ", which is lost" : ", which is offline");
@@ -92,6 +101,10 @@ bool is_blank(const DiskRecord& record) {
 
 bool has_local_data(const Instance& instance) {
   return instance.stateful && !storage_traits(instance.disk).survives_host_loss;
+}
+
+bool has_mounted_volumes(const Observed& vm, const Instance& instance) {
+  return !vm.network_digest.empty() && has_same_volumes(vm.spec_digest, instance.spec_digest);
 }
 
 bool is_abandoned(const DiskRecord& record, const Observed& disk) {
@@ -206,6 +219,7 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
     record.abandoned = false;
     record.replication.promoted = 0;
   }
+  update_volumes(instance, newest, record);
   for (const Observed* seen : reports) {
     // Without a stored record, these steps were not written ahead.
     if (stored || seen->incarnation < record.incarnation || is_being_erased(cluster_, *seen))

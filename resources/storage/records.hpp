@@ -59,6 +59,9 @@ class DiskRecords {
 // True when the record says nothing but the name of its instance.
 [[nodiscard]] bool is_blank(const DiskRecord& record);
 
+// True when the VM's guest has filled and mounted all volumes that the instance declares.
+[[nodiscard]] bool has_mounted_volumes(const Observed& vm, const Instance& instance);
+
 // True when the instance's data is on a disk that exists on one host only.
 [[nodiscard]] bool has_local_data(const Instance& instance);
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -112,6 +113,8 @@ struct DiskRecord {
   HostId restore_host;
   ReplicationRecord replication{};
   bool reset = false;  // An administrator wants the disk retained and replaced by a new one.
+  // The declared volumes that a VM has mounted, so that their data has left the root disk.
+  std::set<std::string> volumes{};
   bool operator==(const DiskRecord&) const = default;
 };
 

@@ -117,6 +117,9 @@ TEST(VolumeChanges, AnImageMayChangeOnceTheDataIsOnVolumes) {
   EXPECT_EQ(lines_of(instances_losing_disks(before, after, cluster)), "db-node-1\n")
       << "the guest may not have copied its data to the volume yet";
   cluster.observed[0].new_disk = true;
+  EXPECT_EQ(lines_of(instances_losing_disks(before, after, cluster)), "db-node-1\n")
+      << "the volume may be newer than the root disk";
+  cluster.disk_records[{"db-node-1"}].volumes = {"data"};
   EXPECT_EQ(lines_of(instances_losing_disks(before, after, cluster)), "")
       << "an image that does not boot can be rolled back";
 }
