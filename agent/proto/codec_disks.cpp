@@ -57,6 +57,7 @@ std::string encode_disk_record(const DiskRecord& record) {
   to.set_restore(record.restore);
   to.set_restore_host(record.restore_host.value);
   if (record.reset) to.set_reset(true);
+  if (record.may_be_lost) to.set_may_be_lost(true);
   for (const std::string& volume : record.volumes) to.add_volumes(volume);
   if (record.replication != ReplicationRecord{})
     *to.mutable_replication() = codec::put(record.replication);
@@ -81,7 +82,8 @@ std::optional<DiskRecord> decode_disk_record(std::string_view bytes, std::string
             HostId{from.restore_host()},
             from.has_replication() ? codec::get(from.replication(), check) : ReplicationRecord{},
             from.reset(),
-            {from.volumes().begin(), from.volumes().end()}};
+            {from.volumes().begin(), from.volumes().end()},
+            from.may_be_lost()};
       });
 }
 

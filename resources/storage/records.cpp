@@ -277,8 +277,16 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
     return seen->presence != Presence::absent || seen->overlay;
   });
   const HostView* host = index_.host(record.host);
-  if (exists || index_.in_flight(record.instance) || is_unreachable(record.host) ||
-      is_unreachable(record.next_host) || (host && find_recorded_disk(*host, record))) {
+  const ReplicationRecord& replication = record.replication;
+  const bool has_current_replica =
+      replication.state == ReplicationState::promoting ||
+      (replication.state == ReplicationState::in_sync &&
+       (find_current_replica(index_, record) || is_unreachable(replication.replica)));
+  record.may_be_lost = has_current_replica && (record.may_be_lost || !answers(host)) &&
+                       !is_disk_available(index_, record);
+  if (exists || record.may_be_lost || index_.in_flight(record.instance) ||
+      is_unreachable(record.host) || is_unreachable(record.next_host) ||
+      (host && find_recorded_disk(*host, record))) {
     return record;
   }
   if (!declared || record.storage.empty()) return blank_record(record.instance);

@@ -115,6 +115,9 @@ struct DiskRecord {
   bool reset = false;  // An administrator wants the disk retained and replaced by a new one.
   // The declared volumes that a VM has mounted, so that their data has left the root disk.
   std::set<std::string> volumes{};
+  // The instance is surplus, and its disk has not been seen since `host` was last offline. A
+  // missing disk then counts as lost, and not as purged or expired.
+  bool may_be_lost = false;
   bool operator==(const DiskRecord&) const = default;
 };
 

@@ -81,7 +81,7 @@ inline constexpr int count<PoolContents> = 2;
 template <>
 inline constexpr int count<RetainedDisk> = 11;
 template <>
-inline constexpr int count<DiskRecord> = 13;
+inline constexpr int count<DiskRecord> = 14;
 template <>
 inline constexpr int count<ReplicationRecord> = 4;
 template <>
