@@ -295,11 +295,31 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
           (primary && primary->drain != HostDrain::no) ||
           (primary && !state_of_network(primary->network_states, instance.address).fault.empty()) ||
           (cluster.move && cluster.move->instance == instance.name);
-      if ((has_replica(record.replication) && !leaves) || state == ReplicationState::promoting) {
-        reserve_for_promotion(record.replication.replica, instance);
+      // It also keeps the capacity between the detach of its replica and the start of the
+      // migration.
+      const bool is_detached = leaves && state == ReplicationState::degraded &&
+                               record.next_host == HostId{} && index.may_run(instance.name) &&
+                               !index.in_flight<MigrateVm>(instance.name);
+      const bool promotes = state == ReplicationState::promoting;
+      const FreeCapacity* there = of(record.replication.replica);
+      if (!there || !(has_replica(record.replication) || promotes || is_detached)) continue;
+      if (leaves && !promotes) {
+        leaving_[instance.name] = {there->host->id,
+                                   std::min(there->memory_free_kib, instance.memory_kib)};
       }
+      reserve_for_promotion(there->host->id, instance);
     }
   }
+}
+
+bool CapacityLedger::release_for_migration(const Instance& instance) {
+  const auto reserved = leaving_.extract(instance.name);
+  if (!reserved) return false;
+  FreeCapacity& capacity = *of(reserved.mapped().host);
+  capacity.memory_free_kib += reserved.mapped().memory_kib;
+  capacity.cpus_free += instance.vcpus;
+  capacity.cpus_for_promotions -= instance.vcpus;
+  return true;
 }
 
 void CapacityLedger::reserve_for_promotion(HostId id, const Instance& instance) {

@@ -62,11 +62,19 @@ class CapacityLedger {
   // Keeps the instance's memory and vCPUs free on the host of its replica. A VM that starts on its
   // own disk may still use them (for_return()), and so does the instance after a promotion.
   void reserve_for_promotion(HostId id, const Instance& instance);
+  // Ends that reservation if the VM is to leave its host, so that it can migrate to its replica's.
+  // Returns whether it did. The caller renews the reservation before it plans another instance.
+  [[nodiscard]] bool release_for_migration(const Instance& instance);
   // Protects capacity from the instance's dependents, until forget_kept() is called.
   void keep(HostId id, const Instance& instance);
   void forget_kept();
 
  private:
+  struct Reserved {
+    HostId host;
+    std::uint64_t memory_kib = 0;
+  };
+
   void reserve_for_promotions(const ClusterState& cluster, const StateIndex& index);
 
   const StateIndex& index_;
@@ -74,6 +82,7 @@ class CapacityLedger {
   DiskRecords records_;
   std::vector<FreeCapacity> hosts_;
   std::unordered_map<std::uint32_t, std::size_t> by_id_;
+  std::map<InstanceName, Reserved> leaving_;  // For release_for_migration().
   bool kept_ = false;
 };
 

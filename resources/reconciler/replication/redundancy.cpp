@@ -296,6 +296,7 @@ Decision Redundancy::continue_sync(const Subject& s) {
 
 Decision Redundancy::maintain(const Subject& s) {
   pending_ = {};
+  is_unreserved_ = ctx_.ledger().release_for_migration(s.instance);
   const DiskRecords& records = ctx_.ledger().records();
   if (!storage_traits(s.instance.disk).replicated && !(s.vm && is_linked(s.vm->link)) &&
       records.of(s.instance).replication.state == ReplicationState::none &&
@@ -372,7 +373,7 @@ Decision Redundancy::rebuild(const Subject& s) {
   }
   records.change_replication(s.instance, ReplicationState::syncing);
   records.edit(s.instance).replication.replica = host.id;
-  ctx_.ledger().reserve_for_promotion(host.id, s.instance);
+  is_unreserved_ = true;
   std::uint64_t& free_bytes = ctx_.ledger().of(host.id)->disk_free_bytes;
   free_bytes -= std::min(free_bytes, replica_bytes(s));
   return continue_sync(s);
@@ -389,6 +390,7 @@ Decision Redundancy::report(const Subject& s) {
 
 void Redundancy::finish(const Subject& s) {
   Reason pending = std::exchange(pending_, {});
+  const bool is_unreserved = std::exchange(is_unreserved_, false);
   if (!storage_traits(s.instance.disk).replicated) return;
   if (s.desired.resource->ensure == Ensure::absent) return;
   const DiskRecord& record = ctx_.ledger().records().of(s.instance);
@@ -405,6 +407,8 @@ void Redundancy::finish(const Subject& s) {
     ctx_.plan.redundancy.push_back(describe_redundancy(ctx_, s, record, pending));
   }
   // Instances that are planned later must leave capacity for this one's replica.
+  if (has_host && is_unreserved)
+    ctx_.ledger().reserve_for_promotion(replication.replica, s.instance);
   const HostId primary = record.next_host == HostId{} ? record.host : record.next_host;
   if (has_host || s.desired.resource->ensure != Ensure::running || !ctx_.index.host(primary))
     return;

@@ -51,6 +51,7 @@ class Redundancy {
   ImageDistribution& images_;
   std::map<HostId, int> syncs_;                    // By primary.
   Reason pending_;                                 // What the current instance's replica waits for.
+  bool is_unreserved_ = false;                     // Its replica's host has no capacity reserved.
   std::optional<std::vector<Subject>> failovers_;  // Found when the first replica is placed.
 };
 
