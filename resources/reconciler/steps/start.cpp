@@ -106,6 +106,17 @@ void reserve_for_later(Context& ctx, const Subject& s) {
   ctx.reservations.claim({host->id, &s.instance, host->id == home_of(s.copies)}, true);
 }
 
+// A stateful instance never falls back by itself, not even after the promotion of its replica.
+std::string older_disk_advice(const Context& ctx, const Subject& s, const Observed& disk) {
+  const auto& disks = s.copies.disks;
+  if (!has_local_data(s.instance) || disk.start.count < starts_before_other_host ||
+      disks.size() < 2 || disks[0] != &disk || disks[1]->disk_unused) {
+    return {};
+  }
+  return ". To continue on its older disk on " + ctx.index.host_name(disks[1]->host) +
+         ", without anything that was written since: agentctl disk abandon " + s.name.value;
+}
+
 Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   const FreeCapacity capacity = for_return(*ctx.ledger().of(disk.host));
   const std::string& host = capacity.host->name;
@@ -124,8 +135,11 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
                      "its disk is on " + host + ", which " + why.text +
                          ctx.reservations.describe() + storage_advice(s.instance, why));
   }
-  if (const Decision decision = ctx.back_off(s.name, "start on " + host, disk.start))
-    return decision;
+  if (ctx.requeue_retry(disk.start)) {
+    return ctx.wait(
+        s.name, ReasonCode::backoff,
+        ctx.describe_retry("start on " + host, disk.start) + older_disk_advice(ctx, s, disk));
+  }
   const Observed& newest = *s.copies.disks.front();
   std::string reason = "not running; this host has its disk";
   if (&newest != &disk) {
