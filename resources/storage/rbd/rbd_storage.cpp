@@ -181,15 +181,8 @@ bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation,
 
 // ---- Start
 
-void RbdStorage::require_space(const Instance& instance, const DiskSet& disks) const {
-  const auto growth = [](std::uint64_t wanted, std::uint64_t has) {
-    return wanted - std::min(wanted, has);
-  };
-  std::uint64_t needed = growth(instance.disk_bytes, disks.root.bytes);
-  for (const auto& [name, volume] : instance.volumes) {
-    const auto has = disks.volumes.find(name);
-    needed += growth(volume.bytes, has == disks.volumes.end() ? 0 : has->second.bytes);
-  }
+void RbdStorage::require_space(const Instance& instance) const {
+  const std::uint64_t needed = declared_disk_bytes(instance);
   const auto available = monitor_->free_bytes();
   if (!available || needed <= *available) return;
   refuse(FailureKind::no_capacity,
@@ -226,7 +219,8 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
   const Instance& instance = start.instance;
   Index index = read_index();
   Choice choice = choose_disks(index, start);
-  require_space(instance, choice.disks);
+  // Images are thin, and a VM with disks would stay down, because its sizes cannot be reduced.
+  if (choice.disks.id.empty() && !choice.superseded) require_space(instance);
   std::optional<Device> base;
   if (choice.disks.id.empty()) {
     base = bases_->find_or_import(image, monitor_->owner().host, import_wait);

@@ -314,6 +314,12 @@ TEST_F(Rbd, DeletionRemovesAllImagesOfTheInstance) {
   for (const std::string& image : images) EXPECT_TRUE(disappears(image));
 }
 
+TEST_F(Rbd, GrowthBeyondTheFreeSpaceDoesNotPreventAFailover) {
+  const auto images = start(a);
+  db.volumes["data"].bytes = 20 * one_gib;
+  EXPECT_EQ(start(b), images);
+}
+
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   const auto images = start(a);
   start(a, true);
