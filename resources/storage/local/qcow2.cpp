@@ -11,7 +11,6 @@
 #include <system_error>
 #include <utility>
 
-#include "manifests/join.hpp"
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/units.hpp"
@@ -517,8 +516,7 @@ void Disks::retain_volumes(const InstanceName& name, const VolumePaths& paths,
     // Neither the planner nor `disk restore` without an id may take it for the instance's disk.
     owner.last = {};
     owner.switched = true;
-    owner.reason = (paths.size() == 1 ? "only the volume " : "only the volumes ") +
-                   manifests::join(paths, ", ", &VolumePaths::value_type::first) + ": " + reason;
+    owner.reason = only_volumes(paths, reason);
     for (const auto& [volume, path] : paths) commit_snapshots(path);
     retention_.add_volumes(name, paths, owner);
   }

@@ -108,7 +108,8 @@ std::string encode(const Writer& writer) {
 }
 
 std::set<std::string> images_of(const DiskSet& disks) {
-  std::set<std::string> images{disks.root.name};
+  std::set<std::string> images;
+  if (!disks.root.name.empty()) images.insert(disks.root.name);
   for (const auto& [name, volume] : disks.volumes) images.insert(volume.name);
   return images;
 }

@@ -30,9 +30,9 @@ struct Device {
 struct DiskSet {
   std::string id;     // Identifies the root disk: eight random hexadecimal digits.
   std::string image;  // The root disk's base image, as the manifest named it.
-  Device root;
-  std::map<std::string, Device> volumes;  // Also those that are no longer declared.
-  bool fresh = false;                     // RootDisk::fresh
+  Device root;        // It has no name in a retained set that has only volumes.
+  std::map<std::string, Device> volumes;
+  bool fresh = false;  // RootDisk::fresh
   bool operator==(const DiskSet&) const = default;
 };
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <functional>
 #include <future>
 #include <utility>
 #include <vector>
@@ -72,6 +73,15 @@ Choice choose_disks(const Index& index, const StartVm& start) {
                        instance.stateful, 0,   "the image was changed to " + instance.image};
   choice.superseded->disks.volumes.clear();
   return choice;
+}
+
+// A volume that stayed would hide newer files on the root disk once it is declared again.
+DiskSet take_undeclared_volumes(const Instance& instance, DiskSet& disks) {
+  DiskSet taken{{}, disks.image, {}, disks.volumes};
+  const auto is_declared = [&](const auto& one) { return instance.volumes.contains(one.first); };
+  std::erase_if(taken.volumes, is_declared);
+  std::erase_if(disks.volumes, std::not_fn(is_declared));
+  return taken;
 }
 
 }  // namespace
@@ -238,6 +248,8 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
 
   DiskSet& disks = choice.disks;
   provide_devices(instance, base, disks);
+  retain_volumes(instance.name, instance.stateful, take_undeclared_volumes(instance, disks),
+                 "removed from the manifest");
   const auto current = index.disks.find(instance.name);
   if (current == index.disks.end() || current->second != disks) {
     if (choice.superseded) retain(*choice.superseded);
@@ -312,6 +324,18 @@ void RbdStorage::retain(Retained retained) {
   set(retained_key + retained.disks.id, encode(retained));
 }
 
+// Retains the volumes of `disks`, if it has any, without the root disk.
+void RbdStorage::retain_volumes(const InstanceName& name, bool stateful, const DiskSet& disks,
+                                const std::string& reason) {
+  if (disks.volumes.empty()) return;
+  retain({name,
+          {random_hex(8), disks.image, {}, disks.volumes},
+          Cause::switched,
+          stateful,
+          0,
+          only_volumes(disks.volumes, reason)});
+}
+
 // Removes the entry that has these disks. Their images are deleted in the background.
 void RbdStorage::discard(const DiskSet& disks, const std::string& key) {
   for (const std::string& image : images_of(disks)) set(trash_key + image, "yes");
@@ -370,7 +394,15 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
     // The current volumes stay, except for those that the retained disk brings along.
     DiskSet replaced = current->second;
     disks.volumes.merge(replaced.volumes);
-    retain({name, replaced, Cause::switched, wanted.stateful, 0, switched_to_disk(restore.id)});
+    if (disks.root.name.empty()) {
+      disks = {replaced.id, replaced.image, replaced.root, disks.volumes, replaced.fresh};
+      retain_volumes(name, wanted.stateful, replaced, switched_to_disk(restore.id));
+    } else {
+      retain({name, replaced, Cause::switched, wanted.stateful, 0, switched_to_disk(restore.id)});
+    }
+  } else if (disks.root.name.empty()) {
+    refuse("disk " + restore.id + " has only volumes; start " + name.value +
+           " once, and try again");
   }
   commit(index, name, restore.incarnation, disks);
   unset(retained_key + restore.id);

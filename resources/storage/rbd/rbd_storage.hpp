@@ -71,6 +71,8 @@ class RbdStorage : public StorageDriver {
   void require_space(const Instance& instance) const;
   void provide_devices(const Instance& instance, const std::optional<Device>& base, DiskSet& disks);
   void retain(Retained retained);
+  void retain_volumes(const InstanceName& name, bool stateful, const DiskSet& disks,
+                      const std::string& reason);
   void discard(const DiskSet& disks, const std::string& key);
   void remember(const Instance& instance, DiskSet disks, Clients former);
   [[nodiscard]] std::optional<Prepared> prepared(const InstanceName& name) const;

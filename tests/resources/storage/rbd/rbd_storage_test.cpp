@@ -320,6 +320,22 @@ TEST_F(Rbd, GrowthBeyondTheFreeSpaceDoesNotPreventAFailover) {
   EXPECT_EQ(start(b), images);
 }
 
+TEST_F(Rbd, RemovedVolumeComesBackOnlyByARestore) {
+  const auto first = start(a);
+  const Volumes volumes = std::exchange(db.volumes, {});
+  start(a);
+  db.volumes = volumes;
+  const auto second = start(a);
+  EXPECT_NE(second[1], first[1]);
+  ASSERT_EQ(retained(a).size(), 1U);
+  EXPECT_EQ(retained(a)[0].reason, "only the volume data: removed from the manifest");
+  a.driver.restore(db.name, {retained(a)[0].id, next()});
+  EXPECT_EQ(start(a), first);
+  EXPECT_TRUE(a.driver.purge(db.name, retained(a).at(0).id).ok());
+  EXPECT_TRUE(disappears(second[1]));
+  EXPECT_TRUE(exists(first[0]) && exists(first[1]));
+}
+
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   const auto images = start(a);
   start(a, true);
