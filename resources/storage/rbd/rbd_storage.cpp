@@ -34,6 +34,14 @@ const Retained* find_newest(const Index& index, const InstanceName& name, Predic
   return newest;
 }
 
+Clients recorded_clients(const Index& index, const InstanceName& name) {
+  Clients clients;
+  for (const auto& [id, writer] : index.writers) {
+    if (writer.instance == name) clients.insert(writer.clients.begin(), writer.clients.end());
+  }
+  return clients;
+}
+
 // The disks that a start uses, and those that they supersede.
 struct Choice {
   DiskSet disks;  // The root's name is empty if a new root disk is needed.
@@ -161,6 +169,13 @@ Clients RbdStorage::fence(const Index& index, const InstanceName& name) {
   return fenced;
 }
 
+// The caller knows that this host has no VM of the instance.
+void RbdStorage::forget_local_writer(const Index& index, const InstanceName& name) {
+  for (const auto& [id, writer] : index.writers) {
+    if (writer.instance == name && is_local(writer)) unset(writer_key + id);
+  }
+}
+
 bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation, Claim claim) {
   const Index index = read_index();
   if (is_superseded(index, name, incarnation)) return false;
@@ -170,14 +185,17 @@ bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation,
     return std::ranges::none_of(writer.clients,
                                 [&](const std::string& one) { return blocklisted.contains(one); });
   }
-  const auto disks = prepared(name);
-  if (claim == Claim::paused || !disks) return false;
+  const auto current = index.disks.find(name);
+  if (claim == Claim::paused || current == index.disks.end()) return false;
+  // The agent may have restarted since expect().
+  const Prepared disks = prepared(name).value_or(
+      Prepared{current->second, images_of(current->second), recorded_clients(index, name)});
 
   const StorageOwner owner = monitor_->owner();
   Writer writer{name, owner.cluster, owner.host, incarnation, {}};
-  for (const std::string& image : disks->opened) {
+  for (const std::string& image : disks.opened) {
     Clients clients = pool_->watchers(image);
-    std::erase_if(clients, [&](const std::string& one) { return disks->former.contains(one); });
+    std::erase_if(clients, [&](const std::string& one) { return disks.former.contains(one); });
     if (clients.empty()) return false;  // A VM that cannot be fenced must not run.
     writer.clients.merge(clients);
   }
@@ -302,13 +320,8 @@ void RbdStorage::expect(const Instance& instance, const Image& image, std::uint6
   const auto current = index.disks.find(instance.name);
   if (current == index.disks.end())
     refuse(FailureKind::not_found, "the Ceph pool has no disk of " + instance.name.value);
-  Clients former;
-  for (const auto& [id, writer] : index.writers) {
-    if (writer.instance != instance.name) continue;
-    former.insert(writer.clients.begin(), writer.clients.end());
-    if (is_local(writer)) unset(writer_key + id);
-  }
-  remember(instance, current->second, std::move(former));
+  forget_local_writer(index, instance.name);
+  remember(instance, current->second, recorded_clients(index, instance.name));
   files_.expect(instance, image, 0);
 }
 

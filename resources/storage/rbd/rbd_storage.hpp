@@ -68,6 +68,7 @@ class RbdStorage : public StorageDriver {
                                    const Incarnation& incarnation) const;
   [[nodiscard]] bool is_local(const Writer& writer) const;
   Clients fence(const Index& index, const InstanceName& name);
+  void forget_local_writer(const Index& index, const InstanceName& name);
   void require_space(const Instance& instance) const;
   void provide_devices(const Instance& instance, const std::optional<Device>& base, DiskSet& disks);
   void retain(Retained retained);

@@ -336,6 +336,17 @@ TEST_F(Rbd, RemovedVolumeComesBackOnlyByARestore) {
   EXPECT_TRUE(exists(first[0]) && exists(first[1]));
 }
 
+TEST_F(Rbd, MigratedVmSurvivesARestartOfItsNewAgent) {
+  start(a);
+  b.driver.expect(db, b.driver.find_image(db.image), 0);
+  open(b, {db, next()});
+  const Clients migrated = last_clients;
+  RbdHost restarted(ceph, directory, {"cluster", "b"});
+  EXPECT_TRUE(restarted.driver.claim(db.name, next(), Claim::arrived));
+  start(a);
+  EXPECT_EQ(ceph.blocklist, migrated);
+}
+
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   const auto images = start(a);
   start(a, true);
