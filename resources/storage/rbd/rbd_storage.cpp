@@ -357,6 +357,8 @@ void RbdStorage::discard(const DiskSet& disks, const std::string& key) {
 
 void RbdStorage::remove(const InstanceName& name, Disposal /*disposal*/,
                         const RetentionReason& /*reason*/) {
+  // This only saves a blocklist entry, so it may fail.
+  if (prepared(name)) (void)guarded([&] { forget_local_writer(read_index(), name); });
   const std::lock_guard lock(mutex_);
   prepared_.erase(name);
 }

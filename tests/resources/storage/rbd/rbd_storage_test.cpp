@@ -347,6 +347,13 @@ TEST_F(Rbd, MigratedVmSurvivesARestartOfItsNewAgent) {
   EXPECT_EQ(ceph.blocklist, migrated);
 }
 
+TEST_F(Rbd, ScaleInBlocklistsNothing) {
+  start(a);
+  a.driver.remove(db.name, Disposal::retain, {});
+  EXPECT_TRUE(b.driver.remove_pooled(db.name, Disposal::retain, {}).ok());
+  EXPECT_TRUE(ceph.blocklist.empty());
+}
+
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   const auto images = start(a);
   start(a, true);
