@@ -54,6 +54,8 @@ void CommandDispatcher::issue(const Action& action) {
     start->incarnation = ledger_.next_incarnation();
   } else if (auto* restore = std::get_if<RestoreDisk>(&command.action.work)) {
     restore->incarnation = ledger_.next_incarnation();
+  } else if (auto* remove = std::get_if<RemoveDisk>(&command.action.work)) {
+    if (remove->pooled) remove->incarnation = ledger_.next_incarnation();
   } else if (is_promotion(action.work)) {
     std::get<Replicate>(command.action.work).incarnation = ledger_.next_incarnation();
   } else if (auto* resume = std::get_if<Resume>(&command.action.work)) {

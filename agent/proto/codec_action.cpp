@@ -213,6 +213,11 @@ void put(const RemoveDisk& from, wire::Action& to) {
   to.mutable_remove_disk()->set_disposal(put(from.disposal));
   to.mutable_remove_disk()->set_switched(from.switched);
   to.mutable_remove_disk()->set_pooled(from.pooled);
+  if (from.pooled) *to.mutable_remove_disk()->mutable_incarnation() = codec::put(from.incarnation);
+}
+RemoveDisk get(const wire::RemoveDisk& from, Checker& check) {
+  return {get(from.disposal()), from.switched(), from.pooled(),
+          from.has_incarnation() ? incarnation_of(from, check) : Incarnation{}};
 }
 
 void put(const RestoreDisk& from, wire::Action& to) {
@@ -368,8 +373,7 @@ ActionSpec work_of(const wire::Action& from, Checker& check) {
     case Case::kStopVm:
       return get(from.stop_vm(), check);
     case Case::kRemoveDisk:
-      return RemoveDisk{get(from.remove_disk().disposal()), from.remove_disk().switched(),
-                        from.remove_disk().pooled()};
+      return get(from.remove_disk(), check);
     case Case::kResetVm:
       return get(from.reset_vm(), check);
     case Case::kPauseVm:

@@ -241,7 +241,7 @@ void ActionRunner::remove_disk(const RemoveDisk& remove) {
       "removing the disk", call_deadline,
       [compute = context_.compute, storage = context_.storage, name = action_.instance, remove,
        reason = action_.reason] {
-        if (remove.pooled) return storage->remove_pooled(name, remove.disposal, {reason});
+        if (remove.pooled) return storage->remove_pooled(name, remove, {reason});
         return compute->remove_disk(name, remove.disposal, {reason, remove.switched});
       },
       finisher());

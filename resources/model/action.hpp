@@ -39,8 +39,10 @@ struct StopVm {
 struct RemoveDisk {
   Disposal disposal = Disposal::retain;
   bool switched = false;  // Becomes RetainedDisk::switched.
-  bool pooled =
-      false;  // It removes the disk in the Ceph pool instead. No host may have a VM on it.
+  // It removes the disk in the Ceph pool instead. No host may have a VM on it.
+  bool pooled = false;
+  Incarnation
+      incarnation{};  // With `pooled`, a newer VM keeps its disk. Zero from an older leader.
 };
 
 // Makes a retained disk the instance's disk on that host, and retains the one that it replaces.

@@ -58,10 +58,10 @@ class StorageDrivers : public HostStorage {
     const std::lock_guard lock(mutex_);
     return cluster_id_;
   }
-  Outcome remove_pooled(const InstanceName& name, Disposal disposal,
+  Outcome remove_pooled(const InstanceName& name, const RemoveDisk& removal,
                         const RetentionReason& reason) override {
     for (StorageDriver* driver : all_) {
-      if (Outcome done = driver->remove_pooled(name, disposal, reason); !done.ok()) return done;
+      if (Outcome done = driver->remove_pooled(name, removal, reason); !done.ok()) return done;
     }
     return {};
   }

@@ -68,7 +68,8 @@ class HostStorage {
   // The next two concern the Ceph pool. This one does not block.
   virtual void set_owner(const StorageOwner& /*owner*/) {}
   // Fences the instance's VMs, and retains or deletes its disk. Succeeds when there is none.
-  [[nodiscard]] virtual Outcome remove_pooled(const InstanceName& /*name*/, Disposal /*disposal*/,
+  [[nodiscard]] virtual Outcome remove_pooled(const InstanceName& /*name*/,
+                                              const RemoveDisk& /*removal*/,
                                               const RetentionReason& /*reason*/) {
     return {};
   }

@@ -76,11 +76,12 @@ Index read_index(const Metadata& metadata) {
 
 // The numbers have a fixed width, so that the order of the keys is that of the versions.
 std::string next_disks_key(const Index& index, const InstanceName& name,
-                           const Incarnation& incarnation) {
+                           const Incarnation& incarnation, const DiskSet& disks) {
   std::uint64_t number = 1;
   if (const auto keys = index.disks_keys.find(name); keys != index.disks_keys.end()) {
     const std::string& last = keys->second.back();
     number += std::strtoull(last.c_str() + last.rfind('/') + 1, nullptr, 16);
+    if (index.disks.at(name) == disks) --number;
   }
   return fmt::format("{}{}/{:08x}.{:016x}.{:08x}.{:016x}", disks_key, name.value, number,
                      incarnation.term.counter, incarnation.term.owner.value, incarnation.sequence);

@@ -75,9 +75,10 @@ struct Index {
 
 // Returns the key for the instance's next DiskSet. Ceph's tools have no compare-and-swap, so a host
 // that was lost during a start can write long after its successor. Its version then has the same
-// number, and its lower incarnation loses.
+// number, and its lower incarnation loses. An unchanged DiskSet keeps its number, so that it loses
+// against any change.
 [[nodiscard]] std::string next_disks_key(const Index& index, const InstanceName& name,
-                                         const Incarnation& incarnation);
+                                         const Incarnation& incarnation, const DiskSet& disks);
 
 [[nodiscard]] std::string encode(const DiskSet& disks);
 [[nodiscard]] std::string encode(const Retained& retained);

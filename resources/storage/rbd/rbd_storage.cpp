@@ -128,9 +128,12 @@ void RbdStorage::unset(const std::string& key) { pool_->unset(monitor_->index_im
 // Makes these the instance's disks. The first write is the commit point.
 void RbdStorage::commit(const Index& index, const InstanceName& name,
                         const Incarnation& incarnation, const DiskSet& disks) {
-  set(next_disks_key(index, name, incarnation), encode(disks));
+  const std::string key = next_disks_key(index, name, incarnation, disks);
+  set(key, encode(disks));
   if (!index.disks_keys.contains(name)) return;
-  for (const std::string& key : index.disks_keys.at(name)) unset(key);
+  for (const std::string& older : index.disks_keys.at(name)) {
+    if (older != key) unset(older);
+  }
 }
 
 // ---- Fencing
@@ -149,16 +152,20 @@ bool RbdStorage::is_superseded(const Index& index, const InstanceName& name,
   });
 }
 
-// Excludes all recorded VMs of the instance, and returns their clients. The caller knows that this
-// host has no such VM, so its own earlier clients need no blocklist entry.
-Clients RbdStorage::fence(const Index& index, const InstanceName& name) {
-  Clients fenced;
+void RbdStorage::require_newest(const Index& index, const InstanceName& name,
+                                const Incarnation& incarnation) const {
+  if (is_superseded(index, name, incarnation))
+    refuse("a newer VM of " + name.value + " has its disks");
+}
+
+// Excludes all recorded VMs of the instance. The caller knows that this host has no such VM, so its
+// own earlier clients need no blocklist entry.
+void RbdStorage::fence(const Index& index, const InstanceName& name) {
   for (const auto& [id, writer] : index.writers) {
     if (writer.instance != name) continue;
     // The monitors commit about once a second, so the requests are made together.
     std::vector<std::future<void>> requests;
     for (const std::string& client : writer.clients) {
-      fenced.insert(client);
       if (is_local(writer)) continue;
       requests.push_back(
           std::async(std::launch::async, [this, client] { pool_->blocklist(client); }));
@@ -166,7 +173,6 @@ Clients RbdStorage::fence(const Index& index, const InstanceName& name) {
     for (auto& request : requests) request.get();
     unset(writer_key + id);
   }
-  return fenced;
 }
 
 // The caller knows that this host has no VM of the instance.
@@ -260,22 +266,28 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
     choice = choose_disks(index, start);
     if (!choice.disks.id.empty()) base.reset();
   }
-  if (is_superseded(index, instance.name, start.incarnation))
-    refuse("a newer VM of " + instance.name.value + " has its disks");
-  Clients former = fence(index, instance.name);
+  require_newest(index, instance.name, start.incarnation);
+  // A removal that is still under way on a slow or lost host knows only the older versions, so a
+  // new one keeps the disks. It is written while the fencing waits for the monitors.
+  const auto current = index.disks.find(instance.name);
+  auto renewed = std::async(std::launch::async, [&] {
+    if (current != index.disks.end())
+      commit(index, instance.name, start.incarnation, current->second);
+  });
+  fence(index, instance.name);
+  renewed.get();
 
   DiskSet& disks = choice.disks;
   provide_devices(instance, base, disks);
   retain_volumes(instance.name, instance.stateful, take_undeclared_volumes(instance, disks),
                  "removed from the manifest");
-  const auto current = index.disks.find(instance.name);
   if (current == index.disks.end() || current->second != disks) {
     if (choice.superseded) retain(*choice.superseded);
     commit(index, instance.name, start.incarnation, disks);
     if (index.retained.contains(disks.id)) unset(retained_key + disks.id);
     monitor_->changed();
   }
-  remember(instance, disks, std::move(former));
+  remember(instance, disks, recorded_clients(index, instance.name));
 
   // A local disk from before the change to `disk: rbd` is superseded now.
   if (files_.copied_size(instance.name) > 0 || files_.is_expected(instance.name)) {
@@ -363,10 +375,12 @@ void RbdStorage::remove(const InstanceName& name, Disposal /*disposal*/,
   prepared_.erase(name);
 }
 
-Outcome RbdStorage::remove_pooled(const InstanceName& name, Disposal disposal,
+Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& removal,
                                   const RetentionReason& reason) {
   return guarded([&] {
     const Index index = read_index();
+    if (removal.incarnation != Incarnation{}) require_newest(index, name, removal.incarnation);
+    const Disposal disposal = removal.disposal;
     const auto current = index.disks.find(name);
     if (current == index.disks.end()) return;
     fence(index, name);
@@ -400,8 +414,7 @@ Retained RbdStorage::find_retained(const InstanceName& name, const std::string& 
 void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   Index index;
   const Retained wanted = find_retained(name, restore.id, index);
-  if (is_superseded(index, name, restore.incarnation))
-    refuse("a newer VM of " + name.value + " has its disks");
+  require_newest(index, name, restore.incarnation);
   fence(index, name);
   DiskSet disks = wanted.disks;
   disks.fresh = false;

@@ -37,7 +37,7 @@ class RbdStorage : public StorageDriver {
 
   // The disks are not this host's, so only remove_pooled() removes them.
   void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override;
-  Outcome remove_pooled(const InstanceName& name, Disposal disposal,
+  Outcome remove_pooled(const InstanceName& name, const RemoveDisk& removal,
                         const RetentionReason& reason) override;
   void restore(const InstanceName& name, const RestoreDisk& restore) override;
   Outcome purge(const InstanceName& instance, const std::string& id) override;
@@ -67,7 +67,9 @@ class RbdStorage : public StorageDriver {
   [[nodiscard]] bool is_superseded(const Index& index, const InstanceName& name,
                                    const Incarnation& incarnation) const;
   [[nodiscard]] bool is_local(const Writer& writer) const;
-  Clients fence(const Index& index, const InstanceName& name);
+  void require_newest(const Index& index, const InstanceName& name,
+                      const Incarnation& incarnation) const;
+  void fence(const Index& index, const InstanceName& name);
   void forget_local_writer(const Index& index, const InstanceName& name);
   void require_space(const Instance& instance) const;
   void provide_devices(const Instance& instance, const std::optional<Device>& base, DiskSet& disks);

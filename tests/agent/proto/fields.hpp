@@ -93,7 +93,7 @@ inline constexpr int count<Replica> = 8;
 template <>
 inline constexpr int count<Replicate> = 10;
 template <>
-inline constexpr int count<RemoveDisk> = 3;
+inline constexpr int count<RemoveDisk> = 4;
 template <>
 inline constexpr int count<RestoreDisk> = 2;
 template <>

@@ -25,8 +25,8 @@ struct FakeCeph {
   Clients blocklist;
   int imports = 0;
   bool blocklist_fails = false;
-  int writes_left = -1;               // The write after so many fails. Negative: none does.
-  std::function<void()> after_clone;  // Runs once.
+  int writes_left = -1;  // The write after so many fails. Negative: none does.
+  std::function<void()> after_clone, after_blocklist;  // Each runs once.
 };
 
 class FakePool : public Pool {
@@ -75,6 +75,10 @@ class FakePool : public Pool {
   void blocklist(const std::string& client) override {
     if (ceph_.blocklist_fails) refuse(FailureKind::unreachable, "no monitor");
     write([&] { ceph_.blocklist.insert(client); });
+    std::unique_lock lock(ceph_.mutex);
+    const auto then = std::exchange(ceph_.after_blocklist, nullptr);
+    lock.unlock();
+    if (then) then();
   }
   Clients blocklisted() override { return ceph_.blocklist; }
 
@@ -123,6 +127,7 @@ class Rbd : public ::testing::Test {
     return path;
   }
   Incarnation next() { return {{1, {1}}, ++sequence}; }
+  RemoveDisk removal(Disposal disposal) { return {disposal, false, true, next()}; }
 
   // Opens the disks as QEMU would, and returns their images.
   std::vector<std::string> open(RbdHost& host, const StartVm& like) {
@@ -261,7 +266,7 @@ TEST_F(Rbd, FirstVolumeDoesNotComeWithAnotherImage) {
 }
 
 TEST_F(Rbd, InterruptedChangeOfImageLosesNothing) {
-  for (int writes = 0; writes < 7; ++writes) {
+  for (int writes = 0; writes < 9; ++writes) {
     db.name = {"db-" + std::to_string(writes)};
     db.image = "v1.raw";
     const auto first = start(a);
@@ -293,7 +298,8 @@ TEST_F(Rbd, TooLittleSpaceChangesNothing) {
 
 TEST_F(Rbd, ScaledInInstanceGetsItsDataBack) {
   const auto images = start(a);
-  EXPECT_TRUE(b.driver.remove_pooled(db.name, Disposal::retain_stateful, {"scaled in"}).ok());
+  EXPECT_TRUE(
+      b.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {"scaled in"}).ok());
   EXPECT_EQ(retained(b).size(), 1U);
   EXPECT_EQ(start(b), images);
   EXPECT_TRUE(retained(b).empty());
@@ -310,7 +316,7 @@ TEST_F(Rbd, AbandonedDiskCanBeRestored) {
 
 TEST_F(Rbd, DeletionRemovesAllImagesOfTheInstance) {
   const auto images = start(a);
-  EXPECT_TRUE(b.driver.remove_pooled(db.name, Disposal::erase, {}).ok());
+  EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
   for (const std::string& image : images) EXPECT_TRUE(disappears(image));
 }
 
@@ -350,8 +356,26 @@ TEST_F(Rbd, MigratedVmSurvivesARestartOfItsNewAgent) {
 TEST_F(Rbd, ScaleInBlocklistsNothing) {
   start(a);
   a.driver.remove(db.name, Disposal::retain, {});
-  EXPECT_TRUE(b.driver.remove_pooled(db.name, Disposal::retain, {}).ok());
+  EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::retain), {}).ok());
   EXPECT_TRUE(ceph.blocklist.empty());
+}
+
+TEST_F(Rbd, LateRemovalDoesNotFenceANewerVm) {
+  const RemoveDisk late = removal(Disposal::erase);
+  const auto images = start(a);
+  EXPECT_FALSE(b.driver.remove_pooled(db.name, late, {}).ok());
+  EXPECT_TRUE(ceph.blocklist.empty());
+  EXPECT_EQ(start(a), images);
+}
+
+TEST_F(Rbd, StartDuringASlowRemovalKeepsItsDisks) {
+  for (const Disposal disposal : {Disposal::retain_stateful, Disposal::erase}) {
+    const auto images = start(a);
+    ceph.after_blocklist = [&] { start(a); };
+    EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(disposal), {}).ok());
+    EXPECT_TRUE(retained(b).empty()) << "the disks would expire while they are in use";
+    EXPECT_EQ(start(a), images);
+  }
 }
 
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
@@ -360,7 +384,7 @@ TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   RbdHost rival(ceph, directory, {"other", "c"}), neighbor(ceph, directory, {"other", "d"}, "lab");
   EXPECT_NE(rival.identity.find("belongs to another cluster"), std::string::npos);
   EXPECT_THROW(start(rival), Refused);
-  EXPECT_FALSE(rival.driver.remove_pooled(db.name, Disposal::erase, {}).ok());
+  EXPECT_FALSE(rival.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
   EXPECT_TRUE(retained(rival).empty());
   EXPECT_NE(start(neighbor), images);
   EXPECT_NE(neighbor.identity, a.identity);
