@@ -369,6 +369,8 @@ void put(const Report& report, wire::Envelope& envelope) {
   for (const Replica& replica : report.replicas) *to.add_replicas() = put(replica);
   for (const InstanceName& name : report.pool.disks) to.add_pool_disks(name.value);
   if (report.pool.free_bytes) to.set_pool_free_bytes(*report.pool.free_bytes);
+  if (report.pool.access != PoolAccess::none)
+    to.set_pool_access(static_cast<std::uint32_t>(report.pool.access));
   to.set_software(report.software);
   for (const NetworkState& state : report.network_states) {
     wire::NetworkState& made = *to.add_network_states();
@@ -455,6 +457,9 @@ Report get(const wire::Report& from, Checker& check) {
   for (const std::string& name : from.pool_disks())
     to.pool.disks.push_back({check.name(name, "report: name of an instance too long")});
   if (from.has_pool_free_bytes()) to.pool.free_bytes = from.pool_free_bytes();
+  to.pool.access = from.pool_access() <= static_cast<std::uint32_t>(PoolAccess::timed_out)
+                       ? static_cast<PoolAccess>(from.pool_access())
+                       : PoolAccess::unusable;
   to.software = check.name(from.software(), "report: version too long");
   for (const wire::OriginalVm& vm : from.originals()) {
     to.originals.push_back(

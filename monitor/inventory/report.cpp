@@ -127,6 +127,7 @@ std::string report_digest(const Report& report) {
   for (const RetainedDisk& disk : report.retained) input.add(disk.id);
   for (const InstanceName& name : report.pool.disks) input.add(name.value);
   input.add(report.pool.free_bytes.value_or(0));
+  if (report.pool.access > PoolAccess::usable) input.add(report.pool.access);
   input.add(report.migrates, report.migration_problem, report.software);
   for (const Replica& replica : report.replicas) input.add(replica);
   if (!report.replication_problem.empty()) input.add(report.replication_problem);

@@ -205,6 +205,11 @@ std::string Scenario::do_command(const test::Command& command) {
         .set_storage(command.words.at(1), command.option("is"));
     return take_log();
   }
+  if (command.keyword == "cut-ceph" || command.keyword == "connect-ceph") {
+    for (const std::string& name : command.words)
+      cluster_->provider(host(name)).set_ceph_answers(command.keyword == "connect-ceph");
+    return take_log();
+  }
   if (command.keyword == "free-space") {
     cluster_->provider(host(command.words.at(0)))
         .set_free_space(std::stoull(command.words.at(1)) << 30);

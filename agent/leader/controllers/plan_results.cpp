@@ -9,6 +9,7 @@
 #include "agent/proto/codec.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/model/unreachable_hosts.hpp"
+#include "resources/reconciler/steps/storage/pooled_disks.hpp"
 
 namespace cierzo {
 namespace {
@@ -37,17 +38,15 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
     in_cloud.insert(launch.resource);
   }
   for (const InFlight& flight : cluster.in_flight) instances_left.insert(flight.action.instance);
-  for (const HostView& host : cluster.hosts) {
-    if (host.state == HostState::online)
-      instances_left.insert(host.pool.disks.begin(), host.pool.disks.end());
-  }
   std::vector<election::CatalogChange> changes;
   for (const DesiredResource& desired : cluster.desired) {
     if (!is_going(desired)) continue;
     const ResourceName& name = desired.resource->name;
     const auto is_left = [&](const Instance& one) { return instances_left.contains(one.name); };
-    const bool none_left =
-        std::none_of(desired.instances.begin(), desired.instances.end(), is_left);
+    const std::set<InstanceName> in_pool = reconciler::find_left_in_pool(cluster, desired);
+    instances_left.insert(in_pool.begin(), in_pool.end());
+    const bool none_left = in_pool.empty() && std::none_of(desired.instances.begin(),
+                                                           desired.instances.end(), is_left);
     if (desired.resource->ensure == Ensure::absent && none_left && !in_cloud.contains(name)) {
       changes.push_back({resource_key(name), std::nullopt});
       for (const auto& [key, outputs] : desired.outputs) {

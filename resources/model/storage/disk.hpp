@@ -46,10 +46,19 @@ struct CephLogin {
   std::string user;
 };
 
+// The result of a host's last check of the Ceph pool. The values are sent between agents.
+enum class PoolAccess {
+  none,  // The host has no Ceph, or an older agent.
+  usable,
+  unusable,   // It is not checked yet, or a setting is wrong. Running VMs may be unaffected.
+  timed_out,  // Ceph does not answer, so the disk I/O of the host's VMs hangs.
+};
+
 // A host's last view of the Ceph pool. It is empty on a host without Ceph.
 struct PoolContents {
   std::vector<InstanceName> disks;          // The instances with a disk that is not retained.
   std::optional<std::uint64_t> free_bytes;  // None if it is unknown.
+  PoolAccess access = PoolAccess::none;     // A host that cannot use the pool lists no `disks`.
 };
 
 // A volume as a storage driver provides it to the hypervisor.

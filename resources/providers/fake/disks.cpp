@@ -29,6 +29,7 @@ DiskInventory FakeDisks::list() const {
   disks.space = {disk_space_bytes,
                  free_bytes - std::min(free_bytes, retained.size() * retained_bytes)};
   disks.wall_time = wall_time();
+  disks.pool.access = pool_access;
   return disks;
 }
 

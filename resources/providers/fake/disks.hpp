@@ -58,6 +58,7 @@ struct FakeDisks {
   StorageIdentities identities{};
   std::uint64_t free_bytes = disk_space_bytes, made = 0;
   bool full = false;
+  PoolAccess pool_access = PoolAccess::none;
 };
 
 }  // namespace cierzo

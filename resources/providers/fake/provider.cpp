@@ -215,7 +215,7 @@ Outcome FakeProvider::create(const StartVm& start) {
   }
   bool fresh = start.new_disk;
   if (disks_.expected.erase(instance.name) > 0) disks_.overlays.erase(instance.name);
-  if (storage_traits(instance.disk).managed) {
+  if (storage_traits(instance.disk).managed && !storage_traits(instance.disk).pooled) {
     if (Outcome prepared = disks_.prepare(start); !prepared.ok()) return prepared;
     fresh = disks_.overlays.at(instance.name).fresh;
   }
@@ -367,6 +367,13 @@ std::string FakeProvider::identify(const std::string& source, bool /*mark*/) {
 void FakeProvider::set_free_space(std::uint64_t bytes) {
   const Call call(*this);
   disks_.free_bytes = bytes;
+}
+
+void FakeProvider::set_ceph_answers(bool answers) {
+  const Call call(*this);
+  disks_.pool_access = answers ? PoolAccess::usable : PoolAccess::timed_out;
+  disks_.identities.erase(pool_source);
+  if (!answers) disks_.identities[pool_source] = std::string(unavailable_identity) + "no answer";
 }
 
 void FakeProvider::set_storage(const std::string& source, const std::string& identity) {

@@ -113,6 +113,7 @@ class FakeProvider : public ComputeDriver,
   void set_free_space(std::uint64_t bytes);
   // Sets the identity of the storage at an external disk's source. By default all hosts share it.
   void set_storage(const std::string& source, const std::string& identity);
+  void set_ceph_answers(bool answers);
   void add_foreign_vm(std::uint64_t memory_kib, int vcpus);
   void set_name_taken(const InstanceName& name, bool is);  // By a foreign VM.
 

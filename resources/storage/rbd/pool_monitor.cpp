@@ -76,7 +76,13 @@ std::string PoolMonitor::identify(bool mark) {
 
 void PoolMonitor::list(DiskInventory& disks) const {
   const std::lock_guard lock(mutex_);
-  for (const auto& [instance, set] : index_.disks) disks.pool.disks.push_back(instance);
+  const bool timed_out = health_.kind == FailureKind::unreachable && !identity_.empty();
+  disks.pool.access = health_.ok() ? PoolAccess::usable
+                      : timed_out  ? PoolAccess::timed_out
+                                   : PoolAccess::unusable;
+  if (health_.ok()) {
+    for (const auto& [instance, set] : index_.disks) disks.pool.disks.push_back(instance);
+  }
   disks.pool.free_bytes = free_bytes_;
   for (const auto& [id, retained] : index_.retained)
     disks.retained.push_back(describe(id, retained));

@@ -77,7 +77,7 @@ inline constexpr int count<SeatIsolation> = 2;
 template <>
 inline constexpr int count<ExternalDisk> = 2;
 template <>
-inline constexpr int count<PoolContents> = 2;
+inline constexpr int count<PoolContents> = 3;
 template <>
 inline constexpr int count<RetainedDisk> = 11;
 template <>

@@ -21,6 +21,17 @@ std::map<InstanceName, HostId> find_pooled_disks(const ClusterState& cluster) {
   return found;
 }
 
+// True when hosts have Ceph, but none can list its disks.
+bool is_pool_unknown(const ClusterState& cluster) {
+  bool has_ceph = false;
+  for (const HostView& host : cluster.hosts) {
+    if (!StateIndex::answers(host)) continue;
+    if (host.pool.access == PoolAccess::usable) return false;
+    has_ceph = has_ceph || host.pool.access != PoolAccess::none;
+  }
+  return has_ceph;
+}
+
 bool may_use_pooled_disk(const Context& ctx, const Instance& instance) {
   const Copies copies = ctx.index.copies(instance);
   const auto is_pooled = [](const Observed* vm) { return storage_traits(vm->disk).pooled; };
@@ -34,12 +45,20 @@ bool may_use_pooled_disk(const Context& ctx, const Instance& instance) {
 
 void remove_pooled_disks(Context& ctx) {
   const auto listed = find_pooled_disks(ctx.cluster);
-  if (listed.empty()) return;
+  const bool is_unknown = is_pool_unknown(ctx.cluster);
+  if (listed.empty() && !is_unknown) return;
   for (const DesiredResource& desired : ctx.cluster.desired) {
     const bool deleted = desired.resource->ensure == Ensure::absent;
     const auto remove = [&](const Instance& instance, const std::string& why) {
       const auto host = listed.find(instance.name);
-      if (host == listed.end() || may_use_pooled_disk(ctx, instance)) return;
+      const bool waits = is_unknown && deleted && storage_traits(instance.disk).pooled;
+      if ((host == listed.end() && !waits) || may_use_pooled_disk(ctx, instance)) return;
+      if (host == listed.end()) {
+        (void)ctx.block(instance.name, ReasonCode::disk_unavailable,
+                        "its RBD disk cannot be deleted, because no host can use Ceph. Repair "
+                        "Ceph, or remove the `ceph` section from agentd.yaml on all hosts");
+        return;
+      }
       const RemoveDisk work{deleted ? Disposal::erase : retention_of(instance), false, true};
       (void)ctx.emit(instance.name, host->second, work,
                      deleted ? "its resource is being deleted" : why);
@@ -51,6 +70,20 @@ void remove_pooled_disks(Context& ctx) {
     for (const auto& [name, surplus] : desired.surplus)
       remove(surplus, surplus_reason(desired, surplus));
   }
+}
+
+std::set<InstanceName> find_left_in_pool(const ClusterState& cluster,
+                                         const DesiredResource& desired) {
+  const auto listed = find_pooled_disks(cluster);
+  const bool is_unknown = is_pool_unknown(cluster);
+  std::set<InstanceName> left;
+  const auto add = [&](const Instance& instance) {
+    if (listed.contains(instance.name) || (is_unknown && storage_traits(instance.disk).pooled))
+      left.insert(instance.name);
+  };
+  for (const Instance& instance : desired.instances) add(instance);
+  for (const auto& [name, surplus] : desired.surplus) add(surplus);
+  return left;
 }
 
 }  // namespace cierzo::reconciler

@@ -1,0 +1,9 @@
+generic:
+  wiki:
+    ensure: running
+    server:
+      ip: 10.7.2.10
+      image: mini.qcow2
+      disk: rbd
+      start: "true"
+      health_check: "true"
