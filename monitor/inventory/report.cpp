@@ -123,7 +123,7 @@ std::string report_digest(const Report& report) {
   input.add_all(report.contents);
   input.add_all(report.copies);
   for (const auto& source : report.storage) input.add(source);
-  // Nothing else about a retained disk changes while the agent runs.
+  // Only a command changes a retained disk, and the end of a command is reported anyway.
   for (const RetainedDisk& disk : report.retained) input.add(disk.id);
   for (const InstanceName& name : report.pool.disks) input.add(name.value);
   input.add(report.pool.free_bytes.value_or(0));

@@ -92,7 +92,8 @@ struct RetainedDisk {
   std::int64_t retained_at = 0, expires_at = 0;
   std::string reason;
   // It made way for an existing disk, usually through `disk restore`. That command never chooses
-  // such a disk by itself, because a retry would undo the restore.
+  // such a disk by itself, because a retry would undo the restore. The RBD disks of a deleted
+  // resource are marked too.
   bool switched = false;
   bool pooled = false;  // It is in the Ceph pool, and every host with Ceph lists it.
   bool operator==(const RetainedDisk&) const = default;

@@ -361,6 +361,16 @@ void RbdStorage::retain_volumes(const InstanceName& name, bool stateful, const D
           only_volumes(disks.volumes, reason)});
 }
 
+// Keeps a new resource of the same name from starting on the retained disks of a deleted one.
+void RbdStorage::prevent_reuse(const Index& index, const InstanceName& name) {
+  for (auto [id, retained] : index.retained) {
+    if (retained.instance != name || retained.cause == Cause::switched) continue;
+    retained.cause = Cause::switched;
+    set(retained_key + id, encode(retained));
+    monitor_->changed();
+  }
+}
+
 // Removes the entry that has these disks. Their images are deleted in the background.
 void RbdStorage::discard(const DiskSet& disks, const std::string& key) {
   for (const std::string& image : images_of(disks)) set(trash_key + image, "yes");
@@ -381,6 +391,7 @@ Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& re
     const Index index = read_index();
     if (removal.incarnation != Incarnation{}) require_newest(index, name, removal.incarnation);
     const Disposal disposal = removal.disposal;
+    if (disposal == Disposal::erase) prevent_reuse(index, name);
     const auto current = index.disks.find(name);
     if (current == index.disks.end()) return;
     fence(index, name);

@@ -76,6 +76,7 @@ class RbdStorage : public StorageDriver {
   void retain(Retained retained);
   void retain_volumes(const InstanceName& name, bool stateful, const DiskSet& disks,
                       const std::string& reason);
+  void prevent_reuse(const Index& index, const InstanceName& name);
   void discard(const DiskSet& disks, const std::string& key);
   void remember(const Instance& instance, DiskSet disks, Clients former);
   [[nodiscard]] std::optional<Prepared> prepared(const InstanceName& name) const;

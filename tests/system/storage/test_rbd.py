@@ -265,3 +265,15 @@ def test_deleting_the_resource_deletes_its_images(cluster):
     samples.wait_until_deleted(cluster, "db")
     cluster.wait_until(lambda: not [name for name in cluster.ceph.images() if DB in name], 60,
                        "its images are deleted")
+
+
+def test_a_new_resource_does_not_get_the_scaled_in_disk_of_a_deleted_one(cluster):
+    path = manifest(cluster, "again", "10.77.2.5-10.77.2.6")
+    agentctl(cluster, "apply", path)
+    shell(find_guest(cluster, instance="again-vm-2"), "echo old >/store/note && sync")
+    agentctl(cluster, "scale", "again", "vm=1")
+    cluster.wait_until(lambda: samples.retained_disks(cluster, "again-vm-2"), 60, "it is retained")
+    agentctl(cluster, "delete", "again", "--yes")
+    samples.wait_until_deleted(cluster, "again")
+    agentctl(cluster, "apply", path)
+    assert "note" not in shell(find_guest(cluster, instance="again-vm-2"), "ls /store")

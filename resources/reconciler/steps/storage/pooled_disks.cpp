@@ -10,12 +10,17 @@ namespace cierzo::reconciler {
 namespace {
 
 // Maps each instance with a disk in the pool to a host that lists it, if possible one that can act.
-std::map<InstanceName, HostId> find_pooled_disks(const ClusterState& cluster) {
+// For a `deleted` resource, that includes the retained disks that a start could choose by itself.
+std::map<InstanceName, HostId> find_pooled_disks(const ClusterState& cluster, bool deleted) {
   std::map<InstanceName, HostId> found;
   for (const bool in_maintenance : {false, true}) {
     for (const HostView& host : cluster.hosts) {
       if (!StateIndex::answers(host) || host.maintenance != in_maintenance) continue;
       for (const InstanceName& name : host.pool.disks) found.emplace(name, host.id);
+      if (!deleted || host.pool.access != PoolAccess::usable) continue;
+      for (const RetainedDisk& disk : host.retained) {
+        if (disk.pooled && !disk.switched) found.emplace(disk.instance, host.id);
+      }
     }
   }
   return found;
@@ -44,11 +49,13 @@ bool may_use_pooled_disk(const Context& ctx, const Instance& instance) {
 }  // namespace
 
 void remove_pooled_disks(Context& ctx) {
-  const auto listed = find_pooled_disks(ctx.cluster);
+  const auto current = find_pooled_disks(ctx.cluster, false);
+  const auto reusable = find_pooled_disks(ctx.cluster, true);
   const bool is_unknown = is_pool_unknown(ctx.cluster);
-  if (listed.empty() && !is_unknown) return;
+  if (reusable.empty() && !is_unknown) return;
   for (const DesiredResource& desired : ctx.cluster.desired) {
     const bool deleted = desired.resource->ensure == Ensure::absent;
+    const auto& listed = deleted ? reusable : current;
     const auto remove = [&](const Instance& instance, const std::string& why) {
       const auto host = listed.find(instance.name);
       const bool waits = is_unknown && deleted && storage_traits(instance.disk).pooled;
@@ -74,7 +81,7 @@ void remove_pooled_disks(Context& ctx) {
 
 std::set<InstanceName> find_left_in_pool(const ClusterState& cluster,
                                          const DesiredResource& desired) {
-  const auto listed = find_pooled_disks(cluster);
+  const auto listed = find_pooled_disks(cluster, desired.resource->ensure == Ensure::absent);
   const bool is_unknown = is_pool_unknown(cluster);
   std::set<InstanceName> left;
   const auto add = [&](const Instance& instance) {

@@ -378,6 +378,14 @@ TEST_F(Rbd, StartDuringASlowRemovalKeepsItsDisks) {
   }
 }
 
+TEST_F(Rbd, NewResourceDoesNotGetTheRetainedDiskOfADeletedOne) {
+  const auto images = start(a);
+  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
+  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+  EXPECT_NE(start(a), images);
+  EXPECT_EQ(retained(a).size(), 1U);
+}
+
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   const auto images = start(a);
   start(a, true);
