@@ -14,6 +14,7 @@
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
+#include "resources/reconciler/steps/storage/ceph_faults.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
 #include "resources/scheduler/affinity.hpp"
 
@@ -196,6 +197,7 @@ class Reporter {
     if (copy && copy->run == RunState::running && desired.resource->ensure == Ensure::running) {
       add_network_fault(reconciler::describe_network_fault(cluster_, index_, instance, *copy),
                         status);
+      if (reconciler::waits_for_ceph(index_, *copy)) status.health = Health::failing;
     }
     if (status.state == InstanceState::absent && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {

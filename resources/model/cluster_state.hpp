@@ -334,6 +334,8 @@ struct ClusterState {
   std::map<std::string, Time> images_awaited;
   // The sources of external disks, and until when placement waits for every host to report on them.
   std::map<std::string, Time> storage_awaited;
+  // The hosts that Ceph does not answer while it answers another one, and since when.
+  std::map<HostId, Time> cut_from_ceph;
   double mass_failure_share =
       0.5;             // Failover is suspended if a larger share of the hosts is away. (rule 19)
   int starts_max = 0;  // The limit of VMs that start or boot at once; 0 means no limit.

@@ -24,6 +24,7 @@
 #include "resources/reconciler/steps/rolling_update.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/stop.hpp"
+#include "resources/reconciler/steps/storage/ceph_faults.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
@@ -123,6 +124,7 @@ constexpr Step step_table[] = {
     {When::unknown, stateless<await_host>},
     {When::settled, stateless<yield_to_original>},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
+    {When::settled, [](Steps& x, auto& s) { return leave_host_without_ceph(x.ctx, x.images, s); }},
     {When::paused, stateless<discard_warm_vm>},
     {When::paused, stateless<resume_vm>},
     {When::halted, stateless<remove_halted_vm>},
@@ -189,6 +191,7 @@ Plan make_plan(const ClusterState& cluster) {
   // An evacuation must not take the capacity of an instance that returns to its host.
   reserve_homes(ctx, std::nullopt);
   int evacuating = reserve_evacuations(ctx);
+  reserve_ceph_failovers(ctx, images);
   ctx.reservations.release_homes();
   close_breakers(ctx);
   collect_garbage(ctx);  // It comes before the starts, because it frees capacity.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "resources/reconciler/steps/storage/ceph_faults.hpp"
 #include "resources/storage/conflicts.hpp"
 #include "resources/storage/driver.hpp"
 
@@ -30,6 +31,15 @@ void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
 
 void StorageController::before_plan() {
   if (!probed_.empty()) update_wanted();
+}
+
+void StorageController::observe(ClusterState& cluster) const {
+  cluster.storage_awaited = awaited_;
+  cluster.cut_from_ceph = cut_from_ceph_;
+}
+
+void StorageController::after_plan(const ClusterState& cluster, const Plan& /*plan*/) {
+  cut_from_ceph_ = reconciler::find_hosts_cut_from_ceph(cluster);
 }
 
 void StorageController::update_wanted() {

@@ -1,5 +1,6 @@
 // Tracks the sources of external disks that the hosts must identify in their reports: those that
-// the catalog declares, and those that a recent request has named. Main loop only.
+// the catalog declares, and those that a recent request has named. It also times how long hosts
+// are without Ceph. Main loop only.
 #pragma once
 #include <map>
 #include <string>
@@ -19,7 +20,8 @@ class StorageController final : public Controller {
 
   void catalog_changed(const election::Catalog& catalog) override;
   void before_plan() override;
-  void observe(ClusterState& cluster) const override { cluster.storage_awaited = awaited_; }
+  void observe(ClusterState& cluster) const override;
+  void after_plan(const ClusterState& cluster, const Plan& plan) override;
 
   // Adds the sources for a minute. Returns true for 1.5 s after one of them was first added.
   bool probe(const std::vector<std::string>& sources);
@@ -38,6 +40,7 @@ class StorageController final : public Controller {
   std::vector<std::string> declared_, marked_, wanted_;  // Sorted.
   std::map<std::string, Time> awaited_;                  // ClusterState::storage_awaited
   std::map<std::string, Time> probed_;                   // When a request first named each source.
+  std::map<HostId, Time> cut_from_ceph_;                 // ClusterState::cut_from_ceph
 };
 
 }  // namespace cierzo

@@ -246,6 +246,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   }
   // A local disk of an instance in the pool is left from an earlier `disk` setting.
   if (s.copies.disks.empty() || storage_traits(s.instance.disk).pooled) {
+    ctx.reservations.release_destination(s.instance);
     const HostView* late = find_booting_host(ctx, s);
     if (!late) return place_and_start(ctx, images, s, nullptr);
     const Time until = ctx.cluster.outage->until;

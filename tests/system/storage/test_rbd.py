@@ -241,6 +241,24 @@ def test_an_unreachable_ceph_disturbs_nothing_else(cluster):
     assert vms.qemu_pids()[DB] == process
 
 
+def test_a_vm_leaves_a_host_that_has_lost_only_ceph(cluster):
+    old = find_guest(cluster)
+    before = acknowledged(old.host)  # The writer of the previous test is still running.
+    samples.wait_for_state(cluster, "db", "running")
+    rule = ("to", cluster.ceph.address, "ipproto", "tcp", "dport", "3300-7568", "blackhole")
+    old.host.run("ip", "rule", "add", *rule)
+    try:
+        cluster.wait_until(lambda: samples.resource(cluster, "db")["state"] == "failed", 60,
+                           "the status shows the fault", poll=1)
+        cluster.wait_until(lambda: DB not in vms.qemu_pids_on(old.host), 150, "the VM is stopped")
+        last = acknowledged(old.host)
+        assert last >= before > 0
+        assert_has_lines(find_guest(cluster, old.host), "/store/stalled", last)
+    finally:
+        old.host.run("ip", "rule", "delete", *rule)
+    wait_until_settled(cluster)
+
+
 def test_a_change_of_image_keeps_the_volume_and_retains_the_root_disk(cluster):
     for kind in ("local", "replicated"):
         wait_for_refusal(cluster, manifest(cluster, disk=kind), "--new-disks")
