@@ -141,7 +141,8 @@ class CephTools final : public Pool {
     verify();
     call("rbd", {"snap", "create", snapshot(scratch)});
     call("rbd", {"snap", "protect", snapshot(scratch)});
-    if (!call("rbd", {"rename", spec(scratch), spec(base)}, EEXIST).ok) remove_imported(scratch);
+    call("rbd", {"rename", spec(scratch), spec(base)}, EEXIST);
+    remove_imported(scratch);  // The loser of two simultaneous renames may also report success.
   }
   void write(const Image& file, const std::string& image) override {
     const std::string target =
