@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
@@ -52,6 +53,17 @@ void read_entry(const std::string& key, const std::string& value, Index& index) 
   if (key.starts_with(trash_key)) index.trash.insert(name);
 }
 
+// The numbers have a fixed width, so that the order of the keys is that of the versions.
+std::string version_key(const InstanceName& name, std::uint64_t number, const Author& author) {
+  const auto& [term, sequence] = author.incarnation;
+  return fmt::format("{}{}/{:08x}.{:016x}.{:08x}.{:016x}.{}", disks_key, name.value, number,
+                     term.counter, term.owner.value, sequence, author.cluster);
+}
+
+std::uint64_t version_number(const std::string& key) {
+  return std::strtoull(key.c_str() + key.rfind('/') + 1, nullptr, 16);
+}
+
 }  // namespace
 
 Index read_index(const Metadata& metadata) {
@@ -74,17 +86,24 @@ Index read_index(const Metadata& metadata) {
   return index;
 }
 
-// The numbers have a fixed width, so that the order of the keys is that of the versions.
-std::string next_disks_key(const Index& index, const InstanceName& name,
-                           const Incarnation& incarnation, const DiskSet& disks) {
+std::string next_disks_key(const Index& index, const InstanceName& name, const Author& author) {
   std::uint64_t number = 1;
-  if (const auto keys = index.disks_keys.find(name); keys != index.disks_keys.end()) {
-    const std::string& last = keys->second.back();
-    number += std::strtoull(last.c_str() + last.rfind('/') + 1, nullptr, 16);
-    if (index.disks.at(name) == disks) --number;
-  }
-  return fmt::format("{}{}/{:08x}.{:016x}.{:08x}.{:016x}", disks_key, name.value, number,
-                     incarnation.term.counter, incarnation.term.owner.value, incarnation.sequence);
+  if (const auto keys = index.disks_keys.find(name); keys != index.disks_keys.end())
+    number += version_number(keys->second.back());
+  return version_key(name, number, author);
+}
+
+std::string fallback_disks_key(const InstanceName& name, const Author& author) {
+  return version_key(name, 0, author);
+}
+
+bool has_newer_version(const Index& index, const InstanceName& name, const Author& author) {
+  const auto keys = index.disks_keys.find(name);
+  if (keys == index.disks_keys.end()) return false;
+  return std::ranges::any_of(keys->second, [&](const std::string& key) {
+    return key.ends_with("." + author.cluster) &&
+           key > version_key(name, version_number(key), author);
+  });
 }
 
 std::string encode(const DiskSet& disks) { return dump(disks); }

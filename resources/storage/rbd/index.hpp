@@ -73,12 +73,24 @@ struct Index {
 // Throws Refused for an entry that cannot be read, because an omitted disk would be replaced.
 [[nodiscard]] Index read_index(const Metadata& metadata);
 
+// The last part of a version, which names the command that has written it.
+struct Author {
+  std::string cluster;
+  Incarnation incarnation;
+};
+
 // Returns the key for the instance's next DiskSet. Ceph's tools have no compare-and-swap, so a host
 // that was lost during a start can write long after its successor. Its version then has the same
-// number, and its lower incarnation loses. An unchanged DiskSet keeps its number, so that it loses
-// against any change.
+// number, and its lower incarnation loses.
 [[nodiscard]] std::string next_disks_key(const Index& index, const InstanceName& name,
-                                         const Incarnation& incarnation, const DiskSet& disks);
+                                         const Author& author);
+
+// Returns a key with the number 0, which is current only if the other versions have been removed.
+[[nodiscard]] std::string fallback_disks_key(const InstanceName& name, const Author& author);
+
+// True when a later command of the author's cluster has written a version.
+[[nodiscard]] bool has_newer_version(const Index& index, const InstanceName& name,
+                                     const Author& author);
 
 [[nodiscard]] std::string encode(const DiskSet& disks);
 [[nodiscard]] std::string encode(const Retained& retained);

@@ -128,11 +128,21 @@ void RbdStorage::unset(const std::string& key) { pool_->unset(monitor_->index_im
 // Makes these the instance's disks. The first write is the commit point.
 void RbdStorage::commit(const Index& index, const InstanceName& name,
                         const Incarnation& incarnation, const DiskSet& disks) {
-  const std::string key = next_disks_key(index, name, incarnation, disks);
-  set(key, encode(disks));
+  set(next_disks_key(index, name, {monitor_->owner().cluster, incarnation}), encode(disks));
   if (!index.disks_keys.contains(name)) return;
-  for (const std::string& older : index.disks_keys.at(name)) {
-    if (older != key) unset(older);
+  for (const std::string& key : index.disks_keys.at(name)) unset(key);
+}
+
+// Writes a fallback version of the disks, and removes the previous one. A removal that is still
+// under way on a slow or lost host does not know the new version, so the disks stay.
+void RbdStorage::write_fallback(const Index& index, const InstanceName& name,
+                                const Incarnation& incarnation) {
+  if (!index.disks.contains(name)) return;
+  const std::string fallback = fallback_disks_key(name, {monitor_->owner().cluster, incarnation});
+  set(fallback, encode(index.disks.at(name)));
+  const std::vector<std::string>& keys = index.disks_keys.at(name);
+  for (const std::string& key : keys) {
+    if (key != keys.back() && key != fallback) unset(key);
   }
 }
 
@@ -154,8 +164,10 @@ bool RbdStorage::is_superseded(const Index& index, const InstanceName& name,
 
 void RbdStorage::require_newest(const Index& index, const InstanceName& name,
                                 const Incarnation& incarnation) const {
-  if (is_superseded(index, name, incarnation))
+  if (is_superseded(index, name, incarnation) ||
+      has_newer_version(index, name, {monitor_->owner().cluster, incarnation})) {
     refuse("a newer VM of " + name.value + " has its disks");
+  }
 }
 
 // Excludes all recorded VMs of the instance. The caller knows that this host has no such VM, so its
@@ -267,20 +279,17 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
     if (!choice.disks.id.empty()) base.reset();
   }
   require_newest(index, instance.name, start.incarnation);
-  // A removal that is still under way on a slow or lost host knows only the older versions, so a
-  // new one keeps the disks. It is written while the fencing waits for the monitors.
-  const auto current = index.disks.find(instance.name);
-  auto renewed = std::async(std::launch::async, [&] {
-    if (current != index.disks.end())
-      commit(index, instance.name, start.incarnation, current->second);
-  });
+  // The fencing waits for the monitors, so this adds no time to a failover.
+  auto written = std::async(std::launch::async,
+                            [&] { write_fallback(index, instance.name, start.incarnation); });
   fence(index, instance.name);
-  renewed.get();
+  written.get();
 
   DiskSet& disks = choice.disks;
   provide_devices(instance, base, disks);
   retain_volumes(instance.name, instance.stateful, take_undeclared_volumes(instance, disks),
                  "removed from the manifest");
+  const auto current = index.disks.find(instance.name);
   if (current == index.disks.end() || current->second != disks) {
     if (choice.superseded) retain(*choice.superseded);
     commit(index, instance.name, start.incarnation, disks);

@@ -82,6 +82,7 @@ class RbdStorage : public StorageDriver {
   [[nodiscard]] std::optional<Prepared> prepared(const InstanceName& name) const;
   void set(const std::string& key, const std::string& value);
   void unset(const std::string& key);
+  void write_fallback(const Index& index, const InstanceName& name, const Incarnation& incarnation);
   void commit(const Index& index, const InstanceName& name, const Incarnation& incarnation,
               const DiskSet& disks);
 

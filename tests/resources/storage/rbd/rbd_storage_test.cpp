@@ -26,7 +26,7 @@ struct FakeCeph {
   int imports = 0;
   bool blocklist_fails = false;
   int writes_left = -1;  // The write after so many fails. Negative: none does.
-  std::function<void()> after_clone, after_blocklist;  // Each runs once.
+  std::function<void()> after_clone, after_blocklist, before_set;  // Each runs once.
 };
 
 class FakePool : public Pool {
@@ -41,6 +41,7 @@ class FakePool : public Pool {
     return ceph_.images.contains(image) ? std::optional(ceph_.metadata[image]) : std::nullopt;
   }
   void set(const std::string& image, const std::string& name, const std::string& value) override {
+    run_once(ceph_.before_set);
     write([&] { ceph_.metadata[image][name] = value; });
   }
   void unset(const std::string& image, const std::string& name) override {
@@ -63,7 +64,7 @@ class FakePool : public Pool {
   void write(const Image&, const std::string&) override {}
   void clone(const std::string& base, const std::string& image) override {
     create(image, info(base).value().bytes);
-    if (const auto then = std::exchange(ceph_.after_clone, nullptr)) then();
+    run_once(ceph_.after_clone);
   }
   void grow(const std::string& image, std::uint64_t bytes) override {
     write([&] { ceph_.images.at(image) = bytes; });
@@ -75,14 +76,17 @@ class FakePool : public Pool {
   void blocklist(const std::string& client) override {
     if (ceph_.blocklist_fails) refuse(FailureKind::unreachable, "no monitor");
     write([&] { ceph_.blocklist.insert(client); });
-    std::unique_lock lock(ceph_.mutex);
-    const auto then = std::exchange(ceph_.after_blocklist, nullptr);
-    lock.unlock();
-    if (then) then();
+    run_once(ceph_.after_blocklist);
   }
   Clients blocklisted() override { return ceph_.blocklist; }
 
  private:
+  void run_once(std::function<void()>& hook) {
+    std::unique_lock lock(ceph_.mutex);
+    const auto taken = std::exchange(hook, nullptr);
+    lock.unlock();
+    if (taken) taken();
+  }
   void write(const std::function<void()>& change) {
     const std::lock_guard lock(ceph_.mutex);
     if (ceph_.writes_left-- == 0) refuse(FailureKind::unreachable, "interrupted");
@@ -384,6 +388,26 @@ TEST_F(Rbd, NewResourceDoesNotGetTheRetainedDiskOfADeletedOne) {
   EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
   EXPECT_NE(start(a), images);
   EXPECT_EQ(retained(a).size(), 1U);
+}
+
+TEST_F(Rbd, LateRemovalYieldsToAStartThatHasNoVmYet) {
+  const auto images = start(a);
+  const RemoveDisk late = removal(Disposal::erase);
+  a.driver.prepare({db, next()}, a.driver.find_image(db.image));
+  EXPECT_FALSE(b.driver.remove_pooled(db.name, late, {}).ok());
+  EXPECT_EQ(start(a), images);
+}
+
+TEST_F(Rbd, LateRestartDoesNotBringBackDeletedDisks) {
+  start(a);
+  start(a, true);
+  std::vector<std::string> with_data;
+  ceph.before_set = [&] {
+    EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+    with_data = start(b);
+  };
+  a.driver.prepare({db, next()}, a.driver.find_image(db.image));
+  EXPECT_EQ(start(b), with_data);
 }
 
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
