@@ -86,6 +86,18 @@ class DrainedDisks {
     }
   }
 
+  // The plan does not describe the disks of scaled-in instances.
+  void add_surplus(api::DrainView& view) const {
+    for (const std::string& name : only_copies_) {
+      if (resource_of(cluster_, {name}) || !cluster_.disk_records.at({name}).may_be_lost) continue;
+      api::EvacuationRow& row = *view.add_instances();
+      row = make_row(api::Evacuation::blocked,
+                     "its replica on this host is the only current copy, and the instance is "
+                     "scaled in; scale its role out first");
+      row.set_instance(name);
+    }
+  }
+
  private:
   static api::EvacuationRow make_row(api::Evacuation::Value state, const std::string& reason) {
     api::EvacuationRow row;
@@ -198,9 +210,10 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
     row.set_state(api::Evacuation::in_progress);
     row.set_reason("an action is in progress");
   }
-  if (plan.redundancy.empty() || view.drain() == api::DrainMode::no) return view;
+  if (view.drain() == api::DrainMode::no) return view;
   const DrainedDisks disks(cluster, host);
   for (const DiskRedundancy& disk : plan.redundancy) disks.add(disk, view);
+  disks.add_surplus(view);
   return view;
 }
 
