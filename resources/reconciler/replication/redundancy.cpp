@@ -191,7 +191,12 @@ std::string Redundancy::why_replica_is_lost(const Subject& s) {
   if (!host) return "its host was removed from the cluster";
   if (host->state == HostState::lost) return "host " + host->name + " is lost";
   if (!wants_replica(s)) return "the disk is no longer replicated";
-  if (link.state == Link::failed) return link.error;
+  // QEMU closes its connections when it exits. If the replica has really failed, the guest's next
+  // write pauses the VM.
+  const bool may_be_exiting = s.vm->run == RunState::running
+                                  ? ctx_.index.in_flight<StopVm>(s.name) != nullptr
+                                  : s.vm->run != RunState::paused;
+  if (link.state == Link::failed && !may_be_exiting) return link.error;
   if (host->id == s.vm->host) return "the VM has moved to its host";
   const bool in_sync = replication.state == ReplicationState::in_sync;
   if (in_sync && link.state == Link::none) return "the VM is not attached to it";
