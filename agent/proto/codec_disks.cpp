@@ -19,6 +19,7 @@ wire::RetainedDisk put(const RetainedDisk& from) {
   to.set_expires_at(from.expires_at);
   to.set_switched(from.switched);
   to.set_pooled(from.pooled);
+  if (from.partial) to.set_partial(true);
   to.set_reason(from.reason);
   return to;
 }
@@ -39,7 +40,8 @@ RetainedDisk get(const wire::RetainedDisk& from, Checker& check) {
           time(from.expires_at()),
           from.reason(),
           from.switched(),
-          from.pooled()};
+          from.pooled(),
+          from.partial()};
 }
 
 }  // namespace codec

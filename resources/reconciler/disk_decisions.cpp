@@ -310,6 +310,23 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
             "go back to that image: agentctl rollback " + instance.resource.value};
   }
   CapacityLedger ledger(cluster, index);
+  DiskRecord record = ledger.records().of(instance);
+  const HostId home = vm ? vm->host : record.abandoned ? HostId{} : record.host;
+  if (disk.partial && home != HostId{} && home != host->id) {
+    const std::string other = index.host_name(home);
+    const HostView* there = index.host(home);
+    const std::string advice =
+        there && StateIndex::answers(*there)
+            ? "move the running VM to " + host->name +
+                  " first: limit its `pool` to these two hosts, and run: agentctl drain " + other
+            : "bring that host back, or stop the resource and give up the rest: agentctl disk "
+              "abandon " +
+                  name.value;
+    return {Verdict::refused,
+            subject + " on " + host->name +
+                " has only a part of the VM's disks, and the rest is on " + other,
+            advice};
+  }
   // The VM must not be shut down if it could not start again.
   const bool needs_capacity =
       found.desired->resource->ensure == Ensure::running && (!vm || vm->host != host->id);
@@ -321,7 +338,6 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
     return {Verdict::refused, on_host + problem.text,
             "fix that on " + host->name + ", then try again"};
   }
-  DiskRecord record = ledger.records().of(instance);
   if (!record.restore.empty() && record.restore != id) {
     return {Verdict::refused, "disk " + record.restore + " of " + name.value + " is being restored",
             "wait for that restore to finish; see: agentctl disk list " + name.value};

@@ -96,6 +96,9 @@ struct RetainedDisk {
   // resource are marked too.
   bool switched = false;
   bool pooled = false;  // It is in the Ceph pool, and every host with Ceph lists it.
+  // It is a local root disk without its volumes, or the reverse. A restore needs the rest beside
+  // it.
+  bool partial = false;
   bool operator==(const RetainedDisk&) const = default;
 };
 

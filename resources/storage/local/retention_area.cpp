@@ -106,9 +106,8 @@ std::vector<RetainedDisk> RetentionArea::list() const {
     struct stat status {};
     if (owner.retained_at == 0 || ::stat((directory / disk_file).c_str(), &status) != 0) continue;
     std::uint64_t bytes = static_cast<std::uint64_t>(status.st_blocks) * 512;
-    for (const auto& [name, path] : volumes_in(directory / retained_volumes)) {
-      bytes += allocated_size(path);
-    }
+    const VolumePaths files = volumes_in(directory / retained_volumes);
+    for (const auto& [name, path] : files) bytes += allocated_size(path);
     disks.push_back({directory.extension().string().substr(1),
                      {directory.stem().string()},
                      owner.image.empty() ? base_image_of(directory / disk_file) : owner.image,
@@ -119,6 +118,7 @@ std::vector<RetainedDisk> RetentionArea::list() const {
                      0,
                      owner.reason,
                      owner.switched});
+    disks.back().partial = owner.volumes_only || (!owner.volumes.empty() && files.empty());
   }
   std::sort(disks.begin(), disks.end(), [](const RetainedDisk& a, const RetainedDisk& b) {
     return std::tie(a.retained_at, a.last, a.id) < std::tie(b.retained_at, b.last, b.id);

@@ -79,7 +79,7 @@ inline constexpr int count<ExternalDisk> = 2;
 template <>
 inline constexpr int count<PoolContents> = 3;
 template <>
-inline constexpr int count<RetainedDisk> = 11;
+inline constexpr int count<RetainedDisk> = 12;
 template <>
 inline constexpr int count<DiskRecord> = 14;
 template <>

@@ -7,6 +7,7 @@
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/migration.hpp"
 #include "resources/reconciler/diff.hpp"
+#include "resources/reconciler/disk_decisions.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "tests/resources/read.hpp"
 
@@ -151,6 +152,23 @@ TEST(VolumeChanges, RemovingRenamingOrMovingAVolumeNeedsConsent) {
     EXPECT_PRED2(mentions, unsafe_change(before, one_vm(fields)), "--new-disks") << fields;
     EXPECT_EQ(unsafe_change(before, one_vm(fields), true), "") << fields;
   }
+}
+
+TEST(VolumeChanges, ARemovedVolumeIsRestoredOnlyBesideTheRootDisk) {
+  ClusterState cluster = cluster_running(one_vm(volume_field("1G")));
+  HostView other = cluster.hosts[0];
+  other.id = HostId{2};
+  other.name = "node2";
+  RetainedDisk& volume = other.retained.emplace_back();
+  volume.id = "0000000a";
+  volume.instance = {"db-node-1"};
+  volume.image = "a";
+  volume.partial = true;
+  cluster.hosts.push_back(other);
+  const auto restore = [&] { return request_restore(cluster, volume.instance, volume.id); };
+  EXPECT_PRED2(mentions, restore().text, "the rest is on node1");
+  cluster.observed[0].host = other.id;
+  EXPECT_EQ(restore().outcome, DiskDecision::Outcome::changed);
 }
 
 TEST(VolumeChanges, GrowthAndNewDisksNeedFreeSpace) {

@@ -131,6 +131,7 @@ TEST_F(LocalVolumes, a_removed_volume_is_retained_and_can_be_restored_alone) {
   const RetainedDisk removed = retained().at(0);
   EXPECT_EQ(removed.reason, "only the volume data: removed from the manifest");
   EXPECT_EQ(removed.last, Incarnation{}) << "the planner must not take it for the disk";
+  EXPECT_TRUE(removed.partial);
   instance_.volumes = declared;
   boot_and_write(2);
   const std::string root_disk = disks_->disk_id(name_);
@@ -165,6 +166,7 @@ TEST_F(LocalVolumes, a_crash_during_a_change_of_image_leaves_a_complete_retained
                           read_owner(root_ / "state/disks/db-data-1.owner"));
   restart_agent();
   ASSERT_EQ(retained().size(), 1U);
+  EXPECT_FALSE(retained()[0].partial);
   EXPECT_EQ(restore(retained().at(0).id), "");
   EXPECT_TRUE(holds(1));
 }
@@ -174,6 +176,7 @@ TEST_F(LocalVolumes, an_old_root_disk_is_not_restored_without_them) {
   instance_.image = "b.qcow2";
   EXPECT_EQ(boot(), "");
   disks_->remove(name_);  // The VM was migrated to another host.
+  EXPECT_TRUE(retained().at(0).partial);
   EXPECT_NE(restore(retained().at(0).id).find("not on this host"), std::string::npos);
 }
 
