@@ -96,6 +96,10 @@ void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& reque
                                    name.value));
   }
   if (!guest->answers()) return answer(unresponsive(name));
+  if (worker_.awaits_volumes(name)) {  // The mount would hide what the command has written.
+    return answer(api::failure(429, "the volumes of " + name.value + " are not mounted yet",
+                               "see: agentctl status"));
+  }
   if (commands_ >= commands_max) {
     return answer(
         api::failure(429, "too many exec commands are running on " + host_, "try again later"));

@@ -1,4 +1,5 @@
 #include "agent/worker/worker.hpp"
+#include "resources/model/restart_policy.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -554,6 +555,19 @@ std::shared_ptr<GuestMonitor> Worker::guest(const InstanceName& name, std::strin
     return found->second.watch;
   }
   return nullptr;
+}
+
+bool Worker::awaits_volumes(const InstanceName& name) const {
+  const auto found = locals_.find(name);
+  if (found == locals_.end()) return false;
+  const Local& local = found->second;
+  if (!local.vm || local.vm->metadata.volumes.empty() || local.configure.count > 0 ||
+      !local.watch || local.watch->is_configured()) {
+    return false;
+  }
+  const bool is_mounting = !local.queue.empty() && std::holds_alternative<Configure>(
+                                                       local.queue.front().command.action.work);
+  return is_mounting || deps_.executor.now() - local.watch->answers_since() < boot_timeout;
 }
 
 Report Worker::report() const {

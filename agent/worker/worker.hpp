@@ -100,6 +100,9 @@ class Worker final : private MigratorOwner {
   [[nodiscard]] Migrator& migrator() { return migrator_; }
   [[nodiscard]] StorageMonitor& storage() { return storage_; }
 
+  // True while the guest is about to get its volumes. That ends after a failed attempt, or if none
+  // begins within `boot_timeout`, so that an administrator can repair them.
+  [[nodiscard]] bool awaits_volumes(const InstanceName& name) const;
   // Returns the guest monitor of a running VM. Otherwise returns null and sets `why` to a phrase
   // that follows the instance's name, such as "is paused".
   [[nodiscard]] std::shared_ptr<GuestMonitor> guest(const InstanceName& name,

@@ -53,6 +53,8 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   [[nodiscard]] Time answers_since() const { return answers_since_; }
   // True while the guest has not yet answered in this boot, for at most `boot_timeout`.
   [[nodiscard]] bool is_booting() const;
+  // True once the volumes and the network are set up in this boot of the guest.
+  [[nodiscard]] bool is_configured() const { return !knowledge_.network_digest.empty(); }
   [[nodiscard]] bool role_failing(const RoleName& role) const;
   // Fills in what is known of the guest, its roles and their checks.
   void describe(Observed& observed) const;

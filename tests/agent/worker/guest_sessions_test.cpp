@@ -65,6 +65,19 @@ TEST_F(GuestsTest, ExecReturnsOutputAndExitCode) {
   EXPECT_FALSE(view.timed_out() || view.output_truncated());
 }
 
+TEST_F(GuestsTest, ExecWaitsForTheVolumesButNotForever) {
+  Command start = command(1, start_vm(1));
+  std::get<StartVm>(start.action.work).instance.volumes["data"] = {1 << 30, "/data"};
+  worker_->command(start);
+  executor_.run_for(10s);
+  const auto body = test::make<api::ExecRequest>(test::Texts{"id"}, "");
+  const auto early = ask(body);
+  EXPECT_EQ(early.status, 429) << "so that the client waits";
+  EXPECT_NE(early.body.find("are not mounted yet"), std::string::npos) << early.body;
+  executor_.run_for(10min);
+  EXPECT_EQ(ask(body).status, 200);
+}
+
 TEST_F(GuestsTest, ExecTimesOut) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {0, "", 1h});
