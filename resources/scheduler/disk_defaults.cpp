@@ -92,7 +92,7 @@ std::optional<Disk> find_kept_kind(const RoleName& role, const RoleVms& vms,
   const auto is_on_host = [](Disk disk) { return !storage_traits(disk).survives_host_loss; };
   if (before && before->resource->slots.contains(role)) {
     const Disk own = vm_settings_of({role}, *before->resource, *before->type).disk;
-    if (storage_traits(own).replicated) return own;
+    if (storage_traits(own).replicated || storage_traits(own).pooled) return own;
   }
   for (const Instance* vm : vms) {
     const auto found = existing.find(vm->name);
@@ -207,7 +207,8 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
     RoleDisk& chosen = disks.emplace_back(RoleDisk{role, kept.value_or(usual), false, {}});
     if (chosen.disk != usual) {
       chosen.reason = "kept from its existing disks";
-      if (pool.shortage.empty()) chosen.reason += "; to replicate them, set disk: replicated";
+      if (pool.shortage.empty() && chosen.disk == Disk::local)
+        chosen.reason += "; to replicate them, set disk: replicated";
     } else if (pool.shortage.empty()) {
       chosen.reason = "the default for a stateful role with two or more hosts";
     } else {
@@ -215,7 +216,7 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
     }
   }
   for (const RoleDisk& chosen : disks) {
-    if (chosen.declared || !storage_traits(chosen.disk).replicated) continue;
+    if (chosen.declared || chosen.disk == Disk::local) continue;
     resource.attributes[chosen.role.value + ".disk"] = storage_traits(chosen.disk).name;
   }
   resource.default_disk = false;

@@ -55,6 +55,7 @@ def manifest(cluster, name="db", address="10.77.2.1", **changes):
     """Writes the manifest of one stateful VM with a volume, and returns its path."""
     role = {"ips": address, "image": "mini.qcow2", "stateful": True, "disk": "rbd",
             "volumes": {"store": {"size": "32M", "mount": "/store"}}, **changes}
+    role = {key: value for key, value in role.items() if value is not None}
     return samples.write(cluster, f"{name}.yaml", json.dumps(
         {"generic": {name: {"ensure": "running", "vm_mem": "128 MiB", "vm": role}}}))
 
@@ -262,6 +263,7 @@ def test_a_vm_leaves_a_host_that_has_lost_only_ceph(cluster):
 def test_a_change_of_image_keeps_the_volume_and_retains_the_root_disk(cluster):
     for kind in ("local", "replicated"):
         wait_for_refusal(cluster, manifest(cluster, disk=kind), "--new-disks")
+    assert "uses disk: rbd (kept" in agentctl(cluster, "plan", manifest(cluster, disk=None, vm_ncpu=2))
     process = vms.qemu_pids()[DB]
     path = manifest(cluster, image="next.qcow2", disk_size="128M",
                     volumes={"store": {"size": "64M", "mount": "/store"}})
