@@ -395,8 +395,12 @@ class Reporter {
       add(ReasonCode::affinity_violated,
           index_.host_name(copy->host) + " " + why + ". To fix it, run: agentctl rebalance");
     }
-    if (copy->new_disk && instance.stateful)
-      add(ReasonCode::new_disk, "started on a new, empty disk");
+    if (copy->new_disk && instance.stateful) {
+      add(ReasonCode::new_disk,
+          instance.volumes.empty()
+              ? "started on a new, empty disk"
+              : "started on a new disk; its volumes were kept if only the image changed");
+    }
     return reason;
   }
 

@@ -62,8 +62,8 @@ void remove_pooled_disks(Context& ctx) {
       if ((host == listed.end() && !waits) || may_use_pooled_disk(ctx, instance)) return;
       if (host == listed.end()) {
         (void)ctx.block(instance.name, ReasonCode::disk_unavailable,
-                        "its RBD disk cannot be deleted, because no host can use Ceph. Repair "
-                        "Ceph, or remove the `ceph` section from agentd.yaml on all hosts");
+                        "its RBD disk is deleted as soon as a host can use Ceph. If Ceph is gone "
+                        "for good, remove the `ceph` section from agentd.yaml on all hosts");
         return;
       }
       const RemoveDisk work{deleted ? Disposal::erase : retention_of(instance), false, true};
