@@ -85,7 +85,8 @@ void free_errors(void* opaque) { delete static_cast<SharedErrors*>(opaque); }
 void on_quorum_error(virConnectPtr, virDomainPtr domain, const char*, long long, unsigned,
                      const char* details, void* opaque) {
   if (details == nullptr) return;
-  (*static_cast<SharedErrors*>(opaque))->take_event(virDomainGetName(domain), details);
+  OwnDiskErrors& errors = **static_cast<SharedErrors*>(opaque);
+  errors.take_event(virDomainGetName(domain), details, OwnDiskErrors::Clock::now());
 }
 
 // The event callbacks of one connection. They must be deregistered before it is closed.

@@ -12,12 +12,26 @@
 namespace cierzo::libvirt {
 namespace {
 
+constexpr auto read_error = R"({"node-name":"libvirt-1-format","type":"read","error":"I/O error"})";
+constexpr auto no_space =
+    R"({"node-name":"libvirt-1-format","type":"write","error":"No space left on device"})";
+
 TEST(OwnDiskErrors, include_a_read_that_the_replica_has_served) {
   OwnDiskErrors errors;
-  errors.take_event("db", R"({"node-name":"cz-peer-2-0","type":"read","error":"I/O error"})");
-  EXPECT_FALSE(errors.has("db"));
-  errors.take_event("db", R"({"node-name":"libvirt-1-format","type":"read","error":"I/O error"})");
-  EXPECT_TRUE(errors.has("db"));
+  const auto now = OwnDiskErrors::Clock::now();
+  errors.take_event("db", R"({"node-name":"cz-peer-2-0","type":"read","error":"I/O error"})", now);
+  EXPECT_EQ(errors.problem("db", now), "");
+  errors.take_event("db", read_error, now);
+  errors.take_event("db", no_space, now);
+  EXPECT_NE(errors.problem("db", now + std::chrono::hours(1)), "");
+}
+
+TEST(OwnDiskErrors, include_a_full_file_system_for_a_while) {
+  OwnDiskErrors errors;
+  const auto now = OwnDiskErrors::Clock::now();
+  errors.take_event("db", no_space, now);
+  EXPECT_NE(errors.problem("db", now + OwnDiskErrors::full_hold_time / 2), "");
+  EXPECT_EQ(errors.problem("db", now + OwnDiskErrors::full_hold_time), "");
 }
 
 TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {

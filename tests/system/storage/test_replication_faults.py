@@ -225,10 +225,12 @@ def test_a_full_disk_on_the_primary_promotes_the_replica(cluster, safe, writer, 
         assert writer.missing() == []
 
 
-def test_a_failed_flush_on_the_primary_promotes_the_replica(cluster, safe, replica, tmp_path):
+@pytest.mark.parametrize("error", ["EIO", "ENOSPC"])
+def test_a_failed_flush_on_the_primary_promotes_the_replica(cluster, safe, replica, tmp_path,
+                                                            error):
     """The file system is healthy, so only QEMU can say which side has failed."""
     with strace(safe.pid(), tmp_path / "trace", "-e", "trace=fdatasync",
-                "-e", "inject=fdatasync:error=EIO"):
+                "-e", f"inject=fdatasync:error={error}"):
         cluster.wait_until(lambda: safe.hosts() == [replica.host], 60, "the replica takes over")
 
 

@@ -196,8 +196,10 @@ void LibvirtReplication::disconnect(const InstanceName& name, std::uint64_t gene
 void LibvirtReplication::check_link(const PolledVm& vm, Known& known) {
   ReplicaLink& link = known.graph.link;
   const bool is_linked = link.state == LinkIs::attached || link.state == LinkIs::failed;
-  if (is_linked && hypervisor_.link.own_disk_errors().has(vm.metadata.instance.value)) {
-    fail_link(link, "the disk had an I/O error; check the storage of its host");
+  const std::string problem =
+      hypervisor_.link.own_disk_errors().problem(vm.metadata.instance.value, Clock::now());
+  if (is_linked && !problem.empty()) {
+    fail_link(link, problem);
     link.own_disk_fails = true;
     return;
   }
