@@ -1,9 +1,10 @@
 #include "agent/worker/worker.hpp"
-#include "resources/model/restart_policy.hpp"
 
 #include <algorithm>
 #include <bit>
 #include <utility>
+
+#include "resources/model/restart_policy.hpp"
 
 namespace cierzo {
 namespace {
