@@ -138,7 +138,7 @@ bool is_image_missing(const Instance& instance, const std::vector<HostView>& hos
 
 // A missing image is only a warning, because it can be added later.
 void image_warnings(const DesiredResource& desired, bool is_new, const std::vector<HostView>& hosts,
-                    std::vector<std::string>& warnings) {
+                    const StateIndex& index, std::vector<std::string>& warnings) {
   if (desired.resource->ensure != Ensure::running) return;
   std::set<std::string> checked;
   for (const Instance& instance : desired.instances) {
@@ -158,6 +158,9 @@ void image_warnings(const DesiredResource& desired, bool is_new, const std::vect
       if (why.empty()) continue;
       problem = host.name + " cannot use the image " + instance.image + ": " + why;
       break;
+    }
+    if (index.may_run(instance.name)) {
+      problem.insert(0, "its running VMs cannot restart or fail over while ");
     }
     warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
                        instance.roles.front().value + ": " + problem);
@@ -441,7 +444,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     const ResourceName& name = resource.resource->name;
     const bool is_new = !known.contains(name) &&
                         std::ranges::find(request.resources, name, &Resource::name)->revision == 0;
-    image_warnings(resource, is_new, cluster.hosts, made.warnings);
+    image_warnings(resource, is_new, cluster.hosts, index, made.warnings);
     template_warnings(resource, cluster.hosts, made.warnings);
   }
   return made;

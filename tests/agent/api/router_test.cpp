@@ -391,6 +391,13 @@ TEST_F(RouterTest, WarnsOfAMissingImage) {
   EXPECT_EQ(warnings("web.qcow2", "node2"), none) << "the image can be copied to node2";
   EXPECT_EQ(warnings("/srv/web.img").size(), 1U) << "both hosts reported that they lack it";
   EXPECT_EQ(warnings("/srv/other.img"), none) << "no host has checked this path";
+  Observed& vm = report.instances.emplace_back();
+  vm.name = InstanceName{"shop-app-1"};
+  vm.host = report.host;
+  vm.resource = ResourceName{"shop"};
+  vm.presence = Presence::present;
+  leader_->report(report);
+  EXPECT_NE(warnings("wbe.qcow2").at(0).find("cannot restart or fail over"), std::string::npos);
 }
 
 TEST_F(RouterTest, OnlyTheFirstApplyOfAnImportMakesItsImage) {
