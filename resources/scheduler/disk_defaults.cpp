@@ -68,7 +68,7 @@ std::vector<Instance> expand_all_slots(Resource resource, const Type& type) {
   return expand(resource, type);
 }
 
-// The kinds of the resource's existing disks. After a recovery, only the VMs may know them.
+// The kinds of the resource's existing disks. After a recovery, only the hosts may know them.
 std::map<InstanceName, Disk> existing_disk_kinds(const ResourceName& resource,
                                                  const DesiredResource* before,
                                                  const ClusterState& cluster) {
@@ -78,9 +78,13 @@ std::map<InstanceName, Disk> existing_disk_kinds(const ResourceName& resource,
     for (const auto& [name, one] : before->surplus) kinds[name] = one.disk;
     return kinds;
   }
+  if (!cluster.recovered) return kinds;
+  for (const HostView& host : cluster.hosts) {
+    for (const InstanceName& name : host.pool.disks) kinds[name] = Disk::rbd;
+  }
   for (const Observed& seen : cluster.observed) {
     const bool has_vm = seen.resource == resource && seen.presence != Presence::absent;
-    if (has_vm && cluster.recovered) kinds[seen.name] = seen.disk;
+    if (has_vm) kinds[seen.name] = seen.disk;
   }
   return kinds;
 }
@@ -89,18 +93,20 @@ std::map<InstanceName, Disk> existing_disk_kinds(const ResourceName& resource,
 std::optional<Disk> find_kept_kind(const RoleName& role, const RoleVms& vms,
                                    const DesiredResource* before,
                                    const std::map<InstanceName, Disk>& existing) {
-  const auto is_on_host = [](Disk disk) { return !storage_traits(disk).survives_host_loss; };
+  const auto is_kept = [](Disk disk) {
+    return storage_traits(disk).pooled || !storage_traits(disk).survives_host_loss;
+  };
   if (before && before->resource->slots.contains(role)) {
     const Disk own = vm_settings_of({role}, *before->resource, *before->type).disk;
     if (storage_traits(own).replicated || storage_traits(own).pooled) return own;
   }
   for (const Instance* vm : vms) {
     const auto found = existing.find(vm->name);
-    if (found != existing.end() && is_on_host(found->second)) return found->second;
+    if (found != existing.end() && is_kept(found->second)) return found->second;
   }
   if (!before || !before->resource->slots.contains(role)) return std::nullopt;
   const Disk own = vm_settings_of({role}, *before->resource, *before->type).disk;
-  return is_on_host(own) ? std::optional(own) : std::nullopt;
+  return is_kept(own) ? std::optional(own) : std::nullopt;
 }
 
 // The roles whose VMs are all stateful. A role that only shares the VMs of another is left out.

@@ -135,6 +135,17 @@ TEST_F(DiskDefaults, VmsKeepTheirKindWhenARecoveryHasLostTheResource) {
   vm.presence = Presence::present;
   apply();
   EXPECT_EQ(disk_of("database"), Disk::local);
+  stored_.reset();
+  vm.disk = Disk::rbd;
+  apply();
+  EXPECT_EQ(disk_of("database"), Disk::rbd);
+}
+
+TEST_F(DiskDefaults, AStoppedInstanceKeepsItsRbdDiskWhenARecoveryHasLostTheResource) {
+  cluster_.recovered.emplace();
+  cluster_.hosts.at(0).pool.disks.push_back({"shop-database-1"});
+  apply();
+  EXPECT_EQ(disk_of("database"), Disk::rbd);
 }
 
 TEST_F(DiskDefaults, AChangeBetweenLocalAndReplicatedKeepsTheDisk) {
