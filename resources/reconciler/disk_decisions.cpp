@@ -315,13 +315,13 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   if (disk.partial && home != HostId{} && home != host->id) {
     const std::string other = index.host_name(home);
     const HostView* there = index.host(home);
-    const std::string advice =
-        there && StateIndex::answers(*there)
-            ? "move the running VM to " + host->name +
-                  " first: limit its `pool` to these two hosts, and run: agentctl drain " + other
-            : "bring that host back, or stop the resource and give up the rest: agentctl disk "
-              "abandon " +
-                  name.value;
+    std::string advice = "bring that host back";
+    if (there && StateIndex::answers(*there)) {
+      advice = "move the running VM to " + host->name +
+               " first: limit its `pool` to these two hosts, and run: agentctl drain " + other;
+    } else if (disk.last == Incarnation{}) {  // Volumes can be restored alone; a root disk cannot.
+      advice += ", or stop the resource and give up the rest: agentctl disk abandon " + name.value;
+    }
     return {Verdict::refused,
             subject + " on " + host->name +
                 " has only a part of the VM's disks, and the rest is on " + other,

@@ -167,6 +167,16 @@ TEST(VolumeChanges, ARemovedVolumeIsRestoredOnlyBesideTheRootDisk) {
   cluster.hosts.push_back(other);
   const auto restore = [&] { return request_restore(cluster, volume.instance, volume.id); };
   EXPECT_PRED2(mentions, restore().text, "the rest is on node1");
+  DiskRecord& record = cluster.disk_records[volume.instance];
+  record.instance = volume.instance;
+  record.resource = {"db"};
+  record.host = cluster.hosts[0].id;
+  record.local = true;
+  cluster.hosts[0].state = HostState::unreachable;
+  EXPECT_PRED2(mentions, restore().next, "disk abandon");
+  cluster.hosts[1].retained[0].last = {1, 1};  // It is a root disk now.
+  EXPECT_EQ(restore().next, "bring that host back");
+  cluster.hosts[0].state = HostState::online;
   cluster.observed[0].host = other.id;
   EXPECT_EQ(restore().outcome, DiskDecision::Outcome::changed);
 }
