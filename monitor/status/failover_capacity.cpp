@@ -459,6 +459,10 @@ Reason LossSimulation::describe_shortage(const std::vector<HostView*>& hosts,
                       return pool_rank(instance, host) && could_ever_take(host, instance) &&
                              (sent || host.images.contains(instance.image));
                     });
+    // The hosts may have the capacity, but no access to Ceph.
+    if (storage_traits(instance.disk).pooled && reason.code != ReasonCode::insufficient_capacity) {
+      only_capacity = false;
+    }
   }
   if (unplaced.size() > named_max) names += ", ...";
   for (const HostView* host : hosts) lost += (lost.empty() ? "" : " and ") + host->name;

@@ -153,7 +153,9 @@ void add_autoscaling(const api::ResourceRow& resource, std::vector<Problem>& fou
 std::string failover_capacity_advice(const std::string& reason_code) {
   const std::string how_to_disable =
       "; to disable this check, set recovery.failover_capacity to 0 in agentd.yaml";
-  const std::string other = placement_advice(reason_code);
+  const std::string other = parse_reason_code(reason_code) == ReasonCode::no_eligible_host
+                                ? "make another host eligible, or add one"
+                                : placement_advice(reason_code);
   return (other.empty() ? "add a host or memory, or run fewer VMs" : other) + how_to_disable;
 }
 
