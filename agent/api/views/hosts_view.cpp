@@ -96,9 +96,36 @@ class DrainedDisks {
                      "scaled in; scale its role out first");
       row.set_instance(name);
     }
+    for (const RetainedDisk& disk : host_.retained) {
+      if (!is_only_copy_of_surplus(disk)) continue;
+      api::EvacuationRow& row = *view.add_instances();
+      row =
+          make_row(api::Evacuation::blocked,
+                   "its retained disk on this host is the only current copy, and the instance is "
+                   "scaled in; scale its role out first, or delete the data: agentctl disk purge " +
+                       disk.instance.value + " --id " + disk.id);
+      row.set_instance(disk.instance.value);
+    }
   }
 
  private:
+  [[nodiscard]] bool is_only_copy_of_surplus(const RetainedDisk& disk) const {
+    const auto found = cluster_.disk_records.find(disk.instance);
+    const auto is_surplus = [&](const DesiredResource& one) {
+      return one.surplus.contains(disk.instance);
+    };
+    if (found == cluster_.disk_records.end() ||
+        std::ranges::none_of(cluster_.desired, is_surplus)) {
+      return false;
+    }
+    const DiskRecord& record = found->second;
+    const ReplicationState state = record.replication.state;
+    const HostView* other = index_.host(record.replication.replica);
+    return record.host == host_.id && record.incarnation == disk.last &&
+           state != ReplicationState::none &&
+           (state != ReplicationState::in_sync || !other || !StateIndex::answers(*other));
+  }
+
   static api::EvacuationRow make_row(api::Evacuation::Value state, const std::string& reason) {
     api::EvacuationRow row;
     row.set_state(state);
