@@ -174,7 +174,7 @@ TEST(VolumeChanges, ARemovedVolumeIsRestoredOnlyBesideTheRootDisk) {
   record.local = true;
   cluster.hosts[0].state = HostState::unreachable;
   EXPECT_PRED2(mentions, restore().next, "disk abandon");
-  cluster.hosts[1].retained[0].last = {1, 1};  // It is a root disk now.
+  cluster.hosts[1].retained[0].last.sequence = 1;  // It is a root disk now.
   EXPECT_EQ(restore().next, "bring that host back");
   cluster.hosts[0].state = HostState::online;
   cluster.observed[0].host = other.id;
