@@ -27,6 +27,7 @@ CACHE = BUILD / "cache"
 AGENT_PORT = 7400
 SOCKET = "/run/cierzo/agent.sock"
 NO_LEADER = 4  # agentctl's exit status when there is no leader.
+SHUTDOWN_SECONDS = 180  # The limit for a host to hand its VMs over.
 
 
 def outcomes(rows):
@@ -212,6 +213,20 @@ types: [{", ".join(str(directory) for directory in types)}]
         host.power_on()
         host.start_libvirtd()
         self.start_agent(host)
+
+    def shut_down(self, host, *options):
+        """Shuts a host down as systemd does on `poweroff`, and returns agentctl's output.
+
+        `options` are those of `agentctl host shutdown`. If that command fails, the host still goes
+        off, and CommandFailed is raised afterward.
+        """
+        try:
+            return self.agentctl(host, "host", "shutdown", *options, seconds=SHUTDOWN_SECONDS)
+        finally:
+            for name in ("agentd", "guard", "libvirtd"):
+                if name in host.daemons:
+                    host.stop(name)
+            host.power_cut()
 
     def restart_agent(self, host, number=signal.SIGTERM):
         """Stops the agent with a signal (SIGKILL simulates a crash) and starts it again."""
