@@ -336,6 +336,12 @@ void ActionRunner::begin(Configure configure) {
   if (network == nullptr && configure.network == NetworkBy::agent) {
     return finish({FailureKind::other, no_network(configure.address)});
   }
+  GuestNetwork settings;
+  if (network != nullptr) {
+    const auto mtu = context_.bridge_mtus.find(network->bridge);
+    settings =
+        guest_network(*network, mtu == context_.bridge_mtus.end() ? default_mtu : mtu->second);
+  }
   GuestCommand command;
   command.script = configure_script(configure, network ? guest_network(*network) : GuestNetwork{},
                                     configure.mac, context_.disks);

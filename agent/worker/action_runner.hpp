@@ -31,6 +31,7 @@ struct ActionContext {
   GuestChannel* guests = nullptr;
   Guard* guard = nullptr;
   std::vector<NetworkConfig> networks;
+  std::map<std::string, long> bridge_mtus;  // HostPoll::bridge_mtus
   // Returns whether the command's term and host lease are still valid at this instant.
   std::function<bool()> may_begin;
   // Returns the monitor of the instance's guest, or null.

@@ -222,6 +222,11 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   action_context.guests = &deps_.drivers.guests;
   action_context.guard = &deps_.guard;
   action_context.networks = config_.networks;
+  action_context.bridge_mtus = last_poll_.bridge_mtus;
+  action_context.silence = [this, name] {
+    const LocalInstance* local = find_local(name);
+    return local != nullptr ? local->hang.silence() : Silence{};
+  };
   action_context.may_begin = [this, command] {
     return election::check_at_begin(header(command), context(), config_.mutations) ==
            election::CommandVerdict::accepted;

@@ -8,6 +8,7 @@
 #include "resources/domain_xml/requirements.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/image.hpp"
+#include "resources/model/network.hpp"
 #include "resources/model/vm_metadata.hpp"
 
 namespace cierzo {
@@ -29,7 +30,7 @@ struct DomainInput {
   std::optional<DirectKernel> kernel;
   std::vector<VolumeDisk> volumes{};
   std::optional<CephLogin> ceph{};  // With it, the paths of the disks are "POOL/IMAGE".
-  long bridge_mtu = 1500;
+  long bridge_mtu = default_mtu;
   bool open_vswitch = false;     // The bridge is not a Linux bridge.
   MachineTypes machine_types{};  // If empty, the template's machine type stays.
 };

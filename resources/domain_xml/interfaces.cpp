@@ -49,10 +49,12 @@ void fit_to_network(xml_node interface, const DomainInput& input) {
     remove_all(interface, "virtualport");
     remove_all(interface, "vlan");
   }
-  // A larger MTU loses packets, and a smaller one lowers that of the whole bridge.
-  if (interface.child("mtu").attribute("size").as_llong() != input.bridge_mtu) {
-    remove_all(interface, "mtu");
-  }
+  // A larger MTU loses packets, and a smaller one lowers that of the whole bridge. A virtio
+  // interface passes the size on to its guest.
+  if (interface.child("mtu").attribute("size").as_llong() == input.bridge_mtu) return;
+  remove_all(interface, "mtu");
+  if (input.bridge_mtu == default_mtu) return;
+  set_attribute(interface.append_child("mtu"), "size", std::to_string(input.bridge_mtu));
 }
 
 // A filter against spoofing must allow the instance's addresses, not those of the original VM.

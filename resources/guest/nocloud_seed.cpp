@@ -96,6 +96,7 @@ std::string network_config(const Instance& instance, const GuestNetwork& network
       "version: 2\nethernets:\n  eth0:\n    match: {macaddress: " + json_string(instance.mac) +
       "}\n    set-name: eth0\n    addresses: " +
       json_list({instance.address + "/" + std::to_string(network.prefix)}) + "\n";
+  if (network.mtu != default_mtu) text += "    mtu: " + std::to_string(network.mtu) + "\n";
   if (!network.gateway.empty()) {
     text += "    routes: [{to: 0.0.0.0/0, via: " + json_string(network.gateway) + "}]\n";
   }

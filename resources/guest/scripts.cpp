@@ -334,7 +334,11 @@ std::string configure_script(const Configure& configure, const GuestNetwork& net
   text += mount_volumes_part(disks);
   switch (configure.network) {
     case NetworkBy::agent:
-      text.append(network_part).append(hosts_part).append(names_part);
+      text += network_part;
+      // Only a virtio interface learns the MTU by itself. Some others have a lower maximum.
+      if (network.mtu != default_mtu)
+        text += "ip link set dev \"$dev\" mtu " + std::to_string(network.mtu) + " || :\n";
+      text.append(hosts_part).append(names_part);
       break;
     case NetworkBy::cloud_init:
       text += hosts_part;

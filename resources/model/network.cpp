@@ -96,9 +96,20 @@ std::string no_network(const std::string& address) {
          "; add one to `networks` in its agentd.yaml";
 }
 
-GuestNetwork guest_network(const NetworkConfig& network) {
+std::string network_difference(const std::vector<std::string>& cidrs, std::string_view from,
+                               std::string_view to) {
+  if (from.empty() || from == to) return {};
+  std::vector<NetworkConfig> networks;
+  for (const std::string& cidr : cidrs) networks.emplace_back().cidr = cidr;
+  const NetworkConfig *before = network_of(networks, from), *after = network_of(networks, to);
+  if (before == after) return {};
+  return "network " + (before ? before->cidr : "of " + std::string(from)) + " -> " +
+         (after ? after->cidr : "of " + std::string(to));
+}
+
+GuestNetwork guest_network(const NetworkConfig& network, long mtu) {
   const auto cidr = read_cidr(network.cidr);
-  return {cidr ? cidr->prefix : 24, network.gateway, network.dns};
+  return {cidr ? cidr->prefix : 24, network.gateway, network.dns, mtu};
 }
 
 }  // namespace cierzo

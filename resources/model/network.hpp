@@ -9,10 +9,13 @@
 
 namespace cierzo {
 
+inline constexpr long default_mtu = 1500;  // Every guest assumes it.
+
 struct GuestNetwork {
   int prefix = 24;
   std::string gateway;           // May be empty.
   std::vector<std::string> dns;  // Empty keeps the guest's own setting.
+  long mtu = default_mtu;        // That of the host's bridge, in bytes.
 };
 
 struct NetworkConfig {
@@ -84,6 +87,6 @@ struct ClusterAddresses {
 [[nodiscard]] std::string no_network(const std::string& address);
 
 // Returns the settings that a guest needs. The network's CIDR must be valid.
-[[nodiscard]] GuestNetwork guest_network(const NetworkConfig& network);
+[[nodiscard]] GuestNetwork guest_network(const NetworkConfig& network, long mtu = default_mtu);
 
 }  // namespace cierzo

@@ -41,6 +41,11 @@ long read_interface_number(const std::string& interface, const char* entry) {
   return std::getline(file, text) ? std::strtol(text.c_str(), nullptr, 0) : -1;
 }
 
+long read_mtu(const std::string& interface) {
+  const long mtu = read_interface_number(interface, "mtu");
+  return mtu > 0 ? mtu : default_mtu;
+}
+
 std::string interface_kind(const std::string& interface) {
   std::ifstream lines("/sys/class/net/" + interface + "/uevent");
   for (std::string line; std::getline(lines, line);) {

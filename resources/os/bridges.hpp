@@ -12,6 +12,8 @@ namespace cierzo {
 // These read the interface's directory in /sys/class/net. A number that cannot be read is -1.
 [[nodiscard]] bool has_interface_entry(const std::string& interface, const char* entry);
 [[nodiscard]] long read_interface_number(const std::string& interface, const char* entry);
+// Returns the MTU in bytes, or the default if there is no such interface.
+[[nodiscard]] long read_mtu(const std::string& interface);
 // Returns the kernel's DEVTYPE, such as "bridge" or "bond". It may be empty.
 [[nodiscard]] std::string interface_kind(const std::string& interface);
 

@@ -63,6 +63,7 @@ struct HostPoll {
   std::uint64_t memory_used_kib = 0;
   int cpus_used = 0;
   std::set<std::string> bridges_missing;  // Bridges of configured networks that do not exist.
+  std::map<std::string, long> bridge_mtus;  // Of the others, in bytes.
   std::vector<std::string> repairs;       // One sentence for each problem that the poll fixed.
   std::vector<OriginalVm> originals{};    // The worker adds them from hold_originals().
 };

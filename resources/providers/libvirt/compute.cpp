@@ -114,6 +114,8 @@ HostPoll LibvirtCompute::poll() {
     for (const NetworkConfig& network : config_.networks) {
       if (!test_driver_ && !is_interface(network.bridge))
         poll.bridges_missing.insert(network.bridge);
+      else
+        poll.bridge_mtus[network.bridge] = read_mtu(network.bridge);
     }
     maintain_ports(rows, poll);
     ask_storage([&] { poll.unarrived = storage_.expected(); });
@@ -188,7 +190,7 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   const auto* network = network_of(config_.networks, start.instance.address);
   if (network) {
     input.bridge = network->bridge;
-    input.bridge_mtu = read_interface_number(network->bridge, "mtu");
+    input.bridge_mtu = read_mtu(network->bridge);
     input.open_vswitch = has_interface_entry(network->bridge, "mtu") &&
                          !has_interface_entry(network->bridge, "bridge");
   }
@@ -201,8 +203,9 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
     const auto& name = start.instance.name;
     const auto& ssh = start.instance.ssh;
     const std::string key = ssh.user.empty() ? "" : ssh_.public_key(ssh);
-    input.seed_path = storage.make_seed(
-        name, seed_files(start.instance, guest_network(*network), storage.disk_id(name), key));
+    const GuestNetwork settings = guest_network(*network, input.bridge_mtu);
+    input.seed_path =
+        storage.make_seed(name, seed_files(start.instance, settings, storage.disk_id(name), key));
   }
   ssh_.prepare(start.instance, storage.disk_id(start.instance.name));
   input.identity = identity_of(start.instance);
