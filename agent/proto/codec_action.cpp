@@ -202,11 +202,13 @@ void put(const StopVm& from, wire::Action& to) {
   to.mutable_stop_vm()->set_grace(from.grace.count());
   to.mutable_stop_vm()->set_remove_disk(from.remove_disk);
   to.mutable_stop_vm()->set_disposal(put(from.disposal));
+  to.mutable_stop_vm()->set_hang_timeout(from.hang_timeout.count());
 }
 StopVm get(const wire::StopVm& from, Checker& check) {
   return {incarnation_of(from, check),
           get_length(from.grace(), check, "stop: an impossible length"), from.remove_disk(),
-          get(from.disposal())};
+          get(from.disposal()),
+          get_length(from.hang_timeout(), check, "stop: an impossible length")};
 }
 
 void put(const RemoveDisk& from, wire::Action& to) {
@@ -230,8 +232,11 @@ RestoreDisk get(const wire::RestoreDisk& from, Checker& check) {
 
 void put(const ResetVm& from, wire::Action& to) {
   *to.mutable_reset_vm()->mutable_incarnation() = codec::put(from.incarnation);
+  to.mutable_reset_vm()->set_hung(from.hung);
 }
-ResetVm get(const wire::ResetVm& from, Checker& check) { return {incarnation_of(from, check)}; }
+ResetVm get(const wire::ResetVm& from, Checker& check) {
+  return {incarnation_of(from, check), from.hung()};
+}
 
 void put(const PauseVm& from, wire::Action& to) {
   *to.mutable_pause_vm()->mutable_incarnation() = codec::put(from.incarnation);

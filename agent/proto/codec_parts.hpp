@@ -202,6 +202,12 @@ void put_vm_settings(const VmSettings& from, Message& to) {
     made.set_bytes(volume.bytes);
     made.set_mount(volume.mount);
   }
+  if (from.timeouts != GuestTimeouts{}) {
+    to.mutable_timeouts()->set_hang(from.timeouts.hang.count());
+    to.mutable_timeouts()->set_boot(from.timeouts.boot.count());
+    to.mutable_timeouts()->set_shutdown(from.timeouts.shutdown.count());
+  }
+  if (from.watchdog) to.set_watchdog(true);
 }
 
 // `pool_error` is the error for a host name that is too long.
@@ -222,6 +228,13 @@ void get_vm_settings(const Message& from, VmSettings& to, Checker& check, const 
     to.volumes[check.name(volume.name(), "name of a volume too long")] = {
         volume.bytes(), check.name(volume.mount(), "mount point of a volume too long")};
   }
+  if (from.has_timeouts()) {
+    constexpr const char* invalid = "an impossible timeout of a guest";
+    to.timeouts = {get_length(from.timeouts().hang(), check, invalid),
+                   get_length(from.timeouts().boot(), check, invalid),
+                   get_length(from.timeouts().shutdown(), check, invalid)};
+  }
+  to.watchdog = from.watchdog();
 }
 
 }  // namespace cierzo::codec

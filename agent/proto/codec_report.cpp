@@ -212,6 +212,22 @@ Leave get(const wire::Leave& from, Checker& check) {
   return to;
 }
 
+wire::Silence put(const Silence& from) {
+  wire::Silence to;
+  to.set_phase(static_cast<std::uint32_t>(from.phase));
+  to.set_number(from.number);
+  to.set_since(from.since.count());
+  to.set_phase_since(from.phase_since.count());
+  return to;
+}
+
+Silence get(const wire::Silence& from, Checker& check) {
+  check.require(from.phase() <= static_cast<std::uint32_t>(Silence::Phase::shutdown),
+                "report: unknown phase of a guest");
+  return {static_cast<Silence::Phase>(check.ok() ? from.phase() : 0), from.number(),
+          get_age(from.since()), get_age(from.phase_since())};
+}
+
 wire::Observed put(const Observed& from) {
   wire::Observed to;
   to.set_name(from.name.value);
@@ -248,7 +264,12 @@ wire::Observed put(const Observed& from) {
     to.mutable_reachability()->set_address(from.reachability.address);
     to.mutable_reachability()->set_fault(from.reachability.fault);
     to.mutable_reachability()->set_suspect(from.reachability.suspect);
+    to.mutable_reachability()->set_booting(from.reachability.booting);
   }
+  if (from.silence != Silence{}) *to.mutable_silence() = put(from.silence);
+  if (from.hangs.count > 0) *to.mutable_hangs() = put(from.hangs);
+  to.set_started_with_address(from.started_with_address);
+  to.set_forced_off(from.forced_off);
   return to;
 }
 
@@ -295,7 +316,11 @@ Observed get(const wire::Observed& from, Checker& check) {
   if (from.has_link()) to.link = codec::get(from.link(), check);
   if (from.has_replication()) to.replication = get(from.replication(), check);
   const wire::Reachability& probed = from.reachability();
-  to.reachability = {probed.address(), probed.fault(), probed.suspect()};
+  to.reachability = {probed.address(), probed.fault(), probed.suspect(), probed.booting()};
+  to.silence = get(from.silence(), check);
+  to.hangs = get(from.hangs(), check);
+  to.started_with_address = check.name(from.started_with_address(), "report: address too long");
+  to.forced_off = from.forced_off();
   return to;
 }
 

@@ -14,7 +14,8 @@ using namespace std::chrono_literals;
 constexpr Duration create_deadline = 120s;  // For creating the overlay and starting QEMU.
 constexpr Duration call_deadline = 20s;     // For any other hypervisor call.
 constexpr Duration destroy_deadline = 60s;
-constexpr Duration shutdown_poll = 250ms;   // How often to check whether a guest has shut down.
+// How often to check whether a guest has shut down. Each check polls the whole host.
+constexpr Duration shutdown_poll = 250ms, slow_shutdown_poll = 1s, shutdown_is_slow_after = 10s;
 constexpr Duration press_every = 3s;        // A booting guest ignores the power button.
 constexpr Duration set_clock_timeout = 5s;  // A resumed guest agent needs a moment.
 constexpr Duration set_clock_retry = 500ms;
@@ -68,7 +69,10 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   }
 
  private:
-  void finish(Outcome outcome) { done_({false, std::move(outcome)}); }
+  void finish(Outcome outcome) {
+    const bool forced_off = forced_off_ && outcome.ok();
+    done_({false, std::move(outcome), forced_off});
+  }
 
   // Returns a callback that ends the action with the outcome of its last step.
   std::function<void(Outcome)> finisher() {
@@ -111,8 +115,9 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void start_cpus(const StartVm& start);
   void resume_vm(const Resume& resume);
   void set_clock(const Resume& resume, Time give_up);
-  void press_power_button(const StopVm& stop, Time deadline, bool again);
+  void press_power_button(const StopVm& stop, Time deadline);
   void await_gone(const StopVm& stop, Time deadline, Time press_again);
+  [[nodiscard]] bool guest_hangs(const StopVm& stop) const;
   void destroy(const StopVm& stop);
   void remove_disk(const RemoveDisk& remove);
   void script_ended(const RunScript& run, const GuestProgress& progress);
@@ -120,6 +125,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   Action action_;
   ActionContext context_;
   Done done_;
+  bool forced_off_ = false;
 };
 
 void ActionRunner::begin(const StartVm& start) {
@@ -178,26 +184,38 @@ void ActionRunner::begin(const StopVm& stop) {
   // A VM that the guard has paused cannot shut down, so it is destroyed. (rule 13)
   const bool stopped = context_.guard->stopped_under(action_.instance) != 0;
   if (stop.grace <= Duration::zero() || stopped) return destroy(stop);
-  press_power_button(stop, context_.executor->now() + stop.grace, false);
+  forced_off_ = true;  // Until the VM is seen to be off.
+  press_power_button(stop, context_.executor->now() + stop.grace);
 }
 
-void ActionRunner::press_power_button(const StopVm& stop, Time deadline, bool again) {
+void ActionRunner::press_power_button(const StopVm& stop, Time deadline) {
   const Time press_again = context_.executor->now() + press_every;
   call(
       "shutting down the guest", call_deadline,
       [compute = context_.compute, name = action_.instance, stop] {
         return compute->shutdown(name, stop.incarnation);
       },
-      [self = shared_from_this(), stop, deadline, press_again, again](const Outcome& outcome) {
-        // If the first request fails, the VM is destroyed. If a later one fails, the guest keeps
-        // its grace period, because it may be shutting down.
-        if (!outcome.ok() && !again) return self->destroy(stop);
+      [self = shared_from_this(), stop, deadline, press_again](const Outcome& outcome) {
+        // After any other failure, as during a restart of libvirtd, the request is repeated.
+        if (outcome.kind == FailureKind::not_found) {
+          self->forced_off_ = false;
+          return self->destroy(stop);
+        }
         self->await_gone(stop, deadline, press_again);
       });
 }
 
+// A guest that has begun to shut down keeps its whole grace period, however silent it is.
+bool ActionRunner::guest_hangs(const StopVm& stop) const {
+  const Silence silence = context_.silence ? context_.silence() : Silence{};
+  const auto at = hangs_at(silence, {.hang = stop.hang_timeout});
+  return silence.phase == Silence::Phase::running && at && *at <= context_.executor->now();
+}
+
 void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_again) {
-  context_.executor->after(shutdown_poll, [self = shared_from_this(), stop, deadline, press_again] {
+  const bool is_slow = context_.executor->now() >= deadline - stop.grace + shutdown_is_slow_after;
+  const Duration delay = is_slow ? slow_shutdown_poll : shutdown_poll;
+  context_.executor->after(delay, [self = shared_from_this(), stop, deadline, press_again] {
     offload<HostPoll>(
         *self->context_.executor, self->action_.instance.value, call_deadline,
         [compute = self->context_.compute] { return compute->poll(); },
@@ -211,10 +229,11 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
             }
           }
           const Time now = self->context_.executor->now();
-          if (!running || now >= deadline) return self->destroy(stop);
-          if (now >= press_again && self->context_.may_begin()) {
-            return self->press_power_button(stop, deadline, true);
-          }
+          self->forced_off_ = running;
+          if (!running || now >= deadline || self->guest_hangs(stop)) return self->destroy(stop);
+          // The next command may have to resume the VM, and must not wait for this one.
+          if (!self->context_.may_begin()) return self->refuse();
+          if (now >= press_again) return self->press_power_button(stop, deadline);
           self->await_gone(stop, deadline, press_again);
         });
   });
@@ -343,8 +362,7 @@ void ActionRunner::begin(Configure configure) {
         guest_network(*network, mtu == context_.bridge_mtus.end() ? default_mtu : mtu->second);
   }
   GuestCommand command;
-  command.script = configure_script(configure, network ? guest_network(*network) : GuestNetwork{},
-                                    configure.mac, context_.disks);
+  command.script = configure_script(configure, settings, configure.mac, context_.disks);
   command.log = "configure";
   command.timeout =
       configure.network == NetworkBy::cloud_init ? cloud_init_timeout : configure_timeout;

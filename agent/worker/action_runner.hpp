@@ -3,6 +3,7 @@
 // through the executor.
 #pragma once
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,6 +22,7 @@ namespace cierzo {
 struct ActionResult {
   bool refused = false;  // The term or the host lease ended, so the action was not performed.
   Outcome outcome;
+  bool forced_off = false;  // A guest did not shut down, so its VM was destroyed.
 };
 
 // The parts of the worker that an action needs.
@@ -36,6 +38,8 @@ struct ActionContext {
   std::function<bool()> may_begin;
   // Returns the monitor of the instance's guest, or null.
   std::function<std::shared_ptr<GuestMonitor>()> watch;
+  // Returns for how long its guest has shown no sign of life.
+  std::function<Silence()> silence;
   // Starts to copy an image from another host.
   std::function<Outcome(const CopyImage&)> copy_image;
   // Live-migrates the VM, and calls back when the migration has ended.

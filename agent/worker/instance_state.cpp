@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "resources/model/restart_policy.hpp"
+
 namespace cierzo {
 namespace {
 
@@ -45,7 +47,11 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     if (outcome.kind == FailureKind::unreachable) return;
     // Success clears the count only once the VM has lived for a while: see note_end().
     if (!outcome.ok() || early_ends == 0) note(start);
-    if (outcome.ok()) started = now;
+    if (outcome.ok()) {
+      started = now;
+      forced_off = false;
+      hang.note_boot(now);
+    }
     scripts.clear();
     stops.clear();
     drains.clear();
@@ -54,6 +60,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     if (start_vm->new_disk) {
       restarts.clear();
       resets = 0;
+      hangs = Failure{};
     }
   } else if (const auto* resume_vm = std::get_if<Resume>(&action.work)) {
     const bool inconclusive =
@@ -69,13 +76,19 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     // Failures on the replaced disk must not count against the restored one.
     restarts.clear();
     resets = early_ends = 0;
-    start = Failure{};
+    start = hangs = Failure{};
   } else if (const auto* settings = std::get_if<Configure>(&action.work)) {
     note(configure);
     if (outcome.ok()) address = settings->address;
-  } else if (std::holds_alternative<ResetVm>(action.work) && outcome.ok()) {
-    ++resets;
+  } else if (const auto* reset = std::get_if<ResetVm>(&action.work); reset && outcome.ok()) {
+    hang.note_boot(now);
+    if (reset->hung) {
+      hangs = {hangs.count + 1, now, {}};
+    } else {
+      ++resets;
+    }
   } else if (const auto* forget = std::get_if<ForgetFailures>(&action.work)) {
+    hangs = Failure{};
     scripts.erase(forget->role);
     restarts.erase(forget->role);
     restarted.erase(forget->role);
@@ -119,6 +132,11 @@ void LocalInstance::note_health() {
   }
 }
 
+void LocalInstance::settle_hangs(Time now) {
+  if (watch && watch->answers() && now - watch->answers_since() >= settled_after(hangs.count))
+    hangs = Failure{};
+}
+
 void LocalInstance::note_link(Time now) {
   if (!vm || vm->link.state != ReplicaLink::State::attached) {
     attached_since.reset();
@@ -154,6 +172,8 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
   }
   if (unarrived) seen.arrival = Arrival::coming;
   seen.resets = resets;
+  if (hangs.count > 0) seen.hangs = aged(hangs);
+  seen.forced_off = forced_off && !vm;
   seen.since = now - (watch ? std::max(since, watch->answers_since()) : since);
   seen.presence = vm ? Presence::present : Presence::absent;
   if (!vm && overlay) {
@@ -170,6 +190,11 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     seen.arrival = vm->arrival;
     seen.resume = aged(resume);
     seen.link = vm->link;
+    seen.started_with_address = metadata.address;
+    if (const Silence& silence = hang.silence(); silence.phase != Silence::Phase::none) {
+      seen.silence = {silence.phase, silence.number, now - silence.since,
+                      now - silence.phase_since};
+    }
     if (replication.count > 0) seen.replication = aged(replication);
     seen.resource = metadata.resource;
     seen.incarnation = metadata.incarnation;

@@ -4,9 +4,11 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "monitor/health/guest_monitor.hpp"
+#include "monitor/health/hang_detector.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/providers/compute.hpp"
@@ -23,8 +25,15 @@ struct LocalInstance {
   void note_end(Time now);
   // Updates the restart counters from the guest monitor.
   void note_health();
+  // Clears the count of hangs once the guest has answered for long enough.
+  void settle_hangs(Time now);
   // Counts the failures of the VM's links to its replicas, so that new attempts back off.
   void note_link(Time now);
+
+  // Returns the address that the guest should have. There must be a VM.
+  [[nodiscard]] const std::string& current_address() const {
+    return address.empty() ? vm->metadata.address : address;
+  }
 
   // These two take the instance's live migration from this host, which may be null.
 
@@ -46,7 +55,9 @@ struct LocalInstance {
   std::shared_ptr<GuestMonitor> watch;
   Incarnation watched;
   std::string address;  // From the last Configure of this VM, which overrides its metadata.
-  Failure start, configure, resume, replication;
+  HangDetector hang;
+  bool forced_off = false;  // Observed::forced_off
+  Failure start, configure, resume, replication, hangs;
   std::uint64_t failed_generation = 0;  // The last link whose failure was counted.
   std::optional<Time> attached_since;
   Incarnation stalled;  // The last VM whose disk failure was counted.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "resources/model/restart_policy.hpp"
 #include "resources/model/spec.hpp"
 
 namespace cierzo {
@@ -10,9 +9,11 @@ namespace {
 
 constexpr Duration network_probe_deadline = std::chrono::seconds(5);
 
-// Returns none unless the guest should answer by now. One whose guest agent is missing or has
-// stopped responding gets as long as any guest gets to boot. The loss of SSH does not pause the
-// probes, because a network fault causes it too.
+// A small guest has booted by then, and is spared the broadcasts.
+constexpr Duration first_probe_after = std::chrono::seconds(10);
+
+// A guest counts as booting until its address is configured or has answered, and again when its
+// agent stops responding. The loss of SSH is no such sign, because a network fault causes it too.
 std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time now) {
   if (!local.vm || !local.watch || local.run != RunState::running) return std::nullopt;
   Observed seen;
@@ -20,12 +21,17 @@ std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time no
   const Time since = std::max(local.since, local.watch->answers_since());
   const VmMetadata& metadata = local.vm->metadata;
   const bool may_be_up = seen.guest_answers || is_managed_by_ssh(metadata.spec_digest);
-  const bool is_due = (!seen.network_digest.empty() && may_be_up) || now - since >= boot_timeout;
-  const std::string& address = local.address.empty() ? metadata.address : local.address;
-  if (!is_due || address.empty()) return std::nullopt;
+  const HangDetector& hang = local.hang;
+  const bool is_due = (!seen.network_digest.empty() && may_be_up) ||
+                      (hang.address_has_answered() && !hang.agent_has_answered());
+  const bool was_up = hang.address_has_answered() && hang.agent_has_answered();
+  const std::string& address = local.current_address();
+  if (address.empty() || (!is_due && !was_up && now - since < first_probe_after))
+    return std::nullopt;
   const auto fails = [](const auto& role) { return role.second.failures > 0; };
-  return {{{metadata.instance, address, local.vm->ports, !seen.guest_answers},
-           std::ranges::any_of(seen.roles, fails)}};
+  return {{{metadata.instance, address, local.vm->ports, !seen.guest_answers && !was_up},
+           is_due && std::ranges::any_of(seen.roles, fails),
+           !is_due}};
 }
 
 }  // namespace

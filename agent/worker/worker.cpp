@@ -102,7 +102,9 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
       storage_(deps_.executor, deps_.drivers, config_.self, config_.name, config_.retention, *this,
                deps_.events),
       gateway_(deps_.executor, config_.gateway, deps_.guard, *this),
-      network_(deps_.executor, deps_.drivers.network, *this) {
+      network_(deps_.executor, deps_.drivers.network, *this),
+      hangs_(deps_.executor, deps_.drivers.compute, network_.health(), *this,
+             std::bind_front(&Worker::find_local, this)) {
   // An earlier process's commands count as unfinished until a poll shows their effects.
   for (const Command& command : config_.unfinished) {
     unfinished_.emplace(command.id, without_secrets(command.action));
@@ -191,6 +193,11 @@ void Worker::command(const Command& command) {
   report_soon();
 }
 
+LocalInstance* Worker::find_local(const InstanceName& name) {
+  const auto found = locals_.find(name);
+  return found == locals_.end() ? nullptr : &found->second;
+}
+
 // Returns the cloud instance in whose guest the action works, or null. Other actions for that name
 // concern what it has left on this host.
 LocalInstance* Worker::cloud_guest_of(const Action& action) {
@@ -215,6 +222,8 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
       subject.watch->role_failing(run->role)) {
     subject.restarted[run->role] = deps_.executor.now();
   }
+  if (is_graceful_stop(command.action.work) && subject.watch && subject.watch->answers())
+    subject.hang.note_shutdown_request();
   ActionContext action_context;
   action_context.executor = &deps_.executor;
   action_context.compute = &deps_.drivers.compute;
@@ -268,6 +277,10 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
         .note_outcome(command.action, result.outcome, deps_.executor.now());
     if (result.outcome.ok() && supersedes_migration(command.action)) migrator_.forget(name);
   }
+  if (result.forced_off) {
+    local.forced_off = true;
+    deps_.events.add("instance", name.value, name.value + ": " + forced_off_text);
+  }
   CommandResult answer;
   answer.id = command.id;
   answer.refused = result.refused;
@@ -309,6 +322,11 @@ void Worker::event(const VmEvent& event) {
   if (event.what == VmEvent::What::guest_connected || event.what == VmEvent::What::guest_gone) {
     const auto found = locals_.find(event.instance);
     if (found != locals_.end() && found->second.watch) found->second.watch->probe_now();
+  }
+  if (LocalInstance* local = find_local(event.instance);
+      local != nullptr && local->watch && event.what == VmEvent::What::rebooted) {
+    local->watch->was_reset();
+    local->hang.note_boot(deps_.executor.now());
   }
   poll_soon();
 }
@@ -432,6 +450,8 @@ void Worker::take_vms(const HostPoll& poll) {
     const bool here = found != vms.end();
     if (local.vm && !here) local.note_end(deps_.executor.now());
     if (here != local.vm.has_value()) local.since = now;
+    // A VM that this agent has started is known to be booting, even before a poll has shown it.
+    if (here && !local.vm && !local.started) local.hang = HangDetector(now);
     local.vm = here ? std::optional<PolledVm>(*found->second) : std::nullopt;
     const auto overlay = poll.disks.overlays.find(name);
     local.overlay =
@@ -527,6 +547,8 @@ void Worker::report_soon() {
     std::vector<const LocalInstance*> instances;
     for (auto& [name, local] : locals_) {
       local.note_health();
+      local.settle_hangs(changed_at_);
+      hangs_.update(local, migrator_.leave(name), last_poll_.disks.pool.access);
       instances.push_back(&local);
     }
     network_.update(instances);
@@ -573,7 +595,7 @@ bool Worker::awaits_volumes(const InstanceName& name) const {
   }
   const bool is_mounting = !local.queue.empty() && std::holds_alternative<Configure>(
                                                        local.queue.front().command.action.work);
-  return is_mounting || deps_.executor.now() - local.watch->answers_since() < boot_timeout;
+  return is_mounting || deps_.executor.now() - local.watch->answers_since() < usual_boot_time;
 }
 
 Report Worker::report() const {

@@ -21,6 +21,7 @@
 #include "agent/store/store.hpp"
 #include "agent/worker/action_runner.hpp"
 #include "agent/worker/cloud_gateway.hpp"
+#include "agent/worker/hang_monitor.hpp"
 #include "agent/worker/image_transfer.hpp"
 #include "agent/worker/instance_state.hpp"
 #include "agent/worker/migrator.hpp"
@@ -101,7 +102,7 @@ class Worker final : private MigratorOwner {
   [[nodiscard]] StorageMonitor& storage() { return storage_; }
 
   // True while the guest is about to get its volumes. That ends after a failed attempt, or if none
-  // begins within `boot_timeout`, so that an administrator can repair them.
+  // begins within `usual_boot_time`, so that an administrator can repair them.
   [[nodiscard]] bool awaits_volumes(const InstanceName& name) const;
   // Returns the guest monitor of a running VM. Otherwise returns null and sets `why` to a phrase
   // that follows the instance's name, such as "is paused".
@@ -146,6 +147,7 @@ class Worker final : private MigratorOwner {
   void note_run(const InstanceName& name, Local& local);
   void note_disk(const InstanceName& name, Local& local);
   void update_monitor(const InstanceName& name, Local& local);
+  [[nodiscard]] LocalInstance* find_local(const InstanceName& name);
   [[nodiscard]] LocalInstance* cloud_guest_of(const Action& action);
   void run_next(const InstanceName& name, std::deque<Queued>& queue);
   void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
@@ -162,6 +164,7 @@ class Worker final : private MigratorOwner {
   StorageMonitor storage_;
   CloudGateway gateway_;
   NetworkMonitor network_;
+  HangMonitor hangs_;
   std::map<InstanceName, Local> locals_;
   std::map<Stamp, Action> unfinished_;
   std::vector<Ended> ended_;

@@ -112,6 +112,7 @@ void GuestMonitor::ping() {
         const Time now = executor_.now();
         const Duration took = now - asked;
         const bool answers = outcome && outcome->ok();
+        if (answers) last_answer_ = asked;
         slow_ = !answers && took >= slow_ping;
         const bool is_lasting = outcome && outcome->kind == FailureKind::other;
         const bool is_frozen = outcome && outcome->kind == FailureKind::frozen;
@@ -129,9 +130,11 @@ void GuestMonitor::probe() {
   GuestCommand command;
   command.script = probe_script();
   command.timeout = probe_timeout;
+  const Time asked = executor_.now();
   start_command(std::move(command),
-                while_running([this, changes = changes_](const GuestProgress& progress) {
+                while_running([this, asked, changes = changes_](const GuestProgress& progress) {
                   asking_ = false;
+                  if (progress.outcome.ok()) last_answer_ = asked;
                   take_probe(progress, changes);
                 }));
 }
@@ -398,7 +401,7 @@ void GuestMonitor::was_reset() {
 
 bool GuestMonitor::is_booting() const {
   return !answers_ && knowledge_.boot.empty() && error_.empty() &&
-         executor_.now() - answers_since_ < boot_timeout;
+         executor_.now() - answers_since_ < usual_boot_time;
 }
 
 bool GuestMonitor::all_settled() const { return answers_ && checks_.all_settled(executor_.now()); }

@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "monitor/health/checks.hpp"
@@ -51,7 +52,11 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   [[nodiscard]] bool answers() const { return answers_; }
   // Returns when answers() last changed.
   [[nodiscard]] Time answers_since() const { return answers_since_; }
-  // True while the guest has not yet answered in this boot, for at most `boot_timeout`.
+  // True when the guest refuses commands, because it is frozen or rejects the login.
+  [[nodiscard]] bool refuses() const { return !error_.empty(); }
+  // Returns when the guest was last asked something that it has answered.
+  [[nodiscard]] std::optional<Time> last_answer() const { return last_answer_; }
+  // True while the guest has not yet answered in this boot, for at most `usual_boot_time`.
   [[nodiscard]] bool is_booting() const;
   // True once the volumes and the network are set up in this boot of the guest.
   [[nodiscard]] bool is_configured() const { return !knowledge_.network_digest.empty(); }
@@ -113,6 +118,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   // Counts changes of the guest. A probe or check that began before the latest one is discarded.
   unsigned changes_ = 0;
   Time answers_since_{}, probe_due_{};
+  std::optional<Time> last_answer_;
   unsigned turns_ = 0;  // Numbers the timers, so that only the newest one counts.
   // The recent durations of probes and checks. They avoid polling a command before it can have
   // ended.

@@ -41,6 +41,9 @@ void NetworkHealth::set_vms(const std::vector<Vm>& vms, Time now) {
     const auto known = before.find(vm.target.instance);
     const bool is_same = known != before.end() && known->second.target.address == vm.target.address;
     Probed& probed = vms_[vm.target.instance] = is_same ? std::move(known->second) : Probed{};
+    // What failed during the boot must not make the booted guest suspect.
+    if (probed.booting && !vm.booting) probed = {};
+    probed.booting = vm.booting;
     probed.target = vm.target;
     if (!vm.check_fails) {
       probed.check_fails_since.reset();
@@ -61,10 +64,10 @@ std::optional<NetworkQuery> NetworkHealth::begin_probe(Time now) {
   const bool probes_all = !last_full_probe_ || now - *last_full_probe_ >= arp_interval;
   if (probes_all) last_full_probe_ = now;
   NetworkQuery query{probes_all};
-  for (const auto& [name, vm] : vms_) {
-    if (probes_all || vm.check_fails_since > last_arp_taken_ || !vm.history.fault.empty()) {
-      query.targets.push_back(vm.target);
-    }
+  for (auto& [name, vm] : vms_) {
+    vm.is_awaited = probes_all || vm.check_fails_since > last_arp_taken_ ||
+                    (!vm.history.fault.empty() && !vm.booting);
+    if (vm.is_awaited) query.targets.push_back(vm.target);
   }
   const auto misses_gateway = [](const auto& entry) {
     // A gateway that has never answered may not exist.
@@ -91,8 +94,12 @@ void NetworkHealth::take(const NetworkFindings& result, Time now) {
   }
   if (!sends_arp_) return;
   for (auto& [name, vm] : vms_) {
+    if (!std::exchange(vm.is_awaited, false)) continue;
     const auto found = result.targets.find(name);
     vm.history.add(found == result.targets.end() ? "" : found->second, now);
+    vm.answer.reset();
+    if (found != result.targets.end())
+      vm.answer = {!result.silent.contains(name), !vm.booting, *last_probe_};
   }
 }
 
@@ -115,10 +122,17 @@ Reachability NetworkHealth::reachability(const InstanceName& name, Time now) con
   const auto found = vms_.find(name);
   if (found == vms_.end()) return {};
   const Probed& vm = found->second;
-  const bool is_awaited = vm.check_fails_since > last_arp_taken_;
-  if (!is_awaited && !vm.history.is_suspect(now)) return {};
-  return {vm.target.address, vm.history.has_failed_for(address_timeout) ? vm.history.fault : "",
-          true};
+  const std::string fault = vm.history.has_failed_for(address_timeout) ? vm.history.fault : "";
+  if (vm.booting)
+    return fault.empty() ? Reachability{} : Reachability{vm.target.address, fault, false, true};
+  const bool needs_probe = vm.check_fails_since > last_arp_taken_;
+  if (!needs_probe && !vm.history.is_suspect(now)) return {};
+  return {vm.target.address, fault, true};
+}
+
+std::optional<NetworkHealth::Answer> NetworkHealth::last_answer(const InstanceName& name) const {
+  const auto found = vms_.find(name);
+  return found == vms_.end() ? std::nullopt : found->second.answer;
 }
 
 }  // namespace cierzo

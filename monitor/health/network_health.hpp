@@ -14,10 +14,16 @@ namespace cierzo {
 
 class NetworkHealth {
  public:
-  // A VM that has had the time to configure its address.
   struct Vm {
     ProbeTarget target;
     bool check_fails = false;  // The last run of one of its health checks has failed.
+    bool booting = false;      // Its address need not answer yet. (Reachability::booting)
+  };
+  // The result of the last probe of a VM.
+  struct Answer {
+    bool answers = false;
+    bool was_due = false;  // The VM was not booting.
+    Time at{};             // When the probe began.
   };
 
   // Replaces the VMs to probe, and forgets the others.
@@ -32,6 +38,8 @@ class NetworkHealth {
 
   [[nodiscard]] std::vector<NetworkState> networks(Time now) const;
   [[nodiscard]] Reachability reachability(const InstanceName& name, Time now) const;
+  // Returns none if the VM has not been probed, or cannot be.
+  [[nodiscard]] std::optional<Answer> last_answer(const InstanceName& name) const;
 
  private:
   // The recent results of one kind of probe.
@@ -52,6 +60,9 @@ class NetworkHealth {
     ProbeTarget target;
     History history{};
     std::optional<Time> check_fails_since{};
+    bool booting = false;
+    bool is_awaited = false;  // The probe in progress has it as a target, with its current state.
+    std::optional<Answer> answer{};
   };
 
   std::map<std::string, Network> networks_;  // By CIDR.

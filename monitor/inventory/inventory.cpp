@@ -16,6 +16,9 @@ void ages_to_times(Observed& seen, Time now) {
   age_to_time(seen.resume, now);
   age_to_time(seen.leave.failure, now);
   age_to_time(seen.replication, now);
+  age_to_time(seen.hangs, now);
+  seen.silence.since = now - seen.silence.since;
+  seen.silence.phase_since = now - seen.silence.phase_since;
   for (Joined& joined : seen.joined) age_to_time(joined.failure, now);
   for (auto& [role, observed] : seen.roles) {
     age_to_time(observed.start, now);

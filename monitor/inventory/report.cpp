@@ -99,7 +99,9 @@ class DigestInput {
     // A digest is unchanged without replication, so hosts of two versions agree on it.
     if (seen.link != ReplicaLink{}) add(seen.link, seen.replication);
     const Reachability& probed = seen.reachability;
-    if (probed != Reachability{}) add(probed.address, probed.fault, probed.suspect);
+    if (probed != Reachability{}) add(probed.address, probed.fault, probed.suspect, probed.booting);
+    add(seen.silence.phase, seen.silence.number, seen.hangs, seen.started_with_address,
+        seen.forced_off);
   }
 
   std::string text_;

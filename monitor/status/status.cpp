@@ -207,6 +207,10 @@ class Reporter {
                          "waiting for " + host->name + ", which may still have its disk"};
       }
     }
+    if (status.state == InstanceState::stopped && status.reason.empty() &&
+        std::ranges::any_of(copies.tried, &Observed::forced_off)) {
+      status.reason = {ReasonCode::forced_off, std::string(forced_off_text)};
+    }
     if (copy && !restart_reason(cluster_, desired, instance, *copy).empty())
       outdated_.insert(instance.name.value);
     for (const RoleName& role : instance.roles) {

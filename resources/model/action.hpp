@@ -33,6 +33,8 @@ struct StopVm {
   Duration grace{};
   bool remove_disk = false;
   Disposal disposal = Disposal::retain;  // Applies with `remove_disk`.
+  // GuestTimeouts::hang. A guest that hangs before it has begun to shut down gets no more grace.
+  Duration hang_timeout{};
 };
 
 // Removes the local disk of an instance that has no VM on that host.
@@ -53,6 +55,7 @@ struct RestoreDisk {
 
 struct ResetVm {
   Incarnation incarnation;
+  bool hung = false;  // It counts in Observed::hangs, and not as a step for a failing role.
 };
 
 // Resumes a paused VM under a new incarnation. A new host lease resumes nothing. (rule 16)
@@ -146,6 +149,12 @@ using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Co
 // The other actions run in the guest, for as long as a script takes, or complete at once in the
 // agent.
 [[nodiscard]] bool loads_host(const ActionSpec& work);
+
+// True when the action waits for the guest to shut down.
+[[nodiscard]] inline bool is_graceful_stop(const ActionSpec& work) {
+  const auto* stop = std::get_if<StopVm>(&work);
+  return stop != nullptr && stop->grace > Duration::zero();
+}
 
 // True when the action makes a replica the instance's disk.
 [[nodiscard]] inline bool is_promotion(const ActionSpec& work) {

@@ -142,6 +142,33 @@ ValueError parse_imported_from(Resource& to, const std::string& text) {
   return {};
 }
 
+// A time in whole seconds, minutes or hours. With `may_be_off`, the word "off" stands for 0.
+AttributeAccess<VmSettings> timeout_of(Duration GuestTimeouts::*member, bool may_be_off = false) {
+  static constexpr std::pair<char, std::int64_t> units[] = {{'h', 3600}, {'m', 60}, {'s', 1}};
+  constexpr std::int64_t least = 5, most = 24 * 3600;
+  const auto print = [=](const VmSettings& from) {
+    const std::int64_t seconds = from.timeouts.*member / std::chrono::seconds(1);
+    const auto* unit = std::ranges::find_if(units, [&](auto u) { return seconds % u.second == 0; });
+    return seconds == 0 ? "off" : std::to_string(seconds / unit->second) + unit->first;
+  };
+  const auto parse = [=](VmSettings& to, const std::string& text) -> ValueError {
+    if (may_be_off && (text == "off" || text == "false")) {
+      to.timeouts.*member = Duration::zero();
+      return {};
+    }
+    for (const auto& [suffix, factor] : units) {
+      if (!text.ends_with(suffix)) continue;
+      const auto count = manifests::parse_integer(text.substr(0, text.size() - 1), 10, false);
+      if (!count || *count > most / factor || *count * factor < least) break;
+      to.timeouts.*member = std::chrono::seconds(*count * factor);
+      return {};
+    }
+    return std::string("must be a time from 5s to 24h, such as 90s or 10m") +
+           (may_be_off ? ", or off" : "");
+  };
+  return {print, parse};
+}
+
 // The channel has no member of its own: it is SSH exactly if there is an SSH user.
 std::string print_channel(const VmSettings& from) {
   return from.ssh.user.empty() ? "agent" : "ssh as " + from.ssh.user;
@@ -234,6 +261,15 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .resource = {[](const Resource& resource) { return resource.imported_from; },
                     parse_imported_from},
        .if_empty = "none"},
+      {.name = "hang_timeout", .summary = "Time until a hung guest is reset, or `off`",
+       .vm = timeout_of(&GuestTimeouts::hang, true)},
+      {.name = "boot_timeout", .summary = "Time that a guest gets to boot",
+       .vm = timeout_of(&GuestTimeouts::boot)},
+      {.name = "shutdown_timeout", .summary = "Time that a guest gets to shut down",
+       .vm = timeout_of(&GuestTimeouts::shutdown)},
+      {.name = "watchdog", .summary = "`true` adds a watchdog device that resets the VM",
+       .vm = choice_of(&VmSettings::watchdog, {{"false", false}, {"true", true}}),
+       .restart_key = "watchdog"},
   };
   // clang-format on
   return table;

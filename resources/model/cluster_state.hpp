@@ -16,6 +16,7 @@
 #include "resources/model/cloud/launch.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/model/network.hpp"
+#include "resources/model/silence.hpp"
 #include "resources/model/storage/original_vm.hpp"
 
 namespace cierzo {
@@ -134,6 +135,10 @@ struct Observed {
   Failure replication;  // Failed links since the last one that lasted.
   Time since{};         // When `run` or `guest_answers` last changed, on the leader's clock.
   Reachability reachability{};
+  Silence silence{};
+  Failure hangs{};  // The resets of its hung guest since that last answered for long enough.
+  std::string started_with_address{};  // The VM is attached to the network of this address.
+  bool forced_off = false;  // The last VM was destroyed, because its guest did not shut down.
 };
 
 // An image transfer to the reporting host, which is in progress or has failed.

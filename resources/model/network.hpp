@@ -52,6 +52,7 @@ struct Reachability {
   std::string address{};  // The probed address. The rest is void if the VM is to have another.
   std::string fault{};    // Why the VM cannot be reached there, and what to do.
   bool suspect = false;   // A probe has failed recently, or is pending after a failed health check.
+  bool booting = false;   // The guest may be booting, so `fault` counts only after its timeout.
   bool operator==(const Reachability&) const = default;
 };
 

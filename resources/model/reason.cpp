@@ -58,6 +58,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::affinity_violated, "affinity_violated"},
     {ReasonCode::outdated, "outdated"},
     {ReasonCode::new_disk, "new_disk"},
+    {ReasonCode::forced_off, "forced_off"},
 };
 
 constexpr bool names_every_reason_in_order() {

@@ -63,13 +63,15 @@ enum class ReasonCode {
   data_in_use,  // A surplus instance keeps its disk, because another one may need the data.
   circuit_breaker_open,
   mass_failure,  // Mass-failure protection prevents the failover. (rule 19)
-  boot_grace_period,  // After a full-cluster outage, a host that may have the disk is awaited.
+  boot_grace_period,  // A host that is off and may have the disk is awaited.
   kept_after_recovery,  // An undeclared VM or disk predates the cluster's recovery. (rule 22)
   affinity_violated,  // The VM runs on a host that one of its rules excludes.
 
   // Remarks on a VM that runs.
   outdated,  // Its settings or its host differ from what is declared now.
   new_disk,
+
+  forced_off,  // A remark on a stopped VM: its guest did not shut down in time.
 
   count  // The number of codes.
 };

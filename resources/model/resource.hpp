@@ -76,6 +76,15 @@ using Volumes = std::map<std::string, Volume>;  // By name.
 // The serial number of a volume's disk, by which the guest finds it. It has at most 20 characters.
 [[nodiscard]] std::string volume_serial(const std::string& name);
 
+// How long Cierzo waits for a guest. A change applies to running VMs at once.
+struct GuestTimeouts {
+  // A guest without a sign of life is reset after this time (silence.hpp). 0 turns the reset off.
+  Duration hang = std::chrono::seconds(30);
+  Duration boot = std::chrono::minutes(10);     // Until the guest must answer.
+  Duration shutdown = std::chrono::minutes(5);  // Until its VM is destroyed.
+  bool operator==(const GuestTimeouts&) const = default;
+};
+
 // The settings that a resource makes for all of its VMs and that a role can override. Each member
 // has a row in attribute_table.cpp, and its initializer is the default of that attribute.
 struct VmSettings {
@@ -90,6 +99,8 @@ struct VmSettings {
   Ssh ssh{};
   std::uint64_t disk_bytes = 0;  // The size of the root disk. 0 means the size of the image.
   Volumes volumes{};
+  GuestTimeouts timeouts{};
+  bool watchdog = false;  // The VM has a watchdog device, which resets it.
   bool operator==(const VmSettings&) const = default;
 };
 

@@ -30,9 +30,17 @@ inline constexpr int failures_before_failed = 3;  // Failures before the state i
 inline constexpr int actions_per_host_max = 8;
 // The limit of concurrent evacuations that restart their VM.
 inline constexpr int moves_max = 4;
-// The time for a guest to respond before the status reports a problem.
-inline constexpr Duration boot_timeout = std::chrono::minutes(2);
-inline constexpr Duration stop_grace = std::chrono::seconds(30);  // For an ACPI shutdown.
+// The separate limit of guests that shut down at once on one host. They can take minutes, and must
+// not keep other VMs from starting.
+inline constexpr int shutdowns_per_host_max = 32;
+// A guest that has not answered after this time may still be booting (GuestTimeouts::boot), but
+// other work no longer waits for it.
+inline constexpr Duration usual_boot_time = std::chrono::minutes(2);
+// The limit of a shutdown that is not worth GuestTimeouts::shutdown.
+inline constexpr Duration short_stop_grace = std::chrono::seconds(30);
+inline constexpr const char* forced_off_text =
+    "its guest did not shut down, so the VM was destroyed. If the guest needs more time, raise "
+    "shutdown_timeout in the manifest";
 // How long all other instances must be healthy before a rolling update restarts the next VM.
 inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
 

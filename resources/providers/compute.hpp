@@ -3,6 +3,8 @@
 #pragma once
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -68,6 +70,14 @@ struct HostPoll {
   std::vector<OriginalVm> originals{};    // The worker adds them from hold_originals().
 };
 
+// What the hypervisor sees of a guest, without the guest's help.
+struct GuestActivity {
+  std::uint64_t disk_requests = 0;  // A counter of the completed ones.
+  bool waits_for_storage = false;   // The VM's process is blocked in the host's kernel.
+  // A guest agent has its channel open. One that is ended closes it, and a hung one does not.
+  bool agent_connected = false;
+};
+
 // A hint that the host should be polled again.
 struct VmEvent {
   enum class What {
@@ -78,6 +88,7 @@ struct VmEvent {
     died,
     paused,
     resumed,
+    rebooted,  // The guest has rebooted, or the VM was reset.
     guest_connected,
     guest_gone,
     hypervisor_gone,
@@ -130,6 +141,11 @@ class ComputeDriver {
   [[nodiscard]] virtual Outcome destroy(const InstanceName& name,
                                         const Incarnation& incarnation) = 0;
   [[nodiscard]] virtual Outcome reset(const InstanceName& name, const Incarnation& incarnation) = 0;
+  // Returns none if the VM is gone or the hypervisor cannot tell now. It may run beside other calls
+  // for the instance.
+  [[nodiscard]] virtual std::optional<GuestActivity> read_activity(const InstanceName& /*name*/) {
+    return std::nullopt;
+  }
 
   // These two are StorageDriver::remove() and restore(), but they refuse while a VM of that name
   // exists. Only the compute driver can check that.

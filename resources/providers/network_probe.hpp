@@ -2,6 +2,7 @@
 #pragma once
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -32,6 +33,7 @@ struct NetworkFindings {
   std::map<std::string, Network> networks{};  // By CIDR.
   // As Reachability::fault. A target that could not be probed has no entry.
   std::map<InstanceName, std::string> targets{};
+  std::set<InstanceName> silent{};  // The targets whose fault is that nothing has answered.
 };
 
 class NetworkProbe {

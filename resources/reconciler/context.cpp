@@ -64,9 +64,9 @@ void Context::count_starting() {
   for (const Observed& seen : cluster.observed) {
     const bool boots = seen.presence == Presence::present && seen.run == RunState::running &&
                        !seen.guest_answers && seen.network_digest.empty();
-    if (!boots || cluster.now - seen.since >= boot_timeout) continue;
+    if (!boots || cluster.now - seen.since >= usual_boot_time) continue;
     ++starting_;
-    requeue(seen.since + boot_timeout);
+    requeue(seen.since + usual_boot_time);
   }
 }
 
@@ -92,9 +92,12 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
   // A VM cannot write until its failed replica is detached, so nothing delays that.
   const auto* replicate = std::get_if<Replicate>(&work);
   const bool urgent = replicate && replicate->step == Replicate::Step::detach;
-  if (loads_host(work) && !urgent && capacity->actions >= actions_per_host_max) {
+  const bool is_shutdown = is_graceful_stop(work);
+  const int in_progress = is_shutdown ? capacity->shutdowns : capacity->actions;
+  if (loads_host(work) && !urgent &&
+      in_progress >= (is_shutdown ? shutdowns_per_host_max : actions_per_host_max)) {
     return {ReasonCode::concurrency_limit, "queued: " + host.name + " already has " +
-                                               std::to_string(capacity->actions) +
+                                               std::to_string(in_progress) +
                                                " actions in progress"};
   }
   // Maintenance must not keep the VMs paused that an isolated host has self-fenced.
@@ -115,7 +118,6 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
       return {ReasonCode::backoff, describe_failure(what, failure->second, next - cluster.now)};
     }
   }
-  const bool starts = std::holds_alternative<StartVm>(work);
   if (starts && cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
     return {ReasonCode::concurrency_limit,
             "queued: " + std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
@@ -145,7 +147,8 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
     ++starting_;
     reservations.note_start(on, start->instance);
   }
-  if (loads_host(work)) ++ledger().of(on)->actions;
+  FreeCapacity& capacity = *ledger().of(on);
+  if (loads_host(work)) ++(is_graceful_stop(work) ? capacity.shutdowns : capacity.actions);
   block_other_labs(cluster, work);
   plan.actions.push_back({instance, on, std::move(work), std::move(reason)});
   return Decision(Decision::Kind::act);

@@ -265,7 +265,8 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
   for (const InFlight& command : cluster.in_flight) {
     if (!index.host(command.action.on)) continue;
     FreeCapacity* capacity = of(command.action.on);
-    if (loads_host(command.action.work)) ++capacity->actions;
+    if (loads_host(command.action.work))
+      ++(is_graceful_stop(command.action.work) ? capacity->shutdowns : capacity->actions);
     if (const auto* start = std::get_if<StartVm>(&command.action.work)) {
       take(command.action.on, start->instance);
     } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {

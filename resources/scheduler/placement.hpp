@@ -20,7 +20,8 @@ struct FreeCapacity {
   const HostView* host = nullptr;
   std::uint64_t memory_free_kib = 0;
   int cpus_free = 0;
-  int actions = 0;  // Commands in flight or planned.
+  int actions = 0;    // Commands in flight or planned, except for `shutdowns`.
+  int shutdowns = 0;  // Those that wait for a guest to shut down.
   // The part of the free capacity that waiting instances protect from their dependents.
   std::uint64_t memory_reserved_kib = 0;
   int cpus_kept = 0;

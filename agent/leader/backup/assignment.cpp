@@ -41,7 +41,7 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
   }
   if (const Observed* vm = copies.right()) {
     const bool boots = !vm->guest_answers && vm->network_digest.empty() &&
-                       vm->guest_error.empty() && cluster.now - vm->since < boot_timeout;
+                       vm->guest_error.empty() && cluster.now - vm->since < usual_boot_time;
     if (vm->run != RunState::running) return wait_for(name + " is not running");
     if (boots && needs_guest(desired, instance)) return wait_for(name + " is booting");
     const ReplicaLink::State link = vm->link.state;

@@ -170,6 +170,7 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
   for (const auto& [vm, target] : vms) {
     if (!replies.contains(target)) continue;
     result.targets[vm->instance] = judge_replies(replies.at(target), *vm, target.first);
+    if (replies.at(target).empty()) result.silent.insert(vm->instance);
   }
   return result;
 }

@@ -330,6 +330,13 @@ Outcome FakeProvider::reset(const InstanceName& name, const Incarnation& incarna
   return outcome;
 }
 
+std::optional<GuestActivity> FakeProvider::read_activity(const InstanceName& name) {
+  const Call call(*this, "read_activity", name.value);
+  const Vm* const vm = find(name);
+  if (call.failed() || vm == nullptr) return std::nullopt;
+  return GuestActivity{.agent_connected = vm->connected};
+}
+
 // ---- Disks
 
 Outcome FakeProvider::remove_disk(const InstanceName& name, Disposal disposal,

@@ -77,6 +77,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
+  [[nodiscard]] std::optional<GuestActivity> read_activity(const InstanceName& name) override;
   [[nodiscard]] Outcome remove_disk(const InstanceName& name, Disposal disposal,
                                     const RetentionReason& reason) override;
   [[nodiscard]] Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;

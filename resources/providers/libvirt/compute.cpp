@@ -9,6 +9,7 @@
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/providers/libvirt/activity.hpp"
 #include "resources/providers/libvirt/agent_channel.hpp"
 #include "resources/storage/image_format.hpp"
 
@@ -427,6 +428,10 @@ Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incar
       hypervisor_.refuse_last(connection, "resetting " + name.value);
     }
   });
+}
+
+std::optional<GuestActivity> LibvirtCompute::read_activity(const InstanceName& name) {
+  return read_guest_activity(hypervisor_, name);
 }
 
 void LibvirtCompute::require_no_domain(const InstanceName& name) {

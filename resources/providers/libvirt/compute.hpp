@@ -38,6 +38,7 @@ class LibvirtCompute : public ComputeDriver {
   Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
+  std::optional<GuestActivity> read_activity(const InstanceName& name) override;
   Outcome remove_disk(const InstanceName& name, Disposal disposal,
                       const RetentionReason& reason) override;
   Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;

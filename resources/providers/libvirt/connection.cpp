@@ -79,6 +79,10 @@ void on_agent(virConnectPtr, virDomainPtr domain, int state, int, void* opaque) 
                        virDomainGetName(domain));
 }
 
+void on_reboot(virConnectPtr, virDomainPtr domain, void* opaque) {
+  sink_of(opaque).emit(What::rebooted, virDomainGetName(domain));
+}
+
 using SharedErrors = std::shared_ptr<OwnDiskErrors>;
 void free_errors(void* opaque) { delete static_cast<SharedErrors*>(opaque); }
 
@@ -96,6 +100,7 @@ class Registrations {
                 const SharedErrors& errors)
       : connection_(connection) {
     add(VIR_DOMAIN_EVENT_ID_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_lifecycle), sink);
+    add(VIR_DOMAIN_EVENT_ID_REBOOT, on_reboot, sink);
     // This fails harmlessly on the test driver, which has no guest agents.
     add(VIR_DOMAIN_EVENT_ID_AGENT_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_agent), sink);
     auto* opaque = new SharedErrors(errors);

@@ -182,7 +182,7 @@ Decision await_connection(Context& ctx, const CloudLaunch& launch) {
   if (launch.endpoint.empty()) {
     // Dependent roles stop waiting for it then (is_stalled).
     const Duration age = std::chrono::seconds(seconds_used(launch, ctx.cluster.cloud.wall_seconds));
-    if (age < boot_timeout) ctx.requeue(ctx.cluster.now + boot_timeout - age);
+    if (age < usual_boot_time) ctx.requeue(ctx.cluster.now + usual_boot_time - age);
     const std::string error = launch_error(ctx, name);
     const std::string text = "launching in cloud " + launch.cloud;
     return error.empty() ? ctx.wait(name, ReasonCode::cloud_launch, text)

@@ -36,7 +36,7 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
       if (!launch->endpoint.empty()) return !ctx.plan.cloud.gateway_ready;
       // Only a listing reports the endpoint.
       return cloud.cloud_errors.contains(launch->cloud) ||
-             std::chrono::seconds(seconds_used(*launch, cloud.wall_seconds)) >= boot_timeout;
+             std::chrono::seconds(seconds_used(*launch, cloud.wall_seconds)) >= usual_boot_time;
     }
     const auto is_its = [&](const LaunchOrder& order) { return order.instance.name == s.name; };
     if (std::ranges::any_of(ctx.plan.cloud.launches, is_its)) return false;
@@ -52,7 +52,7 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
   const Observed& vm = *s.vm;
   const RoleObserved& seen = role_of(vm, role);
   const auto fails = [](const Failure& failure) { return failure.count >= failures_before_failed; };
-  const bool boots = vm.network_digest.empty() && ctx.cluster.now - vm.since < boot_timeout;
+  const bool boots = vm.network_digest.empty() && ctx.cluster.now - vm.since < usual_boot_time;
   const auto breaker = ctx.cluster.breakers.find({s.name, role});
   const HostView* host = ctx.index.host(vm.host);  // A cloud instance has none.
   return (host && host->maintenance) || (!vm.guest_answers && !boots) ||

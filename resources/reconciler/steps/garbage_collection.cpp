@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "resources/reconciler/steps/scale_in.hpp"
+#include "resources/reconciler/steps/stop.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
 
 namespace cierzo::reconciler {
@@ -62,10 +63,10 @@ Decision remove_garbage(Context& ctx, const Observed& seen) {
     disposal = deleted ? Disposal::erase : retention_of(*surplus);
   }
   if (is_vm) {
-    const Duration grace = seen.run == RunState::running ? stop_grace : Duration::zero();
-    const bool remove_disk = storage_traits(seen.disk).managed && !reader;
-    return ctx.emit(seen.name, seen.host, StopVm{seen.incarnation, grace, remove_disk, disposal},
-                    std::move(why));
+    StopVm stop = surplus ? make_stop(*surplus, seen) : make_stop(VmSettings{}, seen);
+    stop.remove_disk = storage_traits(seen.disk).managed && !reader;
+    stop.disposal = disposal;
+    return ctx.emit(seen.name, seen.host, stop, std::move(why));
   }
   if (reader) return keep_data(ctx, *surplus, *reader);
   return ctx.emit(seen.name, seen.host, RemoveDisk{disposal}, std::move(why));

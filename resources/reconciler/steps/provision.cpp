@@ -9,9 +9,6 @@
 namespace cierzo::reconciler {
 namespace {
 
-// cloud-init may have to install the guest agent first, from a mirror that may be slow.
-constexpr Duration install_timeout = std::chrono::minutes(10);
-
 // Health checks get the same inputs as `start`. If those have changed, `start` runs next.
 std::string health_check_reason(const Subject& s) {
   if (s.vm->checks_digest.empty()) return "no health checks are set up yet";
@@ -69,8 +66,7 @@ Decision await_guest(Context& ctx, const Subject& s) {
   if (!vm.guest_error.empty())
     return ctx.block(s.name, ReasonCode::guest_unresponsive, vm.guest_error);
   const Duration silence = ctx.cluster.now - vm.since;
-  const Duration timeout =
-      s.instance.network == NetworkBy::cloud_init ? install_timeout : boot_timeout;
+  const Duration timeout = s.instance.timeouts.boot;
   const std::string console =
       "virsh console " + s.name.value + " on " + ctx.index.host_name(vm.host);
   const bool by_ssh = !s.instance.ssh.user.empty();
@@ -80,19 +76,20 @@ Decision await_guest(Context& ctx, const Subject& s) {
         (by_ssh ? "its sshd" : "its guest agent") + std::string(" has not responded for ") +
             format_duration(silence) +
             "; the VM is left running because its services may be healthy. Inspect it with " +
-            console + ", and if it hangs, use virsh reset");
+            console);
   }
+  const std::string advice = ". Check that it boots and that " +
+                             (by_ssh ? "sshd listens on " + s.instance.address
+                                     : std::string("its image has the QEMU guest agent")) +
+                             ": " + console;
   if (silence < timeout) {
     ctx.requeue(vm.since + timeout);
     return ctx.wait(s.name, ReasonCode::guest_booting,
-                    "waiting for the guest to boot (" + format_duration(silence) + " so far)");
+                    "waiting for the guest to boot (" + format_duration(silence) + " so far)" +
+                        (silence < usual_boot_time ? "" : advice));
   }
   return ctx.block(s.name, ReasonCode::guest_unresponsive,
-                   "the guest has not responded for " + format_duration(silence) +
-                       ". Check that it boots and that " +
-                       (by_ssh ? "sshd listens on " + s.instance.address
-                               : std::string("its image has the QEMU guest agent")) +
-                       ": " + console);
+                   "the guest has not responded for " + format_duration(silence) + advice);
 }
 
 Decision configure_network(Context& ctx, const Subject& s) {

@@ -124,7 +124,7 @@ Decision await_leave(Context& ctx, std::size_t resource, const Instance& surplus
 // True when an instance that is not ready is starting up, for example after a failover, and no role
 // of its resource is stalled. Waiting for it is bounded, and withholds no capacity that it needs.
 bool is_starting_up(const Context& ctx, Dependencies& dependencies, const Subject& s) {
-  if (s.vm && ctx.cluster.now >= s.vm->since + boot_timeout) return false;
+  if (s.vm && ctx.cluster.now >= s.vm->since + usual_boot_time) return false;
   return std::ranges::none_of(s.desired.type->roles, [&](const RoleType& role) {
     const auto first = dependencies.first_not_ready(s.resource, role.name, s.instance.seat);
     return first && is_stalled(ctx, ctx.subject(s.resource, *first), role.name);
@@ -148,7 +148,7 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
     if (!first) return false;
     const Subject s = ctx.subject(resource, *first);
     if (may_wait && is_starting_up(ctx, dependencies, s)) {
-      if (s.vm) ctx.requeue(s.vm->since + boot_timeout);
+      if (s.vm) ctx.requeue(s.vm->since + usual_boot_time);
       return false;
     }
     return !s.vm || s.vm->run != RunState::running || s.vm->network_digest.empty() ||

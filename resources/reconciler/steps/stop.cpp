@@ -41,6 +41,13 @@ Decision stop_role(Context& ctx, const DesiredResource& desired, const Instance&
 
 }  // namespace
 
+StopVm make_stop(const VmSettings& settings, const Observed& vm) {
+  if (vm.run != RunState::running) return {vm.incarnation};
+  return {.incarnation = vm.incarnation,
+          .grace = settings.timeouts.shutdown,
+          .hang_timeout = settings.timeouts.hang};
+}
+
 std::optional<Time> drain_deadline(const RoleType& role, const Observed& vm, Time now) {
   if (!role.drain) return std::nullopt;
   const RoleObserved& seen = role_of(vm, role.name);
@@ -90,12 +97,16 @@ Decision take_down(Context& ctx, const Subject& s, const std::string& why) {
   if (const Decision decision = drain_roles(ctx, s.desired, s.instance, *s.vm, why))
     return decision;
   if (const Decision decision = stop_roles(ctx, s.desired, s.instance, *s.vm, why)) return decision;
-  return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, stop_grace, false}, why);
+  return ctx.emit(s.name, s.vm->host, make_stop(s.instance, *s.vm), why);
 }
 
 Decision Shutdown::stop(const Subject& s) {
   const bool absent = s.desired.resource->ensure == Ensure::absent;
-  const char* const why = absent ? "its resource is being deleted" : "its resource is stopped";
+  return stop(s, absent ? "its resource is being deleted" : "its resource is stopped");
+}
+
+Decision Shutdown::stop(const Subject& s, const std::string& why) {
+  const bool absent = s.desired.resource->ensure == Ensure::absent;
   // The disk outlasts its replicas, or a resource that is declared again would find only those.
   const bool has_replica_left =
       std::ranges::any_of(ctx_.index.replicas(s.name),
@@ -122,11 +133,14 @@ Decision Shutdown::stop(const Subject& s) {
     return ctx_.wait(s.name, ReasonCode::waiting_for_dependency,
                      "waiting for dependent VMs to stop");
   }
-  const Duration grace = vm.run == RunState::running ? stop_grace : Duration::zero();
-  const bool remove_disk = absent && storage_traits(vm.disk).managed && !has_replica_left &&
-                           !storage_traits(vm.disk).replicated;
-  return ctx_.emit(s.name, vm.host, StopVm{vm.incarnation, grace, remove_disk, Disposal::erase},
-                   why);
+  StopVm action = make_stop(s.instance, vm);
+  const StorageTraits storage = storage_traits(vm.disk);
+  action.remove_disk = absent && storage.managed && !has_replica_left && !storage.replicated;
+  action.disposal = Disposal::erase;
+  // Nothing that the guest could still save outlives the deletion.
+  if (absent && storage.managed && !vm.external_disks && s.instance.external_disks.empty())
+    action.grace = std::min(action.grace, short_stop_grace);
+  return ctx_.emit(s.name, vm.host, action, why);
 }
 
 // Returns the first instance whose service depends on the role and is not down yet, or nullptr.

@@ -10,6 +10,10 @@
 
 namespace cierzo::reconciler {
 
+// Returns the action that shuts the VM down within the timeouts of `settings`, and keeps its disk.
+// A VM that does not run cannot shut down, so it is destroyed.
+[[nodiscard]] StopVm make_stop(const VmSettings& settings, const Observed& vm);
+
 // Asks the guest to finish its work, and waits until it has done so or its deadline has passed.
 Decision drain_roles(Context& ctx, const DesiredResource& desired, const Instance& instance,
                      const Observed& vm, const std::string& why);
@@ -35,6 +39,8 @@ class Shutdown {
   Shutdown(Context& ctx, Dependencies& dependencies) : ctx_(ctx), dependencies_(dependencies) {}
 
   Decision stop(const Subject& s);
+  // The same for a resource that is to run. Its disks are kept.
+  Decision stop(const Subject& s, const std::string& why);
 
  private:
   const Instance* find_running_dependent(const Subject& s, const RoleName& role);

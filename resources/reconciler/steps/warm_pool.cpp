@@ -14,7 +14,7 @@ namespace {
 
 // How long a warm guest may stay silent. cloud-init may have to install the guest agent.
 Duration warm_boot_timeout(const Instance& instance) {
-  return instance.network == NetworkBy::cloud_init ? 5 * boot_timeout : boot_timeout;
+  return instance.network == NetworkBy::cloud_init ? 5 * usual_boot_time : usual_boot_time;
 }
 
 // Returns the hosts that could take an instance that lacks capacity.

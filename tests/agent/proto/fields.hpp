@@ -67,7 +67,9 @@ inline constexpr int count<election::Message> = 2;
 template <>
 inline constexpr int count<election::Record> = 12;
 template <>
-inline constexpr int count<VmSettings> = 11;
+inline constexpr int count<VmSettings> = 13;
+template <>
+inline constexpr int count<GuestTimeouts> = 3;
 template <>
 inline constexpr int count<Volume> = 2;
 template <>
@@ -101,9 +103,9 @@ inline constexpr int count<ScriptInput> = 3;
 template <>
 inline constexpr int count<StartVm> = 4;
 template <>
-inline constexpr int count<StopVm> = 4;
+inline constexpr int count<StopVm> = 5;
 template <>
-inline constexpr int count<ResetVm> = 1;
+inline constexpr int count<ResetVm> = 2;
 template <>
 inline constexpr int count<Resume> = 3;
 template <>
@@ -153,9 +155,11 @@ inline constexpr int count<RoleObserved> = 16;
 template <>
 inline constexpr int count<Joined> = 4;
 template <>
-inline constexpr int count<Observed> = 31;
+inline constexpr int count<Observed> = 35;
 template <>
-inline constexpr int count<Reachability> = 3;
+inline constexpr int count<Silence> = 4;
+template <>
+inline constexpr int count<Reachability> = 4;
 template <>
 inline constexpr int count<NetworkState> = 4;
 template <>
@@ -331,6 +335,11 @@ auto all(T& x) {
            z6, z7, z8, z9] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
                     z4, z5, z6, z7, z8, z9);
+  } else if constexpr (n == 35) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
+           z6, z7, z8, z9, z10, z11, z12] = x;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
+                    z4, z5, z6, z7, z8, z9, z10, z11, z12);
   } else {
     static_assert(n == 34);
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,

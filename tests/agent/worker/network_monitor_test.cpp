@@ -35,7 +35,10 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
 
   NetworkFindings probe(const NetworkQuery& request) override {
     NetworkFindings found{{{"10.0.0.0/8", {}}}};
-    for (const ProbeTarget& vm : request.targets) found.targets[vm.instance] = fault_;
+    for (const ProbeTarget& vm : request.targets) {
+      found.targets[vm.instance] = fault_;
+      if (!fault_.empty()) found.silent.insert(vm.instance);
+    }
     return found;
   }
 
@@ -54,14 +57,38 @@ TEST_F(SshNetworkMonitorTest, AFaultThatBreaksSshIsReportedAtOnce) {
   EXPECT_EQ(seen()->reachability.fault, fault_);
 }
 
-TEST_F(NetworkMonitorTest, AHungGuestIsUnreachableOnceItCouldHaveRebooted) {
+// The planner reports the fault once the guest's boot_timeout has passed.
+TEST_F(NetworkMonitorTest, AGuestWithoutItsAgentAndItsAddressMayBeRebooting) {
   provider_.set_guest_silent(app1, true);
   ASSERT_TRUE(executor_.run_until([this] { return !seen()->guest_answers; }, 2min));
   fault_ = "it does not answer";
-  executor_.run_for(100s);
-  EXPECT_EQ(seen()->reachability.fault, "");
-  executor_.run_for(40s);
-  EXPECT_EQ(seen()->reachability.fault, fault_);
+  executor_.run_for(20s);
+  EXPECT_EQ(seen()->reachability, (Reachability{"10.0.0.11", fault_, false, true}));
+}
+
+TEST_F(NetworkMonitorTest, TheStopOfAHungGuestDoesNotWaitForItsShutdown) {
+  executor_.run_for(10s);
+  provider_.set_guest_silent(app1, true);
+  provider_.set_ignores_shutdown(app1, true);
+  fault_ = "it does not answer";
+  worker_->command(command(
+      3, StopVm{.incarnation = {test::worker_term, 1}, .grace = 5min, .hang_timeout = 30s}));
+  executor_.run_for(30s);
+  EXPECT_EQ(seen()->silence.phase, Silence::Phase::running);
+  executor_.run_for(30s);
+  EXPECT_EQ(seen()->presence, Presence::absent);
+  EXPECT_TRUE(seen()->forced_off);
+}
+
+// The VM is paused then, and only the next command can resume it.
+TEST_F(NetworkMonitorTest, ASlowStopEndsWithTheHostLease) {
+  provider_.set_ignores_shutdown(app1, true);
+  worker_->command(command(3, StopVm{{test::worker_term, 1}, 5min}));
+  executor_.run_for(20s);
+  host_lease_.host_lease_valid = false;
+  executor_.run_for(5s);
+  EXPECT_TRUE(worker_->report().unfinished.empty());
+  EXPECT_TRUE(running());
 }
 
 TEST_F(NetworkMonitorTest, APausedVmIsNotProbed) {

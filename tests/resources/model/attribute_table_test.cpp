@@ -27,6 +27,7 @@ Resource resource_without_defaults() {
   resource.network = NetworkBy::cloud_init;
   resource.cloud_init = {"#cloud-config\n", {"ssh-ed25519 AAAA"}};
   resource.ssh = {"admin", "private"};
+  resource.timeouts = {Duration::zero(), std::chrono::seconds(90), std::chrono::hours(1)};
   resource.first_mac = "52:54:00:01:00:00";
   resource.update = Update::manual;
   resource.priority = -5;

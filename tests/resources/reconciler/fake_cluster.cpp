@@ -280,6 +280,7 @@ Observed* FakeCluster::present(const InstanceName& name, HostId on) {
 void FakeCluster::reboot_guest(Observed& copy) {
   copy.network_digest.clear();
   copy.guest_answers = guests_boot_at_once;
+  copy.silence = {};
   copy.since = now;
   for (auto& [role, seen] : copy.roles) {
     seen.configured_digest.clear();
@@ -330,6 +331,7 @@ void FakeCluster::start(const StartVm& work, HostId on) {
   started.spec_digest = work.instance.spec_digest;
   started.on_isolation = work.instance.on_isolation;
   started.disk = work.instance.disk;
+  started.started_with_address = work.instance.address;
   copy = started;
   memory_[work.instance.name.value] = work.instance.memory_kib;
   reboot_guest(copy);
@@ -534,8 +536,9 @@ void FakeCluster::perform(const Action& action) {
     replicate(name, *step, hosts_.at(action.on.value - 1));
   } else if (!copy) {
     return;
-  } else if (std::get_if<ResetVm>(&action.work)) {
-    ++copy->resets;
+  } else if (const auto* reset = std::get_if<ResetVm>(&action.work)) {
+    ++(reset->hung ? copy->hangs.count : copy->resets);
+    copy->hangs.last = now;
     reboot_guest(*copy);
   } else if (const auto* migration = std::get_if<MigrateVm>(&action.work)) {
     migrate(*copy, *migration);
@@ -550,6 +553,7 @@ void FakeCluster::perform(const Action& action) {
   } else if (const auto* checks = std::get_if<SetHealthChecks>(&action.work)) {
     copy->checks_digest = checks->digest;
   } else if (const auto* forget = std::get_if<ForgetFailures>(&action.work)) {
+    copy->hangs = {};
     copy->roles[forget->role].start = {};
     copy->roles[forget->role].restarts = 0;
     const auto counts = [](const auto& role) { return role.second.restarts > 0; };

@@ -533,8 +533,20 @@ class Scenario {
       } else if (name == "silent") {
         copy.reachability = {value, "it does not answer at " + value, true};
         if (value == "no") copy.reachability = {};
+      } else if (name == "booting") {
+        copy.reachability = {value, "it does not answer at " + value, false, true};
+      } else if (name == "silence") {
+        using Phase = Silence::Phase;
+        const std::map<std::string, Phase> phases = {{"first-boot", Phase::first_boot},
+                                                     {"reboot", Phase::reboot},
+                                                     {"running", Phase::running},
+                                                     {"shutdown", Phase::shutdown}};
+        copy.silence = {phases.at(value), 1, cluster_.now, cluster_.now};
+        copy.guest_answers = false;
       } else if (name == "suspect") {
         copy.reachability = {value, "", true};
+      } else if (name == "used") {
+        copy.link.layout.used_bytes = std::stoull(value) << 30;
       } else if (name == "guard") {
         copy.paused_under = std::stoull(value);
       } else if (name == "gone") {

@@ -12,8 +12,9 @@ from harness.cluster import outcomes
 from harness.samples import apply, console, wait_until_deleted, instances, manifest
 
 HOSTS = 2
-GRACE = 30  # Seconds from the power button until the VM is destroyed; see restart_policy.hpp.
-TEXT = manifest("deaf", "grim", {"node": "10.77.4.1"}, pool=["node1"])
+GRACE = 20  # Seconds from the power button until the VM is destroyed.
+TEXT = manifest("deaf", "grim", {"node": "10.77.4.1"}, pool=["node1"],
+                shutdown_timeout=f"{GRACE}s")
 WIDE = manifest("bare", "wide", {"node": "10.77.4.11-10.77.4.14"})
 
 
@@ -67,7 +68,8 @@ def test_a_stopped_resource_is_down_on_every_host_and_keeps_its_disks(cluster):
 def test_a_guest_that_ignores_shutdown_is_destroyed_after_the_grace_period(cluster):
     pid = qemu_pids()["grim-node-1"]
     began = time.monotonic()
-    cluster.agentctl(cluster.host(1), "stop", "grim", seconds=2 * GRACE)
+    assert "raise shutdown_timeout" in cluster.agentctl(cluster.host(1), "stop", "grim",
+                                                        seconds=2 * GRACE)
     took = time.monotonic() - began
     assert "grim-node-1" not in qemu_pids()
     assert not pathlib.Path(f"/proc/{pid}").exists()

@@ -90,6 +90,7 @@ std::string describe_network_fault(const ClusterState& cluster, const StateIndex
   }
   const Reachability& probed = vm.reachability;
   if (probed.fault.empty() || probed.address != instance.address) return {};
+  if (probed.booting && cluster.now - vm.since < instance.timeouts.boot) return {};
   return "unreachable for clients: " + probed.fault;
 }
 

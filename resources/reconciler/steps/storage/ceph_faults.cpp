@@ -88,7 +88,7 @@ Decision leave_host_without_ceph(Context& ctx, ImageDistribution& images, const 
   }
   // A live migration would have to flush the disks. The guest may still be able to shut down, if
   // only the monitors are out of reach.
-  const Duration grace = vm.run == RunState::running ? stop_grace : Duration::zero();
+  const Duration grace = vm.run == RunState::running ? short_stop_grace : Duration::zero();
   return ctx.emit(s.name, vm.host, StopVm{vm.incarnation, grace, false},
                   fault + ", so the VM restarts on another host");
 }

@@ -20,7 +20,7 @@ Decision yield_to_original(Context& ctx, const Subject& s) {
     }
     const std::string subject = "its original " + original->name + " on " + host.name;
     if (runs && original->running && answers) {
-      return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, stop_grace, false},
+      return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, short_stop_grace, false},
                       subject + " has been started, and the two must not run at once");
     }
     if (runs || (!original->running && !original->autostart)) continue;

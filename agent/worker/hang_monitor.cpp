@@ -1,0 +1,56 @@
+#include "agent/worker/hang_monitor.hpp"
+
+#include "resources/model/spec.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr Duration inspection_deadline = std::chrono::seconds(5);
+constexpr Duration inspection_interval = std::chrono::seconds(1);  // At least.
+
+bool waits_for_storage(const PolledVm& vm, PoolAccess pool) {
+  return vm.link.state == ReplicaLink::State::failed ||
+         (storage_traits(vm.metadata.disk).pooled && pool == PoolAccess::timed_out);
+}
+
+}  // namespace
+
+void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess pool) {
+  if (!local.vm) return;
+  const PolledVm& vm = *local.vm;
+  HangDetector::Signs signs;
+  signs.uses_ssh = is_managed_by_ssh(vm.metadata.spec_digest);
+  signs.address = network_.last_answer(vm.metadata.instance);
+  signs.is_excused = !local.watch || waits_for_storage(vm, pool) ||
+                     (leave != nullptr && leave->state == Leave::State::in_progress);
+  if (local.watch) {
+    signs.agent_answers = local.watch->answers() || local.watch->refuses();
+    signs.agent_answered_at = local.watch->last_answer();
+  }
+  if (!signs.agent_answers && !signs.is_excused) {
+    const std::vector<NetworkState> states = network_.networks(executor_.now());
+    const NetworkState& state = state_of_network(states, local.current_address());
+    signs.is_excused = state.suspect || !state.fault.empty();
+  }
+  if (local.hang.observe(signs)) inspect(vm);
+}
+
+void HangMonitor::inspect(const PolledVm& vm) {
+  const InstanceName& name = vm.metadata.instance;
+  if (!inspected_.insert(name).second) return;
+  using Activity = std::optional<GuestActivity>;
+  offload<Activity>(
+      executor_, "guest activity " + name.value, inspection_deadline,
+      [&compute = compute_, name] { return compute.read_activity(name); },
+      lifetime_.bind([this, name, process = vm.process](const std::optional<Activity>& result) {
+        executor_.after(inspection_interval,
+                        lifetime_.bind([this, name] { inspected_.erase(name); }));
+        LocalInstance* local = find_(name);
+        if (local == nullptr || !local->vm || local->vm->process != process) return;
+        const Silence before = local->hang.silence();
+        local->hang.take(result.value_or(std::nullopt), executor_.now());
+        if (local->hang.silence() != before) trigger_.report_soon();
+      }));
+}
+
+}  // namespace cierzo

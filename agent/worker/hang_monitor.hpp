@@ -1,0 +1,45 @@
+// Feeds the hang detectors of this host's VMs. monitor/health/hang_detector.hpp has the rules. Main
+// loop only.
+#pragma once
+#include <functional>
+#include <set>
+#include <utility>
+
+#include "agent/runtime/lifetime.hpp"
+#include "agent/worker/instance_state.hpp"
+#include "agent/worker/report_trigger.hpp"
+#include "monitor/health/network_health.hpp"
+#include "resources/common/executor.hpp"
+
+namespace cierzo {
+
+class HangMonitor {
+ public:
+  // Returns the state of an instance, or null if it has none any more.
+  using Find = std::function<LocalInstance*(const InstanceName&)>;
+
+  HangMonitor(Executor& executor, ComputeDriver& compute, const NetworkHealth& network,
+              ReportTrigger& trigger, Find find)
+      : executor_(executor),
+        compute_(compute),
+        network_(network),
+        trigger_(trigger),
+        find_(std::move(find)) {}
+
+  // Updates the instance's detector, and asks the hypervisor about a guest that does not answer.
+  // `leave` is its live migration, or null. Call it before each report.
+  void update(LocalInstance& local, const Leave* leave, PoolAccess pool);
+
+ private:
+  void inspect(const PolledVm& vm);
+
+  Executor& executor_;
+  ComputeDriver& compute_;
+  const NetworkHealth& network_;
+  ReportTrigger& trigger_;
+  const Find find_;
+  std::set<InstanceName> inspected_;  // A call is in progress, or has just ended.
+  Lifetime lifetime_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,59 @@
+#include "monitor/health/hang_detector.hpp"
+
+#include <utility>
+
+namespace cierzo {
+
+void HangDetector::note_boot(Time now) {
+  HangDetector next(now);
+  next.boot_was_seen_ = true;
+  next.earlier_boot_answered_ = earlier_boot_answered_ || agent_has_answered();
+  next.silences_ = silences_;
+  *this = next;
+}
+
+void HangDetector::end_silence() {
+  disk_requests_.reset();
+  silence_ = {};
+}
+
+bool HangDetector::observe(const Signs& signs) {
+  uses_ssh_ = signs.uses_ssh;
+  const bool answered_again =
+      signs.agent_answered_at > boot_began_ && signs.agent_answered_at > agent_answered_at_;
+  if (answered_again) agent_answered_at_ = signs.agent_answered_at;
+  const bool was_probed = signs.address && signs.address->at >= boot_began_;
+  if (was_probed && signs.address->answers) {
+    address_has_answered_ = true;
+  } else if (was_probed && signs.address->was_due && !address_missed_at_) {
+    address_missed_at_ = signs.address->at;
+  }
+  // The guest was alive while its address was silent, so it may be serving at another one.
+  const bool lacks_address =
+      !address_has_answered_ && address_missed_at_ && agent_answered_at_ > address_missed_at_;
+  is_suspected_ = !signs.agent_answers && !answered_again && was_probed &&
+                  !signs.address->answers && !lacks_address && !signs.is_excused;
+  if (!is_suspected_) end_silence();
+  return is_suspected_;
+}
+
+void HangDetector::take(const std::optional<GuestActivity>& activity, Time now) {
+  if (!is_suspected_ || !activity || activity->waits_for_storage) return end_silence();
+  // The guest may have hung before this host began to watch it. Its agent was running then.
+  if (!boot_was_seen_ && !uses_ssh_ && activity->agent_connected && !agent_has_answered())
+    agent_answered_at_ = boot_began_;
+  if (std::exchange(disk_requests_, activity->disk_requests) != activity->disk_requests) {
+    last_activity_ = now;
+    silence_ = {};
+    return;
+  }
+  using Phase = Silence::Phase;
+  const bool stops = uses_ssh_ ? asked_to_stop_ : !activity->agent_connected;
+  const Phase phase = agent_has_answered()     ? (stops ? Phase::shutdown : Phase::running)
+                      : earlier_boot_answered_ ? Phase::reboot
+                                               : Phase::first_boot;
+  if (phase == silence_.phase) return;
+  silence_ = {phase, ++silences_, last_activity_, agent_answered_at_.value_or(boot_began_)};
+}
+
+}  // namespace cierzo

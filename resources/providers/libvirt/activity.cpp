@@ -1,0 +1,46 @@
+#include "resources/providers/libvirt/activity.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <string>
+
+#include "resources/domain_xml/inspect.hpp"
+
+namespace cierzo::libvirt {
+namespace {
+
+// QEMU counts a request only when it has completed. One that waits for a dead NFS server or a
+// suspended device shows as a thread in uninterruptible sleep, the state D of proc(5).
+bool has_blocked_thread(std::int64_t pid) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at("/proc/" + std::to_string(pid) + "/task", error), end;
+       !error && at != end; at.increment(error)) {
+    std::string stat;
+    std::getline(std::ifstream(at->path() / "stat"), stat);
+    const std::size_t name_end = stat.rfind(") ");
+    if (name_end != stat.npos && stat.compare(name_end + 2, 1, "D") == 0) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+std::optional<GuestActivity> read_guest_activity(Hypervisor& hypervisor, const InstanceName& name) {
+  std::optional<GuestActivity> activity;
+  (void)guarded([&] {
+    const auto connection = hypervisor.link.get();
+    const auto domain = hypervisor.find_guest(connection, name);
+    if (!domain || is_occupied(domain->handle)) return;
+    const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
+    virDomainBlockStatsStruct all_disks{};
+    if (!xml || virDomainBlockStats(domain->handle.get(), "", &all_disks, sizeof all_disks) != 0)
+      return;
+    activity = {static_cast<std::uint64_t>(std::max(all_disks.rd_req + all_disks.wr_req, 0LL)),
+                has_blocked_thread(hypervisor.processes.process(domain->name).pid),
+                guest_agent_connected(xml.get())};
+  });
+  return activity;
+}
+
+}  // namespace cierzo::libvirt

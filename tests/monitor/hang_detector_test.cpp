@@ -1,0 +1,129 @@
+// Tests what counts as a guest without a sign of life.
+#include "monitor/health/hang_detector.hpp"
+
+#include <gtest/gtest.h>
+
+namespace cierzo::test {
+namespace {
+
+using namespace std::chrono_literals;
+using Phase = Silence::Phase;
+
+class HangDetectorTest : public testing::Test {
+ protected:
+  // Lets time pass with a poll every 2 s.
+  void run(Duration time) {
+    for (const Time end = now_ + time; now_ < end;) {
+      now_ += 2s;
+      if (signs_.agent_answers) signs_.agent_answered_at = now_;
+      signs_.address = {address_answers_, signs_.agent_answers, now_};
+      if (activity_) activity_->disk_requests += uses_disk_;
+      if (detector_.observe(signs_)) detector_.take(activity_, now_);
+    }
+  }
+  void boot_and_serve() {
+    detector_.note_boot(now_);
+    signs_.agent_answers = address_answers_ = true;
+    run(20s);
+  }
+  void fall_silent() { signs_.agent_answers = address_answers_ = false; }
+  Phase phase() const { return detector_.silence().phase; }
+  bool hangs() const { return hangs_at(detector_.silence(), {}).value_or(Time::max()) <= now_; }
+
+  Time now_ = 1h;
+  HangDetector detector_{now_};
+  HangDetector::Signs signs_;
+  std::optional<GuestActivity> activity_ = GuestActivity{.agent_connected = true};
+  bool address_answers_ = false, uses_disk_ = false;
+};
+
+TEST_F(HangDetectorTest, AGuestHangsWhenNeitherItsAgentNorItsAddressAnswers) {
+  boot_and_serve();
+  signs_.agent_answers = false;
+  run(1h);
+  EXPECT_EQ(phase(), Phase::none) << "only its agent has failed";
+  signs_.agent_answers = true;
+  address_answers_ = false;
+  run(1h);
+  EXPECT_EQ(phase(), Phase::none) << "only its network has failed";
+  fall_silent();
+  run(30s);
+  EXPECT_FALSE(hangs());
+  run(2s);
+  EXPECT_TRUE(hangs());
+}
+
+TEST_F(HangDetectorTest, EveryExcuseRestartsTheTimer) {
+  boot_and_serve();
+  fall_silent();
+  for (bool* excuse : {&uses_disk_, &signs_.is_excused, &activity_->waits_for_storage}) {
+    *excuse = true;
+    run(1h);
+    EXPECT_EQ(phase(), Phase::none);
+    *excuse = false;
+    run(28s);
+    EXPECT_FALSE(hangs());
+    run(4s);
+    EXPECT_TRUE(hangs());
+  }
+  activity_.reset();
+  run(2s);
+  EXPECT_EQ(phase(), Phase::none) << "unknown is not hung";
+}
+
+TEST_F(HangDetectorTest, AShutdownAndTheNextBootGetTheirOwnTimes) {
+  boot_and_serve();
+  fall_silent();
+  activity_->agent_connected = false;
+  run(298s);
+  EXPECT_EQ(phase(), Phase::shutdown);
+  EXPECT_FALSE(hangs());
+  detector_.note_boot(now_);
+  run(598s);
+  EXPECT_EQ(phase(), Phase::reboot);
+  EXPECT_FALSE(hangs());
+  run(2s);
+  EXPECT_TRUE(hangs());
+}
+
+TEST_F(HangDetectorTest, AnAgentThatEndedLongAgoIsNoSignOfAShutdown) {
+  boot_and_serve();
+  signs_.agent_answers = activity_->agent_connected = false;
+  run(1h);
+  fall_silent();
+  run(32s);
+  EXPECT_TRUE(hangs());
+}
+
+TEST_F(HangDetectorTest, AGuestThatNeverHadItsAddressMayServeAtAnotherOne) {
+  detector_.note_boot(now_);
+  signs_.agent_answers = true;
+  run(20s);
+  fall_silent();
+  run(1h);
+  EXPECT_EQ(phase(), Phase::none);
+}
+
+TEST_F(HangDetectorTest, AGuestThatArrivesHungIsRecognizedByTheChannelOfItsAgent) {
+  run(32s);
+  EXPECT_TRUE(hangs());
+  detector_ = HangDetector(now_);
+  activity_->agent_connected = false;
+  run(32s);
+  EXPECT_EQ(phase(), Phase::first_boot);
+}
+
+TEST_F(HangDetectorTest, OnlyTheRequestShowsTheShutdownOfAGuestWithoutAnAgent) {
+  signs_.uses_ssh = true;
+  activity_->agent_connected = false;
+  boot_and_serve();
+  fall_silent();
+  run(10s);
+  EXPECT_EQ(phase(), Phase::running);
+  detector_.note_shutdown_request();
+  run(2s);
+  EXPECT_EQ(phase(), Phase::shutdown);
+}
+
+}  // namespace
+}  // namespace cierzo::test
