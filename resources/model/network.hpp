@@ -73,6 +73,11 @@ struct Cidr {
 [[nodiscard]] const NetworkState& state_of_network(const std::vector<NetworkState>& states,
                                                    std::string_view address);
 
+// Describes the move of a VM between two of the networks `cidrs`, such as "network 10.1.0.0/16 ->
+// 10.2.0.0/16". It is empty if both addresses are in the same one, or if `from` is empty.
+[[nodiscard]] std::string network_difference(const std::vector<std::string>& cidrs,
+                                             std::string_view from, std::string_view to);
+
 // The guest networks and the host addresses of a cluster.
 struct ClusterAddresses {
   std::vector<NetworkConfig> networks;

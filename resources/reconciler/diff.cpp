@@ -250,6 +250,13 @@ bool is_replaced(const DesiredResource& after, const Instance& instance, const C
          !launch_difference(cluster, *after.resource, instance, launch).empty();
 }
 
+bool changes_network(const ClusterState& cluster, const Instance& before, const Instance& after) {
+  return before.address != after.address &&
+         std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
+           return !network_difference(host.networks, before.address, after.address).empty();
+         });
+}
+
 // Adds the effects on the existing VMs.
 void add_effects(const DesiredResource& before, const DesiredResource& after,
                  const ClusterState& cluster, Difference& to) {
@@ -280,7 +287,8 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
       gone.push_back(old.name.value);
     else if (old.image != now->second->image)
       (old.volumes.empty() ? on_new_disk : on_new_root).push_back(old.name.value);
-    else if (old.spec_digest != now->second->spec_digest)
+    else if (old.spec_digest != now->second->spec_digest ||
+             changes_network(cluster, old, *now->second))
       restarted.push_back(old.name.value);
     for (const auto& [name, volume] : old.volumes) {
       if (now == wanted.end() || now->second->volumes.contains(name)) continue;

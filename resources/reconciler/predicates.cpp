@@ -45,6 +45,12 @@ bool ends_service(const ActionSpec& work) {
   return script->kind == ScriptKind::stop || script->kind == ScriptKind::drain;
 }
 
+std::string outdated_settings(const HostView& host, const Instance& instance, const Observed& vm) {
+  const std::string spec = spec_difference(vm.spec_digest, instance.spec_digest);
+  const std::string network = outdated_network(host, instance, vm);
+  return spec + (spec.empty() || network.empty() ? "" : ", ") + network;
+}
+
 std::string outdated_settings(const ClusterState& cluster, const DesiredResource& desired,
                               const Instance& instance, const Observed& vm) {
   const Resource& resource = *desired.resource;
@@ -53,7 +59,11 @@ std::string outdated_settings(const ClusterState& cluster, const DesiredResource
   }
   const auto* overflow = find_overflow(resource, instance);
   if (overflow && overflow->second.only) return "its role runs only in the cloud";
-  return spec_difference(vm.spec_digest, instance.spec_digest);
+  // The search for the host would be the largest part of this frequent call.
+  if (vm.started_with_address.empty() || vm.started_with_address == instance.address)
+    return spec_difference(vm.spec_digest, instance.spec_digest);
+  const auto host = std::ranges::find(cluster.hosts, vm.host, &HostView::id);
+  return outdated_settings(host == cluster.hosts.end() ? HostView{} : *host, instance, vm);
 }
 
 std::string restart_reason(const ClusterState& cluster, const DesiredResource& desired,

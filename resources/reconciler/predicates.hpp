@@ -54,7 +54,17 @@ namespace cierzo {
 // True when the action ends the instance's service.
 [[nodiscard]] bool ends_service(const ActionSpec& work);
 
-// Returns how a VM's settings differ from the declared ones; empty when they do not.
+// Returns how the network that a VM on this host is attached to differs from that of its declared
+// address; empty when it does not. Only a restart attaches it to another one.
+[[nodiscard]] inline std::string outdated_network(const HostView& host, const Instance& instance,
+                                                  const Observed& vm) {
+  return network_difference(host.networks, vm.started_with_address, instance.address);
+}
+
+// These two return how a VM's settings differ from the declared ones; empty when they do not. The
+// first is for a VM on that host.
+[[nodiscard]] std::string outdated_settings(const HostView& host, const Instance& instance,
+                                            const Observed& vm);
 [[nodiscard]] std::string outdated_settings(const ClusterState& cluster,
                                             const DesiredResource& desired,
                                             const Instance& instance, const Observed& vm);

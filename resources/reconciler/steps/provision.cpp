@@ -95,6 +95,13 @@ Decision await_guest(Context& ctx, const Subject& s) {
 Decision configure_network(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   if (vm.network_digest == s.wanted.network_digest) return Decision::pass();
+  // The guest keeps its old address until its restart, because the new one would reach nobody.
+  const HostView* host = ctx.index.host(vm.host);
+  if (host && !outdated_network(*host, s.instance, vm).empty()) {
+    if (!restart_reason(ctx.cluster, s.desired, s.instance, vm).empty()) return Decision::pass();
+    return ctx.block(s.name, ReasonCode::update_blocked,
+                     "its address " + s.instance.address + " is on another network");
+  }
   const char* what = s.instance.volumes.empty() ? "guest network setup"
                                                 : "setup of the guest's volumes and network";
   if (const Decision decision = ctx.back_off(s.name, what, vm.configure)) return decision;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "resources/model/spec.hpp"
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/replication/redundancy.hpp"
@@ -27,7 +26,7 @@ std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   if (!home.migrates && home.migration_problem.empty()) return "";
   if (!home.migrates) return home.name + " does not support it: " + home.migration_problem;
   if (is_taken_down(vm)) return "its services are being stopped";
-  const std::string differs = spec_difference(vm.spec_digest, s.instance.spec_digest);
+  const std::string differs = outdated_settings(home, s.instance, vm);
   if (!differs.empty()) return "the VM is outdated: " + differs;
   if (s.instance.ssh != Ssh{}) return "the VM uses channel: ssh, which ties it to its host";
   // A VM that has no other way to leave is retried forever, with a growing backoff.
@@ -81,8 +80,7 @@ Decision await_arrival(Context& ctx, const Subject& s) {
 
 bool can_migrate(const HostView& home, const Instance& instance, const Observed& vm) {
   return home.migrates && !is_taken_down(vm) && instance.ssh == Ssh{} &&
-         vm.leave.failure.count < migrations_max &&
-         spec_difference(vm.spec_digest, instance.spec_digest).empty();
+         vm.leave.failure.count < migrations_max && outdated_settings(home, instance, vm).empty();
 }
 
 std::string describe_migration(const Context& ctx, const Subject& s, const MigrateVm& migrate) {
