@@ -286,7 +286,9 @@ void Agent::handle(const election::HostUnreachable& fact) {
 
 void Agent::handle(const election::HostStopped& fact) {
   host_changed(fact.host, HostState::stopped,
-               "is stopped: its agent was shut down, and its VMs keep running");
+               stopped_host_record(node_.committed(), fact.host).vacated
+                   ? "is stopped, and runs no VMs"
+                   : "is stopped: its agent was shut down, and its VMs keep running");
 }
 
 void Agent::handle(const election::HostLost& fact) {

@@ -59,6 +59,9 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
   std::string agent_run(HostId host) const override {
     return host == config_.self ? parts_.run : node_.host(host, now()).run;
   }
+  std::string boot_id(HostId host) const override {
+    return host == config_.self ? parts_.worker.report().boot : node_.host(host, now()).stamp.boot;
+  }
   ClusterAddresses addresses() const override;
   std::vector<ResourceStatus> local_status() const override;
 
@@ -90,6 +93,7 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
                const api::Answer& answer) override {
     parts_.guests.console(instance, request, answer);
   }
+  void cancel_migrations() override { parts_.worker.migrator().cancel_for_shutdown(); }
   void purge_disk(const InstanceName& instance, const std::string& id,
                   std::function<void(const Outcome&)> done) override {
     parts_.worker.storage().purge(instance, id, std::move(done));

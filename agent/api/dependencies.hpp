@@ -58,6 +58,8 @@ class ClusterView {
   [[nodiscard]] virtual std::vector<HostRow> host_rows() const = 0;
   // Returns the ID of the current run of a host's agent, or an empty string if it is unknown.
   [[nodiscard]] virtual std::string agent_run(HostId host) const = 0;
+  // Returns the ID of the boot in which a host last answered, or an empty string if it is unknown.
+  [[nodiscard]] virtual std::string boot_id(HostId /*host*/) const { return {}; }
   // Returns the guest networks and the addresses that the hosts occupy.
   [[nodiscard]] virtual ClusterAddresses addresses() const = 0;
   // Returns the status by this host's own report and its copy of the catalog. (rule 21)
@@ -92,6 +94,9 @@ class LocalHost {
                               std::function<void(AddressVerdict)> done) {
     done({});
   }
+
+  // See Migrator::cancel_for_shutdown().
+  virtual void cancel_migrations() {}
 
   // Gives up the leadership in favor of another voter.
   virtual void hand_over(HostId successor) = 0;

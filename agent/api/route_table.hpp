@@ -94,6 +94,11 @@ void rebalance_cluster(const Call&, Leader&, const RebalanceRequest&);
 void set_maintenance(const Call&, Leader&, const MaintenanceRequest&);
 void hand_over_leadership(const Call&, Leader&, const HandOverRequest&);
 
+// shutdown.cpp
+void shut_down_host(const Call&, Leader&, const HostShutdownRequest&);
+void cancel_migrations(const Call&);
+void shut_down_cluster(const Call&, Leader&, const ClusterShutdownRequest&);
+
 // members.cpp
 void change_host(const Call&, Leader&, const HostChange&);
 
@@ -224,6 +229,12 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<remove_cloud>},
     {"POST", "/v1/hosts/drain", "Drain or undrain a host.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<drain_host>},
+    {"POST", "/v1/hosts/shutdown", "Take the VMs off a host that is being powered off.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<shut_down_host>},
+    {"POST", "/v1/host/cancel-migrations", "Cancel this host's migrations, for its shutdown.",
+     Role::operating, ServedBy::any_host, Mutates::no, adapt<cancel_migrations>},
+    {"POST", "/v1/cluster/shutdown", "Stop all resources until the cluster is back.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<shut_down_cluster, Body::optional>},
     {"POST", "/v1/rebalance", "Plan a rebalancing, or start its next move.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<rebalance_cluster>},
     {"POST", "/v1/maintenance", "Turn maintenance mode on or off.", Role::operating,

@@ -16,8 +16,10 @@ constexpr const char* type_prefix = "type/";
 constexpr const char* breaker_prefix = "breaker/";
 constexpr const char* outputs_prefix = "outputs/";
 constexpr const char* disk_prefix = "disk/";
+constexpr const char* instances_at_stop_prefix = "stopped-instances/";
 constexpr const char* drain_prefix = "drained/";
 constexpr const char* maintenance_prefix = "maintenance/";
+constexpr const char* shutdown_prefix = "shutdown/";
 
 // Calls `call` with the host ID and the value of each entry "`prefix`ID".
 template <class Call>
@@ -61,12 +63,14 @@ election::CatalogChange store_disk_record(const DiskRecord& record) {
 }
 
 std::string instances_at_stop_key(HostId host) {
-  return "stopped-instances/" + std::to_string(host.value);
+  return instances_at_stop_prefix + std::to_string(host.value);
 }
 
 std::string drain_key(HostId host) { return drain_prefix + std::to_string(host.value); }
 
 std::string maintenance_key(HostId host) { return maintenance_prefix + std::to_string(host.value); }
+
+std::string shutdown_key(HostId host) { return shutdown_prefix + std::to_string(host.value); }
 
 HostMaintenance maintenance_of(const election::Catalog& catalog) {
   HostMaintenance maintenance;
@@ -79,6 +83,11 @@ HostMaintenance maintenance_of(const election::Catalog& catalog) {
   });
   const auto move = catalog.entries.find(move_key);
   if (move != catalog.entries.end()) maintenance.move = decode_move(move->second, error);
+  for_hosts(catalog, shutdown_prefix, [&](HostId host, const std::string& bytes) {
+    maintenance.shutdowns[host] = decode_host_shutdown(bytes, error).value_or(HostShutdownRecord{});
+  });
+  if (const auto all = catalog.entries.find(cluster_shutdown_key); all != catalog.entries.end())
+    maintenance.cluster_shutdown = decode_cluster_shutdown(all->second, error);
   return maintenance;
 }
 
@@ -210,6 +219,29 @@ std::vector<election::CatalogChange> Desired::settlement_changes(const ResourceN
   return {{election::settled_key(name.value), std::string()}};
 }
 
+std::vector<ResourceName> Desired::stopped_by_shutdown() const {
+  std::vector<ResourceName> names;
+  if (!maintenance_.cluster_shutdown) return names;
+  for (const auto& [name, revision] : maintenance_.cluster_shutdown->revisions) {
+    const auto found = resources_.find(name);
+    if (found == resources_.end()) continue;
+    const Resource& resource = *found->second.resource;
+    if (resource.ensure == Ensure::stopped && resource.revision == revision) names.push_back(name);
+  }
+  return names;
+}
+
+std::vector<election::CatalogChange> Desired::cluster_startup_changes() const {
+  if (!maintenance_.cluster_shutdown) return {};
+  std::vector<election::CatalogChange> changes{{cluster_shutdown_key, std::nullopt}};
+  for (const ResourceName& name : stopped_by_shutdown()) {
+    Resource resource = *resources_.at(name).resource;
+    resource.ensure = Ensure::running;
+    changes.push_back({resource_key(name), encode_resource(resource)});
+  }
+  return changes;
+}
+
 void Desired::update_recovered(const election::Catalog& catalog) {
   recovered_.reset();
   const auto since = election::first_term(catalog);
@@ -231,13 +263,18 @@ std::vector<DesiredResource> Desired::list() const {
   return list;
 }
 
-std::set<InstanceName> instances_at_stop(const election::Catalog& catalog, HostId host) {
+std::vector<HostId> stopped_hosts(const election::Catalog& catalog) {
+  std::vector<HostId> hosts;
+  for_hosts(catalog, instances_at_stop_prefix,
+            [&](HostId host, const std::string&) { hosts.push_back(host); });
+  return hosts;
+}
+
+StoppedHostRecord stopped_host_record(const election::Catalog& catalog, HostId host) {
   const auto entry = catalog.entries.find(instances_at_stop_key(host));
   if (entry == catalog.entries.end()) return {};
   std::string error;
-  const auto record = decode_stopped_host(entry->second, error);
-  if (!record) return {};
-  return {record->instances.begin(), record->instances.end()};
+  return decode_stopped_host(entry->second, error).value_or(StoppedHostRecord{});
 }
 
 }  // namespace cierzo

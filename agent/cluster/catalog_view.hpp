@@ -8,6 +8,8 @@
 //   stopped-instances/ID   the instances that the stopped host had
 //   drained/ID             HostDrain
 //   maintenance/ID         MaintenanceRecord; ID 0 is the whole cluster
+//   shutdown/ID            HostShutdownRecord (rule 28)
+//   cluster-shutdown       ClusterShutdownRecord
 //   disk/INSTANCE          DiskRecord
 //   move                   Move, from `agentctl rebalance`
 //   boots                  BootRecord (agent/leader/controllers/outage.cpp)
@@ -46,13 +48,17 @@ struct CatalogEntry {
 [[nodiscard]] std::string drain_key(HostId host);
 inline constexpr const char* move_key = "move";
 [[nodiscard]] std::string maintenance_key(HostId host);  // HostId{} is the whole cluster.
+[[nodiscard]] std::string shutdown_key(HostId host);
+inline constexpr const char* cluster_shutdown_key = "cluster-shutdown";
 
-// The drains, maintenance modes and the move that an administrator has ordered. An unreadable drain
-// or maintenance entry counts as set, which is the safe choice.
+// The drains, shutdowns, maintenance modes and the move that an administrator has ordered. An
+// unreadable drain or maintenance entry counts as set, which is the safe choice.
 struct HostMaintenance {
   std::map<HostId, HostDrain> drained;
   std::map<HostId, MaintenanceRecord> maintenance;  // HostId{} is the whole cluster.
   std::optional<Move> move;                         // From `agentctl rebalance`.
+  std::map<HostId, HostShutdownRecord> shutdowns;
+  std::optional<ClusterShutdownRecord> cluster_shutdown;
   bool operator==(const HostMaintenance&) const = default;
 };
 [[nodiscard]] HostMaintenance maintenance_of(const election::Catalog& catalog);
@@ -87,6 +93,10 @@ class Desired {
       const ResourceName& name) const;
 
   [[nodiscard]] const HostMaintenance& maintenance() const { return maintenance_; }
+  // Returns the resources that a cluster shutdown has stopped, and that nobody has changed since.
+  [[nodiscard]] std::vector<ResourceName> stopped_by_shutdown() const;
+  // Returns the changes that end a cluster shutdown, and start those resources again.
+  [[nodiscard]] std::vector<election::CatalogChange> cluster_startup_changes() const;
 
   // Returns the resources sorted by name, as plan() requires.
   [[nodiscard]] std::vector<DesiredResource> list() const;
@@ -118,8 +128,9 @@ class Desired {
   HostMaintenance maintenance_;
 };
 
-// Returns the instances that a stopped host had when it stopped; empty if none are recorded.
-[[nodiscard]] std::set<InstanceName> instances_at_stop(const election::Catalog& catalog,
-                                                       HostId host);
+// Returns the hosts that are recorded as stopped. They may be back already.
+[[nodiscard]] std::vector<HostId> stopped_hosts(const election::Catalog& catalog);
+// Returns what a stopped host had when it stopped; an empty record if there is none.
+[[nodiscard]] StoppedHostRecord stopped_host_record(const election::Catalog& catalog, HostId host);
 
 }  // namespace cierzo

@@ -71,8 +71,11 @@ std::vector<HostFacts> HostTable::all_hosts() const {
       const bool recorded_lost = catalog.entries.contains(election::lost_key(member.id));
       host.state = leads && recorded_lost ? HostState::unreachable : HostState::online;
     }
-    if (host.state == HostState::stopped)
-      host.instances_at_stop = instances_at_stop(catalog, member.id);
+    if (host.state == HostState::stopped) {
+      const StoppedHostRecord record = stopped_host_record(catalog, member.id);
+      host.instances_at_stop = {record.instances.begin(), record.instances.end()};
+      host.vacated = record.vacated;
+    }
     hosts.push_back(std::move(host));
   }
   return hosts;

@@ -72,6 +72,8 @@ struct Config {
   std::optional<int> reserve;       // recovery.failover_capacity; empty for the default.
   // How long VMs wait for a missing host after a full-cluster outage.
   Duration boot_grace_period = std::chrono::minutes(1);
+  // How long this host live-migrates its VMs when it is shut down.
+  Duration shutdown_migration_time = std::chrono::minutes(5);
   Duration resync_interval{};      // The longest time between two plans of the leader.
   std::vector<std::string> types;  // The directories to search for types. A later one overrides.
   std::vector<std::string> types_given;  // The subset of `types` that the file names.

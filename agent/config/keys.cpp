@@ -269,7 +269,8 @@ const std::vector<Key>& keys() {
        "`agentctl status`, `plan` and `apply` warn if they do not.",
        [](Draft& d, const Field& f) { keep(count(f, 0, failover_hosts_max), d.config.reserve); }},
       {"recovery.boot_grace_period", "1m",
-       "How long the cluster waits for a host to boot after a full-cluster outage. After that its "
+       "How long the cluster waits for a host to boot after its shutdown or a full-cluster outage. "
+       "After that its "
        "stateless VMs restart elsewhere on empty disks, and its stateful VMs without a replica "
        "keep waiting.",
        [](Draft& d, const Field& f) { keep(f.duration(), d.config.boot_grace_period); }},
@@ -285,6 +286,10 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) {
          if (const auto kib = f.memory_kib(0)) d.config.retention.min_free = *kib * 1024;
        }},
+      {"migration.shutdown_time", "5m",
+       "How long this host live-migrates its VMs when it is powered off or rebooted. The VMs that "
+       "have not left by then are shut down.",
+       [](Draft& d, const Field& f) { keep(f.duration(), d.config.shutdown_migration_time); }},
       {"migration.link", "0",
        "The cluster link that carries live migrations and image copies from this host, counted "
        "from 0. While it is down, another link does.",

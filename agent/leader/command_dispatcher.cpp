@@ -41,7 +41,8 @@ void CommandDispatcher::issue(const Action& action) {
   const bool starts = std::holds_alternative<StartVm>(action.work);
   const auto* migrate = std::get_if<MigrateVm>(&action.work);
   const HostId target = migrate != nullptr ? migrate->to : action.on;
-  if ((starts || migrate != nullptr) && deps_.election.is_recorded_stopped(target)) return;
+  const bool runs_vm = starts || migrate != nullptr || std::holds_alternative<Resume>(action.work);
+  if (runs_vm && deps_.election.is_recorded_stopped(target)) return;
   // An administrator's retry also resets the backoff of the instance's other actions.
   if (std::holds_alternative<ForgetFailures>(action.work)) {
     std::erase_if(failures_, [&](const auto& entry) {

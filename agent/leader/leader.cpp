@@ -244,6 +244,7 @@ Plan Leader::plan_without(const std::vector<HostId>& hosts) const {
     host.fencing_status = FencingStatus::proven;
     host.confirmed_lost = true;
     host.in_mass_failure = mass_failure;
+    host.boot_grace_end = {};
   }
   return plan(assumed);
 }

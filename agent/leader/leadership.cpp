@@ -22,6 +22,7 @@ void Leadership::begin(Term term) {
                    config.reserve, disabled_clause_, context_.node.record().cluster},
       deps_);
   // The controllers run in this order, after those that the Leader adds itself.
+  leader_->add(make_shutdown_controller(context_, *leader_));
   leader_->add(make_stopped_hosts_controller(context_));
   fencing_ =
       leader_->add(std::make_unique<FencingController>(context_, *leader_, run_fence_agent_));

@@ -25,7 +25,8 @@ add_custom_target(package_deb
 # Use Debian's paths regardless of the configured prefix.
 set(doc /usr/share/doc/cierzo)
 install(TARGETS agentd agentctl cierzo-guard DESTINATION /usr/bin)
-install(FILES agentd.service cierzo-guard.service DESTINATION /usr/lib/systemd/system)
+install(FILES agentd.service cierzo-guard.service cierzo-shutdown.service
+  DESTINATION /usr/lib/systemd/system)
 install(FILES cierzo.sysusers DESTINATION /usr/lib/sysusers.d RENAME cierzo.conf)
 install(FILES cierzo.tmpfiles DESTINATION /usr/lib/tmpfiles.d RENAME cierzo.conf)
 install(FILES agentctl.bash DESTINATION /usr/share/bash-completion/completions RENAME agentctl)

@@ -19,7 +19,7 @@ namespace cierzo {
 
 // The protocol version. Agents of different protocol versions refuse each other's messages. Raise
 // it only when an older agent would misread a message; adding a field is no reason.
-inline constexpr std::uint32_t wire_version = 3;
+inline constexpr std::uint32_t wire_version = 4;
 
 // A message with more fields is rejected before parsing. An empty field has two bytes on the wire
 // but hundreds in memory. A full catalog (catalog_bytes_max) has 450,000 fields.
@@ -44,11 +44,33 @@ using TypeFiles = std::map<std::string, std::string>;
 // The instances that a host ran when its agent was stopped. It accompanies election::stopped_key.
 struct StoppedHostRecord {
   std::vector<InstanceName> instances;
+  bool vacated = false;  // HostFacts::vacated
   bool operator==(const StoppedHostRecord&) const = default;
 };
 [[nodiscard]] std::string encode_stopped_host(const StoppedHostRecord& record);
 [[nodiscard]] std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes,
                                                                    std::string& error);
+
+// A host that is about to be powered off, or is off. (rule 28)
+struct HostShutdownRecord {
+  std::string boot;        // The boot of the host that is ending.
+  Duration migrate_for{};  // Each leader counts it from when it first sees the record.
+  bool operator==(const HostShutdownRecord&) const = default;
+};
+[[nodiscard]] std::string encode_host_shutdown(const HostShutdownRecord& record);
+[[nodiscard]] std::optional<HostShutdownRecord> decode_host_shutdown(std::string_view bytes,
+                                                                     std::string& error);
+
+// What `agentctl cluster shutdown` has stopped, to be started when the cluster is back.
+struct ClusterShutdownRecord {
+  std::map<HostId, std::string> boots;  // Of the hosts that were online.
+  // Resource::revision of each. A resource that an administrator changes meanwhile is left alone.
+  std::map<ResourceName, std::uint32_t> revisions;
+  bool operator==(const ClusterShutdownRecord&) const = default;
+};
+[[nodiscard]] std::string encode_cluster_shutdown(const ClusterShutdownRecord& record);
+[[nodiscard]] std::optional<ClusterShutdownRecord> decode_cluster_shutdown(std::string_view bytes,
+                                                                           std::string& error);
 
 // The drain mode of a host.
 [[nodiscard]] std::string encode_drain(HostDrain drain);

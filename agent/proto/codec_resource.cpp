@@ -271,6 +271,7 @@ std::optional<BootRecord> decode_boots(std::string_view bytes, std::string& erro
 
 std::string encode_stopped_host(const StoppedHostRecord& record) {
   wire::StoppedHostRecord to;
+  to.set_vacated(record.vacated);
   for (const InstanceName& name : record.instances) to.add_instances(name.value);
   return to.SerializeAsString();
 }
@@ -279,11 +280,46 @@ std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes, std
   return codec::decode_as<wire::StoppedHostRecord>(
       bytes, error, [](const auto& from, Checker& check) {
         StoppedHostRecord to;
+        to.vacated = from.vacated();
         for (std::string& name :
              codec::get_names(from.instances(), check, "stopped host: name too long")) {
           check.require(!name.empty(), "stopped host: an instance without a name");
           to.instances.push_back(InstanceName{std::move(name)});
         }
+        return to;
+      });
+}
+
+std::string encode_host_shutdown(const HostShutdownRecord& record) {
+  wire::HostShutdownRecord to;
+  to.set_boot(record.boot);
+  to.set_migrate_for(record.migrate_for.count());
+  return to.SerializeAsString();
+}
+
+std::optional<HostShutdownRecord> decode_host_shutdown(std::string_view bytes, std::string& error) {
+  return codec::decode_as<wire::HostShutdownRecord>(
+      bytes, error, [](const auto& from, Checker& check) {
+        return HostShutdownRecord{
+            from.boot(), codec::get_length(from.migrate_for(), check, "shutdown: invalid time")};
+      });
+}
+
+std::string encode_cluster_shutdown(const ClusterShutdownRecord& record) {
+  wire::ClusterShutdownRecord to;
+  for (const auto& [host, boot] : record.boots) (*to.mutable_boots())[host.value] = boot;
+  for (const auto& [name, number] : record.revisions)
+    (*to.mutable_revisions())[name.value] = number;
+  return to.SerializeAsString();
+}
+
+std::optional<ClusterShutdownRecord> decode_cluster_shutdown(std::string_view bytes,
+                                                             std::string& error) {
+  return codec::decode_as<wire::ClusterShutdownRecord>(
+      bytes, error, [](const auto& from, Checker&) {
+        ClusterShutdownRecord to;
+        for (const auto& host : from.boots()) to.boots[HostId{host.first}] = host.second;
+        for (const auto& one : from.revisions()) to.revisions[ResourceName{one.first}] = one.second;
         return to;
       });
 }

@@ -184,6 +184,12 @@ void Migrator::abandon(const InstanceName& name) {
   if (driver_ != nullptr) abort(name);
 }
 
+void Migrator::cancel_for_shutdown() {
+  for (const auto& [name, move] : outgoing_) {
+    if (!storage_traits(move.order.instance.disk).replicated) abort(name);
+  }
+}
+
 const Leave* Migrator::leave(const InstanceName& name) const {
   const auto found = leaves_.find(name);
   return found == leaves_.end() ? nullptr : &found->second;

@@ -53,6 +53,9 @@ class Migrator {
   void received(HostId from, const VmExpected& answer);
   // Aborts a migration whose VM the guard has paused, or that an earlier agent process began.
   void abandon(const InstanceName& name);
+  // Cancels the outgoing migrations, because the host is out of time. That of a replicated disk
+  // continues: it has given up its replica, so its VM could otherwise not run without this host.
+  void cancel_for_shutdown();
   // Returns the state of the instance's outgoing migration, or null. Times are on this host's
   // clock.
   [[nodiscard]] const Leave* leave(const InstanceName& name) const;

@@ -195,6 +195,9 @@ struct HostFacts {
   bool returning = false;  // It responds, but its fencing record is not deleted yet.
   bool added = false;      // It has not been seen since it became a member, so it has no VMs.
   bool unjoined = false;   // Not seen since the cluster's recovery. It stays unreachable.
+  // Its agent stopped while it had no VM and no command, so `instances_at_stop` are only disks. The
+  // planner gets such a host as lost and fenced, without a confirmation. (rule 28)
+  bool vacated = false;
 };
 
 // A host together with its last report.
@@ -232,6 +235,14 @@ struct HostView : HostFacts {
   std::vector<NetworkState> network_states{};
   bool isolates_seats = true;           // An older agent would ignore Instance::isolation.
   std::vector<OriginalVm> originals{};  // Those that the leader has asked about.
+  Time maintenance_ended{};             // When it last left maintenance in this term, or 0.
+  // Set while the host is about to be powered off, and `drain` is then set too. Its VMs are
+  // live-migrated until this time, and shut down afterward. (rule 28)
+  std::optional<Time> shutdown_at{};
+  // These two are only for a vacated host. Its stateless VMs wait for their disks until the end of
+  // the boot grace period. Its replicas are still served if nothing but its agent was stopped.
+  Time boot_grace_end{};
+  bool serves_replicas = false;
 };
 
 // A command that was sent and is not known to have finished. It counts as executed. (rule 17)
@@ -353,6 +364,19 @@ struct ClusterState {
   Time now{};                // The leader's clock.
   int disabled_clause = 0;   // For tests only: the planner breaks this clause of rule 25.
   CloudState cloud{};
+  bool shutting_down = false;  // `agentctl cluster shutdown` has stopped the resources.
+  // The cluster has no quorum without the hosts that are shutting down, so nothing moves or starts.
+  bool losing_quorum = false;
 };
+
+// Says why a host with a `drain` gets no VMs, as a phrase that follows its name.
+[[nodiscard]] inline std::string describe_drain(const HostView& host) {
+  return host.shutdown_at ? "is shutting down" : "is drained";
+}
+
+// Says why a lost host runs no VMs, as a word that follows "is".
+[[nodiscard]] inline std::string describe_loss(const HostView& host) {
+  return host.vacated ? "stopped" : "lost";
+}
 
 }  // namespace cierzo

@@ -26,6 +26,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::draining, "draining"},
     {ReasonCode::scale_in, "scale_in"},
     {ReasonCode::maintenance, "maintenance"},
+    {ReasonCode::host_shutdown, "host_shutdown"},
     {ReasonCode::cloud_launch, "cloud_launch"},
     {ReasonCode::cloud_termination, "cloud_termination"},
     {ReasonCode::host_unreachable, "host_unreachable"},

@@ -30,6 +30,7 @@ enum class ReasonCode {
   draining,  // The guest is finishing its work before it is stopped.
   scale_in,
   maintenance,
+  host_shutdown,  // Its host, or so many hosts that quorum ends, are shutting down.
   cloud_launch,  // The instance is being launched in a cloud, or waits for the gateway.
   cloud_termination,  // The cloud has yet to confirm that the instance is terminated.
 

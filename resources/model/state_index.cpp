@@ -18,13 +18,14 @@ std::string wait_for_fencing(const HostView& lost, OnIsolation on_isolation) {
 }
 
 std::string lost_in_maintenance(const HostView& host) {
-  return "host " + host.name +
-         " is lost, but failover is suspended while it is in maintenance. To fail over, run: "
+  return "host " + host.name + " is " + describe_loss(host) +
+         ", but failover is suspended while it is in maintenance. To fail over, run: "
          "agentctl maintenance off " +
          host.name;
 }
 
 std::string on_stopped_host(const char* what, const HostView& host) {
+  if (host.vacated) return "its disk is on " + host.name + ", whose agent has just been stopped";
   return std::string(what) + " is on " + host.name +
          ", whose agent is stopped. Start agentd there, or if the host is powered off, run: "
          "agentctl confirm-lost " +
@@ -142,7 +143,7 @@ StateIndex::StateIndex(const ClusterState& cluster)
     for (const Replica& replica : host.replicas) {
       replicas_[replica.instance.value].push_back({&host, &replica});
     }
-    if (host.inventory_known || host.state == HostState::stopped) continue;
+    if (host.inventory_known || host.state == HostState::stopped || host.vacated) continue;
     (host.state == HostState::lost ? unreported_lost_ : unreported_).push_back(&host);
   }
   for (auto& [name, replicas] : replicas_) {

@@ -100,9 +100,17 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
                                                std::to_string(in_progress) +
                                                " actions in progress"};
   }
+  const bool starts = std::holds_alternative<StartVm>(work);
+  if (starts && (host.shutdown_at || cluster.losing_quorum)) {
+    return {ReasonCode::host_shutdown,
+            host.shutdown_at ? "host " + host.name + " is shutting down" : losing_quorum_text};
+  }
   // Maintenance must not keep the VMs paused that an isolated host has self-fenced.
   const auto* resume = std::get_if<Resume>(&work);
-  const bool exempt = despite_maintenance || urgent || (resume && resume->generation != 0);
+  // Nor must it leave running what is about to lose its power.
+  const bool loses_power = ends_service(work) && (host.shutdown_at || cluster.shutting_down);
+  const bool exempt =
+      despite_maintenance || urgent || loses_power || (resume && resume->generation != 0);
   if (!exempt && (cluster.maintenance || host.maintenance)) {
     if (cluster.maintenance) return {ReasonCode::maintenance, cluster_maintenance_text};
     return {ReasonCode::maintenance,

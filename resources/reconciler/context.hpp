@@ -15,6 +15,9 @@ namespace cierzo::reconciler {
 inline constexpr const char* cluster_maintenance_text =
     "the cluster is in maintenance. To end it, run: agentctl maintenance off";
 
+inline constexpr const char* losing_quorum_text =
+    "the cluster is about to lose quorum, because hosts are shutting down";
+
 // The result of a step: pass, act or wait. Only a Context makes the last two, and it has then added
 // them to the plan. They convert to true, and no further step may run for the instance.
 class [[nodiscard]] Decision {

@@ -13,6 +13,8 @@
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
 #include "resources/reconciler/steps/garbage_collection.hpp"
+#include "resources/reconciler/steps/host_shutdown.hpp"
+#include "resources/reconciler/steps/hung_guest.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/live_migration.hpp"
@@ -129,6 +131,8 @@ constexpr Step step_table[] = {
     {When::paused, stateless<resume_vm>},
     {When::halted, stateless<remove_halted_vm>},
     // A running VM is moved or restarted on purpose.
+    {When::running_on_host,
+     [](Steps& x, auto& s) { return leave_stopping_host(x.ctx, x.migrations, x.shutdown, s); }},
     {When::running_on_host, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
     {When::running_on_host,
      [](Steps& x, auto& s) { return leave_faulty_network(x.ctx, x.migrations, s); }},

@@ -25,7 +25,7 @@ Reason ineligible(std::string text) {
 std::string state_problem(const HostView& host) {
   switch (host.state) {
     case HostState::lost:
-      return "is lost";
+      return "is " + describe_loss(host);
     case HostState::unreachable:
       return "is unreachable";
     case HostState::stopped:
@@ -42,7 +42,7 @@ std::string state_problem(const HostView& host) {
 // Returns why the host gets no new VMs. Its existing VMs may still restart there.
 std::string closed(const HostView& host, const PlacementRequest* request = nullptr) {
   if (request && request->leaves == host.id) return "is its current host";
-  if (host.drain != HostDrain::no) return "is drained";
+  if (host.drain != HostDrain::no) return describe_drain(host);
   return host.maintenance ? "is in maintenance" : "";
 }
 

@@ -21,7 +21,7 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
   const HostView& host = *capacity.host;
   const Instance& instance = *request.instance;
   if (Reason why = cannot_take_with_image(capacity, instance); !why.empty()) return why.text;
-  if (host.drain != HostDrain::no) return "is drained";
+  if (host.drain != HostDrain::no) return describe_drain(host);
   if (host.maintenance) return "is in maintenance";
   if (!host.replicates) {
     const std::string& why = host.replication_problem;

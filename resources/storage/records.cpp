@@ -88,7 +88,8 @@ void update_volumes(const Instance& instance, const Observed* newest, DiskRecord
 
 std::string describe_host(const HostView* host) {
   if (host == nullptr) return "a host that was removed from the cluster";
-  return host->name + (host->state == HostState::lost ? ", which is lost" : ", which is offline");
+  return host->name + ", which is " +
+         (host->state == HostState::lost ? describe_loss(*host) : "offline");
 }
 
 }  // namespace

@@ -231,6 +231,31 @@ def test_a_vm_that_apparmor_confines_is_backed_up_and_restored(host):
     assert_written(host, f"/var/lib/cierzo/disks/{VM}.qcow2", 5)
 
 
+def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
+    """The blank disk has no guest that would shut down, so the VM lasts for its whole timeout."""
+    host.type("sed -i 's/network: image/&, shutdown_timeout: 20s/' /root/safe.yaml\n"
+              "agentctl apply --no-wait /root/safe.yaml")
+    wait_until(lambda: "in sync" in host.short("agentctl status"), REPLICATION_SECONDS,
+               "the replica is in sync", host.log, poll=3)
+    qemu = host.type(QEMU_PID)
+    host.type("systemctl restart cierzo-shutdown")
+    assert host.type(QEMU_PID) == qemu, "stopping only the unit must leave the VM alone"
+    boot = host.type("cat /proc/sys/kernel/random/boot_id")
+    host.type("mkdir -p /var/log/journal; journalctl --flush; systemd-run --on-active=5 reboot")
+    wait_until(lambda: host.short("cat /proc/sys/kernel/random/boot_id") != boot, TIMEOUT,
+               "the host has rebooted", poll=5)
+    host.up()
+    journal = host.type("journalctl --no-pager -b -1 -o cat | tail -n 600")
+    order = ["node1 is shutting down", f"stop {VM} on this host",
+             f"{VM}: its guest did not shut down", "node1 runs no VMs, and can be powered off",
+             "Stopping agentd.service", "Stopping cierzo-guard.service", "Stopping libvirtd.service"]
+    assert not [text for text in order if text not in journal], journal
+    assert sorted(order, key=journal.rindex) == order, journal
+    assert journal.rindex("Cierzo replica") > journal.rindex("can be powered off"), journal
+    wait_until(lambda: host.short(f"virsh domstate {VM}") == "running", REPLICATION_SECONDS,
+               f"{VM} runs again", host.log, poll=3)
+
+
 def test_a_vm_that_apparmor_confines_writes_to_ceph(host):
     """Follows docs/guides/ceph.md. Ceph runs outside the emulated host."""
     host.type("agentctl delete safe --yes")

@@ -153,6 +153,7 @@ std::string Scenario::do_command(const test::Command& command) {
   }
   if (command.keyword == "run-until") return run_until(command);
   if (command.keyword == "agentctl") return agentctl(command);
+  if (command.keyword == "shut-down") return shut_down(command);
   if (command.keyword == "show-vms") return take_log() + show_vms();
   if (command.keyword == "script") return script(command);
   if (command.keyword == "metrics") return metrics(command);
@@ -676,6 +677,14 @@ std::string Scenario::agentctl(const test::Command& command) {
     return await_response(cluster_->request(at, "DELETE", "/v1/clouds/" + command.words.at(2)),
                           subcommand);
   }
+  if (subcommand == "cluster") {  // cluster shutdown [cancel=yes]
+    api::ClusterShutdownRequest body;
+    body.set_cancel(command.option("cancel") == "yes");
+    for (const auto& [instance, spec] : declared_specs())
+      cluster_->checker().may_be_replaced(instance);
+    return await_response(cluster_->request(at, "POST", "/v1/cluster/shutdown", api::to_json(body)),
+                          "cluster shutdown");
+  }
   if (subcommand == "host") return host_change(command);
   if (subcommand == "disk") return disk(command);
   if (subcommand == "timing") {
@@ -716,6 +725,37 @@ std::string Scenario::disk(const test::Command& command) {
   return await_response(
       cluster_->request(target_host(command), "POST", "/v1/disks/" + what, api::to_json(request)),
       "disk " + what);
+}
+
+// shut-down HOST... [migrate-for=5min] [give-up=10min]: does for each host what `agentctl host
+// shutdown` and systemd do, all at the same time.
+std::string Scenario::shut_down(const test::Command& command) {
+  const Duration migrate_for = parse_duration(command.option("migrate-for", "5min"));
+  const Time give_up = cluster_->now() + parse_duration(command.option("give-up", "10min"));
+  for (const auto& [instance, spec] : declared_specs())
+    cluster_->checker().may_be_replaced(instance);
+  std::set<std::string> waiting(command.words.begin(), command.words.end());
+  while (!waiting.empty()) {
+    std::map<std::string, Simulator::Reply> replies;
+    for (const std::string& name : waiting) {
+      api::HostShutdownRequest body;
+      body.set_host(name);
+      body.set_migration_seconds(std::chrono::duration<double>(migrate_for).count());
+      replies[name] =
+          cluster_->request(host(name), "POST", "/v1/hosts/shutdown", api::to_json(body));
+    }
+    cluster_->run_for(500ms);
+    for (const auto& [name, reply] : replies) {
+      const auto view = api::from_json<api::HostShutdownView>(
+          reply->has_value() && (*reply)->status == 200 ? (*reply)->body : "{}");
+      if (!std::get<api::HostShutdownView>(view).done() && cluster_->now() < give_up) continue;
+      cluster_->inject(fault::StopAgent{host(name)});
+      cluster_->run_until([&, id = host(name)] { return cluster_->agent(id) == nullptr; }, 5s);
+      cluster_->inject(fault::PowerCut{host(name)});
+      waiting.erase(name);
+    }
+  }
+  return take_log();
 }
 
 // agentctl host set|remove HOST [voter=yes|no] [witness=yes]

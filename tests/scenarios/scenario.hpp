@@ -35,6 +35,7 @@ class Scenario {
   [[nodiscard]] std::map<InstanceName, std::string> declared_specs() const;
   void expect_starts(const std::map<InstanceName, std::string>& before);
   std::string agentctl(const test::Command& command);
+  std::string shut_down(const test::Command& command);
   std::string host_change(const test::Command& command);
   [[nodiscard]] std::string manifest(const std::string& name) const;
   std::string disk(const test::Command& command);

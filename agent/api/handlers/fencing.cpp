@@ -8,6 +8,7 @@
 #include "agent/api/views/status_view.hpp"
 #include "agent/proto/codec.hpp"
 #include "manifests/nearest.hpp"
+#include "resources/reconciler/steps/host_shutdown.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -44,7 +45,7 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
     if (!host->confirmed_lost) made.fresh.push_back(host->id);
     *made.view.add_hosts() =
         change_row(name, host->confirmed_lost ? ChangeKind::unchanged : ChangeKind::confirmed);
-    if (host->state == cierzo::HostState::stopped) {
+    if (host->state == cierzo::HostState::stopped && !host->vacated) {
       made.view.add_warnings(name +
                              " is not fenced: its agent was stopped while its VMs were running, so "
                              "the guard will not pause them");
@@ -89,7 +90,11 @@ void record_stopped_host(const Call& call, HostId host, const std::string& run) 
   if (leader == nullptr || leader->report_of(host) == nullptr) {
     return call.answer(refused("the leader does not know the VMs of this host yet", {}));
   }
-  const StoppedHostRecord record{leader->possible_instances(host)};
+  const StoppedHostRecord record{leader->possible_instances(host),
+                                 reconciler::is_vacated(leader->cluster(), host)};
+  // Without the record the host is fenced, so that the VMs that are about to die with it fail over.
+  if (!record.vacated && leader->desired().maintenance().shutdowns.contains(host))
+    return call.answer(refused("this host is shutting down, and may still have VMs", {}));
   // The host is reachable, so its fencing record is void. If it stayed, it would cancel this one.
   write_changes(call,
                 {{election::stopped_key(host), run},

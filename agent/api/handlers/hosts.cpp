@@ -51,15 +51,21 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   if (there == cluster.hosts.end()) {
     return call.answer(refused(request.host() + " is a witness and has no VMs to drain", {}));
   }
-  const HostDrain before = there->drain;
+  // The planner's view of a host that is shutting down has a drain that the catalog lacks.
+  const HostMaintenance& stored = leader.desired().maintenance();
+  const HostDrain before = stored.drained.contains(host->id) ? there->drain : HostDrain::no;
+  const bool ends_shutdown = request.undo() && stored.shutdowns.contains(host->id);
   there->drain = request.undo()         ? HostDrain::no
                  : request.keep_disks() ? HostDrain::keep_disks
                                         : HostDrain::all;
   const std::string text = to_json(drain_view(cluster, cierzo::plan(cluster), host->id));
-  if (request.dry_run() || there->drain == before) return call.answer({200, text});
+  if (request.dry_run() || (there->drain == before && !ends_shutdown))
+    return call.answer({200, text});
   std::optional<std::string> mark;
   if (!request.undo()) mark = encode_drain(there->drain);
-  store_changes(call, {{drain_key(host->id), std::move(mark)}}, text);
+  std::vector<election::CatalogChange> changes{{drain_key(host->id), std::move(mark)}};
+  if (ends_shutdown) changes.push_back({shutdown_key(host->id), std::nullopt});
+  store_changes(call, std::move(changes), text);
 }
 
 // Moves one VM at a time. The next move begins only when the last VM is ready again.

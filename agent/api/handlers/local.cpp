@@ -22,6 +22,8 @@ void get_local_host(const Call& call) {
   view.set_images(config.images);
   view.set_state(config.state);
   view.set_hypervisor(config.hypervisor);
+  view.set_shutdown_migration_seconds(
+      std::chrono::duration<double>(config.shutdown_migration_time).count());
   for (const NetworkConfig& network : config.networks)
     (*view.mutable_bridges())[network.cidr] = network.bridge;
   for (const election::Member& member : call.cluster.members().all()) {

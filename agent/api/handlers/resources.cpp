@@ -76,7 +76,9 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     return call.answer(refused(name.value + " " + expired, {},
                                "change or remove `expires` in its manifest, and apply that"));
   }
-  if (resource.ensure == wanted)
+  // The new revision keeps the resource stopped when the cluster is back from its shutdown.
+  const bool would_start = std::ranges::count(leader.desired().stopped_by_shutdown(), name) > 0;
+  if (resource.ensure == wanted && !would_start)
     return call.reply(accepted_answer(name.value, ChangeKind::unchanged));
   if (wanted == Ensure::running && !leader.desired().maintenance().drained.empty()) {
     const auto left = disks_on_drained_hosts(leader.cluster(), resource.name);

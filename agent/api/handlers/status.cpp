@@ -25,6 +25,11 @@ StatusView status_without_resources(const Call& call, const Leader* leader) {
     if (leader->desired().maintenance().maintenance.contains(HostId{})) {
       view.set_maintenance(cluster_in_maintenance(leader->maintenance_left(HostId{})));
     }
+    if (leader->desired().maintenance().cluster_shutdown) {
+      view.set_shutdown(
+          "the cluster is shut down: its resources start again after the hosts have rebooted. To "
+          "start them now, run: agentctl cluster shutdown --cancel");
+    }
   } else {
     view.set_local_view(true);
     view.set_no_leader(call.cluster.explain_no_leader());

@@ -191,6 +191,10 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
     add_reason(row, api::HostReason::drained,
                "drained; to accept VMs again, run: agentctl undrain " + row.name());
   }
+  if (maintenance.shutdowns.contains(host) && row.state() == api::HostState::online) {
+    add_reason(row, api::HostReason::shutdown,
+               "shutting down; if it stays on, run: agentctl undrain " + row.name());
+  }
   const bool alone = maintenance.maintenance.contains(host);
   row.set_maintenance(alone || maintenance.maintenance.contains(HostId{}));
   if (alone) {

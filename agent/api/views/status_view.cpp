@@ -167,7 +167,7 @@ void add_reason(api::HostRow& row, api::HostReason::Value code, const std::strin
   row.mutable_reason()->append(row.reason().empty() ? text : "; " + text);
   const bool advises = code == Code::rival_cluster || code == Code::not_joined ||
                        code == Code::undeclared_vms || code == Code::sole_voter ||
-                       code == Code::maintenance || code == Code::drained;
+                       code == Code::maintenance || code == Code::drained || code == Code::shutdown;
   if (advises) row.set_reason_has_advice(true);
 }
 
@@ -202,6 +202,10 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   if (unreachable_or_lost) {
     row.set_fencing_status(fencing_status_of(host));
     explain_unreachable(row, host, report, unreachable_for);
+  } else if (host.vacated) {
+    add_reason(row, api::HostReason::agent_stopped,
+               "it runs no VMs, and takes them again when it or its agent is started");
+    row.set_reason_has_advice(true);
   } else if (host.state == HostState::stopped) {
     add_reason(row, api::HostReason::agent_stopped, "its agent was stopped; its VMs keep running");
   } else if (report != nullptr ? !report->hypervisor_answers : !hypervisor_error.text.empty()) {

@@ -208,7 +208,7 @@ std::string show_clouds(const api::CloudsView& view) {
 
 std::string banner(const api::StatusView& view) {
   std::string out;
-  for (const std::string& text : {view.mass_failure(), view.maintenance()}) {
+  for (const std::string& text : {view.mass_failure(), view.maintenance(), view.shutdown()}) {
     if (!text.empty()) out += text + "\n\n";
   }
   return out;

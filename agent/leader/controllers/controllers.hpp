@@ -34,6 +34,10 @@ struct ControllerContext {
 // Stores what a plan has decided, and removes deleted resources from the catalog.
 [[nodiscard]] std::unique_ptr<Controller> make_plan_results_controller(const Desired& desired,
                                                                        CatalogWriter& catalog);
+// Follows the shutdowns of hosts and of the cluster. It must precede the next controller, which
+// deletes the evidence that a host's agent was restarted. (rule 28)
+[[nodiscard]] std::unique_ptr<Controller> make_shutdown_controller(const ControllerContext& context,
+                                                                   Leader& leader);
 // Ends the state "stopped" of hosts whose agents are running again. (rule 14)
 [[nodiscard]] std::unique_ptr<Controller> make_stopped_hosts_controller(
     const ControllerContext& context);

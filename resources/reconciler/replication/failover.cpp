@@ -25,6 +25,8 @@ const HostedReplica* find_promotable(const Context& ctx, const Subject& s) {
 // Returns why the VM could not start on its disk if that were on this host; empty when it could.
 std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& host) {
   if (host.maintenance) return "is in maintenance";
+  if (host.shutdown_at) return describe_drain(host);
+  if (ctx.cluster.losing_quorum) return "is about to lose quorum";
   if (!pool_rank(s.instance, host)) return "is not in its pool";
   const Reason why = cannot_take(for_return(*ctx.ledger().of(host.id)), s.instance);
   return why.empty() ? ctx.ledger().storage_problem(s.instance, host).text : why.text;
@@ -39,13 +41,14 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   }
   if (!s.copies.unknown.empty() || s.desired.resource->ensure != Ensure::running) return {};
   const HostView* primary = ctx.index.host(record.host);
-  if (!primary || primary->state == HostState::lost) return "host " + name + " is lost";
+  if (!primary) return "host " + name + " is lost";
+  if (primary->state == HostState::lost) return "host " + name + " is " + describe_loss(*primary);
   if (!StateIndex::answers(*primary) || primary->maintenance) return {};
   const auto awaited =
       find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance, record, s.copies);
   if (awaited) return awaited->retained ? "" : awaited->where;
   if (!can_restart_on_replica(ctx, s)) return {};
-  if (primary->drain != HostDrain::no) return "host " + name + " is drained";
+  if (primary->drain != HostDrain::no) return "host " + name + " " + describe_drain(*primary);
   // The capacity that is reserved for the instance on the primary is its own.
   if (ctx.reservations.has_home(s.name)) return {};
   const std::string why = why_cannot_start(ctx, s, *primary);
@@ -116,8 +119,10 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
   }
   const HostView* primary = ctx.index.host(record.host);
   std::string reason = "it takes over from the disk on " + ctx.index.host_name(record.host);
-  if (primary && primary->drain != HostDrain::no) reason = "host " + primary->name + " is drained";
-  if (primary && primary->state == HostState::lost) reason = "host " + primary->name + " lost";
+  if (primary && primary->drain != HostDrain::no)
+    reason = "host " + primary->name + " " + describe_drain(*primary);
+  if (primary && primary->state == HostState::lost)
+    reason = "host " + primary->name + " " + describe_loss(*primary);
   if (record.host == HostId{}) reason = "no host has its disk";
   return ctx.emit(s.name, host->id,
                   Replicate{Replicate::Step::promote, record.replication.promoted},

@@ -26,6 +26,10 @@ bool wants_replica(const Subject& s) {
          (!s.vm || storage_traits(s.vm->disk).replicated);
 }
 
+bool has_lost_replicas(const HostView& host) {
+  return host.state == HostState::lost && !host.serves_replicas;
+}
+
 bool is_linked(const ReplicaLink& link) {
   return link.state != Link::none && link.state != Link::unknown;
 }
@@ -58,7 +62,8 @@ const Failure* find_repeated_failure(const Context& ctx, const Subject& s, HostI
 std::string why_replica_is_gone(const Context& ctx, const DiskRecord& record) {
   const HostView* host = ctx.index.host(record.replication.replica);
   if (!host) return "the host of its replica was removed from the cluster";
-  if (host->state == HostState::lost) return "its replica is on " + host->name + ", which is lost";
+  if (has_lost_replicas(*host))
+    return "its replica is on " + host->name + ", which is " + describe_loss(*host);
   const bool missing = StateIndex::answers(*host) && !find_current_replica(ctx.index, record);
   return missing ? "its replica is missing on " + host->name : "";
 }
@@ -189,7 +194,7 @@ std::string Redundancy::why_replica_is_lost(const Subject& s) {
   const ReplicaLink& link = s.vm->link;
   const HostView* host = ctx_.index.host(replication.replica);
   if (!host) return "its host was removed from the cluster";
-  if (host->state == HostState::lost) return "host " + host->name + " is lost";
+  if (has_lost_replicas(*host)) return "host " + host->name + " is " + describe_loss(*host);
   if (!wants_replica(s)) return "the disk is no longer replicated";
   // QEMU closes its connections when it exits. If the replica has really failed, the guest's next
   // write pauses the VM.
@@ -205,13 +210,14 @@ std::string Redundancy::why_replica_is_lost(const Subject& s) {
     const HostedReplica* current = find_current_replica(ctx_.index, record);
     const bool ended = current && current->replica->port == 0;
     if (ended && !ctx_.index.replicating(s.name, host->id)) return "its server has ended";
-    if (!is_linked(link) && host->state == HostState::stopped) {
+    if (!is_linked(link) && (host->state == HostState::stopped || host->vacated)) {
       return "the agent of " + host->name + " is stopped";
     }
   }
   // A replica stays on a drained host while no other host can take it, because one is better than
-  // none.
-  const bool must_move = host->drain != HostDrain::no || !pool_rank(s.instance, *host);
+  // none. It also stays until its host is off, because the VM's own host may be next.
+  const bool must_move =
+      (host->drain != HostDrain::no && !host->shutdown_at) || !pool_rank(s.instance, *host);
   if (!must_move || !place(s, s.vm->host).host) return {};
   return "host " + host->name + (host->drain != HostDrain::no ? " is drained" : " left its pool");
 }

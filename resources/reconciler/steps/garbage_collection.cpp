@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "resources/reconciler/steps/host_shutdown.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
@@ -52,7 +53,11 @@ Decision remove_garbage(Context& ctx, const Observed& seen) {
   if (surplus && !is_arrival) {
     if (is_vm) {
       if (is_kept_warm(ctx, ctx.cluster.desired[resource], seen)) return Decision::pass();
-      if (const Decision decision = scale_in(ctx, resource, *surplus, seen)) return decision;
+      const Decision decision =
+          is_out_of_time(ctx, seen.host)
+              ? stop_roles(ctx, ctx.cluster.desired[resource], *surplus, seen, why)
+              : scale_in(ctx, resource, *surplus, seen);
+      if (decision) return decision;
       if (seen.run == RunState::paused && seen.paused_under == 0 &&
           has_warm_pool(ctx.cluster.desired[resource], *surplus)) {
         why = "it leaves the warm pool";

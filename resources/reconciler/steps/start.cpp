@@ -53,9 +53,13 @@ const Observed& choose_disk(Context& ctx, const Subject& s) {
   return newest;
 }
 
-// Returns a host that has not come back from a full-cluster outage and may have the instance's
-// disk, or nullptr. A start elsewhere would use a new disk and lose that one.
+// Returns a host that may have the instance's disk and may be back soon, after its shutdown or a
+// full-cluster outage, or nullptr. A start elsewhere would use a new disk and lose that one.
 const HostView* find_booting_host(const Context& ctx, const Subject& s) {
+  if (s.copies.lost_seen && ctx.cluster.now < s.copies.lost->boot_grace_end &&
+      !storage_traits(s.instance.disk).survives_host_loss) {
+    return s.copies.lost;
+  }
   const auto& outage = ctx.cluster.outage;
   if (!outage || outage->until <= ctx.cluster.now ||
       storage_traits(s.instance.disk).survives_host_loss ||
@@ -183,7 +187,7 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
   // A stateful instance gets here with a lost host only if it has never had a disk.
   if (!s.copies.lost || has_local_data(s.instance)) return {};
   const std::string host = "host " + s.copies.lost->name;
-  return s.copies.lost_seen ? host + " lost"
+  return s.copies.lost_seen ? host + " " + describe_loss(*s.copies.lost)
                             : "not found on any online host, and " + host + " is lost";
 }
 
@@ -249,13 +253,14 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
     ctx.reservations.release_destination(s.instance);
     const HostView* late = find_booting_host(ctx, s);
     if (!late) return place_and_start(ctx, images, s, nullptr);
-    const Time until = ctx.cluster.outage->until;
+    const Time until = late->vacated ? late->boot_grace_end : ctx.cluster.outage->until;
     ctx.requeue(until);
     return ctx.wait(
         s.name, ReasonCode::boot_grace_period,
         "host " + late->name +
-            " has not returned from the full-cluster outage and may have its disk; waiting up to " +
-            format_duration(until - ctx.cluster.now) +
+            (late->vacated ? " is stopped and has"
+                           : " has not returned from the full-cluster outage and may have") +
+            " its disk; waiting up to " + format_duration(until - ctx.cluster.now) +
             " for it to boot. If it stays down, run: agentctl confirm-lost " + late->name);
   }
   const Observed& disk = choose_disk(ctx, s);

@@ -62,9 +62,14 @@ std::vector<std::string> server_command(const std::string& directory,
                                         const std::map<std::string, std::string>& exports,
                                         const std::string& address, std::uint16_t port) {
   std::vector<std::string> words;
-  // systemd would kill the server together with the agent's unit.
+  // systemd would kill the server together with the agent's unit. At a shutdown, the server must
+  // last until the VMs of all hosts that go down with this one have ended.
   if (std::getenv("INVOCATION_ID") != nullptr && path_exists("/run/systemd/system")) {
-    words = {"systemd-run", "--scope", "--quiet", "--collect",
+    words = {"systemd-run",
+             "--scope",
+             "--quiet",
+             "--collect",
+             "--property=Before=cierzo-shutdown.service",
              "--description=Cierzo replica " + directory.substr(directory.rfind('/') + 1)};
   }
   // The server needs none of root's capabilities but reading images that libvirt has given away.

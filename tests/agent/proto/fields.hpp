@@ -225,7 +225,7 @@ inline constexpr int count<GatewayReport> = 3;
 template <>
 inline constexpr int count<Move> = 4;
 template <>
-inline constexpr int count<StoppedHostRecord> = 1;
+inline constexpr int count<StoppedHostRecord> = 2;
 
 // A structured binding cannot take apart a class that has both a base class and fields. all() lists
 // the fields of Resource and Instance by name, and these assertions notice a new one.

@@ -431,6 +431,10 @@ class Scenario {
                                              : HostDrain::all;
       else if (name == "maintenance")
         host.maintenance = value == "yes";
+      else if (name == "maintained")
+        host.maintenance_ended = cluster_.now;
+      else if (name == "shutdown")
+        host.shutdown_at = cluster_.now + std::chrono::seconds(std::stoi(value));
       else if (name == "migrates")
         host.migrates = (host.migration_problem = value == "yes" ? "" : value).empty();
       else if (name == "memory")

@@ -24,6 +24,7 @@ class Draw {
       until_ = at_ + (random_.chance(0.5) ? random_.between(5ms, 1500ms) : random_.between(1s, 9s));
       one();
     }
+    while (random_.chance(0.3)) shut_down_host();
     return std::move(faults_);
   }
 
@@ -55,6 +56,18 @@ class Draw {
       default:
         return hit_guest();
     }
+  }
+
+  // The host goes off whether or not its VMs have left by then.
+  void shut_down_host() {
+    const HostId host = named_host();
+    at_ = random_.between(0ms, fault_period);
+    const Duration off = at_ + random_.between(5s, 8s);
+    until_ = off + random_.between(100ms, 1s);
+    now(fault::AnnounceShutdown{host, random_.chance(0.5) ? 5min : 0min});
+    faults_.push_back({off - random_.between(0ms, 1s), fault::StopAgent{host}});
+    faults_.push_back({off, fault::PowerCut{host}});
+    if (random_.chance(0.5)) then(fault::Boot{host});
   }
 
   void hit_agent() {

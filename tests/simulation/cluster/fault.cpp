@@ -34,6 +34,9 @@ struct Describe {
   std::string operator()(const fault::StopAgent& it) const {
     return "agent stopped cleanly on " + who(it.host);
   }
+  std::string operator()(const fault::AnnounceShutdown& it) const {
+    return "shutdown of " + who(it.host) + " announced";
+  }
   std::string operator()(const fault::PowerCut& it) const { return "power cut of " + who(it.host); }
   std::string operator()(const fault::Boot& it) const { return "boot of " + who(it.host); }
   std::string operator()(const fault::LoseDisks& it) const {

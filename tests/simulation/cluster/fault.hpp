@@ -29,6 +29,10 @@ struct RestartAgent {  // Killed, and restarted after the delay.
 struct StopAgent {  // A clean stop, which records the host as stopped. (rule 14)
   HostId host;
 };
+struct AnnounceShutdown {  // The first request of `agentctl host shutdown`. (rule 28)
+  HostId host;
+  Duration migrate_for{};
+};
 struct PowerCut {  // The agent, the VMs and unsynced writes are lost.
   HostId host;
 };
@@ -145,15 +149,17 @@ struct InterruptReplication {  // Kills the agent in the middle of its next step
 
 }  // namespace fault
 
-using Fault = std::variant<
-    fault::KillAgent, fault::StartAgent, fault::RestartAgent, fault::StopAgent, fault::PowerCut,
-    fault::Boot, fault::LoseDisks, fault::NewMachine, fault::Freeze, fault::Thaw, fault::FreezeHost,
-    fault::ThawHost, fault::Isolate, fault::Cut, fault::Switch, fault::Heal, fault::Lose,
-    fault::KillGuard, fault::StartGuard, fault::HangHypervisor, fault::StopHypervisor,
-    fault::StartHypervisor, fault::FailStarts, fault::FailMigrations, fault::FillDisk,
-    fault::FreeDisk, fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
-    fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks, fault::FillReplicas,
-    fault::FailDisk, fault::InterruptReplication, fault::FailCable, fault::FailLinkSwitch>;
+using Fault =
+    std::variant<fault::KillAgent, fault::StartAgent, fault::RestartAgent, fault::StopAgent,
+                 fault::PowerCut, fault::Boot, fault::LoseDisks, fault::NewMachine, fault::Freeze,
+                 fault::Thaw, fault::FreezeHost, fault::ThawHost, fault::Isolate, fault::Cut,
+                 fault::Switch, fault::Heal, fault::Lose, fault::KillGuard, fault::StartGuard,
+                 fault::HangHypervisor, fault::StopHypervisor, fault::StartHypervisor,
+                 fault::FailStarts, fault::FailMigrations, fault::FillDisk, fault::FreeDisk,
+                 fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest,
+                 fault::KillReplicaServers, fault::BreakLinks, fault::HangLinks,
+                 fault::FillReplicas, fault::FailDisk, fault::InterruptReplication,
+                 fault::FailCable, fault::FailLinkSwitch, fault::AnnounceShutdown>;
 
 struct PlannedFault {
   Duration after{};  // Relative to the call of plan_fault().

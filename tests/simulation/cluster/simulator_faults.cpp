@@ -2,6 +2,8 @@
 #include <cstdio>
 #include <utility>
 
+#include "agent/proto/api.pb.h"
+#include "agent/proto/json.hpp"
 #include "agent/runtime/log.hpp"
 #include "resources/providers/fake/replication.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
@@ -267,6 +269,19 @@ void Simulator::inject(const Fault& ordered) {
       if (!host.agent || host.process->frozen) return;
       cluster.mass_failure_watch_.is_stopped(host.index);
       host.agent->stop();
+    }
+    void operator()(const fault::AnnounceShutdown& it) const {
+      // Any VM may still move to the host before the shutdown takes effect.
+      for (const auto& host : cluster.hosts_) {
+        for (const auto& [name, disk] : host->hypervisor->overlays())
+          cluster.checker().may_be_replaced(name);
+        for (const auto& [name, vm] : host->hypervisor->vms())
+          cluster.checker().may_be_replaced(name);
+      }
+      api::HostShutdownRequest request;
+      request.set_host("node" + std::to_string(it.host.value));
+      request.set_migration_seconds(std::chrono::duration<double>(it.migrate_for).count());
+      (void)cluster.request(it.host, "POST", "/v1/hosts/shutdown", api::to_json(request));
     }
     void operator()(const fault::LoseDisks& it) const {
       cluster.lose_disks(cluster.host_of(it.host));

@@ -58,7 +58,8 @@ bool has_finished_move(const Context& ctx, const Subject& s) {
 
 std::string evacuation_reason(const Context& ctx, const Subject& s, const Observed& there) {
   const HostView* host = ctx.index.host(there.host);
-  if (host != nullptr && host->drain != HostDrain::no) return "host " + host->name + " is drained";
+  if (host != nullptr && host->drain != HostDrain::no)
+    return "host " + host->name + " " + describe_drain(*host);
   // A VM that had to return has another incarnation, and stays. A disk alone has no incarnation.
   const auto& move = ctx.cluster.move;
   const bool is_moved = move && move->instance == s.name && move->from == there.host &&
@@ -155,7 +156,8 @@ bool is_move_over(const Context& ctx) {
 Decision Evacuation::evacuate(const Subject& s) {
   const Observed& vm = *s.vm;
   const std::string why = evacuation_reason(ctx_, s, vm);
-  if (why.empty()) return Decision::pass();
+  // The VMs of a host that is shutting down have a step of their own (host_shutdown.hpp).
+  if (why.empty() || ctx_.index.host(vm.host)->shutdown_at) return Decision::pass();
   const LiveMigration::Attempt live = migrations_.migrate(s, why);
   if (live.decision) return *live.decision;
   Leaving leaving{s.name, vm.host, Leaving::State::blocked,

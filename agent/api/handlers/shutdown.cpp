@@ -1,0 +1,107 @@
+// The shutdown of a host or of the whole cluster. (rule 28)
+#include <algorithm>
+#include <utility>
+
+#include "agent/api/handlers/changes.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/proto/codec.hpp"
+#include "resources/reconciler/steps/host_shutdown.hpp"
+
+namespace cierzo::api {
+namespace {
+
+constexpr std::uint64_t migration_seconds_max = 24 * 3600;
+
+Duration shutdown_timeout_of(const ClusterState& cluster, const InstanceName& name) {
+  for (const DesiredResource& desired : cluster.desired) {
+    const auto found = std::ranges::find(desired.instances, name, &Instance::name);
+    if (found != desired.instances.end()) return found->timeouts.shutdown;
+    if (desired.surplus.contains(name)) return desired.surplus.at(name).timeouts.shutdown;
+  }
+  return GuestTimeouts{}.shutdown;
+}
+
+HostShutdownView shutdown_view(const ClusterState& cluster, const HostFacts& host) {
+  HostShutdownView view;
+  view.set_host(host.name);
+  const Plan planned = cierzo::plan(cluster);
+  Duration longest{};
+  for (const InstanceName& name : reconciler::instances_delaying_shutdown(cluster, host.id)) {
+    EvacuationRow& row = *view.add_instances();
+    row.set_instance(name.value);
+    row.set_state(Evacuation::in_progress);
+    const auto leaving = std::ranges::find(planned.leaving, name, &Leaving::instance);
+    row.set_live(leaving != planned.leaving.end() && leaving->live);
+    const auto blocked = std::ranges::find(planned.blocked, name, &Blocked::instance);
+    if (blocked != planned.blocked.end()) row.set_reason(blocked->reason.text);
+    longest = std::max(longest, shutdown_timeout_of(cluster, name));
+  }
+  view.set_shutdown_seconds(std::chrono::duration<double>(longest).count());
+  // The planner does not know a witness. A host without a report may have any VM.
+  const auto there = std::ranges::find(cluster.hosts, host.id, &HostView::id);
+  const bool has_begun =
+      there == cluster.hosts.end() ||
+      (there->shutdown_at && (there->inventory_known || !there->hypervisor_error.empty()));
+  view.set_done(has_begun && view.instances().empty());
+  return view;
+}
+
+}  // namespace
+
+void shut_down_host(const Call& call, Leader& leader, const HostShutdownRequest& request) {
+  const std::vector<HostFacts> hosts = call.cluster.hosts();
+  const auto host = std::ranges::find(hosts, request.host(), &HostFacts::name);
+  if (host == hosts.end())
+    return call.answer(not_found("there is no host " + request.host(), "see: agentctl hosts"));
+  if (host->state != cierzo::HostState::online)
+    return call.answer(refused(host->name + " is not online", {}, "see: agentctl hosts"));
+  const HostShutdownRecord wanted{
+      call.cluster.boot_id(host->id),
+      std::chrono::seconds(
+          std::min(to_integer(request.migration_seconds()), migration_seconds_max))};
+  const auto& records = leader.desired().maintenance().shutdowns;
+  const auto known = records.find(host->id);
+  const bool is_stored = known != records.end() && known->second.boot == wanted.boot;
+  HostShutdownView view = shutdown_view(leader.cluster(), *host);
+  if (is_stored && (wanted.migrate_for > Duration::zero() || wanted == known->second))
+    return call.reply(view);
+  view.set_done(false);
+  store_changes(call, {{shutdown_key(host->id), encode_host_shutdown(wanted)}}, to_json(view));
+}
+
+void cancel_migrations(const Call& call) {
+  call.host.cancel_migrations();
+  call.reply(accepted_answer());
+}
+
+// The resources get no new revision, so that their history and `rollback` are unaffected.
+void shut_down_cluster(const Call& call, Leader& leader, const ClusterShutdownRequest& request) {
+  const Desired& desired = leader.desired();
+  ApplyAnswer accepted = accepted_answer();
+  if (request.cancel()) {
+    for (const ResourceName& name : desired.stopped_by_shutdown())
+      *accepted.add_changes() = change_row(name.value, ChangeKind::changed);
+    return write_changes(call, desired.cluster_startup_changes(), accepted);
+  }
+  auto record = desired.maintenance().cluster_shutdown.value_or(ClusterShutdownRecord{});
+  record.boots.clear();
+  for (const HostFacts& host : call.cluster.hosts()) {
+    if (std::string boot = call.cluster.boot_id(host.id); !boot.empty())
+      record.boots[host.id] = std::move(boot);
+  }
+  std::vector<election::CatalogChange> changes;
+  for (const auto& [name, stored] : desired.resources()) {
+    Resource resource = *stored.resource;
+    if (resource.ensure == Ensure::absent) continue;
+    const bool runs = std::exchange(resource.ensure, Ensure::stopped) == Ensure::running;
+    *accepted.add_changes() =
+        change_row(name.value, runs ? ChangeKind::changed : ChangeKind::unchanged);
+    if (!runs) continue;
+    record.revisions[name] = resource.revision;
+    changes.push_back({resource_key(name), encode_resource(resource)});
+  }
+  changes.push_back({cluster_shutdown_key, encode_cluster_shutdown(record)});
+  store_changes(call, std::move(changes), to_json(accepted));
+}
+
+}  // namespace cierzo::api

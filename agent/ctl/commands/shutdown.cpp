@@ -1,0 +1,158 @@
+// agentctl host shutdown and agentctl cluster shutdown: prepare this host, or all hosts, for being
+// powered off. Neither powers anything off. cierzo-shutdown.service runs the first one. (rule 28)
+#include <algorithm>
+#include <climits>
+#include <map>
+
+#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/wait.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+// Longer than an election or a restart of the agent. Without a leader for so long, the guard has
+// paused the VMs, and nothing can be done for them.
+constexpr Duration no_leader_timeout = std::chrono::seconds(20);
+// What a VM needs besides its `shutdown_timeout`, for its `stop` scripts.
+constexpr Duration stop_scripts_time = std::chrono::minutes(2);
+constexpr std::chrono::seconds configured_time{-1};
+
+struct HostShutdownOptions {
+  std::chrono::seconds migrate_for = configured_time;
+};
+
+Duration from_seconds(double seconds) { return std::chrono::seconds(api::to_integer(seconds)); }
+
+// Prints a line for each instance that has appeared in the view or left it. Returns whether any
+// has.
+bool report_shutdown_progress(Waiting& waiting, const api::HostShutdownView& view,
+                              std::map<std::string, bool>& known) {
+  std::map<std::string, bool> now;
+  for (const api::EvacuationRow& row : view.instances()) {
+    const auto before = known.find(row.instance());
+    const bool was_live = before != known.end() && before->second;
+    now[row.instance()] = was_live || row.live();
+    if (before == known.end()) waiting.print_line("waiting for " + row.instance());
+    if (row.live() && !was_live) waiting.print_line(row.instance() + " is being live-migrated");
+  }
+  const std::size_t left = std::erase_if(known, [&](const auto& one) {
+    if (!now.contains(one.first)) waiting.print_line(one.first + " is done");
+    return !now.contains(one.first);
+  });
+  known = std::move(now);
+  return left > 0;
+}
+
+Refusal shutdown_timed_out(const api::HostShutdownView& view) {
+  Refusal refusal{exit_failed, view.host() + " still has VMs that do not shut down",
+                  "if the host is powered off now, it is fenced and they fail over"};
+  for (const api::EvacuationRow& row : view.instances())
+    refusal.details.push_back(row.instance() + prefixed(": ", row.reason()));
+  return refusal;
+}
+
+int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
+  const auto self = api_get<api::LocalHostView>(context, "/v1/host");
+  const Duration migrate_for = options.migrate_for == configured_time
+                                   ? from_seconds(self.shutdown_migration_seconds())
+                                   : options.migrate_for;
+  api::HostShutdownRequest request;
+  request.set_host(self.name());
+  Waiting waiting(context, Duration::zero());
+  std::map<std::string, bool> known;  // The awaited instances, and whether each is live-migrated.
+  Duration answered{}, progressed = migrate_for;
+  do {
+    const bool may_migrate = waiting.elapsed() < migrate_for;
+    request.set_migration_seconds(may_migrate ? std::chrono::duration<double>(migrate_for).count()
+                                              : 0);
+    auto answer =
+        waiting.ask<api::HostShutdownView>("POST", "/v1/hosts/shutdown", api::to_json(request));
+    if (const auto* refusal = std::get_if<Refusal>(&answer)) {
+      if (waiting.elapsed() - answered >= no_leader_timeout) throw *refusal;
+      waiting.report_problem(refusal->message + "; waiting");
+      continue;
+    }
+    answered = waiting.elapsed();
+    waiting.report_problem({});
+    const auto& view = std::get<api::HostShutdownView>(answer);
+    if (report_shutdown_progress(waiting, view, known)) progressed = std::max(progressed, answered);
+    if (view.done()) {
+      print(context, view, view.host() + " runs no VMs, and can be powered off\n");
+      return exit_done;
+    }
+    // The next round repeats it, so its failure does not matter.
+    if (!may_migrate) (void)waiting.ask<api::ApplyAnswer>("POST", "/v1/host/cancel-migrations");
+    if (answered - progressed >= from_seconds(view.shutdown_seconds()) + stop_scripts_time)
+      throw shutdown_timed_out(view);
+  } while (waiting.again());
+  return exit_failed;
+}
+
+std::vector<Option> declare_host_shutdown(HostShutdownOptions& options) {
+  return {Option("--migrate-for TIME", &options.migrate_for, "Time for live migrations, or 0")
+              .accept_time("smh")
+              .accept_range(0, INT_MAX)
+              .show_default("migration.shutdown_time in agentd.yaml")};
+}
+
+const Registration host_shutdown_subcommand(
+    {.name = "host shutdown",
+     .category = Category::maintenance,
+     .position = 44,
+     .summary = "Hand over this host's VMs before it is powered off",
+     .description = R"(
+systemd runs this by itself on `poweroff` and `reboot`. The VMs are
+live-migrated if that is possible in time, and are otherwise shut down. They
+then start on other hosts if their data is there.
+
+The command does not power the host off. The host takes VMs again after its
+next boot, or after `agentctl undrain`.
+)",
+     .examples = {"agentctl host shutdown", "agentctl host shutdown --migrate-for 0"}},
+    declare_host_shutdown, run_host_shutdown);
+
+struct ClusterShutdownOptions : WaitOptions {
+  bool cancel = false;
+};
+
+int run_cluster_shutdown(Context& context, const ClusterShutdownOptions& options) {
+  api::ClusterShutdownRequest request;
+  request.set_cancel(options.cancel);
+  // A UPS script has one chance, and an election may be under way. The request is idempotent.
+  Waiting waiting(context, no_leader_timeout);
+  std::variant<api::ApplyAnswer, Refusal> answer;
+  do {
+    answer = waiting.ask<api::ApplyAnswer>("POST", "/v1/cluster/shutdown", api::to_json(request));
+    const auto* refusal = std::get_if<Refusal>(&answer);
+    if (refusal == nullptr || refusal->exit != exit_no_leader) break;
+    waiting.report_problem(refusal->message + "; waiting");
+  } while (waiting.again());
+  const api::ApplyAnswer accepted = value_or_throw(std::move(answer));
+  Goals goals;
+  for (const api::ChangeRow& row : accepted.changes())
+    goals[row.name()] = options.cancel ? Ensure::running : Ensure::stopped;
+  return finish_change(context, options, accepted, goals);
+}
+
+std::vector<Option> declare_cluster_shutdown(ClusterShutdownOptions& options) {
+  return {Option("--cancel", &options.cancel, "Start the resources again without a reboot"),
+          no_wait_option(options), timeout_option(options)};
+}
+
+const Registration cluster_shutdown_subcommand(
+    {.name = "cluster shutdown",
+     .category = Category::maintenance,
+     .position = 46,
+     .summary = "Stop all resources before the hosts are powered off",
+     .description = R"(
+Stops every resource, dependent roles first, and migrates nothing. It also works
+in maintenance mode, and asks no question, so that a UPS script can run it.
+
+Power the hosts off afterward, in any order. The resources that were running
+start again by themselves when the hosts have booted.
+)",
+     .examples = {"agentctl cluster shutdown", "agentctl cluster shutdown --cancel"}},
+    declare_cluster_shutdown, run_cluster_shutdown);
+
+}  // namespace
+}  // namespace cierzo::ctl

@@ -1,0 +1,108 @@
+#include "resources/reconciler/steps/host_shutdown.hpp"
+
+#include <algorithm>
+#include <string>
+
+#include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/steps/migration/evacuation.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+// A cautious estimate of a live migration: a quarter of a gigabit link, and the time to set it up.
+constexpr std::uint64_t migration_mib_per_second = 25;
+constexpr Duration migration_setup = std::chrono::seconds(15);
+// How long the source of a migration stays on for a VM that nobody resumes.
+constexpr Duration resume_timeout = std::chrono::seconds(30);
+
+// A migration gives up the replica. If it then took too long, the VM would be down until this host
+// returns, while a restart on the replica costs only a boot.
+bool is_safer_on_replica(Context& ctx, const Subject& s, Duration time_left) {
+  const std::uint64_t mib = (s.vm->link.layout.used_bytes >> 20) + (s.instance.memory_kib >> 10);
+  const Duration needed = migration_setup + std::chrono::seconds(mib / migration_mib_per_second);
+  return needed > time_left && can_restart_on_replica(ctx, s);
+}
+
+bool are_all_hosts_stopping(const ClusterState& cluster) {
+  return std::ranges::all_of(cluster.hosts, [](const HostView& host) {
+    return host.shutdown_at || host.state == HostState::lost || host.state == HostState::stopped;
+  });
+}
+
+// Only the source can confirm a migration, and the destination's VM waits for that. (rule 24)
+bool awaits_resume(const ClusterState& cluster, const Observed& source) {
+  if (source.leave.state != Leave::State::left || cluster.now >= source.since + resume_timeout)
+    return false;
+  return std::ranges::none_of(cluster.observed, [&](const Observed& seen) {
+    return seen.name == source.name && seen.incarnation > source.leave.copy;
+  });
+}
+
+}  // namespace
+
+bool is_out_of_time(const Context& ctx, HostId id) {
+  const HostView* host = ctx.index.host(id);
+  return host != nullptr && host->shutdown_at && *host->shutdown_at <= ctx.cluster.now;
+}
+
+Decision leave_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& shutdown,
+                             const Subject& s) {
+  const Observed& vm = *s.vm;
+  const HostView& host = *ctx.index.host(vm.host);
+  if (!host.shutdown_at) return Decision::pass();
+  const std::string why = evacuation_reason(ctx, s, vm);
+  if (are_all_hosts_stopping(ctx.cluster)) return shutdown.stop(s, why);
+  const Duration time_left = *host.shutdown_at - ctx.cluster.now;
+  if (time_left > Duration::zero()) {
+    ctx.requeue(*host.shutdown_at);
+    if (!is_safer_on_replica(ctx, s, time_left)) {
+      const LiveMigration::Attempt live = migrations.migrate(s, why);
+      if (live.decision) return *live.decision;
+    }
+    const ReplicationState replication = ctx.ledger().records().of(s.instance).replication.state;
+    if (replication == ReplicationState::syncing && !is_taken_down(vm)) {
+      ctx.plan.leaving.push_back(
+          {s.name, vm.host, Leaving::State::waiting, false, "waiting for the sync of its replica"});
+      return Decision::pass();
+    }
+  }
+  ctx.plan.leaving.push_back({s.name, vm.host, Leaving::State::in_progress, false, {}});
+  if (time_left > Duration::zero()) return take_down(ctx, s, why);
+  if (const Decision decision = stop_roles(ctx, s.desired, s.instance, vm, why)) return decision;
+  return ctx.emit(s.name, vm.host, make_stop(s.instance, vm), why);
+}
+
+std::set<InstanceName> instances_using(const ClusterState& cluster, HostId host) {
+  std::set<InstanceName> names;
+  for (const Observed& seen : cluster.observed) {
+    if (seen.host == host && (seen.presence != Presence::absent || seen.arrival != Arrival::no))
+      names.insert(seen.name);
+  }
+  for (const InFlight& command : cluster.in_flight) {
+    const auto* migrate = std::get_if<MigrateVm>(&command.action.work);
+    if (command.action.on == host || (migrate != nullptr && migrate->to == host))
+      names.insert(command.action.instance);
+  }
+  return names;
+}
+
+bool is_vacated(const ClusterState& cluster, HostId id) {
+  const auto host = std::ranges::find(cluster.hosts, id, &HostView::id);
+  return host != cluster.hosts.end() && StateIndex::answers(*host) &&
+         instances_using(cluster, id).empty();
+}
+
+std::set<InstanceName> instances_delaying_shutdown(const ClusterState& cluster, HostId host) {
+  std::set<InstanceName> names = instances_using(cluster, host);
+  for (const Observed& seen : cluster.observed) {
+    if (seen.host == host && awaits_resume(cluster, seen)) names.insert(seen.name);
+  }
+  // Without quorum, the guards of the other hosts would pause the guests in mid-shutdown.
+  for (const HostView& other : cluster.hosts) {
+    if (cluster.losing_quorum && other.shutdown_at && other.state == HostState::online)
+      names.merge(instances_using(cluster, other.id));
+  }
+  return names;
+}
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,32 @@
+// Takes the VMs off a host that is about to be powered off. (rule 28)
+//
+// Until HostView::shutdown_at, the VMs that can be live-migrated leave that way. All others are
+// shut down at once, and then start elsewhere by the usual steps if their data is there. Unlike a
+// drain, nothing waits for its turn, and no VM stays.
+#pragma once
+#include <set>
+
+#include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/migration/live_migration.hpp"
+#include "resources/reconciler/steps/stop.hpp"
+
+namespace cierzo::reconciler {
+
+// True when the host is shutting down, and its VMs can no longer wait for anything.
+[[nodiscard]] bool is_out_of_time(const Context& ctx, HostId host);
+
+// Moves or stops a running VM of such a host. It passes while the VM waits for its migration.
+Decision leave_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& shutdown,
+                             const Subject& s);
+
+// Returns the instances that have a VM on the host, or that a command in flight may give one.
+[[nodiscard]] std::set<InstanceName> instances_using(const ClusterState& cluster, HostId host);
+
+// True when the host is known to have no VM and no command. (HostFacts::vacated)
+[[nodiscard]] bool is_vacated(const ClusterState& cluster, HostId host);
+
+// Returns the instances that a host must wait for before it is powered off.
+[[nodiscard]] std::set<InstanceName> instances_delaying_shutdown(const ClusterState& cluster,
+                                                                 HostId host);
+
+}  // namespace cierzo::reconciler
