@@ -65,6 +65,7 @@ struct When {
     always = unwanted | no_vm | paused | halted | running,
     on_host = 128,  // No situation. It makes a step skip the instances that are in a cloud.
     running_on_host = running | on_host,
+    silent_on_host = silent | on_host,
   };
 };
 
@@ -130,6 +131,7 @@ constexpr Step step_table[] = {
     {When::paused, stateless<discard_warm_vm>},
     {When::paused, stateless<resume_vm>},
     {When::halted, stateless<remove_halted_vm>},
+    {When::silent_on_host, stateless<reset_hung_guest>},
     // A running VM is moved or restarted on purpose.
     {When::running_on_host,
      [](Steps& x, auto& s) { return leave_stopping_host(x.ctx, x.migrations, x.shutdown, s); }},
@@ -142,6 +144,7 @@ constexpr Step step_table[] = {
     {When::running_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild(s); }},
     // The guest is provisioned and kept healthy.
     {When::silent, stateless<await_cloud_guest>},
+    {When::silent_on_host, stateless<report_hung_guest>},
     {When::silent, stateless<await_guest>},
     {When::answering, stateless<configure_network>},
     {When::answering, stateless<set_health_checks>},

@@ -19,6 +19,10 @@ void MaintenanceController::observe(ClusterState& cluster) const {
     if (const auto drained = declared.drained.find(host.id); drained != declared.drained.end()) {
       host.drain = drained->second;
     }
+    for (const HostId id : {host.id, HostId{}}) {
+      if (const auto ended = ended_.find(id); ended != ended_.end())
+        host.maintenance_ended = std::max(host.maintenance_ended, ended->second.value_or(Time{}));
+    }
     const auto record = declared.maintenance.find(host.id);
     if (record == declared.maintenance.end()) continue;
     host.maintenance = true;
@@ -30,7 +34,11 @@ void MaintenanceController::observe(ClusterState& cluster) const {
 void MaintenanceController::catalog_changed(const election::Catalog& /*catalog*/) {
   const auto& records = desired_.maintenance().maintenance;
   std::erase_if(limits_, [&](const auto& entry) { return !records.contains(entry.first); });
+  for (auto& [host, ended] : ended_) {
+    if (!ended && !records.contains(host)) ended = deps_.executor.now();
+  }
   for (const auto& [host, record] : records) {
+    ended_[host].reset();
     if (record.left == Duration::zero()) {
       limits_.erase(host);
     } else if (TimeLimit& limit = limits_[host]; limit.left != record.left) {

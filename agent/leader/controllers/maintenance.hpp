@@ -5,6 +5,7 @@
 // the maintenance late rather than early. Main loop only.
 #pragma once
 #include <map>
+#include <optional>
 
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/leader/controller.hpp"
@@ -36,6 +37,8 @@ class MaintenanceController final : public Controller {
   const Desired& desired_;
   const LeaderDependencies deps_;
   std::map<HostId, TimeLimit> limits_;
+  // When each maintenance of this term has ended; none while it lasts. HostId{} is the cluster.
+  std::map<HostId, std::optional<Time>> ended_;
 };
 
 }  // namespace cierzo

@@ -13,7 +13,14 @@ bool is_role_healthy(const Subject& s, std::size_t i) {
          (!role.check || role_of(*s.vm, role.name).health == Health::passing);
 }
 
-bool has_failures(const RoleObserved& seen) { return seen.start.count != 0 || seen.restarts != 0; }
+// The hangs of the guest count as failures of its first role.
+bool has_failures(const Instance& instance, const Observed& vm, const RoleName& role) {
+  const RoleObserved& seen = role_of(vm, role);
+  return seen.start.count != 0 || seen.restarts != 0 ||
+         (vm.hangs.count != 0 && role == instance.roles.front());
+}
+
+}  // namespace
 
 Decision block_on_breaker(Context& ctx, const Subject& s, const CircuitBreaker& breaker) {
   return ctx.block(s.name, ReasonCode::circuit_breaker_open,
@@ -21,8 +28,6 @@ Decision block_on_breaker(Context& ctx, const Subject& s, const CircuitBreaker& 
                        ". Fix the cause, then run: agentctl retry " + s.instance.resource.value +
                        "/" + s.name.value);
 }
-
-}  // namespace
 
 const CircuitBreaker* find_open_breaker(const Context& ctx, const Subject& s, std::size_t i) {
   return open_breaker(ctx.cluster, s.name, s.instance.roles[i], *s.vm, s.wanted.start_digests[i]);
@@ -64,7 +69,7 @@ void close_breakers(Context& ctx) {
     const auto& roles = s.instance.roles;
     const auto i = static_cast<std::size_t>(std::ranges::find(roles, key.second) - roles.begin());
     const bool stays = i < roles.size() && find_open_breaker(ctx, s, i) && !is_role_healthy(s, i);
-    if (!stays && !has_failures(role_of(*s.vm, key.second))) ctx.plan.closed.push_back(key);
+    if (!stays && !has_failures(s.instance, *s.vm, key.second)) ctx.plan.closed.push_back(key);
   }
 }
 
@@ -77,7 +82,7 @@ Decision trip_breaker(Context& ctx, const Subject& s, std::size_t i, std::string
 Decision forget_failures(Context& ctx, const Subject& s) {
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
     const RoleName& role = s.instance.roles[i];
-    if (!has_failures(role_of(*s.vm, role))) continue;
+    if (!has_failures(s.instance, *s.vm, role)) continue;
     const auto found = ctx.cluster.breakers.find({s.name, role});
     if (found == ctx.cluster.breakers.end() || find_open_breaker(ctx, s, i)) continue;
     return ctx.emit(s.name, s.vm->host, ForgetFailures{s.vm->incarnation, role},
@@ -94,7 +99,8 @@ Decision await_breaker_removal(Context& ctx, const Subject& s, std::size_t i) {
   if (breakers.empty() || !breakers.contains({s.name, role})) return Decision::pass();
   const RoleObserved& seen = role_of(*s.vm, role);
   const bool started = is_started(s.role(i), *s.vm, s.wanted.start_digests[i]);
-  if (has_failures(seen) || (started && seen.health != Health::failing)) return Decision::pass();
+  if (has_failures(s.instance, *s.vm, role) || (started && seen.health != Health::failing))
+    return Decision::pass();
   return ctx.wait(s.name, ReasonCode::action_in_progress,
                   "the circuit breaker of " + role.value + " is being closed");
 }
@@ -127,7 +133,7 @@ std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
       for (std::size_t role = 0; role < instance.roles.size(); ++role) {
         const RoleName& name = instance.roles[role];
         const auto known = cluster.breakers.find({instance.name, name});
-        const bool counted = vm && reconciler::has_failures(role_of(*vm, name));
+        const bool counted = vm && reconciler::has_failures(instance, *vm, name);
         if (known == cluster.breakers.end() && !counted) continue;
         CircuitBreaker breaker;
         if (known != cluster.breakers.end()) breaker = known->second;

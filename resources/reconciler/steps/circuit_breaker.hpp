@@ -24,6 +24,9 @@ void close_breakers(Context& ctx);
 // Opens the breaker of the instance's i-th role and blocks the instance.
 Decision trip_breaker(Context& ctx, const Subject& s, std::size_t i, std::string reason);
 
+// Blocks the instance, and says how to close its open breaker.
+Decision block_on_breaker(Context& ctx, const Subject& s, const CircuitBreaker& breaker);
+
 // Makes the host forget the failures of a role whose breaker is reset or obsolete.
 Decision forget_failures(Context& ctx, const Subject& s);
 

@@ -146,7 +146,7 @@ def agent_memory(cluster):
 
 def events_of(cluster, name):
     return [event["message"] for event in cluster.events(cluster.host(1))
-            if event["subject"] == f"w-{name}-1"]
+            if event["subject"] == cluster.inside(name).name]
 
 
 def test_a_restarted_agent_does_not_run_a_script_twice(cluster):
@@ -294,15 +294,15 @@ def test_hung_guest_agents_are_reported_and_delay_no_other_guest(cluster):
         "no VM may be reset or replaced"
 
 
-def test_a_hung_kernel_is_reported_as_unknown_and_recovers_after_a_manual_reset(cluster):
+def test_a_hung_kernel_is_reported_and_reset_within_a_minute(cluster):
     slow, stuck = cluster.inside("stuck"), cluster.inside("healthy-2")
     assert slow.running()
     stuck.agent("guest-exec", path="/bin/sh",
                 arg=["-c",
                      "echo 0 >/proc/sys/kernel/panic; (sleep 0.3; echo c >/proc/sysrq-trigger) &"])
-    cluster.wait_for_row("healthy-2",
-                         {"state": "unknown", "reason": "virsh console w-healthy-2 on node1"})
-    cluster.host(1).virsh("reset", "w-healthy-2")
+    cluster.wait_until(lambda: any(message.startswith("reset w-healthy-2")
+                                   for message in events_of(cluster, "healthy-2")), 60,
+                       "the hung guest is reset", poll=1)
     cluster.wait_for_row("healthy-2", {"state": "running", "health": "passing", "reason": "^$"})
 
 

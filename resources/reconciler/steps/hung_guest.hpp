@@ -1,0 +1,15 @@
+// Resets a guest that has shown no sign of life for longer than its manifest allows (silence.hpp).
+// The resets back off like the steps of the restart policy, and open the circuit breaker of the
+// instance's first role after that role's `max_attempts`.
+#pragma once
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Passes unless there is something to do now, so that a hung VM can still be moved or updated.
+Decision reset_hung_guest(Context& ctx, const Subject& s);
+
+// Says when a silent guest will be reset, or why it will not.
+Decision report_hung_guest(Context& ctx, const Subject& s);
+
+}  // namespace cierzo::reconciler
