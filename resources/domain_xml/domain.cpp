@@ -213,6 +213,28 @@ void set_guest_agent(xml_node devices) {
   set_attribute(target, "name", name);
 }
 
+// A guest with the pvpanic driver reports its kernel panic, which ends the VM at once. The device
+// is on the ISA bus, which only the PC machine types have.
+void add_panic_device(xml_node domain, xml_node devices) {
+  const xml_node type = domain.child("os").child("type");
+  const std::string_view arch = type.attribute("arch").as_string("x86_64");
+  const bool is_pc = (arch == "x86_64" || arch == "i686") && !has_value(type, "machine", "microvm");
+  const auto is_pvpanic = [](xml_node node) {
+    return std::string_view(node.name()) == "panic" && !has_value(node, "model", "hyperv");
+  };
+  if (!is_pc || devices.find_child(is_pvpanic)) return;
+  set_attribute(devices.append_child("panic"), "model", "isa");
+}
+
+// The leader would resume a VM that its watchdog has paused, so that action would repair nothing.
+void set_watchdog(xml_node devices, bool is_wanted) {
+  if (is_wanted && !devices.child("watchdog"))
+    set_attribute(devices.append_child("watchdog"), "model", "i6300esb");
+  for (xml_node watchdog : devices.children("watchdog")) {
+    if (has_value(watchdog, "action", "pause")) set_attribute(watchdog, "action", "reset");
+  }
+}
+
 void set_console(xml_node devices, const std::string& log) {
   if (log.empty()) return;
   remove_all(devices, "console");  // libvirt recreates it for the serial port.
@@ -329,6 +351,8 @@ std::string domain_xml(const DomainInput& input) {
   set_interfaces(devices, input, uuid);
   if (port_filter_of(input.instance)) name_seat_port(devices, input.instance.name, input.bridge);
   set_guest_agent(devices);
+  add_panic_device(domain, devices);
+  set_watchdog(devices, input.instance.watchdog);
   set_console(devices, input.console_log);
   set_metadata(domain, input);
   return printed(domain);

@@ -129,6 +129,29 @@ TEST(ForeignTemplates, SettingsThatFitTheNetworkStay) {
             (Texts{"9000", "tag id", "value=\"10.77.2.1", "openvswitch"}));
 }
 
+TEST(ForeignTemplates, TheInterfaceGetsTheMtuOfItsBridge) {
+  for (const char* own : {"", "<mtu size='9000'/>"}) {
+    DomainInput input = with_template(on_bridge("br0", own));
+    input.bridge_mtu = 1400;
+    EXPECT_EQ(found_in(input, "<mtu size=\"(\\d+)"), Texts{"1400"});
+  }
+}
+
+TEST(ForeignTemplates, APcGetsOnePanicDevice) {
+  const std::string panics = "<panic model=\"(\\w+)";
+  EXPECT_EQ(found_in(with_template(""), panics), Texts{"isa"});
+  EXPECT_EQ(found_in(with_template("<panic model='isa'/>"), panics), Texts{"isa"});
+  EXPECT_EQ(found_in(with_template("<panic model='hyperv'/>"), panics), (Texts{"hyperv", "isa"}));
+  EXPECT_EQ(found_in(with_template("", "<os><type arch='aarch64'>hvm</type></os>"), panics),
+            Texts{});
+}
+
+TEST(ForeignTemplates, AWatchdogOfTheTemplateIsKeptButDoesNotPauseTheVm) {
+  DomainInput input = with_template("<watchdog model='ib700' action='pause'/>");
+  input.instance.watchdog = true;
+  EXPECT_EQ(found_in(input, "<watchdog ([^/]+) /"), Texts{"model=\"ib700\" action=\"reset\""});
+}
+
 TEST(ForeignTemplates, NothingRefersToTheRemovedNumaCells) {
   const DomainInput input = with_template(
       "<controller model='pcie-expander-bus'><target "
