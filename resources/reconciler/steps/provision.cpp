@@ -98,6 +98,11 @@ Decision configure_network(Context& ctx, const Subject& s) {
   // The guest keeps its old address until its restart, because the new one would reach nobody.
   const HostView* host = ctx.index.host(vm.host);
   if (host && !outdated_network(*host, s.instance, vm).empty()) {
+    // A guest that has rebooted has neither that address nor its volumes, so no role may start.
+    if (vm.network_digest.empty()) {
+      return ctx.emit(s.name, vm.host, make_stop(s.instance, vm),
+                      "its guest has rebooted, and its address is on another network");
+    }
     if (!restart_reason(ctx.cluster, s.desired, s.instance, vm).empty()) return Decision::pass();
     return ctx.block(s.name, ReasonCode::update_blocked,
                      "its address " + s.instance.address + " is on another network");

@@ -24,6 +24,12 @@ bool is_broken(const Observed& vm) {
   });
 }
 
+// True when the other members already know the VM by an address that it gets with its restart.
+bool changes_network(const Context& ctx, const Subject& s) {
+  const HostView* host = ctx.index.host(s.vm->host);
+  return host && !outdated_network(*host, s.instance, *s.vm).empty();
+}
+
 // Returns what the VM's host has free for it once it has been stopped.
 FreeCapacity capacity_without(Context& ctx, const Observed& vm) {
   FreeCapacity capacity = *ctx.ledger().of(vm.host);
@@ -127,12 +133,16 @@ std::string await_health(Context& ctx, const Subject& s) {
 const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
   if (turn_) return *turn_;
   Turn& turn = turn_.emplace(Turn{});
-  std::optional<std::size_t> first, broken;
+  std::optional<std::size_t> first, broken, readdressed;
+  bool one_is_down = false;
   for (std::size_t which = 0; which < ctx_.cluster.desired[resource].instances.size(); ++which) {
     const Subject s = ctx_.subject(resource, which);
     if (!s.vm || s.vm->run != RunState::running || update_reason(ctx_, s).empty()) {
-      const std::string why = turn.waits_for.empty() ? await_health(ctx_, s) : "";
+      const bool is_down = !s.vm || s.vm->run != RunState::running || !s.vm->guest_answers;
+      const std::string why = turn.waits_for.empty() || is_down ? await_health(ctx_, s) : "";
       if (why.empty()) continue;
+      one_is_down |= is_down;
+      if (!turn.waits_for.empty()) continue;
       turn.waits_for = s.name.value + " (" + why + ")";
       if (s.vm && is_broken(*s.vm))
         turn.waits_for += rollback_advice + s.desired.resource->name.value;
@@ -151,11 +161,14 @@ const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
     } else if (restart_obstacle(ctx_, s).empty()) {
       if (!first) first = which;
       if (!broken && is_broken(*s.vm)) broken = which;
+      if (!readdressed && changes_network(ctx_, s)) readdressed = which;
     }
   }
   if (turn.waits_for.empty() && ctx_.mass_failure.on)
     turn.waits_for = "the end of mass-failure protection";
   if (turn.waits_for.empty()) turn.whose = broken ? broken : first;
+  // The roles that depend on such a VM cannot become healthy before its restart.
+  if (readdressed && !one_is_down && !ctx_.mass_failure.on && !turn.whose) turn.whose = readdressed;
   return turn;
 }
 
