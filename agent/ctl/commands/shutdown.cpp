@@ -13,8 +13,8 @@ namespace {
 // Longer than an election or a restart of the agent. Without a leader for so long, the guard has
 // paused the VMs, and nothing can be done for them.
 constexpr Duration no_leader_timeout = std::chrono::seconds(20);
-// What a VM needs besides its `shutdown_timeout`, for its `stop` scripts.
-constexpr Duration stop_scripts_time = std::chrono::minutes(2);
+// What a VM needs besides its `shutdown_timeout`: three tries of a `stop` script that hangs.
+constexpr Duration stop_scripts_time = std::chrono::minutes(7);
 constexpr std::chrono::seconds configured_time{-1};
 
 struct HostShutdownOptions {
@@ -51,8 +51,25 @@ Refusal shutdown_timed_out(const api::HostShutdownView& view) {
   return refusal;
 }
 
+// A shutdown has one chance, and the agent may be starting or an election under way. The request
+// must be idempotent.
+template <class Answer>
+Answer ask_until_answered(Context& context, const std::string& method, const std::string& path,
+                          const std::string& body = {}) {
+  Waiting waiting(context, no_leader_timeout);
+  std::variant<Answer, Refusal> answer;
+  do {
+    answer = waiting.ask<Answer>(method, path, body);
+    const auto* refusal = std::get_if<Refusal>(&answer);
+    if (refusal == nullptr) break;
+    if (refusal->exit != exit_no_leader && refusal->exit != exit_unreachable) break;
+    waiting.report_problem(refusal->message + "; waiting");
+  } while (waiting.again());
+  return value_or_throw(std::move(answer));
+}
+
 int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
-  const auto self = api_get<api::LocalHostView>(context, "/v1/host");
+  const auto self = ask_until_answered<api::LocalHostView>(context, "GET", "/v1/host");
   const Duration migrate_for = options.migrate_for == configured_time
                                    ? from_seconds(self.shutdown_migration_seconds())
                                    : options.migrate_for;
@@ -75,7 +92,10 @@ int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
     answered = waiting.elapsed();
     waiting.report_problem({});
     const auto& view = std::get<api::HostShutdownView>(answer);
-    if (report_shutdown_progress(waiting, view, known)) progressed = std::max(progressed, answered);
+    // A migration that was not cancelled has the only current copy, and ends if it stalls.
+    const bool migrates = std::ranges::any_of(view.instances(), &api::EvacuationRow::live);
+    if (report_shutdown_progress(waiting, view, known) || migrates)
+      progressed = std::max(progressed, answered);
     if (view.done()) {
       print(context, view, view.host() + " runs no VMs, and can be powered off\n");
       return exit_done;
@@ -118,16 +138,8 @@ struct ClusterShutdownOptions : WaitOptions {
 int run_cluster_shutdown(Context& context, const ClusterShutdownOptions& options) {
   api::ClusterShutdownRequest request;
   request.set_cancel(options.cancel);
-  // A UPS script has one chance, and an election may be under way. The request is idempotent.
-  Waiting waiting(context, no_leader_timeout);
-  std::variant<api::ApplyAnswer, Refusal> answer;
-  do {
-    answer = waiting.ask<api::ApplyAnswer>("POST", "/v1/cluster/shutdown", api::to_json(request));
-    const auto* refusal = std::get_if<Refusal>(&answer);
-    if (refusal == nullptr || refusal->exit != exit_no_leader) break;
-    waiting.report_problem(refusal->message + "; waiting");
-  } while (waiting.again());
-  const api::ApplyAnswer accepted = value_or_throw(std::move(answer));
+  const auto accepted = ask_until_answered<api::ApplyAnswer>(
+      context, "POST", "/v1/cluster/shutdown", api::to_json(request));
   Goals goals;
   for (const api::ChangeRow& row : accepted.changes())
     goals[row.name()] = options.cancel ? Ensure::running : Ensure::stopped;

@@ -2,6 +2,7 @@
 // back. It also turns a stopped host that had no VM into a lost one for the planner. (rule 28)
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "agent/leader/controllers/controllers.hpp"
@@ -39,6 +40,12 @@ class ShutdownController final : public Controller {
     cluster.losing_quorum = is_losing_quorum();
     for (HostView& host : cluster.hosts) {
       if (host.vacated) observe_vacated(host, cluster);
+      // A host that went off before its agent had reported the stop may be rebooting too.
+      if (const auto found = shutdowns_.find(host.id);
+          found != shutdowns_.end() && host.state == HostState::lost && !host.vacated) {
+        host.boot_grace_end =
+            found->second.off_since.value_or(now()) + context_.config.boot_grace_period;
+      }
       if (!is_in_progress(host.id)) continue;
       const bool stays = cluster.losing_quorum || cluster.maintenance || host.maintenance;
       host.shutdown_at = shutdowns_.at(host.id).seen +
@@ -69,6 +76,7 @@ class ShutdownController final : public Controller {
   struct Progress {
     Time seen{};  // When this leader first saw the record.
     bool begun = false;
+    std::optional<Time> off_since{};
   };
   struct Stop {
     Time seen{};
@@ -152,6 +160,8 @@ class ShutdownController final : public Controller {
     });
     for (auto& [host, progress] : shutdowns_) {
       if (begins && !progress.begun) progress.begun = changed = true;
+      if (!is_off(host)) progress.off_since.reset();
+      if (is_off(host) && !progress.off_since) progress.off_since = now();
     }
     std::map<HostId, Stop> stops;
     for (const HostId host : stopped_hosts(context_.node.committed())) {

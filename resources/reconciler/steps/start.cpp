@@ -253,12 +253,13 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
     ctx.reservations.release_destination(s.instance);
     const HostView* late = find_booting_host(ctx, s);
     if (!late) return place_and_start(ctx, images, s, nullptr);
-    const Time until = late->vacated ? late->boot_grace_end : ctx.cluster.outage->until;
+    const bool was_shut_down = ctx.cluster.now < late->boot_grace_end;
+    const Time until = was_shut_down ? late->boot_grace_end : ctx.cluster.outage->until;
     ctx.requeue(until);
     return ctx.wait(
         s.name, ReasonCode::boot_grace_period,
         "host " + late->name +
-            (late->vacated ? " is stopped and has"
+            (was_shut_down ? " is stopped and has"
                            : " has not returned from the full-cluster outage and may have") +
             " its disk; waiting up to " + format_duration(until - ctx.cluster.now) +
             " for it to boot. If it stays down, run: agentctl confirm-lost " + late->name);
