@@ -325,8 +325,12 @@ void Worker::event(const VmEvent& event) {
   }
   if (LocalInstance* local = find_local(event.instance);
       local != nullptr && local->watch && event.what == VmEvent::What::rebooted) {
-    local->watch->was_reset();
-    local->hang.note_boot(deps_.executor.now());
+    // A guest that reboots again and again without ever answering is still in one boot.
+    if (local->watch->answers() || local->hang.agent_has_answered() ||
+        local->hang.address_has_answered()) {
+      local->watch->was_reset();
+      local->hang.note_boot(deps_.executor.now());
+    }
   }
   poll_soon();
 }

@@ -1,5 +1,6 @@
 #include "monitor/health/hang_detector.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace cierzo {
@@ -33,12 +34,15 @@ bool HangDetector::observe(const Signs& signs) {
       !address_has_answered_ && address_missed_at_ && agent_answered_at_ > address_missed_at_;
   is_suspected_ = !signs.agent_answers && !answered_again && was_probed &&
                   !signs.address->answers && !lacks_address && !signs.is_excused;
+  was_excused_ = signs.is_excused || (was_excused_ && !signs.agent_answers);
   if (!is_suspected_) end_silence();
   return is_suspected_;
 }
 
 void HangDetector::take(const std::optional<GuestActivity>& activity, Time now) {
+  was_excused_ |= activity && activity->waits_for_storage;
   if (!is_suspected_ || !activity || activity->waits_for_storage) return end_silence();
+  if (std::exchange(was_excused_, false)) excuse_ended_ = now;
   // The guest may have hung before this host began to watch it. Its agent was running then.
   if (!boot_was_seen_ && !uses_ssh_ && activity->agent_connected && !agent_has_answered())
     agent_answered_at_ = boot_began_;
@@ -53,7 +57,8 @@ void HangDetector::take(const std::optional<GuestActivity>& activity, Time now) 
                       : earlier_boot_answered_ ? Phase::reboot
                                                : Phase::first_boot;
   if (phase == silence_.phase) return;
-  silence_ = {phase, ++silences_, last_activity_, agent_answered_at_.value_or(boot_began_)};
+  silence_ = {phase, ++silences_, last_activity_,
+              std::max(agent_answered_at_.value_or(boot_began_), excuse_ended_)};
 }
 
 }  // namespace cierzo

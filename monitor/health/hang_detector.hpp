@@ -56,6 +56,8 @@ class HangDetector {
   std::optional<Time> address_missed_at_;
   bool asked_to_stop_ = false, uses_ssh_ = false;
   bool is_suspected_ = false;  // The last result of observe().
+  bool was_excused_ = false;   // The next activity that is taken ends an excuse.
+  Time excuse_ended_{};        // A boot or a shutdown gets its whole time again from then.
   std::optional<std::uint64_t> disk_requests_;
   Time last_activity_{};
   std::uint32_t silences_ = 0;

@@ -351,7 +351,7 @@ std::string domain_xml(const DomainInput& input) {
   set_interfaces(devices, input, uuid);
   if (port_filter_of(input.instance)) name_seat_port(devices, input.instance.name, input.bridge);
   set_guest_agent(devices);
-  add_panic_device(domain, devices);
+  if (input.instance.timeouts.hang != Duration::zero()) add_panic_device(domain, devices);
   set_watchdog(devices, input.instance.watchdog);
   set_console(devices, input.console_log);
   set_metadata(domain, input);

@@ -86,6 +86,18 @@ TEST_F(HangDetectorTest, AShutdownAndTheNextBootGetTheirOwnTimes) {
   EXPECT_TRUE(hangs());
 }
 
+TEST_F(HangDetectorTest, ABootGetsItsWholeTimeAgainAfterAPause) {
+  detector_.note_boot(now_);
+  run(1min);
+  signs_.is_excused = true;
+  run(1h);
+  signs_.is_excused = false;
+  run(598s);
+  EXPECT_FALSE(hangs());
+  run(4s);
+  EXPECT_TRUE(hangs());
+}
+
 TEST_F(HangDetectorTest, AnAgentThatEndedLongAgoIsNoSignOfAShutdown) {
   boot_and_serve();
   signs_.agent_answers = activity_->agent_connected = false;

@@ -14,14 +14,16 @@ namespace {
 std::optional<Time> reset_time(const Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   const GuestTimeouts& timeouts = s.instance.timeouts;
-  const std::optional<Time> hangs = hangs_at(vm.silence, timeouts);
+  Silence silence = vm.silence;  // All timers start again after maintenance.
+  const Time maintenance_ended = ctx.index.host(vm.host)->maintenance_ended;
+  silence.since = std::max(silence.since, maintenance_ended);
+  silence.phase_since = std::max(silence.phase_since, maintenance_ended);
+  const std::optional<Time> hangs = hangs_at(silence, timeouts);
   // An installer or an appliance may be working without ever answering.
   const bool may_stay_silent =
       vm.silence.phase == Silence::Phase::first_boot && !needs_guest(s.desired, s.instance);
   if (!hangs || may_stay_silent) return std::nullopt;
-  const Time maintenance_ended = ctx.index.host(vm.host)->maintenance_ended;
-  return std::max(
-      {*hangs, maintenance_ended + timeouts.hang, vm.hangs.count > 0 ? due(vm.hangs) : Time{}});
+  return std::max(*hangs, vm.hangs.count > 0 ? due(vm.hangs) : Time{});
 }
 
 std::string describe_hang(const Context& ctx, const Subject& s) {
