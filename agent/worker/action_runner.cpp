@@ -19,6 +19,7 @@ constexpr Duration shutdown_poll = 250ms, slow_shutdown_poll = 1s, shutdown_is_s
 constexpr Duration press_every = 3s;        // A booting guest ignores the power button.
 constexpr Duration set_clock_timeout = 5s;  // A resumed guest agent needs a moment.
 constexpr Duration set_clock_retry = 500ms;
+constexpr Duration blocked_call_check = 2s;
 constexpr Duration configure_timeout = 30s;
 constexpr Duration cloud_init_timeout = 90s;  // The script waits up to a minute for cloud-init.
 constexpr Duration volumes_timeout = 60min;   // A new volume gets a copy of the existing data.
@@ -93,6 +94,19 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
                      });
   }
 
+  // The same for a call that waits for QEMU, in an action that does not need the VM's memory.
+  template <class Call>
+  void call_qemu(const std::string& what, Duration deadline, const Incarnation& incarnation,
+                 Call function, std::function<void(Outcome)> then) {
+    const auto ended = std::make_shared<bool>(false);
+    call(what, deadline, std::move(function), [ended, then = std::move(then)](Outcome outcome) {
+      *ended = true;
+      then(std::move(outcome));
+    });
+    unblock_if_paused(incarnation, ended);
+  }
+  void unblock_if_paused(const Incarnation& incarnation, const std::shared_ptr<bool>& ended);
+
   void begin(const StartVm& start);
   void begin(const StopVm& stop);
   void begin(const RemoveDisk& remove) { remove_disk(remove); }
@@ -128,9 +142,29 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   bool forced_off_ = false;
 };
 
+// libvirt waits without a limit for a process that the guard has paused, and every later call for
+// the instance would wait behind that one. Only the end of the process frees it. (rule 13)
+void ActionRunner::unblock_if_paused(const Incarnation& incarnation,
+                                     const std::shared_ptr<bool>& ended) {
+  context_.executor->after(blocked_call_check, [self = shared_from_this(), incarnation, ended] {
+    if (*ended) return;
+    const InstanceName& name = self->action_.instance;
+    if (self->context_.guard->stopped_under(name) == 0)
+      return self->unblock_if_paused(incarnation, ended);
+    offload<Outcome>(
+        *self->context_.executor, "unblock " + name.value, destroy_deadline,
+        [compute = self->context_.compute, name, incarnation] {
+          return compute->destroy(name, incarnation);
+        },
+        [self, incarnation, ended](const std::optional<Outcome>& /*outcome*/) {
+          self->unblock_if_paused(incarnation, ended);
+        });
+  });
+}
+
 void ActionRunner::begin(const StartVm& start) {
-  call(
-      "creating the VM", create_deadline,
+  call_qemu(
+      "creating the VM", create_deadline, start.incarnation,
       [compute = context_.compute, start] { return compute->create(start); },
       [self = shared_from_this(), start](Outcome outcome) {
         if (!outcome.ok()) return self->finish(std::move(outcome));
@@ -172,8 +206,8 @@ void ActionRunner::undo(const StartVm& start, std::function<void()> then) {
 void ActionRunner::start_cpus(const StartVm& start) {
   const InstanceName name = start.instance.name;
   if (!context_.may_begin()) return undo(start, [self = shared_from_this()] { self->refuse(); });
-  call(
-      "starting the VM's CPUs", call_deadline,
+  call_qemu(
+      "starting the VM's CPUs", call_deadline, start.incarnation,
       [compute = context_.compute, name, incarnation = start.incarnation] {
         return compute->run(name, incarnation);
       },
@@ -190,8 +224,8 @@ void ActionRunner::begin(const StopVm& stop) {
 
 void ActionRunner::press_power_button(const StopVm& stop, Time deadline) {
   const Time press_again = context_.executor->now() + press_every;
-  call(
-      "shutting down the guest", call_deadline,
+  call_qemu(
+      "shutting down the guest", call_deadline, stop.incarnation,
       [compute = context_.compute, name = action_.instance, stop] {
         return compute->shutdown(name, stop.incarnation);
       },
@@ -276,8 +310,11 @@ void ActionRunner::begin(const RestoreDisk& restore) {
 }
 
 void ActionRunner::begin(const ResetVm& reset) {
-  call(
-      "resetting the VM", call_deadline,
+  // The leader decided by a report, which may be older than the guest's recovery.
+  if (reset.hung && context_.silence().phase == Silence::Phase::none)
+    return finish(Outcome{FailureKind::other, "its guest is no longer silent"});
+  call_qemu(
+      "resetting the VM", call_deadline, reset.incarnation,
       [compute = context_.compute, name = action_.instance, reset] {
         return compute->reset(name, reset.incarnation);
       },
