@@ -12,7 +12,7 @@ the monotonic time `at` in seconds and one of these values of `what`:
   end             the number of `polls`, and the `longest` gap in seconds
 
 A VM whose vCPUs libvirt has paused or not yet started counts as running. This is stricter than the
-guarantee.
+guarantee. Only the destination of a live migration does not count until its guest has run.
 """
 
 import json
@@ -21,7 +21,7 @@ import signal
 import sys
 import time
 
-from harness.vms import domain_of
+from harness.vms import domain_of, has_run
 
 POLL_INTERVAL = 0.005
 LATE = 0.025
@@ -109,7 +109,12 @@ class Poller:
 
 
 def runs_now(pid, started):
-    """True if the process exists and is not stopped."""
+    """True if the process exists, is not stopped, and does not wait for a live migration."""
+    try:
+        if not has_run(pid):
+            return False
+    except OSError:  # The process or one of its threads has exited. The next poll decides.
+        return False
     state = state_of(pid)
     return state is not None and state[1] == started and state[0] not in "Tt"
 

@@ -4,11 +4,13 @@
 //     write FILE N   writes record N, and answers N once fdatasync has returned
 //     list FILE 0    answers the numbers of all records in the file
 //     time FILE N    writes and flushes one 4 KiB block N times, and answers the microseconds
+//     panic - 0      answers an empty line, and then makes the kernel panic without a reboot
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -53,6 +55,11 @@ static void serve(int connection) {
   char command[16], path[256];
   long number;
   while (fscanf(in, "%15s %255s %ld", command, path, &number) == 3) {
+    if (strcmp(command, "panic") == 0) {
+      fputc('\n', out);
+      fflush(out);
+      exit(system("echo 0 >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger"));
+    }
     const int file = open(path, O_RDWR | O_CREAT | O_DIRECT, 0600);
     if (file < 0 || !answer(out, command, file, number)) return;
     close(file);

@@ -19,7 +19,6 @@ RECORDER_IMAGE, RECORDER_PORT = "recorder.qcow2", 7000
 RECORDS = "/data/records"
 CONNECT_SECONDS = 0.25  # Short, so that a restarted VM is found without TCP's backoff.
 REPLY_SECONDS = 2  # A host without power never closes the connection.
-PAUSE = 0.03  # Seconds between two writes.
 
 
 class Writer(threading.Thread):
@@ -31,6 +30,7 @@ class Writer(threading.Thread):
     """
 
     ERRORS = (OSError,)
+    pause = 0.03  # Seconds between two writes.
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
@@ -48,13 +48,13 @@ class Writer(threading.Thread):
 
     def run(self):
         number = 0
-        while not self._done.wait(PAUSE):
+        while not self._done.wait(self.pause):
             with contextlib.suppress(*self.ERRORS), self.connect() as connection:
                 while not self._done.is_set():
                     number += 1
                     self.write(connection, number)
                     self.acknowledged[number] = time.monotonic()
-                    time.sleep(PAUSE)
+                    time.sleep(self.pause)
 
     def wait_for_writes(self, seconds=120):
         """Waits until several further records have been acknowledged."""
