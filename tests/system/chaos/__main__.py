@@ -8,6 +8,7 @@ import sys
 from harness.cluster import BUILD
 
 from . import report, run, schedule
+from .matrix import command as matrix
 
 SLICE = 40  # Faults per cluster. Further faults use a new cluster and the next seed.
 
@@ -15,7 +16,9 @@ SLICE = 40  # Faults per cluster. Further faults use a new cluster and the next 
 def main():
     """Injects the requested number of faults. Exits with status 1 if a check fails."""
     parser = argparse.ArgumentParser(prog="tests/run chaos", description="Real agents, guards, "
-                                     "libvirtds and QEMU under random faults.")
+                                     "libvirtds and QEMU under random faults.",
+                                     epilog="For faults during operations, see: tests/run chaos "
+                                     "matrix --help")
     parser.add_argument("--faults", type=int, default=8, help="number of faults (default: 8)")
     parser.add_argument("--seed", type=int, default=1,
                         help="first seed; every 40 faults use a new cluster and the "
@@ -46,4 +49,6 @@ def main():
     sys.exit(1 if whole["failures"] else 0)
 
 
+if sys.argv[1:2] == ["matrix"]:
+    sys.exit(matrix.main(sys.argv[2:]))
 main()

@@ -1,0 +1,65 @@
+"""Plays five fixed rounds of the chaos matrix on one cluster.
+
+The first tests check the schedule, and that the judge detects violations.
+"""
+
+import itertools
+
+import pytest
+
+from chaos.matrix import judge, report, schedule
+from chaos.matrix.run import Matrix
+from chaos.matrix.schedule import Round
+from harness.cluster import BUILD
+from harness.writers import recorder_images
+
+ROUNDS = [
+    Round("drain", "replicated", "network_cut", "peer", leader=False, delay=1.0, duration=3),
+    Round("backup", "replicated", "power_cut", "own", leader=True, delay=1.0),
+    Round("restore", "replicated", "agent_kill", "own", leader=True, delay=3.0),
+    Round("resync", "replicated", "guest_hang", "own", leader=False, delay=0.3),
+    Round("stop_start", "shared", "shutdown", "own", leader=False, delay=2.0),
+]
+
+
+def first(count, seed):
+    return list(itertools.islice(schedule.rounds(seed, schedule.cells()), count))
+
+
+def test_the_seed_determines_the_rounds():
+    assert first(100, 5) == first(100, 5) != first(100, 6)
+
+
+def test_every_operation_meets_every_fault_before_a_pair_is_repeated():
+    rounds = first(8 * 9, 1)
+    assert len({(one.operation, one.fault) for one in rounds}) == len(rounds)
+
+
+def test_an_outage_counts_from_the_fault_and_until_now():
+    assert judge.longest_outage([1, 12, 13, 17, 18], since=10, now=19) == 4
+    assert judge.longest_outage([1, 16, 17], since=10, now=18) == 6
+    assert judge.longest_outage([1, 11, 12], since=10, now=110) == 98
+    assert judge.longest_outage([], since=10, now=15) == 5
+
+
+def test_only_the_loss_of_the_only_copy_during_a_resync_excuses_a_wait():
+    syncing, in_sync = ({"replication": {"state": state}} for state in ("syncing", "in_sync"))
+    waits = {"reason_code": "disk_unavailable", "reason": "its disk is on node2, which is lost"}
+    assert judge.may_wait_for_host(True, [in_sync, syncing], waits, "node2")
+    assert not judge.may_wait_for_host(False, [syncing], waits, "node2")
+    assert not judge.may_wait_for_host(True, [in_sync, in_sync], waits, "node2")
+    assert not judge.may_wait_for_host(True, [syncing], waits, "node3")
+    assert not judge.may_wait_for_host(True, [syncing], {**waits, "reason_code": "backoff"}, "node2")
+
+
+@pytest.fixture(scope="module", name="matrix")
+def matrix_fixture():
+    """The matrix. Its first round starts the cluster."""
+    with Matrix(recorder_images()) as created:
+        yield created
+
+
+@pytest.mark.parametrize("this", ROUNDS, ids=lambda this: f"{this.operation}-{this.fault}")
+def test_clients_are_served_again_with_every_acknowledged_write(matrix, request, this):
+    result = matrix.play(ROUNDS.index(this) + 1, this, BUILD / "logs" / request.node.name)
+    assert not result.failures, "\n".join(report.details(result))
