@@ -3,15 +3,17 @@
 The first tests check the schedule, and that the judge detects violations.
 """
 
+import contextlib
 import itertools
+import time
 
 import pytest
 
-from chaos.matrix import judge, report, schedule
+from chaos.matrix import judge, report, schedule, workload
 from chaos.matrix.run import Matrix
 from chaos.matrix.schedule import Round
+from harness import writers
 from harness.cluster import BUILD
-from harness.writers import recorder_images
 
 ROUNDS = [
     Round("drain", "replicated", "network_cut", "peer", leader=False, delay=1.0, duration=3),
@@ -52,10 +54,42 @@ def test_only_the_loss_of_the_only_copy_during_a_resync_excuses_a_wait():
     assert not judge.may_wait_for_host(True, [syncing], {**waits, "reason_code": "backoff"}, "node2")
 
 
+def test_a_restore_excuses_only_the_writes_from_its_backup_to_its_first_boot(monkeypatch):
+    disk = set()
+
+    class FakeConnection(contextlib.nullcontext):
+        def __init__(self, *_):
+            super().__init__(self)
+
+        def ask(self, command, file, number=0):
+            if command == "write":
+                disk.add((file, number))
+            return [stored for name, stored in disk if name == file]
+
+    def write(number):
+        client.write(client.connect(), number)
+        client.acknowledged[number] = time.monotonic()
+    for module in (writers, workload):
+        monkeypatch.setattr(module, "RecorderConnection", FakeConnection)
+    client = workload.Client(None, "replicated", "10.77.9.1")
+    monkeypatch.setattr(client, "wait_for_writes", lambda: None)
+    write(1)
+    began, backup = time.monotonic(), set(disk)
+    client.expect_restore(began)
+    write(2)
+    assert not client.restored
+    disk &= backup
+    write(3)
+    assert client.restored and client.lost() == []
+    disk.clear()
+    write(4)
+    assert client.lost() == [1, 3]
+
+
 @pytest.fixture(scope="module", name="matrix")
 def matrix_fixture():
     """The matrix. Its first round starts the cluster."""
-    with Matrix(recorder_images()) as created:
+    with Matrix(writers.recorder_images()) as created:
         yield created
 
 
