@@ -98,18 +98,34 @@ void StorageMonitor::identify(const std::string& strand, const Sources& sources)
       }));
 }
 
+// Returns the retained disks with their `expires_at`.
+std::vector<RetainedDisk> StorageMonitor::time_retention(const DiskInventory& disks) {
+  std::vector<RetainedDisk> timed = disks.retained;
+  const PoolAccess pool = disks.pool.access;
+  timers_.update(timed, pool == PoolAccess::none || pool == PoolAccess::usable,
+                 disks.retention_ages, disks.wall_time, executor_.now());
+  if (const auto ages = timers_.take_ages_to_store(executor_.now())) {
+    offload<bool>(
+        executor_, "retention ages", purge_deadline,
+        [&storage = storage_, ages] {
+          storage.store_retention_ages(*ages);
+          return true;
+        },
+        [](const std::optional<bool>&) {});
+  }
+  return timed;
+}
+
 void StorageMonitor::update(const DiskInventory& disks) {
   identify();
   std::set<std::string> known, still_listed;
   for (const RetainedDisk& disk : retained_) known.insert(disk.id);
   retained_.clear();
-  for (RetainedDisk disk : disks.retained) {
+  for (RetainedDisk& disk : time_retention(disks)) {
     if (deleted_.contains(disk.id)) {
       still_listed.insert(disk.id);
       continue;
     }
-    disk.expires_at =
-        disk.retained_at + std::chrono::duration_cast<std::chrono::seconds>(policy_.period).count();
     // Every host lists a disk in the pool, and would repeat the event.
     if (listed_ && !disk.pooled && !known.contains(disk.id)) {
       events_.add("disk", disk.instance.value,

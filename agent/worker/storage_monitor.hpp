@@ -39,6 +39,7 @@ class StorageMonitor {
 
   void identify();
   void identify(const std::string& strand, const Sources& sources);
+  [[nodiscard]] std::vector<RetainedDisk> time_retention(const DiskInventory& disks);
   void evict(const DiskInventory& disks);
   void remove(const RetainedDisk& disk, const std::string& why,
               std::function<void(const Outcome&)> done);
@@ -50,6 +51,7 @@ class StorageMonitor {
   const HostId host_;
   const std::string host_name_;
   const RetentionPolicy policy_;
+  RetentionTimers timers_{policy_.period};
   ReportTrigger& trigger_;
   EventSink& events_;
   std::map<std::string, Sources> sources_;  // By strand.

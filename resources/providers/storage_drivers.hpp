@@ -43,6 +43,9 @@ class StorageDrivers : public HostStorage {
   Outcome purge(const InstanceName& instance, const std::string& id) override {
     return until_found([&](StorageDriver& driver) { return driver.purge(instance, id); });
   }
+  void store_retention_ages(const RetentionAges& ages) override {
+    for (StorageDriver* driver : all_) driver->store_retention_ages(ages);
+  }
   std::string identify(const std::string& source, bool mark) override {
     for (StorageDriver* driver : all_) {
       if (std::string found = driver->identify(source, mark); !found.empty()) return found;

@@ -12,6 +12,7 @@
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/storage/disk.hpp"
+#include "resources/storage/retention.hpp"
 
 namespace cierzo {
 
@@ -27,6 +28,7 @@ struct DiskInventory {
   // The part of `space.free` that disks of a declared size may still allocate. Drivers add to it.
   std::uint64_t promised_bytes = 0;
   PoolContents pool{};
+  RetentionAges retention_ages{};  // From the last HostStorage::store_retention_ages().
 };
 
 // The details that a hypervisor needs to attach a VM's root disk and its volumes.
@@ -59,6 +61,10 @@ class HostStorage {
 
   // Deletes a retained disk. Fails with `not_found` when there is no such disk.
   [[nodiscard]] virtual Outcome purge(const InstanceName& instance, const std::string& id) = 0;
+
+  // Stores the ages of all retained disks on this host, also of those in the Ceph pool. A failure
+  // is ignored, because the disks are then only kept longer.
+  virtual void store_retention_ages(const RetentionAges& /*ages*/) {}
 
   // The identity of the storage behind the source of an external disk; empty when the host has no
   // such disk. A local or unmarked identity lacks the host's id, which the caller adds. Only with

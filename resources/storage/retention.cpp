@@ -1,6 +1,8 @@
 #include "resources/storage/retention.hpp"
 
 #include <algorithm>
+#include <cstdlib>
+#include <set>
 
 namespace cierzo {
 
@@ -8,6 +10,50 @@ bool is_short_of_space(const RetentionPolicy& policy, const DiskSpace& space) {
   constexpr std::uint64_t default_max = 20ULL << 30;
   return space.total > 0 &&
          space.free < policy.min_free.value_or(std::min(space.total / 10, default_max));
+}
+
+void RetentionTimers::update(std::vector<RetainedDisk>& disks, bool is_complete,
+                             const RetentionAges& stored, std::int64_t wall_seconds, Time now) {
+  using std::chrono::seconds;
+  constexpr std::int64_t jitter = 10;  // Seconds. Each change of `expires_at` costs a report.
+  const std::int64_t period = period_ / seconds(1);
+  if (!stored_at_) {
+    stored_at_ = now;
+    for (const auto& [key, age] : stored)
+      timers_[key].began = now - seconds(std::clamp<std::int64_t>(age, 0, period));
+  }
+  std::set<std::string> listed;
+  for (RetainedDisk& disk : disks) {
+    // An RBD disk that is restored and retained again has the same ID.
+    const std::string key = *listed.insert(disk.id + "@" + std::to_string(disk.retained_at)).first;
+    Timer& timer = timers_.try_emplace(key, Timer{now}).first->second;
+    if (timer.expires_at == 0) timer.expires_at = disk.retained_at + period;
+    const std::int64_t end = wall_seconds + period - (now - timer.began) / seconds(1);
+    const bool is_early = timer.expires_at <= wall_seconds && wall_seconds < end;
+    if (is_early || std::abs(timer.expires_at - end) > jitter) timer.expires_at = end;
+    disk.expires_at = timer.expires_at;
+  }
+  if (is_complete) std::erase_if(timers_, [&](auto& one) { return !listed.contains(one.first); });
+}
+
+std::optional<RetentionAges> RetentionTimers::take_ages_to_store(Time now) {
+  const Duration every = std::min<Duration>(period_ / 20, std::chrono::minutes(10));
+  if (timers_.empty() || now - *stored_at_ < every) return std::nullopt;
+  stored_at_ = now;
+  RetentionAges ages;
+  for (const auto& [key, timer] : timers_)
+    ages[key] = (now - timer.began) / std::chrono::seconds(1);
+  return ages;
+}
+
+std::int64_t next_retention_time(const std::vector<RetainedDisk>& retained,
+                                 const InstanceName& instance, std::int64_t now) {
+  std::int64_t next = now;
+  for (const RetainedDisk& disk : retained) {
+    if (disk.instance == instance && disk.retained_at > now)
+      next = std::max(next, disk.retained_at + 1);
+  }
+  return next;
 }
 
 std::optional<Eviction> next_eviction(const std::vector<RetainedDisk>& disks,

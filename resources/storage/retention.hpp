@@ -2,7 +2,9 @@
 #pragma once
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "resources/model/storage/disk.hpp"
@@ -20,6 +22,39 @@ struct RetentionPolicy {
 // True when less space is free than the policy asks for. A file system that could not be measured
 // is not short of space.
 [[nodiscard]] bool is_short_of_space(const RetentionPolicy& policy, const DiskSpace& space);
+
+// The seconds for which a host has seen each retained disk, by a key without white space.
+using RetentionAges = std::map<std::string, std::int64_t>;
+
+// Measures the retention period on the monotonic clock, so that a wrong wall clock deletes nothing.
+// The time in which the agent does not run is not counted.
+class RetentionTimers {
+ public:
+  explicit RetentionTimers(Duration period) : period_(period) {}
+
+  // Sets `expires_at` of all disks, on the clock of `wall_seconds`. The first call takes over the
+  // ages in `stored`. Unless the list `is_complete`, the timers of the
+  // missing disks are kept.
+  void update(std::vector<RetainedDisk>& disks, bool is_complete, const RetentionAges& stored,
+              std::int64_t wall_seconds, Time now);
+  // Returns the ages for the next run of the agent if it is time to store them, and otherwise none.
+  [[nodiscard]] std::optional<RetentionAges> take_ages_to_store(Time now);
+
+ private:
+  struct Timer {
+    Time began{};
+    std::int64_t expires_at = 0;
+  };
+
+  const Duration period_;
+  std::map<std::string, Timer> timers_;
+  std::optional<Time> stored_at_;  // None before the first update.
+};
+
+// Returns `retained_at` for the instance's next disk: `now`, unless the clock has been set back
+// behind one of `retained`. Restores and rollbacks choose the newest disk by it.
+[[nodiscard]] std::int64_t next_retention_time(const std::vector<RetainedDisk>& retained,
+                                               const InstanceName& instance, std::int64_t now);
 
 struct Eviction {
   RetainedDisk disk;

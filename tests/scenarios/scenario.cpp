@@ -43,6 +43,7 @@ Duration parse_duration(const std::string& text) {
   if (unit == "ms") return std::chrono::milliseconds(count);
   if (unit == "s") return std::chrono::seconds(count);
   if (unit == "min") return std::chrono::minutes(count);
+  if (unit == "d") return std::chrono::days(count);
   throw std::runtime_error("expected a duration such as 20ms, 5s or 3min, got " + text);
 }
 
@@ -126,6 +127,7 @@ ClusterOptions options_of(const test::Command& command) {
       return std::holds_alternative<Forward>(message) ? delay : Duration::zero();
     };
   }
+  options.retention.period = parse_duration(command.option("retention", "7d"));
   options.migrates = command.option("migrates") == "yes";
   options.replicates = command.option("replicates") == "yes";
   options.hypervisor.replica_sync = parse_duration(command.option("sync", "2s"));
@@ -211,6 +213,12 @@ std::string Scenario::do_command(const test::Command& command) {
       cluster_->provider(host(name)).set_ceph_answers(command.keyword == "connect-ceph");
     return take_log();
   }
+  if (command.keyword == "set-clock") {
+    const std::int64_t error = parse_duration(command.option("ahead")) / 1s;
+    for (const std::string& name : command.words)
+      cluster_->provider(host(name)).set_clock_error(clock_errors_[host(name)] = error);
+    return take_log();
+  }
   if (command.keyword == "free-space") {
     cluster_->provider(host(command.words.at(0)))
         .set_free_space(std::stoull(command.words.at(1)) << 30);
@@ -238,6 +246,7 @@ std::string Scenario::begin(const test::Command& command) {
   stateful_ = command.option("stateful") != "no";
   ClusterOptions options = options_of(command);
   options.on_event = [this](Time now, const Event& event) { log_event(now, event); };
+  options.clock_error = [this](HostId id) { return clock_errors_[id]; };
   options.scaling_program = [this](const std::string& json) {
     program_input_ = json;
     const auto count = small_number(program_prints_);

@@ -52,6 +52,7 @@ class Scenario {
   bool has_cloud_ = false;
   bool stateful_ = true;
   Time began_{};
+  std::map<HostId, std::int64_t> clock_errors_;  // In seconds.
   std::string only_;  // The kinds of events to print, with commas. Empty prints all.
   std::string program_prints_ = "0", program_input_;
   std::string log_;         // The events that are not printed yet.

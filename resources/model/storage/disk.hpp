@@ -88,7 +88,8 @@ struct RetainedDisk {
   bool stateful = false;
   Incarnation last;         // The last VM that ran on it.
   std::uint64_t bytes = 0;  // Space that it occupies.
-  // Seconds since 1970 on the host's wall clock, because retention outlasts reboots.
+  // Seconds since 1970 on the host's wall clock. A later disk of an instance never has an earlier
+  // `retained_at`, and `expires_at` moves when the clock is set (RetentionTimers).
   std::int64_t retained_at = 0, expires_at = 0;
   std::string reason;
   // It made way for an existing disk, usually through `disk restore`. That command never chooses

@@ -17,7 +17,8 @@ Outcome no_such_disk(const InstanceName& name, const std::string& id) {
 
 std::int64_t FakeDisks::wall_time() const {
   constexpr std::int64_t new_year_2030 = 1'893'456'000;
-  return new_year_2030 + std::chrono::duration_cast<std::chrono::seconds>(now()).count();
+  return new_year_2030 + clock_error +
+         std::chrono::duration_cast<std::chrono::seconds>(now()).count();
 }
 
 DiskInventory FakeDisks::list() const {
@@ -29,6 +30,7 @@ DiskInventory FakeDisks::list() const {
   disks.space = {disk_space_bytes,
                  free_bytes - std::min(free_bytes, retained.size() * retained_bytes)};
   disks.wall_time = wall_time();
+  disks.retention_ages = retention_ages;
   disks.pool.access = pool_access;
   return disks;
 }

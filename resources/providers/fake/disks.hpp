@@ -57,6 +57,8 @@ struct FakeDisks {
   std::set<InstanceName> expected{};  // Migrations to this host whose VM has not run here yet.
   StorageIdentities identities{};
   std::uint64_t free_bytes = disk_space_bytes, made = 0;
+  RetentionAges retention_ages{};
+  std::int64_t clock_error = 0;  // Seconds that wall_time() is ahead.
   bool full = false;
   PoolAccess pool_access = PoolAccess::none;
 };

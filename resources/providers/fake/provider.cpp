@@ -371,6 +371,16 @@ std::string FakeProvider::identify(const std::string& source, bool /*mark*/) {
   return found == disks_.identities.end() ? "shared:" + source : found->second;
 }
 
+void FakeProvider::store_retention_ages(const RetentionAges& ages) {
+  const Call call(*this);
+  disks_.retention_ages = ages;
+}
+
+void FakeProvider::set_clock_error(std::int64_t seconds) {
+  const Call call(*this);
+  disks_.clock_error = seconds;
+}
+
 void FakeProvider::set_free_space(std::uint64_t bytes) {
   const Call call(*this);
   disks_.free_bytes = bytes;

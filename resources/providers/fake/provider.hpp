@@ -115,6 +115,7 @@ class FakeProvider : public ComputeDriver,
   // Sets the identity of the storage at an external disk's source. By default all hosts share it.
   void set_storage(const std::string& source, const std::string& identity);
   void set_ceph_answers(bool answers);
+  void set_clock_error(std::int64_t seconds);  // For the dates of retained disks.
   void add_foreign_vm(std::uint64_t memory_kib, int vcpus);
   void set_name_taken(const InstanceName& name, bool is);  // By a foreign VM.
 
@@ -222,6 +223,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] bool has(const std::string& image) const;
   void advance();
   [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id) override;
+  void store_retention_ages(const RetentionAges& ages) override;
   [[nodiscard]] std::string identify(const std::string& source, bool mark) override;
   void boot(Vm& vm);
   void end_command(Guest& guest, Command& command);

@@ -24,6 +24,9 @@ class LocalStorage : public StorageDriver {
       disks_.retention().purge(instance, id);
     });
   }
+  void store_retention_ages(const RetentionAges& ages) override {
+    (void)guarded([&] { disks_.retention().store_ages(ages); });
+  }
   std::string identify(const std::string& source, bool mark) override {
     if (source == pool_source) return {};
     IdentityConfig config = config_;
@@ -38,6 +41,7 @@ class LocalStorage : public StorageDriver {
     disks.space = disks_.retention().space();
     disks.promised_bytes += disks_.promised_bytes();
     disks.wall_time = retention_clock();
+    disks.retention_ages = disks_.retention().ages();
   }
 
   Image find_image(const std::string& name) const override { return disks_.find(name); }

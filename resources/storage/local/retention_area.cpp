@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
+#include <sstream>
 #include <tuple>
 
 #include "resources/os/files.hpp"
@@ -133,6 +134,21 @@ DiskSpace RetentionArea::space() const {
   return error ? DiskSpace{} : DiskSpace{space.capacity, space.available};
 }
 
+RetentionAges RetentionArea::ages() const {
+  RetentionAges ages;
+  std::istringstream text(file_text(root_ + "/ages"));
+  std::string key;
+  for (std::int64_t age = 0; text >> key >> age;) ages[key] = age;
+  return ages;
+}
+
+void RetentionArea::store_ages(const RetentionAges& ages) const {
+  std::string text;
+  for (const auto& [key, age] : ages) text += key + " " + std::to_string(age) + "\n";
+  make_private_directory(root_);
+  write_whole_file(root_ + "/ages", text);
+}
+
 void RetentionArea::make_entry(const InstanceName& instance, DiskOwner owner,
                                const std::function<void(const fs::path&)>& fill) const {
   make_private_directory(root_);
@@ -142,7 +158,7 @@ void RetentionArea::make_entry(const InstanceName& instance, DiskOwner owner,
   } while (path_exists(directory));
   make_private_directory(directory);
   try {
-    owner.retained_at = retention_clock();
+    owner.retained_at = next_retention_time(list(), instance, retention_clock());
     write_owner(directory / owner_file, instance, owner);
     sync_directory(root_);
     fill(directory);
@@ -204,7 +220,7 @@ void RetentionArea::adopt(const InstanceName& instance, const std::string& id,
                           const std::string& directory, const std::string& reason) const {
   const fs::path from = directory;
   DiskOwner owner = read_owner(from / owner_file);
-  owner.retained_at = retention_clock();
+  owner.retained_at = next_retention_time(list(), instance, retention_clock());
   owner.reason = reason;
   write_owner(from / owner_file, instance, owner);
   make_private_directory(root_);

@@ -16,6 +16,7 @@
 #include "resources/model/storage/disk.hpp"
 #include "resources/storage/local/owner_file.hpp"
 #include "resources/storage/local/volume_files.hpp"
+#include "resources/storage/retention.hpp"
 
 namespace cierzo {
 
@@ -32,6 +33,9 @@ class RetentionArea {
   // Ordered by the time of retention, the oldest first.
   [[nodiscard]] std::vector<RetainedDisk> list() const;
   [[nodiscard]] DiskSpace space() const;
+  // Returns what store_ages() has written, as far as it can be read.
+  [[nodiscard]] RetentionAges ages() const;
+  void store_ages(const RetentionAges& ages) const;
 
   // Moves the disk in, and links its volumes; the caller removes them or calls drop_links().
   // `owner.reason` says why; the time is set here.

@@ -354,7 +354,9 @@ void RbdStorage::arrived(const InstanceName& name, const std::string& /*disk_id*
 // ---- Retention
 
 void RbdStorage::retain(Retained retained) {
-  retained.at = retention_clock();
+  DiskInventory known;
+  list(known);
+  retained.at = next_retention_time(known.retained, retained.instance, retention_clock());
   set(retained_key + retained.disks.id, encode(retained));
 }
 

@@ -286,5 +286,27 @@ TEST(CephPool, AFullHostEvictsNothingFromThePool) {
   EXPECT_TRUE(next_eviction({disk}, {}, {1000, 0}, 100));
 }
 
+TEST(RetentionPolicy, TheTimerOfADiskOutlastsAnUnreadablePoolButNotARestore) {
+  RetentionTimers timers(100s);
+  std::vector<RetainedDisk> none, disks(1);
+  disks[0].id = "a";
+  disks[0].retained_at = 1000;
+  timers.update(none, false, {{"a@1000", 70}}, 5000, 0s);
+  timers.update(disks, true, {}, 5010, 10s);
+  EXPECT_EQ(disks[0].expires_at, 5030);
+  disks[0].retained_at = 5020;
+  timers.update(disks, true, {}, 5020, 20s);
+  EXPECT_EQ(disks[0].expires_at, 5120);
+}
+
+TEST(RetentionPolicy, ALaterDiskIsNewerEvenIfTheClockWasSetBack) {
+  std::vector<RetainedDisk> disks(1);
+  disks[0].instance = {"db-1"};
+  disks[0].retained_at = 9000;
+  EXPECT_EQ(next_retention_time(disks, {"db-1"}, 1000), 9001);
+  EXPECT_EQ(next_retention_time(disks, {"db-1"}, 9500), 9500);
+  EXPECT_EQ(next_retention_time(disks, {"db-2"}, 1000), 1000);
+}
+
 }  // namespace
 }  // namespace cierzo

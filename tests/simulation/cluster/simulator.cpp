@@ -138,6 +138,7 @@ Config Simulator::config(const Host& host) const {
   made.timing = options_.timing;
   made.replication_link = options_.replication_link;
   made.resync_interval = resync_interval;
+  made.retention = options_.retention;
   made.mass_failure_share = options_.mass_failure_share;
   return made;
 }

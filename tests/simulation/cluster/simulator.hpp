@@ -68,6 +68,9 @@ struct ClusterOptions {
   std::function<Duration(const PeerMessage& message)> takes_longer{};
   // Stands for every autoscaling program. It gets the JSON input.
   std::function<ProgramCount(const std::string& json)> scaling_program{};
+  // Returns the seconds that a host's wall clock is ahead.
+  std::function<std::int64_t(HostId)> clock_error{};
+  RetentionPolicy retention{};
   bool measure_cpu = false;  // Measure each agent's CPU time.
   double mass_failure_share = 0.5;
   bool migrates = false;        // Enables live migration.

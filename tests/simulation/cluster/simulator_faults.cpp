@@ -129,8 +129,9 @@ void Simulator::start_agent(Host& host) {
     return options_.scaling_program ? options_.scaling_program(json) : ProgramCount{};
   };
   // The simulation begins on Monday, 5 January 2026, at 00:00 UTC.
-  dependencies.autoscale.wall_seconds = [this] {
-    return 1767571200 + now() / std::chrono::seconds(1);
+  dependencies.autoscale.wall_seconds = [this, id = host.id] {
+    return 1767571200 + now() / std::chrono::seconds(1) +
+           (options_.clock_error ? options_.clock_error(id) : 0);
   };
   dependencies.clouds = cloud_.drivers();
   dependencies.gateway = host.guard->gateway = &cloud_.add_gateway(host.id);
