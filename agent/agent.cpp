@@ -48,7 +48,8 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       guests_(deps_.executor, deps_.drivers.console, config_.name, worker_,
               [this] { return deps_.process.random_id(); }),
       guard_(deps_.executor, deps_.guard, election_, worker_, telemetry_),
-      reports_(deps_.executor, election_, worker_, deps_.network),
+      reports_(deps_.executor, election_, worker_, deps_.network,
+               deps_.autoscale.wall_seconds ? deps_.autoscale.wall_seconds : wall_seconds),
       leadership_({deps_.executor, hosts_, deps_.network, catalog_, events_, telemetry_},
                   {deps_.executor,
                    config_,
@@ -138,6 +139,7 @@ void Agent::start() {
 
 // Handles changes that no message announces, such as a lost report.
 void Agent::tick() {
+  reports_.publish_if_clock_changed();
   if (Leader* leader = leadership_.leader()) {
     for (const election::HostStatus& host : node_.hosts(now())) {
       if (host.seen && host.liveness == election::Liveness::online) check_report(host);

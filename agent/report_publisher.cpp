@@ -1,5 +1,9 @@
 #include "agent/report_publisher.hpp"
 
+#include <cstdlib>
+
+#include "monitor/inventory/cluster_clock.hpp"
+
 namespace cierzo {
 
 void ReportPublisher::publish_if_lease_changed() {
@@ -7,6 +11,14 @@ void ReportPublisher::publish_if_lease_changed() {
   if (lease_term_ != node.host_lease_term() || lease_epoch_ != node.lease_epoch(executor_.now())) {
     publish_if_changed();
   }
+}
+
+// The leader advances the reported time by its own monotonic clock, which drifts slowly.
+void ReportPublisher::publish_if_clock_changed() {
+  const Duration age = executor_.now() - sent_at_;
+  const std::int64_t jump = wall_seconds_() - sent_wall_seconds_ - age / std::chrono::seconds(1);
+  const bool is_outdated = std::abs(jump) > clock_tolerance / 3 || age > std::chrono::minutes(10);
+  if (sent_ > 0 && is_outdated && election_.node().leader()) publish();
 }
 
 void ReportPublisher::update(bool even_if_unchanged) {
@@ -27,6 +39,8 @@ void ReportPublisher::update(bool even_if_unchanged) {
 void ReportPublisher::send_to(HostId leader) {
   Report report = worker_.report();
   report.number = ++sent_;
+  report.wall_seconds = sent_wall_seconds_ = wall_seconds_();
+  sent_at_ = executor_.now();
   peers_.send(leader, report);
 }
 

@@ -2,7 +2,9 @@
 // with each heartbeat acknowledgment, so that the leader notices a lost report. Main loop only.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <utility>
 
 #include "agent/cluster/election_driver.hpp"
 #include "agent/proto/peer_sender.hpp"
@@ -14,14 +16,20 @@ namespace cierzo {
 class ReportPublisher {
  public:
   ReportPublisher(const Executor& executor, ElectionDriver& election, const Worker& worker,
-                  PeerSender& peers)
-      : executor_(executor), election_(election), worker_(worker), peers_(peers) {}
+                  PeerSender& peers, std::function<std::int64_t()> wall_seconds)
+      : executor_(executor),
+        election_(election),
+        worker_(worker),
+        peers_(peers),
+        wall_seconds_(std::move(wall_seconds)) {}
 
   // These update the digest and send the report to the current leader, if there is one.
   void publish() { update(true); }
   void publish_if_changed() { update(false); }
   // Builds the report only if the term or the epoch of the host lease has changed, so it is cheap.
   void publish_if_lease_changed();
+  // Keeps the leader's copy of this host's wall clock current. Call it about twice a second.
+  void publish_if_clock_changed();
 
   void send_to(HostId leader);
   [[nodiscard]] const std::string& digest() const { return digest_; }
@@ -33,7 +41,10 @@ class ReportPublisher {
   ElectionDriver& election_;
   const Worker& worker_;
   PeerSender& peers_;
+  const std::function<std::int64_t()> wall_seconds_;
   std::uint64_t sent_ = 0;  // The number of the last report.
+  Time sent_at_{};
+  std::int64_t sent_wall_seconds_ = 0;
   // These are as of the last update.
   std::string digest_;
   std::uint64_t disk_free_bytes_ = 0;

@@ -46,10 +46,10 @@ Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& 
   storage_ = add(std::make_unique<StorageController>(desired_, deps_.executor));
   add(make_plan_results_controller(desired_, deps_.catalog));
   recorder_ = add(std::make_unique<EventRecorder>(*this, dispatcher_, deps_));
-  backups_ = add(std::make_unique<BackupCoordinator>(
-      BackupDependencies{deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer,
-                         desired_, config_.cluster_id, [this] { return is_active(); },
-                         [this] { return cluster(); }, wall_seconds, random_id}));
+  backups_ = add(std::make_unique<BackupCoordinator>(BackupDependencies{
+      deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer, desired_,
+      config_.cluster_id, [this] { return is_active() && knows_time(); },
+      [this] { return cluster(); }, [this] { return wall_seconds(); }, random_id}));
 }
 
 void Leader::start(const election::Catalog& catalog) {
@@ -103,6 +103,7 @@ void Leader::report(const Report& report) {
   const Report* before = inventory_.of(report.host);
   if (before == nullptr || before->contents != report.contents) recorder_->images_changed();
   inventory_.take(report, now());
+  clock_.take(report.host, report.wall_seconds, now());
   // A host that has not polled its hypervisor may not see the effects of its commands yet.
   if (report.polled) dispatcher_.acknowledge(report);
   converge_soon();
@@ -187,6 +188,12 @@ std::string Leader::host_name(HostId host) const {
   const auto found = names_.find(host);
   return found == names_.end() ? "host " + std::to_string(host.value) : found->second;
 }
+
+std::int64_t Leader::wall_seconds() const {
+  return clock_.read(deps_.election.usable_hosts(), now()).value_or(cierzo::wall_seconds());
+}
+
+bool Leader::knows_time() const { return clock_.is_settled(deps_.election.usable_hosts(), now()); }
 
 Duration Leader::maintenance_left(HostId host) const { return maintenance_->time_left(host); }
 

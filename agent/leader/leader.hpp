@@ -19,6 +19,7 @@
 #include "agent/proto/messages.hpp"
 #include "agent/runtime/lifetime.hpp"
 #include "monitor/autoscale/role_status.hpp"
+#include "monitor/inventory/cluster_clock.hpp"
 #include "monitor/inventory/inventory.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/reconciler/mass_failure.hpp"
@@ -101,6 +102,11 @@ class Leader {
     return inventory_.network_states(host, hosts);
   }
   [[nodiscard]] std::string host_name(HostId host) const;
+  // Returns the cluster's time in seconds since 1970 (ClusterClock). Nothing may expire by it until
+  // knows_time() is true.
+  [[nodiscard]] std::int64_t wall_seconds() const;
+  [[nodiscard]] bool knows_time() const;
+  [[nodiscard]] const ClusterClock& clock() const { return clock_; }
   // Returns the state of mass-failure protection. (rule 19)
   [[nodiscard]] MassFailure mass_failure() const;
   // Returns the remaining maintenance time of the host, or of the cluster for HostId{}. Zero means
@@ -138,6 +144,7 @@ class Leader {
   Desired desired_;
   bool desired_changed_ = true;  // Since the last plan.
   Inventory inventory_;
+  ClusterClock clock_{now()};
   std::map<HostId, NewestReport> newest_;  // Stays when the inventory forgets a report.
   std::map<HostId, std::string> names_;
   std::vector<std::string> images_wanted_;      // Absolute paths, sorted.

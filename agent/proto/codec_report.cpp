@@ -397,6 +397,7 @@ void put(const Report& report, wire::Envelope& envelope) {
   if (report.pool.access != PoolAccess::none)
     to.set_pool_access(static_cast<std::uint32_t>(report.pool.access));
   to.set_software(report.software);
+  to.set_wall_seconds(report.wall_seconds);
   for (const NetworkState& state : report.network_states) {
     wire::NetworkState& made = *to.add_network_states();
     made.set_cidr(state.cidr);
@@ -486,6 +487,7 @@ Report get(const wire::Report& from, Checker& check) {
                        ? static_cast<PoolAccess>(from.pool_access())
                        : PoolAccess::unusable;
   to.software = check.name(from.software(), "report: version too long");
+  to.wall_seconds = from.wall_seconds();
   for (const wire::OriginalVm& vm : from.originals()) {
     to.originals.push_back(
         {check.name(vm.uuid(), "report: UUID too long"), vm.name(), vm.running(), vm.autostart()});

@@ -37,7 +37,7 @@ class Clock {
 // Returns 32 random hexadecimal digits from the kernel.
 [[nodiscard]] std::string random_id();
 
-// Returns the seconds since 1970. Only invitations expire by it, since they outlive a term.
+// Returns the seconds since 1970. It may be wrong and may jump, so no data may expire by it.
 [[nodiscard]] std::int64_t wall_seconds();
 
 // Returns a UTC time such as "2026-03-01T17:04:05.123Z", for display only.

@@ -71,6 +71,7 @@ struct Report {
   std::string replication_problem;     // Optionally, why it does not.
   std::vector<Replica> replicas;       // By instance and generation.
   std::string software;                // The version of the agent, for display: "0.1.0".
+  std::int64_t wall_seconds = 0;  // Since 1970, when the report was sent. The digest omits this.
   PoolContents pool{};
   GatewayReport gateway{};
   std::vector<NetworkState> network_states{};  // Empty if the host cannot probe its networks.

@@ -112,7 +112,7 @@ void add_cluster_warnings(const Leader& leader, Declared& made) {
 Declared admit(const Call& call, const Leader& leader, Declarations& requested) {
   auto errors = add_rollbacks(requested, call.cluster.committed(), leader.desired());
   std::vector<std::string> warnings;
-  admit_labs(requested, leader.desired(), call.host.wall_seconds(), errors, warnings);
+  admit_labs(requested, leader.desired(), leader.wall_seconds(), errors, warnings);
   Declared made = declared(requested, leader.desired(), call.cluster.addresses(), leader.cluster(),
                            [&call] { return call.host.random_secret(); });
   made.errors.insert(made.errors.begin(), errors.begin(), errors.end());

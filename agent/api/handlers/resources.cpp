@@ -6,6 +6,7 @@
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
+#include "agent/api/views/status_view.hpp"
 #include "agent/cluster/revisions.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
@@ -71,7 +72,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     return call.answer(refused(resource.name.value + " is being deleted", {},
                                "wait until the deletion has finished, then apply its manifest"));
   }
-  const std::string expired = describe_expiry(resource, call.host.wall_seconds());
+  const std::string expired = describe_expiry(resource, leader.wall_seconds());
   if (wanted == Ensure::running && !expired.empty()) {
     return call.answer(refused(name.value + " " + expired, {},
                                "change or remove `expires` in its manifest, and apply that"));
@@ -137,6 +138,7 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
   const bool same = resource == before;
   ApplyAnswer accepted =
       accepted_answer(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
+  accepted.mutable_changes(0)->set_ensure(desired_state(before.ensure));
   for (const auto& [role, policy] : before.autoscale) {
     if (roles.count(role.value) == 0) continue;
     accepted.add_warnings(name.value + "." + role.value +

@@ -22,6 +22,8 @@ StatusView status_without_resources(const Call& call, const Leader* leader) {
     view.mutable_leader()->set_name(call.cluster.members().name(term.owner));
     view.mutable_leader()->set_term(to_number(term.counter));
     view.set_mass_failure(leader->mass_failure().reason);
+    view.set_clock_problem(
+        leader->clock().describe_disagreement(call.cluster.hosts(), call.executor.now()));
     if (leader->desired().maintenance().maintenance.contains(HostId{})) {
       view.set_maintenance(cluster_in_maintenance(leader->maintenance_left(HostId{})));
     }
@@ -57,7 +59,7 @@ void get_status(const Call& call) {
          resource_rows(cierzo::status(now, planned), call.cluster.hosts()));
   append(*view.mutable_clouds(), cloud_rows(now, planned));
   add_autoscale_rows(leader->autoscaling(), WithHistory::no, *view.mutable_resources());
-  add_backup_summaries(*leader, call.host.wall_seconds(), *view.mutable_resources());
+  add_backup_summaries(*leader, leader->wall_seconds(), *view.mutable_resources());
   const Reason reserve = missing_failover_capacity(std::move(now));
   view.set_failover_capacity(reserve.text);
   view.set_failover_capacity_code(to_string(reserve.code));

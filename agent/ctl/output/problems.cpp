@@ -182,6 +182,9 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
 std::vector<Problem> find_problems(const api::StatusView& view) {
   std::vector<Problem> found;
   add_hosts(view, found);
+  if (!view.clock_problem().empty()) {
+    found.push_back({view.clock_problem(), "synchronize the clocks with NTP; see: timedatectl"});
+  }
   for (const api::CloudRow& cloud : view.clouds()) {
     if (!cloud.problem().empty())
       found.push_back({"cloud " + cloud.name() + ": " + cloud.problem(), {}});

@@ -54,7 +54,7 @@ struct ControllerContext {
 // Launches and terminates cloud instances, and fills in ClusterState::cloud. (rule 26)
 [[nodiscard]] std::unique_ptr<Controller> make_cloud_controller(const ControllerContext& context,
                                                                 Leader& leader);
-// Stops the labs whose `expires` has passed on this host's wall clock.
+// Stops the labs whose `expires` has passed by the cluster's time.
 [[nodiscard]] std::unique_ptr<Controller> make_lab_expiry_controller(
     const ControllerContext& context, const Leader& leader);
 // Deletes the temporary resources that have not been renewed for temporary_resource_lease.

@@ -16,9 +16,8 @@ class LabExpiryController final : public Controller {
 
   void tick() override {
     // A pending write may change the lab, and must not be overwritten.
-    if (context_.catalog.is_writing() || !leader_.is_active()) return;
-    const auto& clock = context_.cloud.wall_seconds;
-    const std::int64_t now = clock ? clock() : wall_seconds();
+    if (context_.catalog.is_writing() || !leader_.is_active() || !leader_.knows_time()) return;
+    const std::int64_t now = leader_.wall_seconds();
     for (const auto& [name, desired] : leader_.desired().resources()) {
       if (desired.resource->ensure != Ensure::running) continue;
       const std::string expired = describe_expiry(*desired.resource, now);

@@ -167,7 +167,7 @@ inline constexpr int count<Unfinished> = 2;
 template <>
 inline constexpr int count<HostCapacity> = 8;
 template <>
-inline constexpr int count<Report> = 34;
+inline constexpr int count<Report> = 35;
 template <>
 inline constexpr int count<OriginalVm> = 4;
 template <>
@@ -341,11 +341,11 @@ auto all(T& x) {
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
                     z4, z5, z6, z7, z8, z9, z10, z11, z12);
   } else {
-    static_assert(n == 34);
+    static_assert(n == 35);
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6, z7, z8, z9, z10, z11] = x;
+           z6, z7, z8, z9, z10, z11, z12] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6, z7, z8, z9, z10, z11);
+                    z4, z5, z6, z7, z8, z9, z10, z11, z12);
   }
   // clang-format on
 }
