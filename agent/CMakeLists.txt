@@ -37,7 +37,7 @@ cierzo_library(cluster cluster DEPENDS proto runtime schema)
 cierzo_library(links links DEPENDS metrics proto)
 cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
 cierzo_library(worker worker DEPENDS health proto runtime storage)
-cierzo_library(backup_tasks worker/backup DEPENDS cluster local_storage restic)
+cierzo_library(backup_tasks worker/backup DEPENDS cluster local_storage restic worker)
 cierzo_library(leader leader leader/backup leader/controllers DEPENDS autoscale cluster os LINKS ${CCTZ}
   SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)

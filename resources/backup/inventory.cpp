@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <tuple>
 
 namespace cierzo {
 namespace {
@@ -36,6 +37,9 @@ std::vector<std::string> label_tags(const BackupLabel& backup, const std::string
           "cluster=" + backup.cluster,
           "lineage=" + backup.lineage,
           "time=" + std::to_string(backup.time),
+          "sequence=" + std::to_string(backup.sequence),
+          "clock=" + std::to_string(backup.clock_epoch),
+          "origin=" + backup.origin,
           backup.manual ? "manual=yes" : "manual=no"};
 }
 
@@ -53,6 +57,24 @@ void add_part_if_whole(const StoredSnapshot& snapshot, StoredBackup& backup) {
   if (part.index >= part.count || !std::ranges::all_of(part.disks, is_there)) return;
   backup.parts[part.index] = part;
   backup.complete = backup.parts.size() == part.count;
+}
+
+// A backup that is dated after its successor sorts by the successor's time.
+std::vector<StoredBackup> in_order_of_creation(std::vector<StoredBackup> backups) {
+  const auto series = [](const StoredBackup& one) { return std::tie(one.resource, one.cluster); };
+  std::ranges::stable_sort(backups, {}, [](const StoredBackup& one) {
+    return std::tie(one.resource, one.cluster, one.sequence, one.time);
+  });
+  std::vector<std::pair<std::int64_t, std::size_t>> order(backups.size());
+  for (std::size_t i = backups.size(); i-- > 0;) {
+    order[i] = {backups[i].time, i};
+    if (i + 1 < backups.size() && series(backups[i]) == series(backups[i + 1]))
+      order[i].first = std::min(order[i].first, order[i + 1].first);
+  }
+  std::ranges::sort(order);
+  std::vector<StoredBackup> sorted;
+  for (const auto& [time, index] : order) sorted.push_back(std::move(backups[index]));
+  return sorted;
 }
 
 std::int64_t period_of(KeepRule rule, std::int64_t time) {
@@ -99,10 +121,15 @@ std::vector<std::string> verification_tags(const BackupLabel& backup, bool passe
 std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots) {
   std::map<std::pair<std::string, std::string>, StoredBackup> found;
   const auto backup_of = [&](const StoredSnapshot& snapshot) -> StoredBackup* {
-    const BackupLabel label{
-        tag_value(snapshot, "backup"),          tag_value(snapshot, "resource"),
-        tag_value(snapshot, "cluster"),         tag_number<std::int64_t>(snapshot, "time"),
-        tag_value(snapshot, "manual") == "yes", tag_value(snapshot, "lineage")};
+    const BackupLabel label{tag_value(snapshot, "backup"),
+                            tag_value(snapshot, "resource"),
+                            tag_value(snapshot, "cluster"),
+                            tag_number<std::int64_t>(snapshot, "time"),
+                            tag_value(snapshot, "manual") == "yes",
+                            tag_value(snapshot, "lineage"),
+                            tag_number<std::int64_t>(snapshot, "sequence"),
+                            tag_number<unsigned>(snapshot, "clock"),
+                            tag_value(snapshot, "origin")};
     if (tag_value(snapshot, "cierzo").empty() || label.id.empty()) return nullptr;
     return &found.try_emplace({label.resource, label.id}, StoredBackup{label}).first->second;
   };
@@ -120,8 +147,19 @@ std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapsh
   }
   std::vector<StoredBackup> backups;
   for (auto& [key, backup] : found) backups.push_back(std::move(backup));
-  std::ranges::stable_sort(backups, {}, &StoredBackup::time);
-  return backups;
+  return in_order_of_creation(std::move(backups));
+}
+
+std::vector<StoredBackup> find_newest_backups(const std::vector<StoredBackup>& backups,
+                                              const std::string& cluster) {
+  std::vector<StoredBackup> newest;
+  for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
+    if (!backup->complete) continue;
+    if (backup->cluster == cluster) return {*backup};
+    if (std::ranges::count(newest, backup->cluster, &StoredBackup::cluster) == 0)
+      newest.push_back(*backup);
+  }
+  return newest;
 }
 
 bool is_in_scope(const StoredBackup& backup, const PruneScope& scope) {
@@ -136,6 +174,7 @@ std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& 
   std::array<std::optional<std::int64_t>, keep_rule_names.size()> last_period;
   bool has_newest = false, has_verified = false, has_good = false;
   std::vector<StoredBackup> expired;
+  const StoredBackup* successor = nullptr;
   for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
     if (!backup->complete) {
       // The next backup reuses the data of the newest incomplete ones. A verified backup that has
@@ -150,13 +189,17 @@ std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& 
     has_newest = true;
     has_verified = has_verified || verified;
     has_good = has_good || good;
+    const bool precedes_jump = successor && (successor->clock_epoch != backup->clock_epoch ||
+                                             successor->time < backup->time);
+    successor = &*backup;
     for (std::size_t i = 0; i < left.size(); ++i) {
       const auto rule = static_cast<KeepRule>(i);
       const std::int64_t period = period_of(rule, backup->time);
-      if (left[i] <= 0 || (rule != KeepRule::last && last_period[i] == period)) continue;
+      const bool has_periods = rule != KeepRule::last, is_free = has_periods && precedes_jump;
+      if (has_periods && !is_free && last_period[i] == period) continue;
       last_period[i] = period;
-      --left[i];
-      kept = true;
+      if (!is_free) --left[i];
+      kept = kept || left[i] >= 0;
     }
     if (!kept) expired.push_back(*backup);
   }

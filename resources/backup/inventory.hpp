@@ -22,7 +22,17 @@ struct BackupLabel {
   std::int64_t time = 0;  // Seconds since 1970.
   bool manual = false;    // No schedule made it.
   std::string lineage{};  // It changes when the resource starts again with empty disks.
+  // It orders the backups of one cluster, because `time` may be wrong.
+  std::int64_t sequence = 0;
+  unsigned clock_epoch = 0;  // The times of two backups are comparable only if this is equal.
+  std::string origin{};      // The name of a host that made it, which tells clusters apart.
 };
+
+// Names a cluster for an administrator: "3fa9c1d2 (host node1)".
+[[nodiscard]] inline std::string describe_cluster(const std::string& id,
+                                                  const std::string& origin) {
+  return id.substr(0, 8) + (origin.empty() ? "" : " (host " + origin + ")");
+}
 
 // The snapshot that completes one part of a backup.
 struct PartLabel {
@@ -50,8 +60,15 @@ struct StoredBackup : BackupLabel {
   std::vector<std::string> snapshots{};         // The IDs of all that belong to it.
 };
 
-// Returns the backups, also incomplete ones, the oldest first. Foreign snapshots are ignored.
+// Returns the backups, also incomplete ones, the oldest first. Those of one resource and
+// cluster are in the order in which they were made, whatever their times say. Foreign snapshots are
+// ignored.
 [[nodiscard]] std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots);
+
+// Returns the candidates for a restore that names no backup: the newest complete one of `cluster`,
+// or else that of each other cluster. `backups` are those of one resource, the oldest first.
+[[nodiscard]] std::vector<StoredBackup> find_newest_backups(
+    const std::vector<StoredBackup>& backups, const std::string& cluster);
 
 struct PruneScope {
   std::string cluster, lineage;
@@ -64,7 +81,8 @@ struct PruneScope {
 
 // Returns the backups that `keep` does not keep, and old incomplete ones. `backups` are
 // those of one resource, the oldest first. The newest backup and the newest verified one are always
-// kept. Periods are in UTC, and weeks begin on Monday.
+// kept. Periods are in UTC, and weeks begin on Monday. A period that a jump of the clock has begun
+// is not counted.
 [[nodiscard]] std::vector<StoredBackup> find_expired_backups(
     const std::vector<StoredBackup>& backups, const KeepCounts& keep);
 

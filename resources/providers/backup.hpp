@@ -43,7 +43,8 @@ struct BackupScripts {
   std::vector<GuestCommand> before, after;
 };
 
-// The disks of an instance from a backup, as raw files in a work directory.
+// The disks of an instance from a backup, as raw files in a work directory. Without a root disk,
+// only the volumes are restored.
 struct FetchedDisks {
   std::map<std::string, std::string> files;   // By volume. The root disk has the empty name.
   std::string nvram, disk_id, shared_format;  // As in DiskCapture.

@@ -8,8 +8,10 @@
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/join.hpp"
+#include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/backup/rename.hpp"
+#include "resources/backup/restore_plan.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/lab/expiry.hpp"
@@ -82,6 +84,12 @@ bool has_request_id(const Call& call, const std::string& id) {
   return !id.empty();
 }
 
+// All routes share one message, and one that has no preview must not act on a request for it.
+bool lacks_dry_run(const Call& call, const BackupRequest& request) {
+  if (request.dry_run()) call.answer(usage("this request does not support `dry_run`"));
+  return !request.dry_run();
+}
+
 // Returns the result once the task has ended, even if it has failed. One host may lack the mount of
 // the repository, so the next one repeats a failed task. The error names the hosts.
 std::optional<backup::Status> await_query(const Call& call, Leader& leader, backup::Task task) {
@@ -135,6 +143,8 @@ void add_rows(const Leader& leader, const std::string& repository, const backup:
     if (listed.verified_at() != 0) row.set_verified_at(format_wall_time(listed.verified_at()));
     row.set_verification_failed(listed.verification_failed());
     row.set_other_cluster(listed.cluster() != leader.backups().cluster_id());
+    row.set_cluster(listed.cluster());
+    row.set_origin(listed.origin());
     row.set_manual(listed.manual());
     const auto history = histories.find(listed.resource());
     row.set_predecessor(!row.other_cluster() && history != histories.end() &&
@@ -266,34 +276,13 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
 
 // ---- Restore
 
-// Returns why the backup's disks cannot replace those of the declared resource, or nothing.
-std::string find_mismatch(const DesiredResource& source, const DesiredResource& target,
-                          const backup::Listed& listed) {
-  const std::string& name = target.resource->name.value;
-  if (target.resource->ensure == Ensure::absent) return name + " is being deleted; try again later";
-  if (target.resource->type != source.resource->type)
-    return name + " has the type " + target.resource->type + ", and the backup " +
-           source.resource->type;
-  for (const std::string& one : listed.instances()) {
-    const InstanceName renamed = renamed_instance(one, listed.resource(), name);
-    const Instance* was = find_instance(source, renamed.value);
-    const Instance* now = find_instance(target, renamed.value);
-    if (!was || !now)
-      return "the backup has " + renamed.value + ", which is not declared or is scaled in";
-    const bool managed = storage_traits(now->disk).managed;
-    if (managed != storage_traits(was->disk).managed)
-      return renamed.value + " has changed to or from `disk: shared` since the backup";
-    if (managed && was->image != now->image) {
-      return renamed.value + " had the image " + was->image + ", but the manifest now names " +
-             now->image;
-    }
-    const auto is_same = [](const auto& old, const auto& current) {
-      return old.first == current.first && old.second.mount == current.second.mount;
-    };
-    if (!std::ranges::equal(was->volumes, now->volumes, is_same))
-      return renamed.value + " has other volumes or mount points than in the backup";
-  }
-  return {};
+// Returns the instances whose disks the backup has, under the names of the restored resource.
+std::vector<InstanceName> saved_instances(const backup::Listed& listed,
+                                          const DesiredResource& target) {
+  std::vector<InstanceName> names;
+  for (const std::string& one : listed.instances())
+    names.push_back(renamed_instance(one, listed.resource(), target.resource->name.value));
+  return names;
 }
 
 bool has_run(const ClusterState& cluster, const DesiredResource& desired) {
@@ -360,8 +349,10 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   const std::string& name = target.resource->name.value;
   const bool is_copy = name != request.resource();
   const bool moves = !request.addresses().empty() || !request.first_address().empty();
-  const std::string elsewhere = "to restore a copy: agentctl backup restore " + request.resource() +
-                                " --as NAME --first-address IP";
+  // The advice names the backup, because following it may make a newer one.
+  const std::string command = "agentctl backup restore " + request.resource() + " --repo " +
+                              answer.backups(0).repository() + " --id " + listed.id();
+  const std::string elsewhere = "to restore a copy: " + command + " --as NAME --first-address IP";
   backup::Job job = job_of(call, leader, backup::RESTORE, request, answer.backups(0).repository());
   if (leader.backups().records().jobs.contains(job.id()))
     return submit_job(call, leader, job, answer);
@@ -373,8 +364,12 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   }
   if (moves && target.resource->slots != source.resource->slots)
     return call.answer(refused(name + " exists with other addresses", {}, elsewhere));
-  if (const std::string mismatch = find_mismatch(source, target, listed); !mismatch.empty()) {
-    return call.answer(refused(mismatch, {}, "apply the earlier manifest, or " + elsewhere));
+  const RestorePlan plan = plan_restore(source, target, saved_instances(listed, target), is_new);
+  if (!plan.refusal.empty()) {
+    const bool has_remedy = !plan.remedy.empty() && !is_copy;
+    return call.answer(refused(
+        plan.refusal, {},
+        (has_remedy ? plan.remedy + ", and then run `" + command + "`. Or, " : "") + elsewhere));
   }
   if (answer.backups(0).other_cluster() && !is_new && request.id().empty()) {
     return call.answer(refused("this cluster has no backup of " + name + ", but another one has",
@@ -383,20 +378,15 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   job.set_resource(name);
   job.set_source(request.resource());
   job.set_backup(listed.id());
-  job.set_start(is_new && describe_expiry(*target.resource, call.host.wall_seconds()).empty());
+  job.set_start(is_new && describe_expiry(*target.resource, leader.wall_seconds()).empty());
   for (const std::string& one : listed.instances()) {
     backup::Part& part = *job.add_parts();
     part.set_source(one);
     part.set_instance(renamed_instance(one, listed.resource(), name).value);
+    part.set_volumes_only(plan.volumes_only.contains({part.instance()}));
     part.set_disk_id(call.host.random_id().substr(0, 8));
   }
-  for (const Instance& instance : target.instances) {
-    if (!is_new && is_backed_up(instance, {}) &&
-        std::ranges::count(job.parts(), instance.name.value, &backup::Part::instance) == 0) {
-      answer.add_warnings(instance.name.value +
-                          " is not in the backup, and keeps its current data");
-    }
-  }
+  append(*answer.mutable_warnings(), plan.left_out);
   answer.set_created(is_new);
   answer.set_message(answer.message() + " will replace the disks of " +
                      manifests::join(job.parts(), ", ", &backup::Part::instance) +
@@ -483,7 +473,7 @@ void list_backup_jobs(const Call& call, Leader& leader) {
 }
 
 void create_backup(const Call& call, Leader& leader, const BackupRequest& request) {
-  if (!find_backed_up(call, leader, request.resource())) return;
+  if (!lacks_dry_run(call, request) || !find_backed_up(call, leader, request.resource())) return;
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
   submit_job(call, leader, job_of(call, leader, backup::BACKUP, request, repository->name()));
@@ -491,6 +481,7 @@ void create_backup(const Call& call, Leader& leader, const BackupRequest& reques
 
 // The resource need not be declared, because the backup has its declaration.
 void request_verification(const Call& call, Leader& leader, const BackupRequest& request) {
+  if (!lacks_dry_run(call, request)) return;
   if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
@@ -531,8 +522,8 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   if (listed.verification_failed()) answer.add_warnings("this backup failed its last verification");
   if (answer.backups(0).other_cluster()) {
     answer.add_warnings(
-        "another cluster made this backup; make sure that its VMs no longer run "
-        "with the same addresses");
+        "another cluster made this backup: " + describe_cluster(listed.cluster(), listed.origin()) +
+        "; make sure that its VMs no longer run with the same addresses");
   }
   const auto target = leader.desired().resources().find(resource.name);
   if (target != leader.desired().resources().end())
@@ -541,9 +532,11 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
     return call.answer(refused("the address " + user->address + " is used by " + user->name.value,
                                {}, "give the restored VMs free addresses with --first-address IP"));
   }
-  const std::string expired = describe_expiry(resource, call.host.wall_seconds());
+  const std::string expired = describe_expiry(resource, leader.wall_seconds());
   if (!expired.empty())
     answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");
+  append(*answer.mutable_warnings(),
+         plan_restore(source, source, saved_instances(listed, source), true).left_out);
   answer.set_created(true);
   answer.set_message(answer.message() + " will be restored as the new resource " +
                      resource.name.value + " with the addresses " +
@@ -586,6 +579,7 @@ void request_pruning(const Call& call, Leader& leader, const BackupRequest& requ
 }
 
 void cancel_backup_job(const Call& call, Leader& leader, const BackupRequest& request) {
+  if (!lacks_dry_run(call, request)) return;
   const auto& jobs = leader.backups().records().jobs;
   const auto found = jobs.find(request.id());
   if (found == jobs.end())

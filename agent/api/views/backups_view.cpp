@@ -64,6 +64,12 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
         history.verify_error(), history.prune_error()}) {
     if (!problem.empty()) summary.add_problems(problem);
   }
+  if (history.latest_time() > now + clock_tolerance) {
+    summary.add_problems(name + " has a backup that is dated in the future (" +
+                         format_wall_time(history.latest_time()) +
+                         "); check the hosts' clocks. Retention and restore use the order in which "
+                         "the backups were made");
+  }
   for (const auto& [id, job] : records.jobs) {
     if (job.resource() != name || has_ended(job.state())) continue;
     if (summary.activity().empty() || job.state() != backup::WAITING) {

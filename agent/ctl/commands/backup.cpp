@@ -9,6 +9,7 @@
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/wait.hpp"
 #include "agent/runtime/clock.hpp"
+#include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/model/image.hpp"
@@ -152,7 +153,8 @@ std::string show_backups(const api::BackupAnswer& answer) {
     if (backup.manual()) notes.emplace_back("manual");
     if (!backup.frozen()) notes.emplace_back("not frozen");
     if (backup.predecessor()) notes.emplace_back("predecessor");
-    if (backup.other_cluster()) notes.emplace_back("other cluster");
+    if (backup.other_cluster())
+      notes.push_back("other cluster " + describe_cluster(backup.cluster(), backup.origin()));
     rows.push_back({{backup.id()},
                     {backup.resource()},
                     {backup.repository()},
@@ -262,6 +264,10 @@ int run_backup_jobs(Context& context) {
 int run_backup_cancel(Context& context, const BackupOptions& options) {
   api::BackupAnswer answer = ask_until_answered(context, "cancel", backup_request(options));
   await_job(context, options, *answer.mutable_job());
+  if (answer.job().state() == api::BackupJobState::succeeded) {
+    throw Refusal{exit_failed, "job " + options.id +
+                                   " ended before it could be canceled: " + answer.job().message()};
+  }
   answer.set_message(answer.job().message());
   return print_message(context, answer);
 }

@@ -1,10 +1,12 @@
 #include "agent/leader/backup/coordinator.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/assignment.hpp"
 #include "agent/runtime/clock.hpp"
+#include "monitor/inventory/cluster_clock.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/text.hpp"
 
@@ -18,6 +20,9 @@ constexpr Duration job_begin_limit = std::chrono::minutes(10);
 constexpr Duration switchover_begin_limit = std::chrono::minutes(1);
 // Seconds. A verification is expensive, and usually fails again.
 constexpr std::int64_t backup_first_retry = 30, verify_first_retry = 900;
+// Seconds. No leader sees a jump of the clock while the cluster is down, so a scheduled backup that
+// is this late counts as one.
+constexpr std::int64_t backup_delay_max = 30 * 86400;
 constexpr std::ptrdiff_t running_backups_max = 4, running_queries_max = 8;
 constexpr std::size_t ended_jobs_max = 32;
 // Each task runs restic, which takes up to 200 MiB that no host has reserved.
@@ -103,6 +108,7 @@ void note_result(const backup::Job& job, const backup::Status& result, std::int6
     if (!ok) return history.set_backup_failed_at(now);
     history.set_last_id(job.backup());
     history.set_last_at(job.started_at());
+    history.set_latest_time(std::max(history.latest_time(), job.started_at()));
     history.set_repository(job.repository());
     history.set_unfrozen(job.unfrozen());
     if (scheduled) history.set_prune_due(true);
@@ -115,15 +121,31 @@ void note_result(const backup::Job& job, const backup::Status& result, std::int6
     if (refutes && !result.backups().empty() && result.backups(0).verification_failed()) {
       history.clear_verified_at();
       history.clear_verified_id();
+      history.clear_verified_sequence();
     }
     if (ok || scheduled) history.set_verify_failures(ok ? 0 : history.verify_failures() + 1);
     if (!ok) return history.set_verify_failed_at(now);
-    if (result.backups().empty() || result.backups(0).time() < history.verified_at()) return;
+    if (result.backups().empty() || result.backups(0).sequence() < history.verified_sequence())
+      return;
+    history.set_verified_sequence(result.backups(0).sequence());
     history.set_verified_at(result.backups(0).time());
     history.set_verified_id(job.backup());
   } else if (job.kind() == backup::PRUNE) {
     history.set_prune_error(error);
+    if (ok) history.set_latest_time(result.latest_time());
   }
+}
+
+// Keeps the schedule and the ages as they were before the clock jumped by `seconds`.
+void note_clock_jump(std::int64_t seconds, backup::History& history) {
+  const auto moved = [&](std::int64_t time) { return time == 0 ? 0 : time + seconds; };
+  history.set_last_at(moved(history.last_at()));
+  history.set_verified_at(moved(history.verified_at()));
+  history.set_backup_scheduled_at(moved(history.backup_scheduled_at()));
+  history.set_verify_scheduled_at(moved(history.verify_scheduled_at()));
+  history.set_backup_failed_at(moved(history.backup_failed_at()));
+  history.set_verify_failed_at(moved(history.verify_failed_at()));
+  history.set_clock_epoch(history.clock_epoch() + 1);
 }
 
 }  // namespace
@@ -298,6 +320,9 @@ backup::Task BackupCoordinator::task_of(Round& round, const backup::Job& job, in
   task.set_resource(job.kind() == backup::RESTORE ? job.source() : job.resource());
   task.set_backup(job.backup());
   task.set_time(job.started_at());
+  task.set_sequence(job.sequence());
+  task.set_clock_epoch(job.clock_epoch());
+  task.set_origin(StateIndex(round.cluster()).host_name({job.parts(0).host()}));
   task.set_scheduled(job.user().empty());
   task.set_all_clusters(job.all_clusters());
   task.set_lineage(job.lineage());
@@ -326,8 +351,12 @@ backup::Job BackupCoordinator::make_job(const std::string& id, backup::Kind kind
   job.set_repository(repository);
   if (kind == backup::BACKUP) job.set_backup(job.id());
   job.set_created_at(deps_.wall_seconds());
-  for (const auto& [other_id, other] : records_.jobs)
+  // A plain counter would repeat if the hosts' state were restored from a copy.
+  job.set_sequence(job.created_at());
+  for (const auto& [other_id, other] : records_.jobs) {
     job.set_number(std::max(job.number(), other.number() + 1));
+    job.set_sequence(std::max(job.sequence(), other.sequence() + 1));
+  }
   return job;
 }
 
@@ -352,6 +381,7 @@ void BackupCoordinator::advance() {
   if (!is_used || !deps_.may_act() || deps_.catalog.is_writing()) return;
   Round round{deps_, records_};
   end_lineages(round);
+  follow_clock(round);
   std::vector<backup::Job> jobs;
   for (const auto& [id, job] : records_.jobs) jobs.push_back(job);
   std::ranges::stable_sort(jobs, {}, &backup::Job::number);
@@ -390,6 +420,19 @@ void BackupCoordinator::end_lineages(Round& round) {
   }
 }
 
+// A jump of the clock must neither start a backup, which would displace an older one, nor delay
+// one.
+void BackupCoordinator::follow_clock(Round& round) {
+  const std::int64_t offset = deps_.wall_seconds() - deps_.executor.now() / std::chrono::seconds(1);
+  const std::int64_t jump = offset - std::exchange(clock_offset_, offset).value_or(offset);
+  if (std::abs(jump) <= clock_tolerance) return;
+  for (const auto& entry : records_.histories) {
+    backup::History history = round.records.histories[entry.first];
+    note_clock_jump(jump, history);
+    round.put(entry.first, history);
+  }
+}
+
 // A job and the time of its run are stored in one write, so that no leader skips or repeats it.
 void BackupCoordinator::schedule(Round& round) {
   const std::int64_t now = deps_.wall_seconds();
@@ -419,6 +462,9 @@ void BackupCoordinator::schedule(Round& round) {
     } else if (is_run_due(policy->every, backup_first_retry, backups, now) &&
                !has(backup::BACKUP) && desired.resource->ensure == Ensure::running &&
                (backups.scheduled_at != 0 || is_provisioned(round.cluster(), desired))) {
+      if (backups.scheduled_at != 0 &&
+          now - backups.scheduled_at > policy->every + backup_delay_max)
+        history.set_clock_epoch(history.clock_epoch() + 1);
       history.set_backup_scheduled_at(now);
       add(backup::BACKUP, "");
     } else if (is_run_due(policy->verify, verify_first_retry, verifications, now) &&
@@ -468,6 +514,7 @@ void BackupCoordinator::begin(Round& round, backup::Job job) {
     emptied_.erase(job.resource());
   }
   job.set_lineage(history.lineage());
+  job.set_clock_epoch(history.clock_epoch());
   job.set_state(backup::RUNNING);
   job.set_started_at(deps_.wall_seconds());
   round.put(job);

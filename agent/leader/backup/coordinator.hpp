@@ -78,6 +78,7 @@ class BackupCoordinator final : public Controller {
   void advance_soon();
   void advance();
   void end_lineages(Round& round);
+  void follow_clock(Round& round);
   void schedule(Round& round);
   void begin(Round& round, backup::Job job);
   void follow(Round& round, backup::Job job);
@@ -101,6 +102,7 @@ class BackupCoordinator final : public Controller {
   std::map<std::string, Live> live_;
   std::set<InstanceName> without_capacity_;  // The instances that lacked capacity in the last plan.
   std::set<std::string> emptied_;  // The resources whose next backup begins a new lineage.
+  std::optional<std::int64_t> clock_offset_;  // The wall clock minus the monotonic one, in seconds.
   bool has_policies_ = false, advance_pending_ = false;
   Lifetime lifetime_;
 };

@@ -15,7 +15,8 @@ void restore_part(const TaskContext& context) {
     const Outcome found = guarded([&] { (void)context.driver.find_image(name); });
     if (found.kind != FailureKind::not_found) continue;
     // The shared disk of a copy has another name than in the backup.
-    const std::string source = name == instance.image ? opened.image_of(part.source()) : name;
+    const bool is_renamed = name == instance.image && !part.volumes_only();
+    const std::string source = is_renamed ? opened.image_of(part.source()) : name;
     const Outcome installed = guarded([&] {
       std::uint32_t mode = 0;
       const Image files =
@@ -28,7 +29,8 @@ void restore_part(const TaskContext& context) {
       throw Refused{installed};
     context.control.warn(installed.text);
   }
-  FetchedDisks disks = opened.fetch_disks(part.source(), directory.path + "/disk");
+  FetchedDisks disks =
+      opened.fetch_disks(part.source(), directory.path + "/disk", part.volumes_only());
   // cloud-init applies new network settings only to a guest with a new ID.
   const DesiredResource saved = read_desired(opened.declaration());
   const Instance* source = find_instance(saved, part.source());

@@ -5,6 +5,8 @@
 #include <fstream>
 
 #include "agent/proto/json.hpp"
+#include "agent/worker/storage_monitor.hpp"
+#include "manifests/join.hpp"
 
 namespace cierzo {
 namespace {
@@ -49,9 +51,13 @@ StoredBackup find_named_backup(const std::vector<StoredBackup>& backups, const b
 
 void prune_backups(const TaskContext& context) {
   const backup::Task& task = context.task;
-  std::vector<StoredBackup> backups = list_stored(context);
+  const std::vector<StoredBackup> all = list_stored(context);
+  std::vector<StoredBackup> backups = all;
   const PruneScope scope{task.cluster(), task.lineage(), task.scheduled(), task.all_clusters()};
   std::erase_if(backups, [&](const StoredBackup& one) { return !is_in_scope(one, scope); });
+  // The clock of another cluster may have been ahead.
+  const auto is_foreign = [&](const StoredBackup& one) { return one.cluster != task.cluster(); };
+  std::ranges::stable_partition(backups, is_foreign);
   const KeepCounts keep = parse_backup_policy(task.policy()).value_or(BackupPolicy{}).keep;
   std::vector<std::string> snapshots;
   backups = task.backup().empty() ? find_expired_backups(backups, keep)
@@ -62,9 +68,40 @@ void prune_backups(const TaskContext& context) {
     snapshots.insert(snapshots.end(), one.snapshots.begin(), one.snapshots.end());
     if (one.complete) *context.result.add_backups() = to_listed(one);
   }
+  for (const StoredBackup& one : all) {
+    const bool is_removed =
+        std::ranges::count(context.result.backups(), one.id, &backup::Listed::id) > 0;
+    if (one.complete && !is_foreign(one) && !is_removed)
+      context.result.set_latest_time(std::max(context.result.latest_time(), one.time));
+  }
   if (task.dry_run() || (snapshots.empty() && task.scheduled())) return;
   context.control.begin_step("removing expired backups");
   context.repository.remove(snapshots);
+}
+
+// Another cluster may have an unrelated resource of the same name, so the choice between two other
+// clusters is the administrator's. The result has no ID if there is no backup.
+StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskContext& context) {
+  const backup::Task& task = context.task;
+  const std::vector<StoredBackup> newest = find_newest_backups(backups, task.cluster());
+  if (newest.empty()) return {};
+  if (newest.size() > 1) {
+    refuse("several other clusters have backups of " + task.resource() +
+           "; choose one: " + manifests::join(newest, ", or ", [](const StoredBackup& one) {
+             return "--id " + one.id + " of " + format_wall_time(one.time) + " from cluster " +
+                    describe_cluster(one.cluster, one.origin);
+           }));
+  }
+  std::string earlier;  // The newest backup of another lineage.
+  for (const StoredBackup& one : backups) {
+    if (one.complete && one.cluster == newest[0].cluster && one.lineage != newest[0].lineage)
+      earlier = one.id;
+  }
+  if (!earlier.empty() && task.kind() == backup::INSPECT) {
+    context.control.warn(task.resource() + " was deleted or lost a disk after backup " + earlier +
+                         "; for the data from before that, use --id " + earlier);
+  }
+  return newest[0];
 }
 
 std::string format_of_file(const std::string& path) {
@@ -119,17 +156,12 @@ OpenBackup::OpenBackup(const TaskContext& context) : context_(context) {
   const backup::Task& task = context.task;
   const std::string& id = task.backup();
   const std::string where = " of " + task.resource() + " in repository " + task.repository().name();
-  std::string earlier;  // The newest backup of another lineage.
-  for (const StoredBackup& one : list_stored(context)) {
-    // Another cluster may have an unrelated resource of the same name.
-    const bool displaces = one.cluster == task.cluster() || stored_.cluster != task.cluster();
-    if (id.empty() ? !one.complete || !displaces : one.id != id) continue;
-    if (one.lineage != stored_.lineage && one.cluster == stored_.cluster) earlier = stored_.id;
-    stored_ = one;
-  }
-  if (!earlier.empty() && task.kind() == backup::INSPECT) {
-    context.control.warn(task.resource() + " was deleted or lost a disk after backup " + earlier +
-                         "; for the data from before that, use --id " + earlier);
+  const std::vector<StoredBackup> backups = list_stored(context);
+  if (id.empty()) {
+    stored_ = choose_newest(backups, context);
+  } else if (const auto named = std::ranges::find(backups, id, &StoredBackup::id);
+             named != backups.end()) {
+    stored_ = *named;
   }
   if (stored_.complete) return;
   refuse(FailureKind::not_found,
@@ -171,11 +203,13 @@ std::string OpenBackup::image_of(const std::string& instance) {
   return require_instance(desired, instance).image;
 }
 
-FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::string& prefix) {
+FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::string& prefix,
+                                     bool volumes_only) {
   const unsigned part = part_of(instance);
   const backup::Manifest& found = manifest(part);
   FetchedDisks disks{{}, {}, found.disk_id(), found.shared_format()};
   for (const backup::Manifest::Disk& disk : found.disks()) {
+    if (volumes_only && disk.volume().empty()) continue;
     const std::string what = describe_disk(instance, disk.volume());
     const std::string file = prefix + std::to_string(disks.files.size()) + ".raw";
     context_.control.begin_step("fetching " + what, disk.bytes());
@@ -184,6 +218,10 @@ FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::str
       refuse("backup " + stored_.id + " is damaged: " + what + " is incomplete");
     }
     disks.files[disk.volume()] = file;
+  }
+  if (volumes_only) {
+    if (disks.files.empty()) refuse("backup " + stored_.id + " has no volume of " + instance);
+    return disks;
   }
   if (!disks.files.contains(""))
     refuse("backup " + stored_.id + " is damaged: it has no root disk");
@@ -238,6 +276,8 @@ backup::Listed to_listed(const StoredBackup& stored) {
   listed.set_time(stored.time);
   listed.set_manual(stored.manual);
   listed.set_lineage(stored.lineage);
+  listed.set_sequence(stored.sequence);
+  listed.set_origin(stored.origin);
   listed.set_frozen(true);
   for (const auto& [index, part] : stored.parts) {
     if (!part.instance.empty()) listed.add_instances(part.instance);

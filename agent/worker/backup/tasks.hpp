@@ -48,7 +48,7 @@ class WorkDirectory {
 class OpenBackup {
  public:
   // Finds the task's backup, or else the newest one of its resource. Those of other clusters count
-  // only if this cluster has none.
+  // only if this cluster has none, and if they all come from one cluster.
   explicit OpenBackup(const TaskContext& context);
 
   [[nodiscard]] const StoredBackup& stored() const { return stored_; }
@@ -56,7 +56,8 @@ class OpenBackup {
   [[nodiscard]] bool has_disks(const std::string& instance) const;
 
   // These two write files whose names begin with `prefix`.
-  [[nodiscard]] FetchedDisks fetch_disks(const std::string& instance, const std::string& prefix);
+  [[nodiscard]] FetchedDisks fetch_disks(const std::string& instance, const std::string& prefix,
+                                         bool volumes_only = false);
   // `mode` receives the permissions of the image. That of a shared disk has no path.
   [[nodiscard]] Image fetch_image(const std::string& name, const std::string& prefix,
                                   std::uint32_t& mode);

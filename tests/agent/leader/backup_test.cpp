@@ -63,7 +63,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
   void change_leader() {
     leader_.emplace(BackupDependencies{executor_, *this, *this, *this, *this, desired_, "cluster",
                                        [] { return true; }, [this] { return cluster(); },
-                                       [this] { return 1'000'000 + executor_.now() / 1s; },
+                                       [this] { return epoch_ + executor_.now() / 1s; },
                                        [this] { return std::to_string(++ids_); }});
     commit({});
   }
@@ -127,6 +127,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
   HostView host_;
   std::vector<Observed> vms_;
   std::optional<BackupCoordinator> leader_;
+  std::int64_t epoch_ = 100'000'000;  // The wall clock when the test begins.
   // The host.
   std::map<std::string, Time> tasks_;  // When each one ends.
   std::vector<backup::Task> started_;
@@ -436,6 +437,22 @@ TEST_F(BackupJobs, TheImagesOfUnusedAddressesAreStoredAndRestored) {
   EXPECT_EQ(images(backup::BACKUP), both);
   host_.images.clear();
   EXPECT_EQ(images(backup::RESTORE), both);
+}
+
+TEST_F(BackupJobs, JumpsOfTheClockChangeNeitherTheScheduleNorTheOrder) {
+  constexpr std::int64_t day = 86400;
+  run_for(1min);
+  for (const std::int64_t jump : {365 * day, -367 * day}) {
+    const backup::Task before = started_.front();
+    started_.clear();
+    epoch_ += jump;
+    run_for(58min);
+    EXPECT_EQ(started(backup::BACKUP), 0);
+    run_for(2min);
+    ASSERT_EQ(started(backup::BACKUP), 1);
+    EXPECT_GT(started_.front().sequence(), before.sequence());
+    EXPECT_NE(started_.front().clock_epoch(), before.clock_epoch());
+  }
 }
 
 }  // namespace

@@ -11,8 +11,9 @@ constexpr std::int64_t monday = 1'767'571'200;  // 2026-01-05 00:00 UTC
 
 class Inventory : public ::testing::Test {
  protected:
-  static BackupLabel label(const std::string& id, std::int64_t time) {
-    return {id, "shop", "cluster", time};
+  // The backups are made in the order of their IDs.
+  BackupLabel label(const std::string& id, std::int64_t time) const {
+    return {id, "shop", cluster_, time, false, {}, id.front(), clock_epoch_};
   }
   void add_disk(const std::string& id, std::int64_t time, const std::string& disk) {
     snapshots_.push_back({disk + "0000", disk_tags(label(id, time)), {}});
@@ -39,6 +40,15 @@ class Inventory : public ::testing::Test {
     return ids;
   }
 
+  std::string newest_for(const std::string& cluster) const {
+    std::string ids;
+    for (const StoredBackup& one : find_newest_backups(find_backups(snapshots_), cluster))
+      ids += one.id;
+    return ids;
+  }
+
+  std::string cluster_ = "cluster";
+  unsigned clock_epoch_ = 0;
   std::vector<StoredSnapshot> snapshots_{{"foreign", {"backup=z"}, {"/home"}}};
 };
 
@@ -104,6 +114,43 @@ TEST_F(Inventory, InterruptedBackupsDisplaceNothingAndGoOnceANewerOneIsComplete)
   EXPECT_EQ(expired({1}), "");
   add_part("c", 3);
   EXPECT_EQ(expired({2}), "b");
+}
+
+TEST_F(Inventory, BackupsDatedInTheFutureDoNotDisplaceNewOnes) {
+  add_part("a", monday + 365 * day);
+  add_part("b", monday + 365 * day + hour);
+  add_part("c", monday);
+  EXPECT_EQ(complete(), "abc");
+  EXPECT_EQ(newest_for("cluster"), "c");
+  EXPECT_EQ(expired({2}), "a");
+}
+
+TEST_F(Inventory, AJumpOfTheClockUsesUpNoPeriod) {
+  add_part("a", monday - 3 * day);
+  add_part("b", monday - 2 * day);
+  add_part("c", monday - day);
+  add_part("d", monday);
+  const KeepCounts three_days{0, 0, 3};
+  EXPECT_EQ(expired(three_days), "a");
+  ++clock_epoch_;
+  add_part("e", monday + 365 * day);
+  EXPECT_EQ(expired(three_days), "a");
+  add_part("f", monday + hour);  // No leader has seen the clock go back.
+  EXPECT_EQ(expired(three_days), "a");
+  add_part("g", monday + day);
+  EXPECT_EQ(expired(three_days), "ab");
+}
+
+TEST_F(Inventory, EachOtherClusterOffersItsNewestBackupUnlessThisOneHasAny) {
+  cluster_ = "production";
+  add_part("a", 1);
+  add_part("b", 2);
+  EXPECT_EQ(newest_for("new"), "b");
+  cluster_ = "staging";
+  add_part("c", 3);
+  add_disk("d", 4, "interrupted");
+  EXPECT_EQ(newest_for("new"), "cb");
+  EXPECT_EQ(newest_for("production"), "b");
 }
 
 }  // namespace

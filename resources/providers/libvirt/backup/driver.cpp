@@ -143,6 +143,8 @@ void LibvirtBackup::convert_local(const Instance& instance, const FetchedDisks& 
     }
     remove_file(file);
   }
+  owner.volumes_only = !disks.files.contains("");
+  if (owner.volumes_only) write_whole_file(to + "/disk.qcow2", "");  // As in add_volumes().
   if (!disks.nvram.empty()) write_whole_file(to + "/nvram.fd", file_text(disks.nvram));
 }
 

@@ -1,0 +1,128 @@
+#include "resources/backup/restore_plan.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include "manifests/join.hpp"
+#include "resources/desired/expand.hpp"
+#include "resources/desired/scaling.hpp"
+
+namespace cierzo {
+namespace {
+
+const Instance* find_named(const std::vector<Instance>& instances, const InstanceName& name) {
+  const auto found = std::ranges::find(instances, name, &Instance::name);
+  return found == instances.end() ? nullptr : &*found;
+}
+
+// Returns the command that brings all of `saved` back, or an empty string if scaling cannot.
+std::string find_scale_command(const DesiredResource& target,
+                               const std::vector<InstanceName>& saved) {
+  Resource resource = *target.resource;
+  std::vector<Instance> instances = target.instances;
+  std::map<std::string, int> counts;
+  for (const InstanceName& name : saved) {
+    while (!find_named(instances, name)) {
+      const auto surplus = target.surplus.find(name);
+      if (surplus == target.surplus.end()) return {};
+      const RoleName& role = surplus->second.roles.front();
+      const auto current = std::ranges::count_if(
+          instances, [&](const Instance& one) { return std::ranges::count(one.roles, role) > 0; });
+      counts[role.value] = std::max(counts[role.value], static_cast<int>(current)) + 1;
+      if (!scale(resource, *target.type, counts, {}).empty()) return {};
+      instances = expand(resource, *target.type);
+    }
+  }
+  return "agentctl scale " + resource.name.value + " " +
+         manifests::join(counts, " ", [](const auto& count) {
+           return count.first + "=" + std::to_string(count.second);
+         });
+}
+
+std::string describe_volumes(const Instance& instance) {
+  if (instance.volumes.empty()) return "no volumes";
+  return (instance.volumes.size() == 1 ? "only the volume " : "only the volumes ") +
+         manifests::join(instance.volumes, ", ", [](const auto& volume) {
+           return volume.first + " at " + volume.second.mount;
+         });
+}
+
+// The remedies change as little as possible. The earlier manifest as a whole would be refused if a
+// volume has grown since.
+RestorePlan find_misfit(const Instance& was, const Instance& now) {
+  const std::string& name = now.name.value;
+  const bool managed = storage_traits(now.disk).managed;
+  if (managed != storage_traits(was.disk).managed)
+    return {name + " has changed to or from `disk: shared` since the backup"};
+  const auto is_same = [](const auto& old, const auto& current) {
+    return old.first == current.first && old.second.mount == current.second.mount;
+  };
+  if (!std::ranges::equal(was.volumes, now.volumes, is_same)) {
+    return {name + " has other volumes or mount points than in the backup",
+            "give it " + describe_volumes(was) + " in the manifest, apply that with --new-disks"};
+  }
+  if (managed && was.image != now.image && was.volumes.empty()) {
+    return {name + " had the image " + was.image + ", but the manifest now names " + now.image,
+            "change its image to " + was.image + " in the manifest, apply that with --new-disks"};
+  }
+  return {};
+}
+
+std::vector<std::string> find_left_out(const DesiredResource& source, const DesiredResource& target,
+                                       const std::vector<InstanceName>& saved, bool is_new) {
+  std::vector<std::string> left_out, unsaved;
+  for (const Instance& now : target.instances) {
+    const Instance* was = find_named(source.instances, now.name);
+    if (std::ranges::count(saved, now.name) == 0) unsaved.push_back(now.name.value);
+    std::set<std::string> external;
+    for (const Instance* one : {was ? was : &now, &now}) {
+      for (const ExternalDisk& disk : one->external_disks) {
+        if (disk.source != pool_source && disk.source != one->image) external.insert(disk.source);
+      }
+    }
+    for (const std::string& disk : external) {
+      left_out.push_back("the disk " + disk + " of " + now.name.value +
+                         " is not in the backup, and is not restored");
+    }
+  }
+  if (unsaved.empty()) return left_out;
+  const bool is_one = unsaved.size() == 1;
+  left_out.push_back(manifests::join(unsaved, ", ") + (is_one ? " is" : " are") +
+                     " not in the backup, and will " +
+                     (is_new   ? "start with empty disks"
+                      : is_one ? "keep its current data"
+                               : "keep their current data"));
+  return left_out;
+}
+
+}  // namespace
+
+RestorePlan plan_restore(const DesiredResource& source, const DesiredResource& target,
+                         const std::vector<InstanceName>& saved, bool is_new) {
+  const Resource& resource = *target.resource;
+  if (resource.ensure == Ensure::absent)
+    return {resource.name.value + " is being deleted", "wait until it is gone"};
+  if (resource.type != source.resource->type) {
+    return {resource.name.value + " has the type " + resource.type + ", and the backup " +
+            source.resource->type};
+  }
+  RestorePlan plan{.left_out = find_left_out(source, target, saved, is_new)};
+  for (const InstanceName& name : saved) {
+    const Instance* was = find_named(source.instances, name);
+    const Instance* now = find_named(target.instances, name);
+    if (!was || !now) {
+      const std::string command = was ? find_scale_command(target, saved) : "";
+      if (command.empty()) return {"the backup has " + name.value + ", which is not declared"};
+      return {"the backup has " + name.value + ", which is scaled in", "run `" + command + "`"};
+    }
+    if (RestorePlan misfit = find_misfit(*was, *now); !misfit.refusal.empty()) return misfit;
+    if (!storage_traits(now->disk).managed || was->image == now->image) continue;
+    plan.volumes_only.insert(name);
+    plan.left_out.push_back("the root disk of " + name.value +
+                            " is not restored, because its image has changed from " + was->image +
+                            " to " + now->image + "; only its volumes are");
+  }
+  return plan;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,24 @@
+// Decides which disks of a backup replace those of a declared resource, and what is left out. Pure.
+#pragma once
+#include <set>
+#include <string>
+#include <vector>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+struct RestorePlan {
+  std::string refusal{};  // Why the disks do not fit the resource; empty if they do.
+  // A change of the resource after which they do. Empty if there is none that keeps its data.
+  std::string remedy{};
+  std::set<InstanceName> volumes_only{};  // They keep their root disks, which have another image.
+  std::vector<std::string> left_out{};  // One sentence for each kind of disk that is not restored.
+};
+
+// `source` is the declaration in the backup and `saved` are the instances whose disks it has, both
+// under the names of `target`. `is_new` says that `target` has no disks yet.
+[[nodiscard]] RestorePlan plan_restore(const DesiredResource& source, const DesiredResource& target,
+                                       const std::vector<InstanceName>& saved, bool is_new);
+
+}  // namespace cierzo
