@@ -44,7 +44,7 @@ template <class Request>
     if constexpr (std::is_same_v<Request, Declarations>) {
       return read_declarations(text);
     } else {
-      return from_json<Request>(text);
+      return from_json<Request>(text, UnknownFields::refuse);
     }
   }();
   if (auto* request = std::get_if<Request>(&parsed)) return std::move(*request);
@@ -52,14 +52,17 @@ template <class Request>
   return std::nullopt;
 }
 
+// Returns true if the body is empty or has no fields. Otherwise it answers with status 400.
+[[nodiscard]] bool read_empty_body(const Call& call);
+
 // The four forms of a handler: with or without the leader, and with or without a body.
 inline void invoke_handler(void (*handler)(const Call&), const Call& call, Leader*, Body) {
-  handler(call);
+  if (read_empty_body(call)) handler(call);
 }
 inline void invoke_handler(void (*handler)(const Call&, Leader&), const Call& call, Leader* leader,
                            Body) {
   if (leader == nullptr) return call.refuse_without_leader();
-  handler(call, *leader);
+  if (read_empty_body(call)) handler(call, *leader);
 }
 template <class Request>
 void invoke_handler(void (*handler)(const Call&, const Request&), const Call& call, Leader*,

@@ -68,7 +68,7 @@ template <class View>
 template <class View = api::ApplyAnswer>
 [[nodiscard]] View api_post(const Context& context, const std::string& target,
                             const google::protobuf::Message& request) {
-  return value_or_throw(ask_view<View>(context, "POST", target, api::to_json(request)));
+  return value_or_throw(ask_view<View>(context, "POST", target, api::to_request_json(request)));
 }
 
 // Prints the details, "SUBCOMMAND failed: ..." and the next step to stderr. With --output json or

@@ -52,7 +52,8 @@ std::optional<Declarations> read_declarations(const api::ApplyRequest& from, std
 
 std::variant<Declarations, api::JsonError> read_declarations(std::string_view json) {
   api::ApplyRequest request;
-  if (auto error = api::parse_json(json, request)) return std::move(*error);
+  if (auto error = api::parse_json(json, request, api::UnknownFields::refuse))
+    return std::move(*error);
   api::JsonError error;
   if (auto read = read_declarations(request, error.text)) return std::move(*read);
   return error;

@@ -153,18 +153,27 @@ std::string to_json(const pb::Message& message) {
   return json;
 }
 
+std::string to_request_json(const pb::Message& message) {
+  pb::util::JsonPrintOptions options;
+  options.preserve_proto_field_names = true;
+  std::string json;
+  (void)pb::util::MessageToJsonString(*repaired_copy(message), &json, options);
+  return json;
+}
+
 std::string to_yaml(const pb::Message& message) {
   return manifests::to_yaml(value_of(*repaired_copy(message)));
 }
 
-std::optional<JsonError> parse_json(std::string_view json, pb::Message& message) {
+std::optional<JsonError> parse_json(std::string_view json, pb::Message& message,
+                                    UnknownFields unknown) {
   // Parsed, `{},{},{}` takes a hundred times its size. Characters inside strings count too, which
   // is harmless: the long strings are files in Base64, which has none of these characters.
   const auto parts = std::count_if(json.begin(), json.end(),
                                    [](char c) { return c == ',' || c == '{' || c == '['; });
   if (parts > json_parts_max) return JsonError{"too many elements"};
   pb::util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
+  options.ignore_unknown_fields = unknown == UnknownFields::ignore;
   const auto status = pb::util::JsonStringToMessage({json.data(), json.size()}, &message, options);
   if (!status.ok()) return JsonError{std::string(status.message())};
   return std::nullopt;

@@ -23,6 +23,10 @@ namespace cierzo::api {
 // are not valid UTF-8 become question marks in text fields, because a guest may print anything.
 [[nodiscard]] std::string to_json(const google::protobuf::Message& message);
 
+// Like to_json(), but omits the fields that have their default value. An older agent then accepts
+// the request unless it needs a field that the agent does not know.
+[[nodiscard]] std::string to_request_json(const google::protobuf::Message& message);
+
 // Returns a YAML document with the same fields in the same order.
 [[nodiscard]] std::string to_yaml(const google::protobuf::Message& message);
 
@@ -31,16 +35,21 @@ struct JsonError {
   std::string text;
 };
 
-// Reads untrusted JSON into an empty message. Unknown fields are ignored, so that a newer program
-// can talk to an older one. A text with more than 500,000 elements is refused.
+// A response may have unknown fields, so that an older client can read a newer agent's. A request
+// may not, because a misspelled `dry_run` would change its meaning.
+enum class UnknownFields { ignore, refuse };
+
+// Reads untrusted JSON into an empty message. A text with more than 500,000 elements is refused.
 [[nodiscard]] std::optional<JsonError> parse_json(std::string_view json,
-                                                  google::protobuf::Message& message);
+                                                  google::protobuf::Message& message,
+                                                  UnknownFields unknown = UnknownFields::ignore);
 
 // The same, returning the message: from_json<StatusView>(body).
 template <class Message>
-[[nodiscard]] std::variant<Message, JsonError> from_json(std::string_view json) {
+[[nodiscard]] std::variant<Message, JsonError> from_json(
+    std::string_view json, UnknownFields unknown = UnknownFields::ignore) {
   Message message;
-  if (auto error = parse_json(json, message)) return std::move(*error);
+  if (auto error = parse_json(json, message, unknown)) return std::move(*error);
   return message;
 }
 

@@ -108,7 +108,8 @@ class Session {
     request.set_session(session_);
     request.set_input(keys);
     request.set_close(close);
-    auto answer = ask_view<api::ConsoleView>(context_, "POST", path_, api::to_json(request));
+    auto answer =
+        ask_view<api::ConsoleView>(context_, "POST", path_, api::to_request_json(request));
     if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
     context_.out << std::get<api::ConsoleView>(answer).output() << std::flush;
     return std::nullopt;

@@ -64,7 +64,7 @@ void warn_of_differences(const Context& context, const std::string& manifest) {
   std::vector<std::string> errors = loaded.errors;
   if (errors.empty()) {
     const auto answer = ask_view<api::PlanView>(context, "POST", "/v1/plan",
-                                                api::to_json(to_request(loaded.request)));
+                                                api::to_request_json(to_request(loaded.request)));
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       errors = refusal->details.empty() ? std::vector{refusal->message} : refusal->details;
     } else {

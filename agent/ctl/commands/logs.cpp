@@ -37,7 +37,7 @@ int run_logs(Context& context, const LogsOptions& options) {
   while (true) {
     auto answer = ask_view<api::LogsView>(
         context, "POST", "/v1/instances/" + encode_path_segment(options.name) + "/logs",
-        api::to_json(request));
+        api::to_request_json(request));
     std::string warning;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // After the first response, --follow tolerates changes of the leader and the host.

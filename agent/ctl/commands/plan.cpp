@@ -62,7 +62,8 @@ int run_plan(Context& context, const PlanOptions& options) {
     if (options.keep_disks) require_disks_kept(context, request);
   }
   const auto view = value_or_throw(ask_view<api::PlanView>(
-      context, "POST", "/v1/plan", options.files.empty() ? "" : api::to_json(to_request(request))));
+      context, "POST", "/v1/plan",
+      options.files.empty() ? "" : api::to_request_json(to_request(request))));
   if (!options.out_file.empty()) {
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
     write_private(options.out_file, api::to_json(to_request(request)) + "\n");

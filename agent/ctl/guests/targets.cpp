@@ -112,7 +112,7 @@ api::ExecView run_in_guest(const Context& context, const GuestTarget& target,
   request.set_input(input);
   const std::string path = "/v1/instances/" + encode_path_segment(target.instance) +
                            "/exec?wait=" + std::to_string(timeout.count());
-  const std::string body = api::to_json(request);
+  const std::string body = api::to_request_json(request);
   // Other clients count against the agent's limits too, so wait for a command to end.
   const auto give_up = std::chrono::steady_clock::now() + timeout;
   auto on_wait = target.on_wait;

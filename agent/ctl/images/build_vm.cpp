@@ -132,7 +132,7 @@ std::vector<std::string> BuildVm::console_tail() const {
   api::LogsRequest request;
   request.set_lines(shown_lines);
   const auto answer = ask_view<api::LogsView>(
-      context_, "POST", "/v1/instances/" + instance_ + "/logs", api::to_json(request));
+      context_, "POST", "/v1/instances/" + instance_ + "/logs", api::to_request_json(request));
   const auto* logs = std::get_if<api::LogsView>(&answer);
   return logs && !logs->parts().empty() ? list_elements(logs->parts(0).text())
                                         : std::vector<std::string>{};
@@ -148,7 +148,7 @@ std::string BuildVm::call(const GuestCall& call) {
   for (Waiting waiting(context_, guest_silence_max);;) {
     Interruption::check();
     const auto answer =
-        ask_view<api::ExecView>(context_, "POST", target, api::to_json(request),
+        ask_view<api::ExecView>(context_, "POST", target, api::to_request_json(request),
                                 std::chrono::seconds(call_seconds) + 2 * answer_deadline);
     if (const auto* ended = std::get_if<api::ExecView>(&answer)) {
       if (ended->exit_code() == 0) return ended->output();

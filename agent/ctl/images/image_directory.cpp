@@ -59,7 +59,8 @@ api::ImageView ImageDirectory::claim(const std::string& image, const std::string
   // An election must not waste an hour of work. Repeating a claim does no harm.
   Waiting waiting(context_, answer_deadline);
   for (;;) {
-    auto answer = ask_view<api::ImageView>(context_, "POST", "/v1/images", api::to_json(request));
+    auto answer =
+        ask_view<api::ImageView>(context_, "POST", "/v1/images", api::to_request_json(request));
     const Refusal* refusal = std::get_if<Refusal>(&answer);
     if (!refusal || refusal->exit == exit_failed || !waiting.again())
       return value_or_throw(std::move(answer));

@@ -3,11 +3,13 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include "agent/api/authorization.hpp"
 #include "agent/net/transport.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/schema/type_parser.hpp"
+
 #include "tests/agent/api/router_fixture.hpp"
 
 namespace cierzo {
@@ -562,6 +564,26 @@ TEST_F(RouterTest, ShowsMassFailureProtection) {
               "mass-failure protection has suspended failover: 2 of 3 hosts are lost or "
               "unreachable. If they are powered off, run: agentctl confirm-lost node2 node3");
   }
+}
+
+TEST_F(RouterTest, RefusesUnknownFieldsAndChangesNothing) {
+  store(plain("shop", "10.0.0.11"));
+  written_.clear();
+  const std::array<std::string, 3> requests[] = {
+      {"/v1/hosts/drain", R"({"host": "node1", "dry-run": true})", "dry-run"},
+      {"/v1/maintenance", R"({"hostname": "node1", "on": true})", "hostname"},
+      {"/v1/apply", R"({"generic": {"db": {"ensure": "running"}}})", "generic"},
+      {"/v1/apply", R"({"resources": [{"nmae": "db"}]})", "nmae"},
+      {"/v1/resources/shop/stop", R"({"dry_run": true})", "dry_run"},
+      {"/v1/resources/shop/stop?dry_run=1", "", "dry_run"},
+      {"/v1/backups/create", R"({"resource": "shop", "dry_run": true})", "dry_run"}};
+  for (const auto& [target, body, field] : requests) {
+    const api::ApiResponse answer = ask("POST", target, body).value();
+    EXPECT_EQ(answer.status, 400) << target;
+    EXPECT_NE(answer.body.find(field), std::string::npos) << answer.body;
+  }
+  EXPECT_TRUE(written_.empty());
+  EXPECT_EQ(ask("POST", "/v1/resources/shop/stop", "{}")->status, 200);
 }
 
 }  // namespace

@@ -425,7 +425,7 @@ TEST_F(Ctl, RetryAcceptsAResourceOrOneInstance) {
             api::to_json(message<api::RetryRequest>(R"pb(instance: "mine-one-1")pb")));
   EXPECT_EQ(out_, "mine-one-1 one: reset\n");
   EXPECT_EQ(run({"retry", "mine"}), exit_done);
-  EXPECT_EQ(last_request().body, api::to_json(api::RetryRequest{}));
+  EXPECT_EQ(last_request().body, api::to_request_json(api::RetryRequest{}));
 }
 
 TEST_F(Ctl, EventsPrintOnePerLine) {

@@ -246,7 +246,8 @@ TEST_F(Ctl, LogsHaveHeadings) {
   script("POST /v1/instances/web-1/logs", view);
   EXPECT_EQ(run({"logs", "web-1", "--tail", "5"}), exit_done) << err_;
   EXPECT_EQ(out_, "==> console <==\nbooted\n\n==> server-start <==\nready\n");
-  EXPECT_EQ(last_request().body, api::to_json(message<api::LogsRequest>(R"pb(lines: 5)pb")));
+  EXPECT_EQ(last_request().body,
+            api::to_request_json(message<api::LogsRequest>(R"pb(lines: 5)pb")));
 }
 
 TEST_F(Ctl, ConsoleNeedsATerminal) {
