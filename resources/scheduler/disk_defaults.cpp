@@ -10,6 +10,7 @@
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/scheduler/replica_placement.hpp"
+#include "resources/storage/pool_admission.hpp"
 
 namespace cierzo {
 namespace {
@@ -68,7 +69,13 @@ std::vector<Instance> expand_all_slots(Resource resource, const Type& type) {
   return expand(resource, type);
 }
 
-// The kinds of the resource's existing disks. After a recovery, only the hosts may know them.
+// True when the resource may have disks that the catalog does not know. (rule 22)
+bool may_be_newer_than_catalog(const ResourceName& resource, const ClusterState& cluster) {
+  return cluster.recovered && !cluster.recovered->settled.contains(resource);
+}
+
+// The kinds of the resource's existing disks. After a recovery, only the hosts may know them, and
+// the Ceph pool outlives a cluster.
 std::map<InstanceName, Disk> existing_disk_kinds(const ResourceName& resource,
                                                  const DesiredResource* before,
                                                  const ClusterState& cluster) {
@@ -76,15 +83,14 @@ std::map<InstanceName, Disk> existing_disk_kinds(const ResourceName& resource,
   if (before) {
     for (const Instance& one : before->instances) kinds[one.name] = one.disk;
     for (const auto& [name, one] : before->surplus) kinds[name] = one.disk;
-    return kinds;
-  }
-  if (!cluster.recovered) return kinds;
-  for (const HostView& host : cluster.hosts) {
-    for (const InstanceName& name : host.pool.disks) kinds[name] = Disk::rbd;
+    if (!may_be_newer_than_catalog(resource, cluster)) return kinds;
   }
   for (const Observed& seen : cluster.observed) {
     const bool has_vm = seen.resource == resource && seen.presence != Presence::absent;
-    if (has_vm) kinds[seen.name] = seen.disk;
+    if (has_vm && cluster.recovered) kinds.emplace(seen.name, seen.disk);
+  }
+  for (const HostView& host : cluster.hosts) {
+    for (const InstanceName& name : host.pool.disks) kinds.emplace(name, Disk::rbd);
   }
   return kinds;
 }
@@ -211,6 +217,9 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
     const std::optional<Disk> kept = find_kept_kind(role, vms, before, existing);
     const Disk usual = pool.shortage.empty() ? Disk::replicated : Disk::local;
     RoleDisk& chosen = disks.emplace_back(RoleDisk{role, kept.value_or(usual), false, {}});
+    chosen.is_guess =
+        !kept && may_be_newer_than_catalog(resource.name, cluster) &&
+        (is_pool_unknown(cluster) || std::ranges::none_of(cluster.hosts, StateIndex::answers));
     if (chosen.disk != usual) {
       chosen.reason = "kept from its existing disks";
       if (pool.shortage.empty() && chosen.disk == Disk::local)

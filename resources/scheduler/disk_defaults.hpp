@@ -16,6 +16,8 @@ struct RoleDisk {
   Disk disk = Disk::local;
   bool declared = false;  // The manifest, the revision or the export names this kind.
   std::string reason;     // "the default, because its pool has 3 hosts"
+  // The role may have RBD disks that no host can list, so the manifest must name the kind.
+  bool is_guess = false;
 };
 
 // Resolves Resource::default_disk, and returns the kind of each stateful role. A role keeps the

@@ -30,6 +30,16 @@ std::string why_no_host_has_ceph(const Instance& instance, const std::vector<Hos
 
 }  // namespace
 
+bool is_pool_unknown(const ClusterState& cluster) {
+  bool has_ceph = false;
+  for (const HostView& host : cluster.hosts) {
+    if (!StateIndex::answers(host)) continue;
+    if (host.pool.access == PoolAccess::usable) return false;
+    has_ceph = has_ceph || host.pool.access != PoolAccess::none;
+  }
+  return has_ceph;
+}
+
 std::vector<std::string> find_pool_problems(const DesiredResource* before,
                                             const DesiredResource& after,
                                             const std::vector<HostView>& hosts) {

@@ -7,6 +7,9 @@
 
 namespace cierzo {
 
+// True when hosts have Ceph, but none can list its disks.
+[[nodiscard]] bool is_pool_unknown(const ClusterState& cluster);
+
 // Returns an error if the change needs new or larger disks in the pool, and either no eligible host
 // can use Ceph or the pool is too small. Other changes are accepted while Ceph is down. `before` is
 // the stored resource, or nullptr.

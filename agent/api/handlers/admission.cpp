@@ -256,6 +256,12 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
     row.set_role(disk.role.value);
     row.set_disk(std::string(storage_traits(disk.disk).name));
     row.set_reason(disk.reason);
+    if (!disk.is_guess) continue;
+    made.errors.push_back(
+        after.type->name + "." + after.resource->name.value + "." + disk.role.value +
+        ": it may have RBD disks from before the cluster was recovered, and no host can read the "
+        "Ceph pool. Make the pool readable (see: agentctl hosts), or set `disk` in the manifest: "
+        "rbd uses those disks, and replicated or local does not");
   }
   const auto places = request.places.find(after.resource->name.value);
   for (ReplicationProblem& problem : find_replication_problems(disks, before, after, cluster)) {

@@ -148,6 +148,12 @@ TEST_F(DiskDefaults, AStoppedInstanceKeepsItsRbdDiskWhenARecoveryHasLostTheResou
   EXPECT_EQ(disk_of("database"), Disk::rbd);
 }
 
+TEST_F(DiskDefaults, ARebuiltClusterFindsItsRbdDisksInThePool) {
+  cluster_.hosts.at(0).pool.disks.push_back({"shop-database-1"});
+  apply();
+  EXPECT_EQ(disk_of("database"), Disk::rbd);
+}
+
 TEST_F(DiskDefaults, AChangeBetweenLocalAndReplicatedKeepsTheDisk) {
   cluster_.disk_records[{"shop-database-1"}].host = HostId{1};
   apply();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "resources/reconciler/steps/scale_in.hpp"
+#include "resources/storage/pool_admission.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -24,17 +25,6 @@ std::map<InstanceName, HostId> find_pooled_disks(const ClusterState& cluster, bo
     }
   }
   return found;
-}
-
-// True when hosts have Ceph, but none can list its disks.
-bool is_pool_unknown(const ClusterState& cluster) {
-  bool has_ceph = false;
-  for (const HostView& host : cluster.hosts) {
-    if (!StateIndex::answers(host)) continue;
-    if (host.pool.access == PoolAccess::usable) return false;
-    has_ceph = has_ceph || host.pool.access != PoolAccess::none;
-  }
-  return has_ceph;
 }
 
 bool may_use_pooled_disk(const Context& ctx, const Instance& instance) {
