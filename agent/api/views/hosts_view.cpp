@@ -7,6 +7,7 @@
 #include "resources/common/text.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo {
 namespace {
@@ -99,11 +100,12 @@ class DrainedDisks {
     for (const RetainedDisk& disk : host_.retained) {
       if (!is_only_copy_of_surplus(disk)) continue;
       api::EvacuationRow& row = *view.add_instances();
-      row =
-          make_row(api::Evacuation::blocked,
-                   "its retained disk on this host is the only current copy, and the instance is "
-                   "scaled in; scale its role out first, or delete the data: agentctl disk purge " +
-                       disk.instance.value + " --id " + disk.id);
+      row = make_row(api::Evacuation::blocked,
+                     "its retained disk on this host is the only current copy, and the instance is "
+                     "scaled in; " +
+                         advise_replica_host(disk) +
+                         "scale its role out first, or delete the data: agentctl disk purge " +
+                         disk.instance.value + " --id " + disk.id);
       row.set_instance(disk.instance.value);
     }
   }
@@ -120,10 +122,18 @@ class DrainedDisks {
     }
     const DiskRecord& record = found->second;
     const ReplicationState state = record.replication.state;
-    const HostView* other = index_.host(record.replication.replica);
+    const HostedReplica* replica = find_current_replica(index_, record);
     return record.host == host_.id && record.incarnation == disk.last &&
            state != ReplicationState::none &&
-           (state != ReplicationState::in_sync || !other || !StateIndex::answers(*other));
+           (state != ReplicationState::in_sync || !replica || !StateIndex::answers(*replica->host));
+  }
+
+  // Returns "bring back node2, which has its replica, or " if that would help.
+  [[nodiscard]] std::string advise_replica_host(const RetainedDisk& disk) const {
+    const ReplicationRecord& record = cluster_.disk_records.at(disk.instance).replication;
+    const HostView* host = index_.host(record.replica);
+    if (record.state != ReplicationState::in_sync || !host || StateIndex::answers(*host)) return {};
+    return "bring back " + host->name + ", which has its replica, or ";
   }
 
   static api::EvacuationRow make_row(api::Evacuation::Value state, const std::string& reason) {
@@ -215,6 +225,9 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
     if (one.id != host) continue;
     view.set_host(one.name);
     view.set_drain(drain_mode(one.drain));
+    // The catalog has the instances of a stopped host, and those of a lost one fail over.
+    view.set_unreported(!one.inventory_known && one.state != HostState::stopped &&
+                        one.state != HostState::lost);
   }
   std::set<std::string> listed;
   for (const Leaving& one : plan.leaving) {

@@ -25,7 +25,7 @@ std::string body_of(const DrainOptions& options, bool dry_run) {
   request.set_host(options.host);
   request.set_keep_disks(options.keep_disks);
   request.set_dry_run(dry_run);
-  return api::to_json(request);
+  return api::to_request_json(request);
 }
 
 api::DrainView request_drain(const Context& context, const DrainOptions& options, bool dry_run) {
@@ -109,8 +109,13 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
       moved = waiting.elapsed();
       continue;
     }
-    waiting.report_problem({});
     view = std::move(std::get<api::DrainView>(answer));
+    waiting.report_problem(view.unreported() ? view.host() + " has not reported its VMs; waiting"
+                                             : "");
+    if (view.unreported()) {
+      moved = waiting.elapsed();
+      continue;
+    }
     const bool with_syncs = waiting.elapsed() - reported >= sync_report_interval;
     if (with_syncs) reported = waiting.elapsed();
     report_changes(waiting, view, with_syncs, known);
@@ -147,7 +152,8 @@ int run_drain(Context& context, const DrainOptions& given) {
                 << "The old disks are retained (agentctl disk list), but not used. To leave these "
                    "VMs on the host: --keep-disks\n";
     require_confirmation(context, "Drain " + preview.host() + "?");
-  } else if (!options.yes && std::ranges::any_of(rows, &api::EvacuationRow::live)) {
+  } else if (!options.yes &&
+             (preview.unreported() || std::ranges::any_of(rows, &api::EvacuationRow::live))) {
     options.keep_disks = true;
   }
   api::DrainView view = request_drain(context, options, false);

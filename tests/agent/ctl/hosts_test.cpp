@@ -211,5 +211,21 @@ TEST_F(Ctl, TimingIsShownAndChanged) {
   EXPECT_EQ(run({"cluster", "timing", "host_lease"}), exit_usage);
 }
 
+TEST_F(Ctl, DrainDoesNotTakeAHostWithoutAReportForEmpty) {
+  api::DrainView view = draining({});
+  view.set_unreported(true);
+  script("POST /v1/hosts/drain", view);
+  EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
+  EXPECT_EQ(out_.find("can be shut down"), std::string::npos) << out_;
+  EXPECT_NE(last_request().body.find(R"("keep_disks":true)"), std::string::npos);
+}
+
+// An older agent would refuse a field that it does not know.
+TEST_F(Ctl, ARequestOmitsTheFieldsThatItDoesNotUse) {
+  script("POST /v1/hosts/drain", api::DrainView{});
+  EXPECT_EQ(run({"undrain", "node2"}), exit_done);
+  EXPECT_EQ(last_request().body, R"({"host":"node2","undo":true})");
+}
+
 }  // namespace
 }  // namespace cierzo::ctl
