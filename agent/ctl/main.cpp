@@ -1,5 +1,6 @@
 // The entry point of agentctl. It detects the terminal and calls run() of command_line.hpp.
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -15,6 +16,13 @@ void measure(cierzo::ctl::Terminal& terminal) {
   if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0) return;
   terminal.columns = size.ws_col;
   terminal.rows = size.ws_row;
+}
+
+// A reader such as `head` may close its pipe early, which is not a failure.
+bool is_read_by_a_program() {
+  struct stat status {};
+  return ::fstat(STDOUT_FILENO, &status) == 0 &&
+         (S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode));
 }
 
 }  // namespace
@@ -33,6 +41,7 @@ int main(int argc, char** argv) {
     measure(terminal);
   }
   const int code = cierzo::ctl::run(argc, argv, terminal);
-  std::cout.flush();
-  return code;
+  if (std::cout.flush() || code != 0 || is_read_by_a_program()) return code;
+  std::cerr << "agentctl failed: cannot write to standard output; check the free space\n";
+  return 1;
 }

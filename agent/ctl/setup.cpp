@@ -148,10 +148,8 @@ bool start_units(const SetupOptions& setup, Warnings& warnings) {
   }
   // The command contains no outside input.
   if (std::system((std::string(start_command) + " >&2").c_str()) == 0) return true;
-  warnings.Add(
-      "the agent failed to start; see: systemctl status agentd; journalctl -u "
-      "agentd");
-  return false;
+  throw Refusal{exit_failed, setup.config + " is in place, but the agent failed to start",
+                "see: systemctl status agentd; journalctl -u agentd"};
 }
 
 void print_setup(Context& context, const api::SetupView& view) {

@@ -41,7 +41,7 @@ struct ConfigFile {
 void write_config(const std::string& path, const std::string& text);
 
 // Enables and starts the guard and the agent. Returns false if they were not started, and then adds
-// a warning unless --no-start was given.
+// a warning unless --no-start was given. Throws Refusal if they fail to start.
 [[nodiscard]] bool start_units(const SetupOptions& setup, Warnings& warnings);
 
 // Prints the warnings and the result.

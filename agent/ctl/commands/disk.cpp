@@ -6,6 +6,7 @@
 
 #include "agent/ctl/wait.hpp"
 #include "resources/model/image.hpp"
+#include "resources/model/reason.hpp"
 #include "resources/storage/reasons.hpp"
 
 namespace cierzo::ctl {
@@ -140,16 +141,71 @@ void await_restore(Context& context, const DiskOptions& options, const api::Disk
 
 // Returns the instance's resource if its desired state is running, otherwise an empty string.
 std::string running_resource_of(const Context& context, const std::string& instance) {
-  const auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status");
-  const auto* status = std::get_if<api::StatusView>(&answer);
-  if (!status) return {};
-  for (const api::ResourceRow& resource : status->resources()) {
+  const auto status = api_get<api::StatusView>(context, "/v1/status");
+  for (const api::ResourceRow& resource : status.resources()) {
     for (const api::InstanceRow& row : resource.instances()) {
       if (row.name() == instance && resource.ensure() == api::DesiredState::running)
         return resource.name();
     }
   }
   return {};
+}
+
+// Returns the state of the instance's replicated disk. It is empty if the disk is not replicated.
+api::ReplicationRow replication_of(const api::DisksView& view, const std::string& instance) {
+  const auto row = std::ranges::find(view.replicated(), instance, &api::ReplicationRow::instance);
+  return row == view.replicated().end() ? api::ReplicationRow{} : *row;
+}
+
+// Waits until the disk is no longer on `former`. Throws Refusal if the leader cancels the
+// promotion.
+void await_promotion(Context& context, const DiskOptions& options, const std::string& former) {
+  const std::string subject = "the replica of " + options.instance;
+  const std::string see = "see: agentctl describe " + options.instance;
+  Waiting waiting(context, options.timeout);
+  do {
+    const auto answer = waiting.ask<api::DisksView>("GET", "/v1/disks");
+    const auto* view = std::get_if<api::DisksView>(&answer);
+    waiting.report_problem(view ? "" : std::get<Refusal>(answer).message + "; waiting");
+    if (!view) continue;
+    const api::ReplicationRow disk = replication_of(*view, options.instance);
+    if (disk.state() == api::SyncState::promoting) continue;
+    if (disk.instance().empty() || disk.primary() != former) return;
+    throw Refusal{exit_failed, subject + " could not be promoted", see};
+  } while (waiting.again());
+  throw Refusal{exit_failed, subject + " is not promoted yet; the promotion continues", see};
+}
+
+// Waits until the instance has a VM, or needs none yet. The rest of its resource does not matter,
+// because another instance may wait for the next `disk abandon`.
+void await_new_disk(Context& context, const DiskOptions& options) {
+  Waiting waiting(context, options.timeout);
+  do {
+    const auto answer = waiting.ask<api::StatusView>("GET", "/v1/status");
+    const auto* status = std::get_if<api::StatusView>(&answer);
+    if (!status || status->local_view()) {
+      waiting.report_problem(status ? status->no_leader() : std::get<Refusal>(answer).message);
+      continue;
+    }
+    bool waits = false;
+    for (const api::ResourceRow& resource : status->resources()) {
+      for (const api::InstanceRow& row : resource.instances()) {
+        if (row.name() != options.instance || resource.ensure() != api::DesiredState::running)
+          continue;
+        const bool has_vm = row.state() == api::InstanceState::booting ||
+                            row.state() == api::InstanceState::configuring ||
+                            row.state() == api::InstanceState::running;
+        waits =
+            !has_vm && parse_reason_code(row.reason_code()) != ReasonCode::waiting_for_dependency;
+        if (waits && !row.reason().empty())
+          waiting.report_problem(row.name() + ": " + row.reason());
+      }
+    }
+    if (!waits) return;
+  } while (waiting.again());
+  throw Refusal{exit_failed,
+                "the disk is abandoned, but " + options.instance + " has not started yet",
+                "see: agentctl describe " + options.instance};
 }
 
 int run_disk_list(Context& context, const DiskOptions& options) {
@@ -228,6 +284,11 @@ int run_disk_purge(Context& context, const DiskOptions& options) {
   }
   const api::DisksView view = select_disks(context, options);
   print_warnings(context, view.warnings());
+  if (view.disks().empty() && !view.offline_hosts().empty()) {
+    throw Refusal{exit_failed,
+                  "nothing was deleted: " + no_such_disk(options) + " on an online host",
+                  "a disk on an offline host can be deleted once that host is back"};
+  }
   if (view.disks().empty()) {
     print(context, purge_answer(view, {}), "nothing was deleted: " + nothing_found(options));
     return exit_done;
@@ -256,13 +317,18 @@ int run_disk_purge(Context& context, const DiskOptions& options) {
 int run_disk_abandon(Context& context, const DiskOptions& options) {
   const auto result = change(context, options, "abandon", options.instance, {},
                              "If the disk comes back, it is retained. Give up this data?");
+  if (!options.no_wait && !options.dry_run && !changes_nothing(result.changes()))
+    await_new_disk(context, options);
   return print_effects(context, options, result);
 }
 
 int run_disk_promote(Context& context, const DiskOptions& options) {
+  const bool waits = !options.no_wait && !options.dry_run;
+  const api::DisksView before =
+      waits ? api_get<api::DisksView>(context, "/v1/disks") : api::DisksView{};
   api::ApplyAnswer accepted =
       change(context, options, "promote", options.instance, {}, "Promote the replica?");
-  const bool waits = !options.no_wait && !options.dry_run;
+  if (waits) await_promotion(context, options, replication_of(before, options.instance).primary());
   const std::string resource = waits ? running_resource_of(context, options.instance) : "";
   if (resource.empty() || context.output == Output::table)
     print_effects(context, options, accepted);
@@ -351,7 +417,7 @@ runs or may run. The former disk is retained. Needs confirmation.
 
 std::vector<Option> declare_disk_abandon(DiskOptions& options) {
   return {instance_argument(options.instance), yes_option(options.yes),
-          dry_run_option(options.dry_run)};
+          dry_run_option(options.dry_run), no_wait_option(options), timeout_option(options)};
 }
 
 const Registration disk_abandon_subcommand({.name = "disk abandon",

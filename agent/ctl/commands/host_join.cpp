@@ -99,7 +99,7 @@ void adapt_networks(const SetupOptions& options, ConfigFile& file, Warnings& war
 }
 
 // Waits until the leader reports the new host as online.
-void wait_until_online(Context& context, api::SetupView& view) {
+void wait_until_online(Context& context, const api::SetupView& view) {
   Waiting waiting(context, online_timeout);
   do {
     const auto answer = waiting.ask<api::StatusView>("GET", "/v1/hosts");
@@ -109,9 +109,9 @@ void wait_until_online(Context& context, api::SetupView& view) {
       if (host.id() == view.id() && host.state() == api::HostState::online) return;
     }
   } while (waiting.again());
-  view.add_warnings(
-      "this host is not online yet; see: agentctl hosts; "
-      "journalctl -u agentd");
+  print_warnings(context, view.warnings());
+  throw Refusal{exit_failed, view.name() + " has joined the cluster, but is not online yet",
+                "see: agentctl hosts; journalctl -u agentd"};
 }
 
 // Explains how many hosts will vote.

@@ -81,7 +81,11 @@ void await_reset(Context& context, const SeatResetOptions& options,
     waiting.report_problem(status ? status->no_leader() : std::get<Refusal>(answer).message);
     if (!status || status->local_view()) continue;
     const auto rows = rows_of_reset(*status, options);
-    std::erase_if(before, [&](const auto& entry) { return !rows.contains(entry.first); });
+    for (const auto& entry : before) {
+      if (rows.contains(entry.first)) continue;
+      throw Refusal{exit_failed, entry.first + " was stopped or removed before it ran on new disks",
+                    "see: agentctl status " + options.name};
+    }
     for (const auto& [name, row] : rows) {
       const auto old = before.find(name);
       if (old == before.end()) continue;
@@ -120,6 +124,8 @@ int run_lab_reset(Context& context, const SeatResetOptions& options) {
   api::append(*request.mutable_seats(), options.seats);
   const auto answer = api_post(context, resource_path(options.name) + "/reset", request);
   context.messages() << show_changes(answer) << std::flush;
+  if (before.empty())
+    context.messages() << "stored; the seats run on new disks once the lab is started\n";
   if (!options.no_wait && !before.empty()) await_reset(context, options, std::move(before));
   print(context, answer, {});
   return exit_done;

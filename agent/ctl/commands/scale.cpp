@@ -64,7 +64,10 @@ int run_scale(Context& context, const ScaleOptions& options) {
     if (!less.empty()) require_confirmation(context, question);
   }
   const auto accepted = api_post(context, resource_path(options.name) + "/scale", request);
-  return finish_change(context, options, accepted, {{options.name, Ensure::running}});
+  const bool is_stopped =
+      !accepted.changes().empty() && accepted.changes(0).ensure() == api::DesiredState::stopped;
+  return finish_change(context, options, accepted,
+                       {{options.name, is_stopped ? Ensure::stopped : Ensure::running}});
 }
 
 std::vector<Option> declare_scale(ScaleOptions& options) {

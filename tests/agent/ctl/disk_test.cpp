@@ -39,6 +39,7 @@ TEST_F(Ctl, DiskListShowsOneInstanceAndWarnsOfOfflineHosts) {
 }
 
 TEST_F(Ctl, DiskPromoteNeedsConfirmationAndForcesOnlyOnRequest) {
+  script("GET /v1/disks", api::DisksView{});
   script("POST /v1/disks/promote",
          message<api::ApplyAnswer>("changes { name: 'db-1' change: promoted effects: 'it does' }"));
   const auto sent = [this] {
@@ -82,7 +83,7 @@ TEST_F(Ctl, DiskAbandonNeedsConfirmation) {
   EXPECT_TRUE(was_dry_run());
   EXPECT_EQ(run({"disk", "abandon", "db-data-1", "--yes", "--dry-run"}), exit_done);
   EXPECT_TRUE(was_dry_run());
-  EXPECT_EQ(run({"disk", "abandon", "db-data-1"}, "y\n", true), exit_done);
+  EXPECT_EQ(run({"disk", "abandon", "db-data-1", "--no-wait"}, "y\n", true), exit_done);
   EXPECT_FALSE(was_dry_run());
 }
 
@@ -156,6 +157,38 @@ TEST_F(Ctl, DiskRestoreListsTheChoicesIfThePrimaryMayBeOffline) {
   EXPECT_EQ(last_request().method, "GET");
   EXPECT_NE(err_.find("aaaaaaaa"), std::string::npos) << err_;
   EXPECT_NE(err_.find("cccccccc"), std::string::npos) << err_;
+}
+
+TEST_F(Ctl, DiskAbandonWaitsUntilItsInstanceHasAVm) {
+  script("POST /v1/disks/abandon", message<api::ApplyAnswer>("changes { change: abandoned }"));
+  const auto status = [](const std::string& state) {
+    return message<api::StatusView>("resources { ensure: running instances { name: 'db-1' state: " +
+                                    state + " } instances { name: 'db-2' state: absent } }");
+  };
+  script("GET /v1/status", status("absent"));
+  EXPECT_EQ(run({"disk", "abandon", "db-1", "--yes", "--timeout", "1s"}), exit_failed);
+  script("GET /v1/status", status("booting"));
+  EXPECT_EQ(run({"disk", "abandon", "db-1", "--yes"}), exit_done) << err_;
+}
+
+TEST_F(Ctl, DiskPromoteFailsWhenTheLeaderCancelsIt) {
+  script("POST /v1/disks/promote", message<api::ApplyAnswer>("changes { change: promoted }"));
+  script("GET /v1/status", api::StatusView{});
+  const auto disk = [](const std::string& state, const std::string& host) {
+    return ApiResponse{
+        200, api::to_json(message<api::DisksView>("replicated { instance: 'db-1' state: " + state +
+                                                  " primary: '" + host + "' }"))};
+  };
+  for (const std::string host : {"node1", "node2"}) {
+    script("GET /v1/disks",
+           {disk("in_sync", "node1"), disk("promoting", "node1"), disk("degraded", host)});
+    EXPECT_EQ(run({"disk", "promote", "db-1", "--yes"}), host == "node1" ? exit_failed : exit_done);
+  }
+}
+
+TEST_F(Ctl, DiskPurgeFailsIfTheDiskMayBeOnAnOfflineHost) {
+  script("GET /v1/disks", message<api::DisksView>("offline_hosts: 'node1'"));
+  EXPECT_EQ(run({"disk", "purge", "db-1", "--id", "aaaaaaaa", "--yes"}), exit_failed);
 }
 
 }  // namespace
