@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "resources/common/text.hpp"
+
 namespace cierzo {
 namespace {
 
@@ -16,6 +18,12 @@ constexpr Duration ask_every = 1s;
 // Short, because the VM stays paused until the end is noticed.
 constexpr Duration progress_interval = 100ms;
 constexpr Duration stall_timeout = 2min;  // A migration without progress for this long is aborted.
+// How long a migration may hold up the VM. Each failure adds as much, because the switchover waits
+// for a flush on both hosts, and slow disks must not make every attempt fail.
+constexpr Duration hold_timeout = 10s, hold_timeout_max = 30s;
+// How long the destination may take to start its QEMU. It grows in the same way, for large VMs.
+constexpr Duration begin_timeout = 30s;
+constexpr Duration supervise_interval = 1s;
 
 Outcome timed_out(const std::string& what) { return {FailureKind::timeout, what + " timed out"}; }
 
@@ -121,8 +129,32 @@ void Migrator::migrate(const InstanceName& name, const MigrationSockets& sockets
       [this, name](std::optional<Outcome> outcome) {
         // After a timeout the migration may have begun, so its progress is polled.
         if (outcome && !outcome->ok()) return end(name, *outcome);
+        Outgoing& begun = outgoing_.at(name);
+        begun.progressed_at = begun.vm_worked_at = executor_.now();
+        supervise(name);
         watch(name);
       });
+}
+
+// Has a timer of its own, because the calls for the progress hang when QEMU does. For the same
+// reason an abort alone is not enough.
+void Migrator::supervise(const InstanceName& name) {
+  Outgoing& move = outgoing_.at(name);
+  const Time now = executor_.now();
+  const Leave& leave = leaves_[name];
+  const int attempt = 1 + leave.failure.count;
+  const Duration hold_limit = std::min<Duration>(hold_timeout * attempt, hold_timeout_max);
+  const Duration stall_limit =
+      leave.bytes == 0 ? std::min<Duration>(begin_timeout * attempt, stall_timeout) : stall_timeout;
+  if (now - move.vm_worked_at >= hold_limit) {
+    move.given_up = "the VM waited " + format_duration(hold_limit) + " for " + move.order.to_name;
+  } else if (now - move.progressed_at >= stall_limit) {
+    move.given_up = "it made no progress for " + format_duration(stall_limit);
+  } else {
+    return later(name, supervise_interval, [this, name] { supervise(name); });
+  }
+  tunnel_->close(name);
+  abort(name);
 }
 
 void Migrator::watch(const InstanceName& name) {
@@ -138,18 +170,18 @@ void Migrator::watch(const InstanceName& name) {
 }
 
 void Migrator::take_progress(const InstanceName& name, const MigrationProgress& progress) {
-  if (progress.finished || !progress.outcome.ok()) return end(name, progress.outcome);
   Outgoing& move = outgoing_.at(name);
+  if (!progress.outcome.ok() && !move.given_up.empty()) {
+    return end(name, {FailureKind::timeout, move.given_up});
+  }
+  if (progress.finished || !progress.outcome.ok()) return end(name, progress.outcome);
   Leave& leave = leaves_[name];
   const auto percent = [](std::uint64_t done, std::uint64_t bytes) {
     return bytes == 0 ? 0 : done / std::max<std::uint64_t>(bytes / 100, 1);
   };
   const Time now = executor_.now();
   if (progress.done != leave.done || progress.bytes != leave.bytes) move.progressed_at = now;
-  if (now - move.progressed_at >= stall_timeout) {
-    move.progressed_at = now;
-    abort(name);
-  }
+  if (!progress.holds_vm) move.vm_worked_at = now;
   const bool same_percent =
       percent(progress.done, progress.bytes) == percent(leave.done, leave.bytes);
   leave.bytes = progress.bytes;
@@ -245,6 +277,10 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
         answer(from, {id, name, outcome->ok() ? std::string() : outcome->text,
                       outcome->ok() ? *there : std::string()});
       }));
+}
+
+void Migrator::reject_arrival(const InstanceName& name) {
+  if (admitted_.erase(name) > 0) tunnel_->close(name);
 }
 
 void Migrator::tidy(const HostPoll& poll) {

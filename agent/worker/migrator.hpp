@@ -5,7 +5,8 @@
 //   source:       MigrationTunnel::open() -> Migration::migrate() -> poll the progress
 //
 // The VM arrives paused, and the leader decides from both hosts' reports which VM continues. Either
-// host may therefore fail at any point.
+// host may therefore fail at any point. QEMU and libvirt wait forever for a peer that is frozen, so
+// the source closes the tunnel of a migration that holds up the VM or makes no progress.
 #pragma once
 #include <functional>
 #include <map>
@@ -68,6 +69,9 @@ class Migrator {
   // the same answer to each repeated request.
   void announced(const Command& order);
   void received(HostId from, const ExpectVm& wanted);
+  // Closes the tunnel of an incoming VM that the guard has paused, so that the source need not wait
+  // for it.
+  void reject_arrival(const InstanceName& name);
   // Closes the tunnels of incoming VMs that now run or will not arrive. Call it after each poll.
   void tidy(const HostPoll& poll);
 
@@ -79,6 +83,8 @@ class Migrator {
     Done done;
     std::optional<Time> asked;  // When the destination was first asked; empty once it has answered.
     Time progressed_at{};       // The time of the last progress.
+    Time vm_worked_at{};        // The last time that the migration was seen not to hold up the VM.
+    std::string given_up{};     // Why this host has closed the tunnel; usually empty.
   };
   struct Announced {
     Stamp id;
@@ -90,6 +96,7 @@ class Migrator {
   void open(const InstanceName& name, const std::string& there);
   void migrate(const InstanceName& name, const MigrationSockets& sockets, const std::string& there);
   void watch(const InstanceName& name);
+  void supervise(const InstanceName& name);
   void take_progress(const InstanceName& name, const MigrationProgress& progress);
   void end(const InstanceName& name, const Outcome& outcome);
   void answer(HostId to, const VmExpected& answer);

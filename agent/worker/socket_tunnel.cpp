@@ -1,5 +1,7 @@
 #include "agent/worker/socket_tunnel.hpp"
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -57,6 +59,8 @@ struct Stream {
   std::size_t front_written = 0;
   std::uint64_t received = 0, written = 0, acknowledged = 0;
   bool writing = false, other_ended = false;
+  // The last time that the socket took data or had none that the local process has yet to read.
+  Clock::time_point last_read = Clock::now();
 
   std::optional<TunnelEndpoint> opens;  // Sent with the first part.
   Clock::time_point last_received = Clock::now();
@@ -64,6 +68,11 @@ struct Stream {
   bool closed = false;
 };
 using StreamPtr = std::shared_ptr<Stream>;
+
+bool has_unread_data(Local::socket& socket) {
+  int bytes = 0;
+  return ::ioctl(socket.native_handle(), SIOCOUTQ, &bytes) == 0 && bytes > 0;
+}
 
 }  // namespace
 
@@ -371,6 +380,7 @@ void SocketTunnel::Impl::write(const StreamPtr& stream) {
         if (stream->closed) return;
         if (error) return self->abort_stream(stream, error.message());
         stream->written += size;
+        stream->last_read = Clock::now();
         stream->front_written += size;
         if (stream->front_written == stream->arrived.front().size()) {
           stream->arrived.pop_front();
@@ -435,6 +445,11 @@ void SocketTunnel::Impl::tick() {
   for (const auto& [id, stream] : streams) {
     if (now - stream->last_received >= silence_timeout) {
       abort_stream(stream, "the other host stopped responding");
+      continue;
+    }
+    if (!has_unread_data(stream->socket)) stream->last_read = now;
+    if (now - stream->last_read >= unread_timeout) {
+      abort_stream(stream, "the hypervisor on this host stopped reading");
       continue;
     }
     stream->must_send = true;

@@ -50,6 +50,10 @@ class SocketTunnel : public MigrationTunnel {
   // A connection is closed after this long without a part; keepalives come every second. This
   // limits how long a VM stays paused for a switchover that cannot finish.
   static constexpr std::chrono::seconds silence_timeout{5};
+  // A connection is closed when the local process leaves data unread for this long. A frozen QEMU
+  // or libvirtd keeps its sockets open, and its agent still sends keepalives. An idle connection
+  // has no such data, and stays open.
+  static constexpr std::chrono::seconds unread_timeout{10};
   // An admission expires after this long without a connection.
   static constexpr std::chrono::seconds admission_timeout{60};
 

@@ -503,6 +503,7 @@ void Worker::note_run(const InstanceName& name, Local& local) {
   // A paused VM cannot finish its migration, and the pending command would block its resume.
   const Leave* leave = stopped ? migrator_.leave(name) : nullptr;
   if (leave != nullptr && leave->state == Leave::State::in_progress) migrator_.abandon(name);
+  if (stopped && local.vm->arrival == Arrival::coming) migrator_.reject_arrival(name);
   const RunState run = stopped ? RunState::paused : local.vm->run;
   const Time now = deps_.executor.now();
   if (local.run == RunState::running && now - local.since > early_end) local.resume = Failure{};

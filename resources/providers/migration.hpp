@@ -22,6 +22,8 @@ struct MigrationProgress {
   // It is certain that the VM is gone from the source, and complete and paused on the destination.
   bool finished = false;
   std::uint64_t bytes = 0, done = 0;  // Memory and disk together. Zero while unknown.
+  // The guest cannot work: it is paused for the switchover, or its hypervisor waits for an answer.
+  bool holds_vm = false;
 };
 
 class Migration {

@@ -70,6 +70,14 @@ bool is_gone(virDomainPtr domain) {
          last_error().code == VIR_ERR_NO_DOMAIN;
 }
 
+// True when QEMU has not answered its current command for a while. It connects to the destination's
+// disks in its main loop, which then serves neither its monitor nor the guest's devices.
+bool has_hanging_monitor(virDomainPtr domain) {
+  virDomainControlInfo info{};
+  return virDomainGetControlInfo(domain, &info, 0) == 0 &&
+         info.state == VIR_DOMAIN_CONTROL_OCCUPIED && info.stateTime >= downtime_ms;
+}
+
 QemuUser qemu_user_of(const Connection& connection) {
   const Text capabilities(virConnectGetCapabilities(connection.get()));
   if (!capabilities) refuse("cannot determine QEMU's user: " + last_error().text);
@@ -197,13 +205,20 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
   run->asked = now;
   run_lock.unlock();
   virDomainJobInfo info{};
+  bool holds_vm = false;
   try {
     const auto connection = link.get();
     const Domain domain(virDomainLookupByName(connection.get(), name.value.c_str()));
-    if (domain) virDomainGetJobInfo(domain.get(), &info);
+    if (domain) {
+      // The job's figures need the monitor, so the call would block too.
+      const bool hangs = has_hanging_monitor(domain.get());
+      if (!hangs) virDomainGetJobInfo(domain.get(), &info);
+      holds_vm = hangs || run_state(domain) == RunState::paused;
+    }
   } catch (const Refused&) {  // The migration's thread reports the loss of libvirtd.
   }
   run_lock.lock();
+  run->progress.holds_vm = holds_vm;
   if (info.dataTotal > 0) {
     run->progress.bytes = info.dataTotal;
     run->progress.done = info.dataProcessed;

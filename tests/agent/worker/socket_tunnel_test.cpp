@@ -317,5 +317,22 @@ TEST_F(SocketTunnelTest, a_socket_path_that_is_too_long_is_reported) {
       << outcome.text;
 }
 
+TEST_F(SocketTunnelTest, a_frozen_process_loses_its_connection_and_an_idle_one_keeps_it) {
+  destination_.tunnel->admit(source_host, web);
+  const MigrationSockets sockets = open();
+  const auto idle = connect(sockets.hypervisor);
+  ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
+  inside_.front()->read();
+  const auto asking = connect(sockets.hypervisor);
+  for (Client* client : {idle.get(), asking.get()}) {
+    client->read();
+    client->write("request");
+  }
+  EXPECT_TRUE(eventually(
+      io_, [&] { return asking->over; }, SocketTunnel::unread_timeout + 3s));
+  EXPECT_FALSE(eventually(
+      io_, [&] { return idle->over; }, 1500ms));
+}
+
 }  // namespace
 }  // namespace cierzo
