@@ -39,6 +39,16 @@ std::string remaining(const api::RebalanceView& view) {
          join(std::vector<std::string>(view.pinned().begin(), view.pinned().end()), "\n") + "\n";
 }
 
+// Returns the instance's row, or an empty one.
+api::InstanceRow find_instance_row(const api::StatusView& status, const std::string& name) {
+  for (const api::ResourceRow& resource : status.resources()) {
+    for (const api::InstanceRow& row : resource.instances()) {
+      if (row.name() == name) return row;
+    }
+  }
+  return {};
+}
+
 // Performs the moves that the user approved, and none that were proposed later.
 class Mover {
  public:
@@ -67,7 +77,11 @@ class Mover {
       if (!view.reason().empty()) waiting_.report_problem(view.current() + ": " + view.reason());
       return std::nullopt;
     }
+    if (moving_ && !confirm_move()) return std::nullopt;
     if (view.moves().empty() || !approved_.contains(view.moves(0).instance())) {
+      if (!approved_.empty()) {
+        return stop(*approved_.begin() + " was not moved, because the cluster has changed");
+      }
       print(context_, view, "moved " + counted(moved_, "VM") + "; " + remaining(view));
       return exit_done;
     }
@@ -80,12 +94,32 @@ class Mover {
     const auto& begun = std::get<api::RebalanceView>(answer);
     if (begun.current() == next.instance()) {
       approved_.erase(next.instance());
-      ++moved_;
+      moving_ = next;
       waiting_.print_line(next.instance() + " is moving from " + next.from() + " to " + next.to());
     } else if (!begun.reason().empty()) {
       waiting_.report_problem(next.instance() + " is waiting to move: " + begun.reason());
     }
     return std::nullopt;
+  }
+
+  // The leader also ends a move that has failed, so only the VM's host shows the result. Returns
+  // false while that is unknown, and throws Refusal if the VM has not moved.
+  bool confirm_move() {
+    const auto answer = waiting_.ask<api::StatusView>("GET", "/v1/status");
+    const auto* status = std::get_if<api::StatusView>(&answer);
+    if (!status || status->local_view()) return false;
+    const api::InstanceRow row = find_instance_row(*status, moving_->instance());
+    if (row.host().empty() || row.host() == moving_->from()) {
+      stop(moving_->instance() + " did not move to " + moving_->to() +
+           (row.host().empty() ? "" : ", and is still on " + row.host()) +
+           (row.reason().empty() ? "" : ": " + row.reason()));
+    }
+    if (row.host() != moving_->to()) {
+      waiting_.print_line(row.name() + " has moved to " + row.host() + " instead");
+    }
+    moving_.reset();
+    ++moved_;
+    return true;
   }
 
   int stop(const std::string& why) {
@@ -95,7 +129,8 @@ class Mover {
 
   Context& context_;
   const std::chrono::seconds timeout_;
-  std::set<std::string> approved_;  // The approved moves that have not started.
+  std::set<std::string> approved_;      // The approved moves that have not started.
+  std::optional<api::MoveRow> moving_;  // The last move that has started, until it is confirmed.
   std::size_t moved_ = 0;
   Waiting waiting_;
 };
@@ -122,8 +157,9 @@ const Registration rebalance_subcommand(
      .position = 30,
      .summary = "Move VMs to even out load and satisfy affinity rules",
      .description = R"(
-Moves one VM at a time, in the same way as `agentctl drain`, and stops if a VM
-does not become healthy. Ctrl-C cancels the remaining moves. Needs confirmation.
+Moves one VM at a time, in the same way as `agentctl drain`, and fails if a VM
+does not reach a new host or does not become healthy. Ctrl-C cancels the
+remaining moves. Needs confirmation.
 )",
      .examples = {"agentctl rebalance --dry-run"}},
     declare_rebalance, run_rebalance);

@@ -49,9 +49,15 @@ bool has_finished_move(const Context& ctx, const Subject& s) {
   if (!s.copies.unknown.empty() || !s.vm) return false;
   // The VM has arrived or returned. Nothing else moves until it serves.
   if (evacuation_reason(ctx, s, *s.vm).empty()) return is_ready(s);
-  return std::ranges::none_of(ctx.plan.leaving, [&](const Leaving& one) {
-    return one.instance == s.name && one.state == Leaving::State::in_progress;
-  });
+  const auto is = [&](Leaving::State state) {
+    return std::ranges::any_of(ctx.plan.leaving, [&](const Leaving& one) {
+      return one.instance == s.name && one.state == state;
+    });
+  };
+  // A live migration may have to wait: for the detach of the replica, or for its next attempt.
+  if (can_migrate(*ctx.index.host(s.vm->host), s.instance, *s.vm))
+    return is(Leaving::State::blocked);
+  return !is(Leaving::State::in_progress);
 }
 
 }  // namespace
