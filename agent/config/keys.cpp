@@ -282,7 +282,7 @@ const std::vector<Key>& keys() {
        }},
       {"retention.min_free", "10% of the file system, at most 20 GiB",
        "The free disk space below which retained stateless disks are deleted early, oldest first. "
-       "Stateful disks are never deleted early.",
+       "Spare copies follow, but no other stateful disks.",
        [](Draft& d, const Field& f) {
          if (const auto kib = f.memory_kib(0)) d.config.retention.min_free = *kib * 1024;
        }},

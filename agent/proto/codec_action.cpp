@@ -188,13 +188,14 @@ wire::StartVm put(const StartVm& from) {
   *to.mutable_incarnation() = codec::put(from.incarnation);
   to.set_new_disk(from.new_disk);
   to.set_existing_disk(from.existing_disk);
+  *to.mutable_replica() = put_samples(from.replica);
   return to;
 }
 void put(const StartVm& from, wire::Action& to) { *to.mutable_start_vm() = put(from); }
 StartVm get(const wire::StartVm& from, Checker& check) {
   check.require(from.has_instance(), "start: no instance");
-  return {get(from.instance(), check), incarnation_of(from, check), from.new_disk(), false,
-          from.existing_disk()};
+  return {get(from.instance(), check), incarnation_of(from, check),       from.new_disk(), false,
+          from.existing_disk(),        get_samples(from.replica(), check)};
 }
 
 void put(const StopVm& from, wire::Action& to) {

@@ -20,6 +20,7 @@ wire::RetainedDisk put(const RetainedDisk& from) {
   to.set_switched(from.switched);
   to.set_pooled(from.pooled);
   if (from.partial) to.set_partial(true);
+  to.set_spare(from.spare);
   to.set_reason(from.reason);
   return to;
 }
@@ -41,7 +42,8 @@ RetainedDisk get(const wire::RetainedDisk& from, Checker& check) {
           from.reason(),
           from.switched(),
           from.pooled(),
-          from.partial()};
+          from.partial(),
+          from.spare()};
 }
 
 }  // namespace codec

@@ -128,6 +128,9 @@ wire::RetainedDisk put(const RetainedDisk& from);
 RetainedDisk get(const wire::RetainedDisk& from, Checker& check);
 
 // codec_replication.cpp
+using WireSamples = google::protobuf::RepeatedPtrField<wire::DiskSample>;
+WireSamples put_samples(const DiskSamples& from);
+DiskSamples get_samples(const WireSamples& from, Checker& check);
 wire::Replicate put(const Replicate& from);
 wire::ReplicaLink put(const ReplicaLink& from);
 wire::Replica put(const Replica& from);

@@ -9,7 +9,7 @@ template <class Wire, class Enum>
 Wire put_in_order(Enum value) {
   return static_cast<Wire>(static_cast<int>(value) + 1);
 }
-static_assert(static_cast<int>(Replicate::Step::promote) + 1 == wire::REPLICATE_PROMOTE);
+static_assert(static_cast<int>(Replicate::Step::inspect) + 1 == wire::REPLICATE_INSPECT);
 static_assert(static_cast<int>(ReplicaLink::State::failed) + 1 == wire::LINK_FAILED);
 static_assert(static_cast<int>(ReplicationState::promoting) + 1 == wire::REPLICATION_PROMOTING);
 
@@ -52,6 +52,27 @@ DiskLayout get_layout(const wire::DiskLayout& from, Checker& check) {
 
 }  // namespace
 
+WireSamples put_samples(const DiskSamples& from) {
+  WireSamples to;
+  for (const auto& [volume, sample] : from) {
+    wire::DiskSample& one = *to.Add();
+    one.set_volume(volume);
+    one.set_clusters(sample.clusters);
+    one.set_digest(sample.digest);
+  }
+  return to;
+}
+
+DiskSamples get_samples(const WireSamples& from, Checker& check) {
+  DiskSamples to;
+  for (const wire::DiskSample& one : from) {
+    const DiskSample sample{one.clusters(), get_short(one.digest(), check)};
+    check.require(to.emplace(get_short(one.volume(), check), sample).second,
+                  "replication: duplicate volume");
+  }
+  return to;
+}
+
 wire::Replicate put(const Replicate& from) {
   wire::Replicate to;
   to.set_step(put_in_order<wire::ReplicateStep>(from.step));
@@ -64,12 +85,14 @@ wire::Replicate put(const Replicate& from) {
   to.set_key(from.key);
   to.set_with_image(from.with_image);
   *to.mutable_incarnation() = put(from.incarnation);
+  to.set_verify(from.verify);
+  to.set_spare(from.spare);
   return to;
 }
 
 Replicate get(const wire::Replicate& from, Checker& check) {
   check.require(from.has_layout() && from.has_incarnation(), "replication: a part is missing");
-  return {get_in_order(from.step(), Replicate::Step::promote, check),
+  return {get_in_order(from.step(), Replicate::Step::inspect, check),
           from.generation(),
           ResourceName{get_short(from.resource(), check)},
           from.image(),
@@ -78,7 +101,9 @@ Replicate get(const wire::Replicate& from, Checker& check) {
           get_port(from.port(), check),
           get_short(from.key(), check),
           from.with_image(),
-          get(from.incarnation(), check)};
+          get(from.incarnation(), check),
+          from.verify(),
+          from.spare()};
 }
 
 wire::ReplicaLink put(const ReplicaLink& from) {
@@ -113,6 +138,7 @@ wire::Replica put(const Replica& from) {
   to.set_bytes(from.bytes);
   to.set_port(from.port);
   to.set_key(from.key);
+  *to.mutable_samples() = put_samples(from.samples);
   return to;
 }
 
@@ -125,7 +151,8 @@ Replica get(const wire::Replica& from, Checker& check) {
           from.complete(),
           from.bytes(),
           get_port(from.port(), check),
-          get_short(from.key(), check)};
+          get_short(from.key(), check),
+          get_samples(from.samples(), check)};
 }
 
 wire::ReplicationRecord put(const ReplicationRecord& from) {
@@ -134,12 +161,13 @@ wire::ReplicationRecord put(const ReplicationRecord& from) {
   to.set_generation(from.generation);
   to.set_replica(from.replica.value);
   to.set_promoted(from.promoted);
+  to.set_before_start(from.before_start);
   return to;
 }
 
 ReplicationRecord get(const wire::ReplicationRecord& from, Checker& check) {
   return {get_in_order(from.state(), ReplicationState::promoting, check), from.generation(),
-          HostId{from.replica()}, from.promoted()};
+          HostId{from.replica()}, from.promoted(), from.before_start()};
 }
 
 }  // namespace cierzo::codec

@@ -242,6 +242,7 @@ wire::Observed put(const Observed& from) {
   to.set_guest_error(from.guest_error);
   *to.mutable_incarnation() = codec::put(from.incarnation);
   to.set_disk_unused(from.disk_unused);
+  to.set_disk_unfit(from.disk_unfit);
   to.set_spec_digest(from.spec_digest);
   to.set_network_digest(from.network_digest);
   to.set_checks_digest(from.checks_digest);
@@ -292,6 +293,7 @@ Observed get(const wire::Observed& from, Checker& check) {
   to.guest_error = from.guest_error();
   to.incarnation = codec::get(from.incarnation(), check);
   to.disk_unused = from.disk_unused();
+  to.disk_unfit = from.disk_unfit();
   to.spec_digest = check.name(from.spec_digest(), digest);
   to.network_digest = check.name(from.network_digest(), digest);
   to.checks_digest = check.name(from.checks_digest(), digest);

@@ -52,6 +52,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
       forced_off = false;
       hang.note_boot(now);
     }
+    disk_unfit = outcome.kind == FailureKind::unfit;
     scripts.clear();
     stops.clear();
     drains.clear();
@@ -77,6 +78,10 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     restarts.clear();
     resets = early_ends = 0;
     start = hangs = Failure{};
+    disk_unfit = false;
+  } else if (outcome.ok() && std::holds_alternative<RemoveDisk>(action.work)) {
+    // The host was not at fault, so it is not avoided.
+    if (std::exchange(disk_unfit, false)) start = Failure{};
   } else if (const auto* settings = std::get_if<Configure>(&action.work)) {
     note(configure);
     if (outcome.ok()) address = settings->address;
@@ -179,6 +184,7 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
   if (!vm && overlay) {
     seen.incarnation = overlay->last;
     seen.disk_unused = overlay->unused;
+    seen.disk_unfit = disk_unfit;
   }
   if (!vm && shared != Incarnation{}) {
     seen.incarnation = shared;

@@ -47,6 +47,7 @@ struct LocalInstance {
   RunState run = RunState::running;  // The VM's state, including self-fencing.
   std::optional<Incarnation> died;   // The last VM whose process was seen to end.
   std::optional<DiskUse> overlay;    // None when it has no disk here.
+  bool disk_unfit = false;           // Observed::disk_unfit
   int diskless = 0;        // Consecutive polls that found the VM running and its managed disk gone.
   bool unarrived = false;  // HostPoll::unarrived
   // The last VM that ran here on a disk that no host lists, and the kind of that disk.

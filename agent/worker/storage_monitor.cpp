@@ -158,7 +158,10 @@ void StorageMonitor::evict(const DiskInventory& disks) {
     return;
   }
   evicting_ = true;
-  remove(next->disk, next->expired ? "its retention period has ended" : free + " for disks",
+  remove(next->disk,
+         next->expired   ? "its retention period has ended"
+         : next->surplus ? "the host keeps other replicas of that disk"
+                         : free + " for disks",
          [this, disk = next->disk](const Outcome& outcome) {
            evicting_ = false;
            if (outcome.ok() || outcome.kind == FailureKind::not_found) return;

@@ -54,7 +54,8 @@ HostCapacity reported_capacity(const HostPoll& poll) {
   const DiskSpace& space = poll.disks.space;
   const std::uint64_t step =
       std::clamp<std::uint64_t>(std::bit_floor(space.total / 256), 1 << 20, 1 << 30);
-  const std::uint64_t free = space.free - std::min(space.free, poll.disks.promised_bytes);
+  const std::uint64_t unused = space.free + spare_bytes(poll.disks.retained);
+  const std::uint64_t free = unused - std::min(unused, poll.disks.promised_bytes);
   capacity.disk_total_bytes = space.total;
   capacity.disk_free_bytes = free - free % step;
   return capacity;

@@ -86,6 +86,8 @@ class DigestInput {
   void put(const Replica& replica) {
     add(replica.instance.value, replica.resource.value, replica.generation, replica.disk_id,
         replica.complete, replica.bytes, replica.port);
+    for (const auto& [volume, sample] : replica.samples)
+      add(volume, sample.clusters, sample.digest);
   }
   void put(const Observed& seen) {
     add(seen.name.value, seen.resource.value, seen.presence, seen.run, seen.paused_under,
@@ -98,6 +100,7 @@ class DigestInput {
     add_all(seen.joined);
     // A digest is unchanged without replication, so hosts of two versions agree on it.
     if (seen.link != ReplicaLink{}) add(seen.link, seen.replication);
+    if (seen.disk_unfit) add(seen.disk_unfit);
     const Reachability& probed = seen.reachability;
     if (probed != Reachability{}) add(probed.address, probed.fault, probed.suspect, probed.booting);
     add(seen.silence.phase, seen.silence.number, seen.hangs, seen.started_with_address,

@@ -12,6 +12,7 @@ enum class FailureKind {
   timeout,
   unreachable,
   frozen,  // The guest's file systems are frozen, so it runs no command.
+  unfit,   // The disk is damaged or outdated.
   other
 };
 

@@ -235,6 +235,8 @@ struct ActionTraits<Replicate> {
         return {"retain-replica", "retain a replica of", "retaining a replica on"};
       case Replicate::Step::promote:
         return {"promote-replica", "promote the replica of", "promoting its replica on"};
+      case Replicate::Step::inspect:
+        return {"inspect-replica", "inspect the replica of", "inspecting its replica on"};
     }
     std::abort();
   }

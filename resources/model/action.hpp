@@ -24,6 +24,7 @@ struct StartVm {
   // The start is a failover or replaces a disk. Only for metrics; it is not sent to the host.
   bool replaces = false;
   bool existing_disk = false;  // The start fails rather than create the instance's first disk here.
+  DiskSamples replica{};       // The start fails if the disk is behind this replica. (rule 25.10)
 };
 
 // Shuts down the VM with this incarnation by ACPI, destroys it after `grace` (0: at once), and

@@ -139,6 +139,7 @@ struct Observed {
   Failure hangs{};  // The resets of its hung guest since that last answered for long enough.
   std::string started_with_address{};  // The VM is attached to the network of this address.
   bool forced_off = false;  // The last VM was destroyed, because its guest did not shut down.
+  bool disk_unfit = false;  // The last start found the disk damaged or outdated. `start` says how.
 };
 
 // An image transfer to the reporting host, which is in progress or has failed.

@@ -7,6 +7,7 @@
 #include "resources/reconciler/cloud/overflow.hpp"
 #include "resources/reconciler/context.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
+#include "resources/reconciler/replication/comparison.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/replication/redundancy.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
@@ -126,6 +127,7 @@ constexpr Step step_table[] = {
     {When::unwanted, [](Steps& x, auto& s) { return await_termination(x.ctx, s.name); }},
     {When::unknown, stateless<await_host>},
     {When::settled, stateless<yield_to_original>},
+    {When::absent, stateless<inspect_replica>},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
     {When::settled, [](Steps& x, auto& s) { return leave_host_without_ceph(x.ctx, x.images, s); }},
     {When::paused, stateless<discard_warm_vm>},

@@ -26,7 +26,8 @@ void change_replication(const ClusterState& cluster, const StateIndex& index, Di
   for (const Observed* seen : index.observed(record.instance)) {
     last = std::max(last, seen->link.generation);
   }
-  record.replication = {state, last + 1, record.replication.replica};
+  record.replication = {state, last + 1, record.replication.replica, 0,
+                        record.replication.before_start};
 }
 
 void begin_timeline(ReplicationRecord& record) {
@@ -43,6 +44,27 @@ void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskR
   for (const Observed* seen : index.observed(record.instance)) {
     record.incarnation = std::max(record.incarnation, seen->incarnation);
   }
+}
+
+std::uint64_t generation_with_all_writes(const ClusterState& cluster, const DiskRecord& record) {
+  const ReplicationRecord& replication = record.replication;
+  if (replication.state == ReplicationState::in_sync) return replication.generation;
+  const bool holds = replication.state == ReplicationState::degraded && !record.abandoned &&
+                     record.restore.empty() &&
+                     replication.promoted >= first_trusted_generation(cluster);
+  return holds ? replication.promoted : 0;
+}
+
+const HostedReplica* find_replica_with_all_writes(const ClusterState& cluster,
+                                                  const StateIndex& index,
+                                                  const DiskRecord& record) {
+  const std::uint64_t generation = generation_with_all_writes(cluster, record);
+  for (const HostedReplica& one : index.replicas(record.instance)) {
+    const bool is_it = generation != 0 && one.host->id == record.replication.replica &&
+                       one.replica->generation == generation;
+    if (is_it && StateIndex::answers(*one.host)) return &one;
+  }
+  return nullptr;
 }
 
 const HostedReplica* find_current_replica(const StateIndex& index, const DiskRecord& record) {

@@ -39,6 +39,15 @@ void begin_timeline(ReplicationRecord& record);
 void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
                      const HostedReplica& replica);
 
+// The generation of the replica that is in sync, or that was in sync before a start whose VM has
+// not run. It is 0 if there is none. (rule 25.8)
+[[nodiscard]] std::uint64_t generation_with_all_writes(const ClusterState& cluster,
+                                                       const DiskRecord& record);
+// That replica if its host answers, or nullptr.
+[[nodiscard]] const HostedReplica* find_replica_with_all_writes(const ClusterState& cluster,
+                                                                const StateIndex& index,
+                                                                const DiskRecord& record);
+
 // The replica of the record's generation, if the record has one and its host has reported it.
 [[nodiscard]] const HostedReplica* find_current_replica(const StateIndex& index,
                                                         const DiskRecord& record);

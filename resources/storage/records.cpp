@@ -179,6 +179,8 @@ void DiskRecords::follow_promotion(DiskRecord& record) const {
     record.local = true;
     record.next_host = no_host;
     cierzo::change_replication(cluster_, index_, record, ReplicationState::degraded);
+    // The start that follows then needs no further write to the catalog.
+    record.replication.before_start = record.replication.generation;
   }
 }
 
@@ -303,6 +305,10 @@ void DiskRecords::note_start(const Instance& instance, const HostView& host, boo
     if (before.state == ReplicationState::in_sync) {
       edit(instance).replication.promoted = before.generation;
     }
+  }
+  if (is_new && of(instance).replication.state == ReplicationState::degraded) {
+    ReplicationRecord& replication = edit(instance).replication;
+    replication.before_start = replication.generation;
   }
   if (!needs_record(instance)) return;
   (void)of(instance);

@@ -2,9 +2,46 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <map>
 #include <set>
 
 namespace cierzo {
+namespace {
+
+using Spares = std::vector<const RetainedDisk*>;  // Of one instance, the oldest first.
+
+// Returns the copy that follows another one most closely, but not the newest. A damaged VM is often
+// restarted several times in a row, and only the first of those copies is good.
+const RetainedDisk& least_useful(const Spares& spares) {
+  const auto gap = [&](std::size_t i) {
+    return spares[i]->retained_at - spares[i - 1]->retained_at;
+  };
+  std::size_t least = 0;
+  for (std::size_t i = 1; i + 1 < spares.size(); ++i) {
+    if (least == 0 || gap(i) <= gap(least)) least = i;
+  }
+  return *spares[least];
+}
+
+std::optional<Eviction> next_spare(const std::vector<RetainedDisk>& disks, bool needs_space) {
+  std::map<InstanceName, Spares> all;
+  for (const RetainedDisk& disk : disks) {
+    if (disk.spare) all[disk.instance].push_back(&disk);
+  }
+  const auto most = std::ranges::max_element(all, {}, [](auto& one) { return one.second.size(); });
+  if (most == all.end()) return std::nullopt;
+  const bool surplus = most->second.size() > spares_max;
+  if (!surplus && !needs_space) return std::nullopt;
+  return Eviction{least_useful(most->second), false, surplus};
+}
+
+}  // namespace
+
+std::uint64_t spare_bytes(const std::vector<RetainedDisk>& disks) {
+  std::uint64_t bytes = 0;
+  for (const RetainedDisk& disk : disks) bytes += disk.spare ? disk.bytes : 0;
+  return bytes;
+}
 
 bool is_short_of_space(const RetentionPolicy& policy, const DiskSpace& space) {
   constexpr std::uint64_t default_max = 20ULL << 30;
@@ -65,7 +102,8 @@ std::optional<Eviction> next_eviction(const std::vector<RetainedDisk>& disks,
     if (disk.pooled) continue;  // It takes no space on this host.
     if (!disk.stateful && (!oldest || disk.retained_at < oldest->retained_at)) oldest = &disk;
   }
-  if (!oldest || !is_short_of_space(policy, space)) return std::nullopt;
+  const bool is_short = is_short_of_space(policy, space);
+  if (!oldest || !is_short) return next_spare(disks, is_short);
   return Eviction{*oldest, false};
 }
 

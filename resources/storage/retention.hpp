@@ -56,13 +56,21 @@ class RetentionTimers {
 [[nodiscard]] std::int64_t next_retention_time(const std::vector<RetainedDisk>& retained,
                                                const InstanceName& instance, std::int64_t now);
 
+// The most spare copies (RetainedDisk::spare) that a host keeps of one instance.
+inline constexpr std::size_t spares_max = 3;
+
+// The space of the spare copies. It counts as free, because they are deleted when it is needed.
+[[nodiscard]] std::uint64_t spare_bytes(const std::vector<RetainedDisk>& disks);
+
 struct Eviction {
   RetainedDisk disk;
-  bool expired = false;  // False: it is deleted early to free space.
+  bool expired = false;  // False: it is deleted early to free space, unless it is surplus.
+  bool surplus = false;  // Its instance has more than `spares_max` spare copies on this host.
 };
 
-// The disk to delete next, or none. Expired disks go first. While space is short, the oldest
-// stateless disk follows. A stateful disk never goes early. `now` is in seconds since 1970.
+// The disk to delete next, or none. Expired disks and surplus spare copies go first. While space is
+// short, the oldest stateless disk follows, and then the spare copies. No other stateful disk goes
+// early. `disks` are ordered by age, the oldest first. `now` is in seconds since 1970.
 [[nodiscard]] std::optional<Eviction> next_eviction(const std::vector<RetainedDisk>& disks,
                                                     const RetentionPolicy& policy,
                                                     const DiskSpace& space, std::int64_t now);

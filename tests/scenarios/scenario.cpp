@@ -203,6 +203,10 @@ std::string Scenario::do_command(const test::Command& command) {
     }
     return take_log();
   }
+  if (command.keyword == "roll-back-disk") {
+    cluster_->provider(host(command.words.at(0))).roll_back_disk({command.words.at(1)});
+    return take_log();
+  }
   if (command.keyword == "storage") {
     cluster_->provider(host(command.words.at(0)))
         .set_storage(command.words.at(1), command.option("is"));

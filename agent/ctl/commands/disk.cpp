@@ -222,10 +222,12 @@ int run_disk_list(Context& context, const DiskOptions& options) {
 const api::DiskRow& choose_default_disk(Context& context, const api::DisksView& view) {
   const api::DiskRow& newest = view.disks(0);
   if (newest.reason() != outdated_replica_reason) return newest;
-  if (view.disks_size() > 1 && view.disks(1).reason() != outdated_replica_reason &&
-      view.offline_hosts().empty()) {
+  const auto own = std::find_if(view.disks().begin(), view.disks().end(), [](const auto& disk) {
+    return disk.reason() != outdated_replica_reason;
+  });
+  if (own != view.disks().end() && view.offline_hosts().empty()) {
     context.err << "warning: skipping disk " << newest.id() << ", which is an outdated replica\n";
-    return view.disks(1);
+    return *own;
   }
   std::vector<std::string> choices;
   for (const api::DiskRow& disk : view.disks()) {

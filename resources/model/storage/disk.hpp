@@ -100,6 +100,8 @@ struct RetainedDisk {
   // It is a local root disk without its volumes, or the reverse. A restore needs the rest beside
   // it.
   bool partial = false;
+  // It is a replica from before a start, and is needed only if the disk turns out to be damaged.
+  bool spare = false;
   bool operator==(const RetainedDisk&) const = default;
 };
 

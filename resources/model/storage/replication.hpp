@@ -33,6 +33,9 @@ struct ReplicationRecord {
   // While promoting, the generation of that replica. While degraded for a start, the generation
   // that was in sync, until a VM has run. Otherwise 0.
   std::uint64_t promoted = 0;
+  // The generation before the last start of a VM. Replicas up to this one are free of any damage
+  // that the disk suffered at rest, so they are retained. (rule 25.10)
+  std::uint64_t before_start = 0;
   bool operator==(const ReplicationRecord&) const = default;
 };
 
@@ -45,6 +48,20 @@ struct DiskLayout {
   std::uint64_t used_bytes = 0;  // The space that they occupy, rounded up.
   bool operator==(const DiskLayout&) const = default;
 };
+
+// A summary of one file of a disk at rest. It is equal for two copies that got the same writes.
+struct DiskSample {
+  std::uint64_t clusters = 0;  // The number of clusters with data.
+  std::string digest;          // Of their positions and the first of their data. Empty: unknown.
+  bool operator==(const DiskSample&) const = default;
+};
+using DiskSamples = std::map<std::string, DiskSample>;  // By volume. The root disk has no name.
+
+// True when the disk may lack writes of its replica. A disk with more data is ahead of it instead.
+[[nodiscard]] inline bool is_behind(const DiskSample& disk, const DiskSample& replica) {
+  return !disk.digest.empty() && !replica.digest.empty() && disk.digest != replica.digest &&
+         disk.clusters <= replica.clusters;
+}
 
 // A VM's connection to its replica, as the primary reports it.
 struct ReplicaLink {
@@ -78,6 +95,7 @@ struct Replica {
   // The TLS pre-shared key of that server, until the replica is complete. It is valid for this
   // generation only, and never appears in logs, status, events or process arguments.
   std::string key;
+  DiskSamples samples{};  // Empty unless `inspect` has found it intact, and it is unchanged since.
   bool operator==(const Replica&) const = default;
 };
 
@@ -104,6 +122,7 @@ struct Replicate {
     erase,    // Ends the server and deletes the replica.
     retain,   // Ends the server and moves the replica to the retention area.
     promote,  // Ends the server and makes the replica the instance's disk on that host.
+    inspect,  // Ends the server, checks the replica, and reports Replica::samples.
   };
   Step step = Step::detach;
   std::uint64_t generation = 0;
@@ -118,6 +137,8 @@ struct Replicate {
   bool with_image = false;  // The hosts' images may differ, so their content is copied too.
   // For `promote`. The disk counts as last used by it, which makes it the newest.
   Incarnation incarnation{};
+  bool verify = false;  // For `promote`. It fails if the replica is damaged.
+  bool spare = false;   // For `retain`. Becomes RetainedDisk::spare.
 };
 
 }  // namespace cierzo

@@ -15,6 +15,10 @@ Outcome no_such_disk(const InstanceName& name, const std::string& id) {
 
 }  // namespace
 
+DiskSample FakeDisks::Overlay::sample() const {
+  return {data.size(), std::to_string(data.empty() ? 0 : data.back())};
+}
+
 std::int64_t FakeDisks::wall_time() const {
   constexpr std::int64_t new_year_2030 = 1'893'456'000;
   return new_year_2030 + clock_error +
@@ -41,6 +45,10 @@ Outcome FakeDisks::prepare(const StartVm& start) {
   const auto found = overlays.find(instance.name);
   const bool present = found != overlays.end();
   if (!present && start.existing_disk) return {FailureKind::not_found, "its disk is missing"};
+  if (present && start.replica.contains("") &&
+      is_behind(found->second.sample(), start.replica.at(""))) {
+    return {FailureKind::unfit, "the disk lacks writes that its replica has"};
+  }
   const bool image_changed = present && !start.new_disk;
   if (image_changed && found->second.image == instance.image) {
     found->second.stateful = instance.stateful;

@@ -32,6 +32,7 @@ struct FakeDisks {
       data.push_back(write);
       unflushed = flush ? 0 : unflushed + 1;
     }
+    [[nodiscard]] DiskSample sample() const;
     void lose_unflushed() { data.resize(data.size() - std::exchange(unflushed, 0)); }
   };
   struct Retained {

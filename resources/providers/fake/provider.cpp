@@ -603,6 +603,13 @@ void FakeProvider::set_disk_fails(const InstanceName& name, bool is) {
   if (is) pause(name);
 }
 
+void FakeProvider::roll_back_disk(const InstanceName& name) {
+  const Call call(*this);
+  FakeDisks::Overlay& disk = disks_.overlays.at(name);
+  disk.lose_unflushed();
+  disk.data.resize(disk.data.size() / 2);
+}
+
 void FakeProvider::set_stopped(const InstanceName& name, const HypervisorProcess& process,
                                bool is) {
   const Call call(*this);

@@ -125,6 +125,7 @@ class FakeProvider : public ComputeDriver,
   void set_guest_silent(const InstanceName& name, bool is);  // Its guest agent hangs.
   void set_ignores_shutdown(const InstanceName& name, bool is);
   void set_disk_fails(const InstanceName& name, bool is);  // It pauses again on each run().
+  void roll_back_disk(const InstanceName& name);           // It loses the later half of its writes.
 
   // Send SIGSTOP or SIGCONT, and SIGKILL. They have no effect if the process has ended.
   void set_stopped(const InstanceName& name, const HypervisorProcess& process, bool is);

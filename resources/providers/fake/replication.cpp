@@ -305,11 +305,14 @@ Outcome FakeReplication::change_replica(const InstanceName& name, const Replicat
             promotes ? "a replica that was being promoted" : outdated_replica_reason,
             false},
            stored.disk});
+      host_.disks_.retained.back().listed.spare = step.spare;
     }
+    const bool inspects = step.step == ReplicaStep::inspect;
+    if (inspects) stored.listed.samples[""] = stored.disk.sample();
     const bool keeps_serving = promotes && ignores(4);
     if (!keeps_serving) stored.listed.port = 0;
     if (keeps_serving) stored.listed.generation = 0;  // It is no longer listed.
-    if (!keeps_serving && step.step != ReplicaStep::stop) replicas_.erase(found);
+    if (!keeps_serving && step.step != ReplicaStep::stop && !inspects) replicas_.erase(found);
   }
   return promotes && !halfway ? host_.disks_.restore(name, {id, step.incarnation}) : Outcome{};
 }
@@ -336,6 +339,7 @@ void FakeReplication::lose_power() {
   for (auto& [key, stored] : replicas_) {
     stored.disk.lose_unflushed();
     stored.listed.port = 0;
+    stored.listed.samples.clear();
   }
 }
 

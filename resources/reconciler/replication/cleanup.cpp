@@ -10,9 +10,10 @@ namespace cierzo::reconciler {
 namespace {
 
 Decision try_on_replica(Context& ctx, const HostedReplica& one, Replicate::Step step,
-                        std::string reason) {
+                        std::string reason, bool spare = false) {
   const InstanceName& name = one.replica->instance;
-  const Replicate work{step, one.replica->generation};
+  Replicate work{step, one.replica->generation};
+  work.spare = spare;
   if (ctx.index.replicating(name, one.host->id) || !ctx.obstacle(name, one.host->id, work).empty())
     return Decision::pass();
   return ctx.emit(name, one.host->id, work, std::move(reason));
@@ -54,6 +55,10 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
   const ReplicationRecord& record = ctx.ledger().records().of(s.instance).replication;
   if (may_be_last_copy(ctx.cluster, record, *old.replica, disk_id)) {
     return try_on_replica(ctx, old, Replicate::Step::retain, why_retained(ctx, *old.replica));
+  }
+  if (old.replica->generation <= record.before_start) {
+    return try_on_replica(ctx, old, Replicate::Step::retain,
+                          "it is the last copy from before the VM's start", true);
   }
   return try_on_replica(ctx, old, Replicate::Step::erase,
                         unwanted     ? "the disk is no longer replicated"

@@ -22,16 +22,6 @@ const HostedReplica* find_promotable(const Context& ctx, const Subject& s) {
   return current && StateIndex::answers(*current->host) ? current : nullptr;
 }
 
-// Returns why the VM could not start on its disk if that were on this host; empty when it could.
-std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& host) {
-  if (host.maintenance) return "is in maintenance";
-  if (host.shutdown_at) return describe_drain(host);
-  if (ctx.cluster.losing_quorum) return "is about to lose quorum";
-  if (!pool_rank(s.instance, host)) return "is not in its pool";
-  const Reason why = cannot_take(for_return(*ctx.ledger().of(host.id)), s.instance);
-  return why.empty() ? ctx.ledger().storage_problem(s.instance, host).text : why.text;
-}
-
 // Returns why the instance must leave its disk for the replica; empty when it need not.
 std::string promotion_reason(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
@@ -59,24 +49,17 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
 // records each VM in the disk's owner file before it runs, so none has written since. (rule 25.8)
 const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
-  const ReplicationRecord& replication = record.replication;
-  if (replication.state != ReplicationState::degraded || replication.promoted == 0 ||
-      replication.promoted < first_trusted_generation(ctx.cluster) || record.abandoned ||
-      !record.restore.empty() || !s.copies.live.empty() || !s.copies.unknown.empty() ||
-      s.copies.disks.empty() || s.desired.resource->ensure != Ensure::running) {
+  if (record.replication.state != ReplicationState::degraded || !s.copies.live.empty() ||
+      !s.copies.unknown.empty() || s.copies.disks.empty() ||
+      s.desired.resource->ensure != Ensure::running) {
     return nullptr;
   }
   const Observed& disk = *s.copies.disks.front();
   if (disk.host != record.host || disk.incarnation != record.incarnation ||
-      disk.start.count < starts_before_other_host) {
+      (!disk.disk_unfit && disk.start.count < starts_before_other_host)) {
     return nullptr;
   }
-  for (const HostedReplica& one : ctx.index.replicas(s.name)) {
-    const bool is_it =
-        one.host->id == replication.replica && one.replica->generation == replication.promoted;
-    if (is_it && StateIndex::answers(*one.host)) return &one;
-  }
-  return nullptr;
+  return find_replica_with_all_writes(ctx.cluster, ctx.index, record);
 }
 
 // True when the promotion cannot end, and the former disk is the better choice. That disk has every
@@ -124,12 +107,24 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
   if (primary && primary->state == HostState::lost)
     reason = "host " + primary->name + " " + describe_loss(*primary);
   if (record.host == HostId{}) reason = "no host has its disk";
-  return ctx.emit(s.name, host->id,
-                  Replicate{Replicate::Step::promote, record.replication.promoted},
-                  std::move(reason));
+  Replicate step{Replicate::Step::promote, record.replication.promoted};
+  // A damaged replica must not replace a disk that may be good. (rule 25.10)
+  step.verify = std::ranges::any_of(s.copies.disks, [&](const Observed* disk) {
+    return disk->host == record.host && !disk->disk_unfit;
+  });
+  return ctx.emit(s.name, host->id, std::move(step), std::move(reason));
 }
 
 }  // namespace
+
+std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& host) {
+  if (host.maintenance) return "is in maintenance";
+  if (host.shutdown_at) return describe_drain(host);
+  if (ctx.cluster.losing_quorum) return "is about to lose quorum";
+  if (!pool_rank(s.instance, host)) return "is not in its pool";
+  const Reason why = cannot_take(for_return(*ctx.ledger().of(host.id)), s.instance);
+  return why.empty() ? ctx.ledger().storage_problem(s.instance, host).text : why.text;
+}
 
 bool has_superseded_vm(const Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);

@@ -15,6 +15,9 @@ namespace cierzo::reconciler {
 // link says nothing about the current replica.
 [[nodiscard]] bool has_superseded_vm(const Context& ctx, const Subject& s);
 
+// Returns why the VM could not start on its disk if that were on this host; empty when it could.
+[[nodiscard]] std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& host);
+
 // True when the instance's replica is in sync, and the VM could be restarted on its host now.
 [[nodiscard]] bool can_restart_on_replica(Context& ctx, const Subject& s);
 

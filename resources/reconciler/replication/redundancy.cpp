@@ -244,8 +244,9 @@ void Redundancy::update_record(const Subject& s) {
     records.edit(s.instance).replication.state = ReplicationState::in_sync;  // rule 25.1
   } else if (replication.state == ReplicationState::degraded && link.state == Link::none &&
              !storage_traits(s.instance.disk).replicated) {
-    // The generation stays, because replicas of an earlier timeline may still exist. (rule 25.5)
-    records.edit(s.instance).replication = {ReplicationState::none, replication.generation};
+    // The generations stay, because replicas that must be retained may still exist. (rule 25.5)
+    records.edit(s.instance).replication = {
+        ReplicationState::none, replication.generation, {}, 0, replication.before_start};
   }
 }
 
@@ -379,7 +380,11 @@ Decision Redundancy::rebuild(const Subject& s) {
       return try_step(s, host.id, Replicate{ReplicaStep::retain, old.replica->generation},
                       why_retained(ctx_, *old.replica));
     }
-    return try_step(s, host.id, Replicate{ReplicaStep::erase, old.replica->generation},
+    // A spare copy lasts until its space is really needed. (rule 25.10)
+    Replicate step{ReplicaStep::erase, old.replica->generation};
+    step.spare = old.replica->complete && step.generation <= record.replication.before_start;
+    if (step.spare) step.step = ReplicaStep::retain;
+    return try_step(s, host.id, std::move(step),
                     "it is outdated, and the next replica needs its space");
   }
   records.change_replication(s.instance, ReplicationState::syncing);

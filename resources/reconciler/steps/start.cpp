@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/reconciler/replication/comparison.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
@@ -140,6 +141,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
                          ctx.reservations.describe() + storage_advice(s.instance, why));
   }
   if (ctx.requeue_retry(disk.start)) {
+    if (disk.disk_unfit) return report_unfit_disk(ctx, s, disk);
     return ctx.wait(
         s.name, ReasonCode::backoff,
         ctx.describe_retry("start on " + host, disk.start) + older_disk_advice(ctx, s, disk));
@@ -155,6 +157,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   StartVm start{s.instance, {}};
   start.replaces = storage_traits(s.instance.disk).replicated && s.copies.lost_seen;
   start.existing_disk = s.instance.stateful && !disk.disk_unused;
+  start.replica = samples_for_start(ctx, s, disk);
   return run_vm(ctx, s, disk.host, std::move(start), std::move(reason));
 }
 

@@ -6,6 +6,7 @@
 
 #include "resources/os/error.hpp"
 #include "resources/storage/driver.hpp"
+#include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/identity.hpp"
 #include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/local/shared_restore.hpp"
@@ -46,7 +47,10 @@ class LocalStorage : public StorageDriver {
 
   Image find_image(const std::string& name) const override { return disks_.find(name); }
   void prepare(const StartVm& start, const Image& image) override {
-    if (storage_traits(start.instance.disk).managed) disks_.prepare(start, image);
+    const StorageTraits traits = storage_traits(start.instance.disk);
+    if (traits.replicated) check_disk(disks_, start);
+    if (traits.managed) disks_.prepare(start, image);
+    if (traits.replicated) stamp_disk(disks_, start);
   }
   RootDisk root_disk(const StartVm& start, const Image& image) const override {
     const InstanceName& name = start.instance.name;

@@ -13,7 +13,7 @@ namespace cierzo {
 namespace {
 
 // The stored format: flag lines, and keys that a value follows. Unknown lines are ignored.
-constexpr std::string_view switched_line = "switched";
+constexpr std::string_view switched_line = "switched", spare_line = "spare";
 constexpr std::string_view sized_line = "sized", volumes_only_line = "only volumes",
                            volume_key = "volume ";
 constexpr std::string_view fresh_line = "in place of another one", stateful_line = "stateful",
@@ -58,6 +58,7 @@ void read_line(const std::string& line, DiskOwner& owner) {
   if (line == volumes_only_line) owner.volumes_only = true;
   if (line == fresh_line) owner.fresh = true;
   if (line == switched_line) owner.switched = true;
+  if (line == spare_line) owner.spare = true;
   if (line == stateful_line) owner.stateful = true;
   if (line == image_changed_line) owner.image_changed = true;
 }
@@ -89,6 +90,7 @@ void write_owner(const std::string& path, const InstanceName& instance, const Di
   if (owner.volumes_only) text << volumes_only_line << "\n";
   if (owner.fresh) text << fresh_line << "\n";
   if (owner.switched) text << switched_line << "\n";
+  if (owner.spare) text << spare_line << "\n";
   if (owner.stateful) text << stateful_line << "\n";
   if (owner.image_changed) text << image_changed_line << "\n";
   if (owner.retained_at != 0) {

@@ -29,6 +29,7 @@ struct DiskOwner {
   bool sized = false;             // `disk_size` has promised it its full size.
   std::set<std::string> volumes;  // The volumes that were attached at its last start.
   bool volumes_only = false;      // A retained directory that has volumes and no root disk.
+  bool spare = false;             // RetainedDisk::spare
   bool operator==(const DiskOwner&) const = default;
 };
 

@@ -308,6 +308,10 @@ DiskFiles Disks::files_of(const InstanceName& name) const {
   return {overlay_path(name), nvram_path(name), volumes_path(name)};
 }
 
+std::string Disks::stamp_path(const InstanceName& name) const {
+  return disks_directory_ + "/" + name.value + ".stamp";
+}
+
 std::string Disks::expected_path(const InstanceName& name) const {
   return disks_directory_ + "/" + name.value + std::string(expected_suffix);
 }
@@ -571,9 +575,10 @@ void Disks::bring_back(const InstanceName& name, const std::string& id,
                        const Incarnation& last) const {
   DiskOwner owner = retention_.owner(name, id);
   owner.last = std::max(owner.last, last);
-  owner.fresh = owner.image_changed = owner.switched = false;
+  owner.fresh = owner.image_changed = owner.switched = owner.spare = false;
   owner.retained_at = 0;
   change_owner(name, [&](DiskOwner& stored) { stored = owner; });
+  remove_file(stamp_path(name));
   retention_.take(name, id, files_of(name));
   retention_.drop_links(name, volumes(name));
 }
@@ -627,6 +632,7 @@ void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore
   VolumePaths displaced = volumes(name);
   std::erase_if(displaced, [&](const auto& volume) { return !restored.contains(volume.first); });
   retain_volumes(name, displaced, switched_to_disk(restore.id));
+  remove_file(stamp_path(name));
   link_volumes(restored, volumes_path(name));
   note_use(name, std::max(restore.incarnation, owner_of(name).last));
   retention_.purge(name, restore.id);
@@ -712,7 +718,8 @@ void Disks::remove_root_disk(const InstanceName& name) const {
   const std::string overlay = overlay_path(name);
   // A shared disk has a console and perhaps a seed, but no overlay and no owner. The owner goes
   // last, so that an interrupted removal is continued.
-  std::vector<std::string> paths = {console_path(name), seed_path(name), nvram_path(name)};
+  std::vector<std::string> paths = {console_path(name), seed_path(name), nvram_path(name),
+                                    stamp_path(name)};
   // virtlogd rotates the log after 2 MiB, to NAME.log.0 and so on.
   for (int i = 0; path_exists(console_path(name) + "." + std::to_string(i)); ++i) {
     paths.push_back(console_path(name) + "." + std::to_string(i));

@@ -49,6 +49,9 @@ class Disks {
   // Maps the name of each volume that the instance has here to its file,
   // DISKS/INSTANCE.volumes/VOLUME.qcow2.
   [[nodiscard]] std::map<std::string, std::string> volumes(const InstanceName& name) const;
+  // The file with the stamp that the disk's files must have (disk_check.hpp). It is removed when
+  // one of them is replaced on purpose.
+  [[nodiscard]] std::string stamp_path(const InstanceName& name) const;
   [[nodiscard]] std::string console_path(const InstanceName& name) const;
   // The file of UEFI variables. libvirt creates it, and it is retained or removed with its disk.
   [[nodiscard]] std::string nvram_path(const InstanceName& name) const;

@@ -120,6 +120,7 @@ std::vector<RetainedDisk> RetentionArea::list() const {
                      owner.reason,
                      owner.switched});
     disks.back().partial = owner.volumes_only || (!owner.volumes.empty() && files.empty());
+    disks.back().spare = owner.spare;
   }
   std::sort(disks.begin(), disks.end(), [](const RetainedDisk& a, const RetainedDisk& b) {
     return std::tie(a.retained_at, a.last, a.id) < std::tie(b.retained_at, b.last, b.id);

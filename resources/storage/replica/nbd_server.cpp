@@ -118,6 +118,17 @@ std::uint16_t NbdServers::start(const std::string& directory,
   refuse("all ports for replicas are in use; extend replication.ports in agentd.yaml");
 }
 
+void FrozenServers::check(const std::string& directory, Clock::time_point now) {
+  const pid_t pid = server_pid(directory);
+  const bool stopped =
+      pid != 0 &&
+      file_text("/proc/" + std::to_string(pid) + "/status").find("State:\tT") != std::string::npos;
+  const std::lock_guard lock(mutex_);
+  if (stopped && now - stopped_since_.try_emplace(directory, now).first->second < limit) return;
+  stopped_since_.erase(directory);
+  if (stopped) ::kill(pid, SIGKILL);
+}
+
 std::string nbd_server_problem() {
   const char* path = std::getenv("PATH");
   std::istringstream directories(path != nullptr ? path : "/usr/bin");

@@ -4,6 +4,7 @@
 //
 // All functions throw Refused, and may be called from any thread.
 #pragma once
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <mutex>
@@ -40,6 +41,21 @@ class NbdServers {
   const NbdListener listener_;
   std::mutex mutex_;  // Held from the choice of a port until the server has it.
   unsigned next_ = 0;
+};
+
+// Kills servers whose process stays stopped, which closes their connections. The primary cannot see
+// a request that such a server has left open if it has answered a later one.
+class FrozenServers {
+ public:
+  using Clock = std::chrono::steady_clock;
+  static constexpr std::chrono::seconds limit{10};
+
+  // Call it regularly for each server. It does not wait for the end of the process.
+  void check(const std::string& directory, Clock::time_point now);
+
+ private:
+  std::mutex mutex_;
+  std::map<std::string, Clock::time_point> stopped_since_;  // By directory.
 };
 
 // Returns why this host cannot run a server; empty when it can.

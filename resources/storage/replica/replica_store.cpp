@@ -12,6 +12,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
 
@@ -24,6 +25,8 @@ constexpr auto create_limit = std::chrono::seconds(20);
 constexpr std::uint64_t allocation_step = 64 << 20;
 constexpr std::size_t key_digits = 64;
 constexpr const char* marker_file = "/replica";
+constexpr const char* closed_file = "/closed";  // Has identity_of_replica() when the server ended.
+constexpr auto replica_check_limit = std::chrono::seconds(30);  // Half of the time for a step.
 
 // The stored format is one line with the fields in this order.
 struct Marker {
@@ -49,6 +52,19 @@ void write_marker(const std::string& directory, const Marker& marker) {
 
 std::string replica_file(const std::string& directory, const std::string& volume) {
   return directory + (volume.empty() ? "/disk.qcow2" : "/volumes/" + volume + ".qcow2");
+}
+
+VolumePaths replica_files(const std::string& directory) {
+  VolumePaths files = volumes_in(directory + "/volumes");
+  files[""] = replica_file(directory, "");
+  return files;
+}
+
+std::string identity_of_replica(const std::string& directory) {
+  std::string identity;
+  for (const auto& [volume, path] : replica_files(directory))
+    identity += file_identity(path) + "\n";
+  return identity;
 }
 
 // Names come from the network, and must not lead out of the directory.
@@ -115,8 +131,9 @@ std::vector<Replica> ReplicaStore::list(std::uint64_t& promised_bytes) const {
   for (const fs::path& directory : replica_directories(root_)) {
     const auto marker = read_marker(directory);
     if (!marker || generation_in(directory) == 0) continue;
-    std::vector<std::string> files{replica_file(directory, "")};
-    for (const auto& [volume, path] : volumes_in(directory / "volumes")) files.push_back(path);
+    std::vector<std::string> files;
+    for (const auto& [volume, path] : replica_files(directory)) files.push_back(path);
+    frozen_.check(directory, FrozenServers::Clock::now());
     const InstanceName name{directory.stem()};
     const bool serves = is_nbd_server_running(directory);
     replicas.push_back({name,
@@ -130,6 +147,11 @@ std::vector<Replica> ReplicaStore::list(std::uint64_t& promised_bytes) const {
     if (serves) {
       promised_bytes +=
           marker->reserved_bytes - std::min(marker->reserved_bytes, replicas.back().bytes);
+    }
+    const std::lock_guard lock(samples_mutex_);
+    const auto taken = samples_.find(directory);
+    if (taken != samples_.end() && taken->second.first == identity_of_replica(directory)) {
+      replicas.back().samples = taken->second.second;
     }
   }
   std::ranges::sort(replicas, {},
@@ -208,17 +230,51 @@ void ReplicaStore::confirm(const InstanceName& name, std::uint64_t generation) {
 }
 
 void ReplicaStore::stop(const InstanceName& name, std::uint64_t generation) {
-  stop_nbd_server(directory_of(name, generation));
+  const std::string directory = directory_of(name, generation);
+  stop_nbd_server(directory);
+  if (!read_marker(directory) || path_exists(directory + closed_file)) return;
+  // A full file system must not fail the step.
+  (void)guarded([&] { write_whole_file(directory + closed_file, identity_of_replica(directory)); });
+}
+
+bool ReplicaStore::verify(const InstanceName& name, std::uint64_t generation) {
+  const std::string directory = directory_of(name, generation);
+  if (!read_marker(directory)) return false;  // An interrupted promotion has moved it.
+  stop(name, generation);
+  const std::string closed = file_text(directory + closed_file);
+  if (!closed.empty() && closed != identity_of_replica(directory)) {
+    refuse(FailureKind::unfit,
+           "the replica was changed while it was closed; to use it anyway, remove " + directory +
+               closed_file);
+  }
+  return check_structure(replica_files(directory), replica_check_limit);
+}
+
+void ReplicaStore::inspect(const InstanceName& name, std::uint64_t generation) {
+  const std::string directory = directory_of(name, generation);
+  if (!read_marker(directory)) refuse(FailureKind::not_found, directory + " is missing");
+  const bool is_quick = verify(name, generation);
+  const std::string identity = identity_of_replica(directory);
+  DiskSamples samples;
+  for (const auto& [volume, path] : replica_files(directory)) {
+    samples[volume] = is_quick ? sample_disk(path) : DiskSample{};
+  }
+  const std::lock_guard lock(samples_mutex_);
+  std::erase_if(samples_, [](const auto& entry) { return !path_exists(entry.first); });
+  samples_[directory] = {identity, std::move(samples)};
 }
 
 void ReplicaStore::erase(const InstanceName& name, std::uint64_t generation) {
   remove_replica_directory(directory_of(name, generation));
 }
 
-void ReplicaStore::retain(const InstanceName& name, std::uint64_t generation) {
+void ReplicaStore::retain(const InstanceName& name, std::uint64_t generation, bool spare) {
   const std::string directory = directory_of(name, generation);
   if (!read_marker(directory)) return;
   stop_nbd_server(directory);
+  DiskOwner owner = read_owner(directory + "/owner");
+  owner.spare = spare;
+  write_owner(directory + "/owner", name, owner);
   disks_.retention().adopt(name, random_hex(8), directory, outdated_replica_reason);
 }
 

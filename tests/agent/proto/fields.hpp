@@ -81,19 +81,21 @@ inline constexpr int count<ExternalDisk> = 2;
 template <>
 inline constexpr int count<PoolContents> = 3;
 template <>
-inline constexpr int count<RetainedDisk> = 12;
+inline constexpr int count<RetainedDisk> = 13;
 template <>
 inline constexpr int count<DiskRecord> = 14;
 template <>
-inline constexpr int count<ReplicationRecord> = 4;
+inline constexpr int count<ReplicationRecord> = 5;
 template <>
 inline constexpr int count<DiskLayout> = 4;
 template <>
+inline constexpr int count<DiskSample> = 2;
+template <>
 inline constexpr int count<ReplicaLink> = 7;
 template <>
-inline constexpr int count<Replica> = 8;
+inline constexpr int count<Replica> = 9;
 template <>
-inline constexpr int count<Replicate> = 10;
+inline constexpr int count<Replicate> = 12;
 template <>
 inline constexpr int count<RemoveDisk> = 4;
 template <>
@@ -101,7 +103,7 @@ inline constexpr int count<RestoreDisk> = 2;
 template <>
 inline constexpr int count<ScriptInput> = 3;
 template <>
-inline constexpr int count<StartVm> = 4;
+inline constexpr int count<StartVm> = 5;
 template <>
 inline constexpr int count<StopVm> = 5;
 template <>
@@ -155,7 +157,7 @@ inline constexpr int count<RoleObserved> = 16;
 template <>
 inline constexpr int count<Joined> = 4;
 template <>
-inline constexpr int count<Observed> = 35;
+inline constexpr int count<Observed> = 36;
 template <>
 inline constexpr int count<Silence> = 4;
 template <>
@@ -254,7 +256,7 @@ auto all(T& x) {
   // clang-format off
   if constexpr (std::is_same_v<std::remove_const_t<T>, StartVm>) {
     return std::tie(x.instance, x.incarnation, x.new_disk,
-                    x.existing_disk);  // `replaces` is not sent.
+                    x.existing_disk, x.replica);  // `replaces` is not sent.
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, Instance>) {
     return std::tie(settings_of(x), x.name, x.resource, x.roles, x.positions, x.address, x.mac,
                     x.image, x.spec_digest, x.stateful, x.external_disks, x.requirements,
@@ -335,11 +337,11 @@ auto all(T& x) {
            z6, z7, z8, z9] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
                     z4, z5, z6, z7, z8, z9);
-  } else if constexpr (n == 35) {
+  } else if constexpr (n == 36) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6, z7, z8, z9, z10, z11, z12] = x;
+           z6, z7, z8, z9, z10, z11, z12, z13] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6, z7, z8, z9, z10, z11, z12);
+                    z4, z5, z6, z7, z8, z9, z10, z11, z12, z13);
   } else {
     static_assert(n == 35);
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,

@@ -490,6 +490,9 @@ void FakeCluster::replicate(const InstanceName& name, const Replicate& work, Hos
     case Replicate::Step::confirm:
       replica->complete = true;
       return;
+    case Replicate::Step::inspect:
+      replica->samples[""] = {};
+      [[fallthrough]];
     case Replicate::Step::stop:
       replica->port = 0;
       return;

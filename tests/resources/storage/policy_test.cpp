@@ -308,5 +308,24 @@ TEST(RetentionPolicy, ALaterDiskIsNewerEvenIfTheClockWasSetBack) {
   EXPECT_EQ(next_retention_time(disks, {"db-2"}, 1000), 1000);
 }
 
+TEST(SpareCopies, AreLimitedAndKeepTheFirstOfASeriesOfRestarts) {
+  std::vector<RetainedDisk> disks;
+  for (const std::int64_t at : {0, 5000, 5060, 5120}) {
+    RetainedDisk& disk = disks.emplace_back();
+    disk.id = std::to_string(at);
+    disk.stateful = disk.spare = true;
+    disk.retained_at = at;
+    disk.expires_at = 9000;
+  }
+  const DiskSpace empty{1000, 1000}, full{1000, 0};
+  EXPECT_EQ(next_eviction(disks, {}, empty, 6000).value().disk.id, "5060");
+  disks.erase(disks.begin() + 2);
+  EXPECT_FALSE(next_eviction(disks, {}, empty, 6000));
+  disks.resize(1);
+  EXPECT_TRUE(next_eviction(disks, {}, full, 6000));
+  disks[0].spare = false;
+  EXPECT_FALSE(next_eviction(disks, {}, full, 6000));
+}
+
 }  // namespace
 }  // namespace cierzo

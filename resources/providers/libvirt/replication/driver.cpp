@@ -82,11 +82,14 @@ Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& s
       case Replicate::Step::erase:
         return replicas_.erase(name, step.generation);
       case Replicate::Step::retain:
-        return replicas_.retain(name, step.generation);
+        return replicas_.retain(name, step.generation, step.spare);
+      case Replicate::Step::inspect:
+        return replicas_.inspect(name, step.generation);
       case Replicate::Step::promote:
         if (hypervisor_.find(hypervisor_.link.get(), name)) {
           refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
         }
+        if (step.verify) replicas_.verify(name, step.generation);
         return replicas_.promote(name, step.generation, step.incarnation);
     }
   });

@@ -55,6 +55,19 @@ Decision await_disk(Context& ctx, const Subject& s) {
           abandon_command(s.name) + replica_advice(ctx, s));
 }
 
+Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const std::string advice = generation_with_all_writes(ctx.cluster, record) == 0
+                                 ? replica_advice(ctx, s)
+                                 : ". It also starts as soon as " +
+                                       ctx.index.host_name(record.replication.replica) +
+                                       " can run it on its replica";
+  return ctx.block(s.name, ReasonCode::disk_unavailable,
+                   "its disk on " + ctx.index.host_name(disk.host) +
+                       " is not used: " + disk.start.error +
+                       ". Repair it, or give up its data: " + abandon_command(s.name) + advice);
+}
+
 Decision restore_disk(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
   if (record.restore.empty()) return Decision::pass();

@@ -2,7 +2,10 @@
 #include "resources/storage/replica/replica_store.hpp"
 
 #include <gtest/gtest.h>
+#include <poll.h>
+#include <sys/syscall.h>
 
+#include <csignal>
 #include <filesystem>
 #include <fstream>
 
@@ -160,6 +163,42 @@ TEST_F(ReplicaStoreTest, a_retained_replica_is_never_evicted_early) {
   EXPECT_TRUE(list().empty());
   ASSERT_EQ(disks_->retention().list().size(), 1U);
   EXPECT_TRUE(disks_->retention().list()[0].stateful);
+}
+
+TEST_F(ReplicaStoreTest, a_replica_that_was_damaged_or_changed_at_rest_has_no_samples) {
+  store_->serve(name_, serving(2));
+  ASSERT_TRUE(through_server("data", list().at(0).key, "write -P 9 0 1M").ok);
+  store_->inspect(name_, 2);
+  EXPECT_EQ(list().at(0).samples.at("data").clusters, 16U);
+  const fs::path replica = directory_ / "state/disks/replicas/db-main-1.2";
+  const fs::path volume = replica / "volumes/data.qcow2";
+  const auto inspect = [&] { return guarded([&] { store_->inspect(name_, 2); }).kind; };
+  ASSERT_TRUE(run({"qemu-io", volume, "-c", "write -P 1 0 4k"}).ok);
+  EXPECT_TRUE(list().at(0).samples.empty());
+  EXPECT_EQ(inspect(), FailureKind::unfit);
+  fs::remove(replica / "closed");
+  fs::resize_file(volume, fs::file_size(volume) / 2);
+  EXPECT_EQ(inspect(), FailureKind::unfit);
+}
+
+TEST_F(ReplicaStoreTest, only_a_server_that_stays_frozen_is_killed) {
+  store_->serve(name_, serving(2));
+  const std::string replica = directory_ / "state/disks/replicas/db-main-1.2";
+  const int pid = std::stoi(file_text(replica + "/server.pid"));
+  const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+  pollfd ended{process.get(), POLLIN, 0};
+  FrozenServers frozen;
+  FrozenServers::Clock::time_point now;
+  const auto survives_checks = [&](int count) {
+    for (; count > 0; --count) {
+      frozen.check(replica, now += FrozenServers::limit);
+      if (::poll(&ended, 1, 20) > 0) return false;
+    }
+    return true;
+  };
+  EXPECT_TRUE(survives_checks(5));
+  ::kill(pid, SIGSTOP);
+  EXPECT_FALSE(survives_checks(250));
 }
 
 }  // namespace

@@ -1,0 +1,89 @@
+#include "resources/reconciler/replication/comparison.hpp"
+
+#include "resources/reconciler/replication/failover.hpp"
+#include "resources/scheduler/replica_placement.hpp"
+#include "resources/storage/promotion.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+// A VM that its host has just seen end is restarted without a comparison. Its disk was not at rest,
+// and a crash leaves differences that are no reason to move it.
+constexpr Duration restart_window = std::chrono::seconds(10);
+// After so many failures the replica is of no use, and the VM starts on its own disk.
+constexpr int inspections_max = 2;
+
+// True for a host that will either send its first report or be lost within seconds.
+bool is_about_to_report(const HostView& host) {
+  const bool may_be_lost =
+      host.state == HostState::unreachable && host.fencing_due == Time{} && !host.unjoined;
+  return (host.state == HostState::online || may_be_lost) && !host.inventory_known &&
+         host.hypervisor_answers && !host.maintenance;
+}
+
+// After a full-cluster outage the hosts return one by one, and a start ends the chance to compare.
+Decision await_replica_host(Context& ctx, const Subject& s, const HostView* host) {
+  if (host && is_about_to_report(*host)) {
+    return ctx.wait(s.name, ReasonCode::waiting_for_report,
+                    host->name + " has not reported on its replica yet");
+  }
+  const auto& outage = ctx.cluster.outage;
+  if (!host || !outage || outage->until <= ctx.cluster.now || !outage->missing.contains(host->id) ||
+      host->fencing_status == FencingStatus::proven) {
+    return Decision::pass();
+  }
+  ctx.requeue(outage->until);
+  return ctx.wait(
+      s.name, ReasonCode::boot_grace_period,
+      "host " + host->name +
+          " has not returned from the full-cluster outage and has its replica; waiting up to " +
+          format_duration(outage->until - ctx.cluster.now) +
+          " for it to boot. If it stays down, run: agentctl confirm-lost " + host->name);
+}
+
+}  // namespace
+
+Decision inspect_replica(Context& ctx, const Subject& s) {
+  if (!storage_traits(s.instance.disk).replicated || s.copies.disks.empty())
+    return Decision::pass();
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const Observed& disk = *s.copies.disks.front();
+  if (disk.host != record.host || generation_with_all_writes(ctx.cluster, record) == 0) {
+    return Decision::pass();
+  }
+  const HostedReplica* one = find_replica_with_all_writes(ctx.cluster, ctx.index, record);
+  if (!one) return await_replica_host(ctx, s, ctx.index.host(record.replication.replica));
+  if (!one->replica->samples.empty() || one->host->maintenance) return Decision::pass();
+  // Once a start has degraded the record, the replica is closed in any case.
+  const bool was_closed = has_replica(record.replication) && one->replica->port == 0;
+  if (!was_closed && (disk.start.count > 0 || ctx.cluster.now - disk.since < restart_window)) {
+    return Decision::pass();
+  }
+  const Replicate step{Replicate::Step::inspect, one->replica->generation};
+  const auto failure = ctx.cluster.action_failures.find(action_key(s.name, one->host->id, step));
+  if (failure != ctx.cluster.action_failures.end() && failure->second.count >= inspections_max) {
+    return Decision::pass();
+  }
+  if (const Action* sent = ctx.index.replicating(s.name, one->host->id)) {
+    return ctx.wait(s.name, ReasonCode::action_in_progress, ctx.describe_progress(*sent));
+  }
+  return ctx.emit(s.name, one->host->id, step, "the disk is compared with it before the start");
+}
+
+// A difference is no proof, because unacknowledged writes may have reached only the replica. It
+// must therefore not keep the VM down when the replica cannot take over.
+DiskSamples samples_for_start(Context& ctx, const Subject& s, const Observed& disk) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const HostedReplica* one = find_replica_with_all_writes(ctx.cluster, ctx.index, record);
+  if (!one || disk.host != record.host || !why_cannot_start(ctx, s, *one->host).empty()) return {};
+  DiskSamples samples = one->replica->samples;
+  // Such a replica also has the content of the image (Replicate::with_image).
+  const std::string& image = s.instance.image;
+  if (image.starts_with('/') ||
+      is_same_image(*ctx.index.host(disk.host), *one->host, image) == false) {
+    samples.erase("");
+  }
+  return samples;
+}
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,18 @@
+// Compares a disk with its replica before a VM starts on it. No record shows that a host has put
+// back an earlier state of a disk, but the replica's content does. (rule 25.10)
+//
+//   1. The replica's host inspects the replica, and reports its samples.
+//   2. The start takes them to the primary, and fails if the disk is behind.
+//   3. The replica is promoted, as after other failed starts (failover.hpp).
+#pragma once
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Has the replica inspected for an instance without a VM, and makes the start wait for that.
+Decision inspect_replica(Context& ctx, const Subject& s);
+
+// Returns the samples that a start on this disk is to be compared with; possibly none.
+[[nodiscard]] DiskSamples samples_for_start(Context& ctx, const Subject& s, const Observed& disk);
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,175 @@
+#include "resources/storage/local/disk_check.hpp"
+
+#include <endian.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <cstring>
+#include <sstream>
+
+#include "resources/common/digest.hpp"
+#include "resources/common/json.hpp"
+#include "resources/os/files.hpp"
+#include "resources/os/subprocess.hpp"
+#include "resources/storage/local/snapshots.hpp"
+
+namespace cierzo {
+namespace {
+
+// Half of the time that the creation of a VM may take.
+constexpr auto start_check_limit = std::chrono::seconds(60);
+constexpr int check_incomplete = 1, check_corrupt = 2;  // Exit statuses of `qemu-img check`.
+
+// The layout is that of docs/interop/qcow2.txt in QEMU, with the cluster size of our disks.
+constexpr std::uint64_t cluster_bits = 16, cluster_bytes = 1 << cluster_bits;
+constexpr std::uint64_t entries_per_table = cluster_bytes / 8;
+constexpr std::uint64_t offset_mask = 0x00ff'ffff'ffff'fe00, reads_zero = 1,
+                        compressed = 1ULL << 62;
+constexpr std::uint64_t l1_entries_max = 4 << 20;  // QEMU's limit.
+// The start of a disk has the summaries of its file system, which change with almost any write.
+constexpr std::uint64_t sampled_clusters = (512 << 20) / cluster_bytes;
+// The stamp is in the unused end of the header's cluster. QEMU ignores it, and clears it when it
+// rewrites the header, so a file without a stamp is of unknown age.
+constexpr std::uint64_t stamp_bytes = 512, stamp_offset = cluster_bytes - stamp_bytes;
+constexpr std::string_view stamp_key = "cierzo-start";
+
+class Qcow2File {
+ public:
+  Qcow2File(const std::string& path, int mode)
+      : path_(path), file_(::open(path.c_str(), mode | O_CLOEXEC)) {
+    if (!file_) refuse_errno(path);
+  }
+
+  // Like QEMU, it reads zeros beyond the end of the file.
+  [[nodiscard]] std::string read(std::uint64_t offset, std::size_t count) const {
+    std::string bytes(count, '\0');
+    if (::pread(file_.get(), bytes.data(), count, static_cast<off_t>(offset)) < 0)
+      refuse_errno(path_);
+    return bytes;
+  }
+  [[nodiscard]] std::vector<std::uint64_t> read_table(std::uint64_t offset,
+                                                      std::size_t count) const {
+    std::vector<std::uint64_t> table(count);
+    if (count > 0) std::memcpy(table.data(), read(offset, count * 8).data(), count * 8);
+    for (std::uint64_t& entry : table) entry = be64toh(entry);
+    return table;
+  }
+  void write_durably(std::uint64_t offset, const std::string& bytes) const {
+    if (::pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset)) < 0 ||
+        ::fdatasync(file_.get()) != 0) {
+      refuse_errno(path_);
+    }
+  }
+
+  // False for a file that an administrator has converted, with other clusters or with subclusters.
+  [[nodiscard]] bool has_our_layout() const {
+    return low_half(16) == cluster_bits && word(72) == 0;
+  }
+  [[nodiscard]] std::vector<std::uint64_t> read_l1_table() const {
+    return read_table(word(40), std::min(low_half(32), l1_entries_max));
+  }
+
+ private:
+  [[nodiscard]] std::uint64_t word(std::uint64_t offset) const { return read_table(offset, 1)[0]; }
+  [[nodiscard]] std::uint64_t low_half(std::uint64_t offset) const {
+    return word(offset) & UINT32_MAX;
+  }
+
+  std::string path_;
+  UniqueFd file_;
+};
+
+// A stamp is the incarnation of a start. Returns zero if the text is none.
+Incarnation parse_stamp(const std::string& text) {
+  std::istringstream in(text);
+  std::string key;
+  Incarnation stamp;
+  in >> key >> stamp.term.counter >> stamp.term.owner.value >> stamp.sequence;
+  return in && key == stamp_key ? stamp : Incarnation{};
+}
+
+VolumePaths files_in_use(const Disks& disks, const Instance& instance) {
+  VolumePaths files = disks.volumes(instance.name);
+  std::erase_if(files, [&](const auto& one) { return !instance.volumes.contains(one.first); });
+  files[""] = disks.overlay_path(instance.name);
+  return files;
+}
+
+}  // namespace
+
+bool check_structure(const VolumePaths& files, Duration limit) {
+  const auto until = std::chrono::steady_clock::now() + limit;
+  for (const auto& [volume, path] : files) {
+    // A missing image is no damage of the disk, so it is not opened.
+    const std::string alone =
+        R"(json:{"driver":"qcow2","backing":null,"file":{"driver":"file","filename":)" +
+        json_string(path) + "}}";
+    const ProgramResult ended =
+        run_program({"qemu-img", "check", "-q", alone}, until - std::chrono::steady_clock::now());
+    if (ended.status < 0) return false;
+    if (ended.status != check_incomplete && ended.status != check_corrupt) continue;
+    refuse(FailureKind::unfit, path + " is damaged; examine it with qemu-img check");
+  }
+  return true;
+}
+
+DiskSample sample_disk(const std::string& path) {
+  const Qcow2File file(path, O_RDONLY);
+  if (!file.has_our_layout()) return {};
+  DiskSample sample;
+  Sha256 hash;
+  const std::vector<std::uint64_t> tables = file.read_l1_table();
+  for (std::size_t i = 0; i < tables.size(); ++i) {
+    if ((tables[i] & offset_mask) == 0) continue;
+    const auto entries = file.read_table(tables[i] & offset_mask, entries_per_table);
+    std::string present(entries.size(), '0');
+    for (std::size_t j = 0; j < entries.size(); ++j) {
+      if ((entries[j] & compressed) != 0) return {};
+      if ((entries[j] & offset_mask) == 0 || (entries[j] & reads_zero) != 0) continue;
+      present[j] = '1';
+      if (++sample.clusters <= sampled_clusters)
+        hash.add(file.read(entries[j] & offset_mask, cluster_bytes));
+    }
+    if (present.find('1') != present.npos) hash.add(std::to_string(i) + ":" + present);
+  }
+  sample.digest = hash.end().substr(0, 32);
+  return sample;
+}
+
+void check_disk(const Disks& disks, const StartVm& start) {
+  const VolumePaths files = files_in_use(disks, start.instance);
+  if (!start.existing_disk || start.new_disk || !path_exists(files.at(""))) return;
+  const bool is_quick = check_structure(files, start_check_limit);
+  const std::string stamp_file = disks.stamp_path(start.instance.name);
+  const Incarnation expected = parse_stamp(file_text(stamp_file));
+  for (const auto& [volume, path] : files) {
+    const Incarnation stamp =
+        parse_stamp(Qcow2File(path, O_RDONLY).read(stamp_offset, stamp_bytes));
+    if (stamp != Incarnation{} && stamp < expected) {
+      refuse(FailureKind::unfit,
+             path + " is from before the VM's last start; to use it anyway, remove " + stamp_file);
+    }
+    // An external snapshot has the latest writes in another file.
+    const auto replica = start.replica.find(volume);
+    if (!is_quick || replica == start.replica.end() || !snapshots_on(path).empty()) continue;
+    if (is_behind(sample_disk(path), replica->second)) {
+      refuse(FailureKind::unfit, path + " lacks writes that its replica has");
+    }
+  }
+}
+
+// The files come first, because a stamp that is newer than expected does no harm.
+void stamp_disk(const Disks& disks, const StartVm& start) {
+  const Incarnation& now = start.incarnation;
+  const std::string stamp = std::string(stamp_key) + " " + std::to_string(now.term.counter) + " " +
+                            std::to_string(now.term.owner.value) + " " +
+                            std::to_string(now.sequence) + "\n";
+  for (const auto& [volume, path] : files_in_use(disks, start.instance)) {
+    const Qcow2File file(path, O_RDWR);
+    if (file.has_our_layout()) file.write_durably(stamp_offset, stamp);
+  }
+  write_whole_file(disks.stamp_path(start.instance.name), stamp);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,107 @@
+// The checks before a start on a replicated disk, with real qemu-img and qemu-io.
+#include "resources/storage/local/disk_check.hpp"
+
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "resources/os/files.hpp"
+#include "resources/os/subprocess.hpp"
+#include "resources/storage/local/local_storage.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+
+// The parameter is the volume under test. The root disk has no name.
+class DiskCheckTest : public testing::TestWithParam<std::string> {
+ protected:
+  void SetUp() override {
+    std::string name = (fs::temp_directory_path() / "cierzo-check-XXXXXX").string();
+    directory_ = mkdtemp(name.data());
+    fs::create_directories(directory_ / "images");
+    execute({"qemu-img", "create", "-q", "-f", "qcow2", directory_ / "images/a.qcow2", "500G"});
+    disks_.emplace(directory_ / "images", directory_ / "state");
+    start_.instance.name = {"db-main-1"};
+    start_.instance.image = "a.qcow2";
+    start_.instance.disk = Disk::replicated;
+    start_.instance.stateful = true;
+    start_.instance.volumes["data"].bytes = 500ULL << 30;
+    ASSERT_EQ(start(), FailureKind::none);
+    start_.existing_disk = true;
+    file_ = GetParam().empty() ? disks_->overlay_path(start_.instance.name)
+                               : disks_->volumes(start_.instance.name).at(GetParam());
+    write("-P 1 0 2M");
+  }
+  void TearDown() override { fs::remove_all(directory_); }
+
+  static void execute(const std::vector<std::string>& words) {
+    const ProgramResult ended = run_program(words, std::chrono::seconds(20));
+    ASSERT_TRUE(ended.ok) << ended.output;
+  }
+  void write(const std::string& what) { execute({"qemu-io", file_, "-c", "write " + what}); }
+  void save() { fs::copy_file(file_, directory_ / "saved", fs::copy_options::overwrite_existing); }
+  void roll_back() {
+    fs::copy_file(directory_ / "saved", file_, fs::copy_options::overwrite_existing);
+  }
+  FailureKind start() {
+    ++start_.incarnation.sequence;
+    return guarded([&] { LocalStorage(*disks_, {}).prepare(start_, disks_->find("a.qcow2")); })
+        .kind;
+  }
+
+  fs::path directory_;
+  std::optional<Disks> disks_;
+  StartVm start_;
+  std::string file_;
+};
+
+TEST_P(DiskCheckTest, a_truncated_file_is_refused) {
+  EXPECT_EQ(start(), FailureKind::none);
+  fs::resize_file(file_, fs::file_size(file_) - (1 << 20));
+  EXPECT_EQ(start(), FailureKind::unfit);
+}
+
+TEST_P(DiskCheckTest, a_leaked_cluster_is_no_damage) {
+  // The third cluster has the reference counts, of two bytes each.
+  const auto clusters = static_cast<std::streamoff>(fs::file_size(file_) >> 16);
+  fs::resize_file(file_, fs::file_size(file_) + (1 << 16));
+  std::fstream(file_, std::ios::in | std::ios::out).seekp((2 << 16) + 2 * clusters + 1).put(1);
+  ASSERT_EQ(run_program({"qemu-img", "check", file_}, std::chrono::seconds(20)).status, 3);
+  EXPECT_EQ(start(), FailureKind::none);
+}
+
+TEST_P(DiskCheckTest, a_check_that_takes_too_long_is_no_damage) {
+  EXPECT_FALSE(check_structure({{"", file_}}, Duration::zero()));
+}
+
+TEST_P(DiskCheckTest, a_file_of_an_earlier_start_is_refused_until_it_is_accepted) {
+  save();
+  ASSERT_EQ(start(), FailureKind::none);
+  roll_back();
+  EXPECT_EQ(start(), FailureKind::unfit);
+  EXPECT_EQ(start(), FailureKind::unfit);
+  fs::remove(disks_->stamp_path(start_.instance.name));
+  EXPECT_EQ(start(), FailureKind::none);
+}
+
+TEST_P(DiskCheckTest, a_file_that_lacks_a_write_of_its_replica_is_refused) {
+  for (const char* last_write : {"-P 2 4k 512", "-P 2 499G 512"}) {
+    save();
+    write(last_write);
+    start_.replica[GetParam()] = sample_disk(file_);
+    roll_back();
+    EXPECT_EQ(start(), FailureKind::unfit) << last_write;
+    write(last_write);
+    EXPECT_EQ(start(), FailureKind::none) << last_write;
+  }
+  write("-P 3 100G 512");
+  EXPECT_EQ(start(), FailureKind::none) << "the disk is ahead of its replica";
+}
+
+INSTANTIATE_TEST_SUITE_P(Files, DiskCheckTest, testing::Values("", "data"));
+
+}  // namespace
+}  // namespace cierzo
