@@ -572,6 +572,7 @@ void BackupCoordinator::switch_disks(Round& round, backup::Job job) {
   if (job.parts_size() > 1 && ensure == Ensure::running) {
     set_ensure(round, job, Ensure::stopped);
     job.set_start(true);
+    job.set_was_running(true);
   }
   job.set_state(backup::SWITCHING);
   round.put(job);
@@ -580,11 +581,21 @@ void BackupCoordinator::switch_disks(Round& round, backup::Job job) {
 void BackupCoordinator::await_switch(Round& round, backup::Job job) {
   const Assignment open = check_switchover(round.cluster(), job);
   live_[job.id()].note = open.wait_reason;
-  if (open.permanent) {
+  if (open.permanent && !job.was_running()) {
     return finish(round, job,
                   open.wait_reason + (job.start() ? ". The resource stays stopped" : ""));
   }
-  if (!open.wait_reason.empty() || round.has_revision) return;
+  if (round.has_revision) return;
+  if (open.permanent) {  // A failed restore must not leave a service down that it found running.
+    const DesiredResource* desired = find_declared(round.cluster(), job.resource());
+    if (desired == nullptr) return finish(round, job, open.wait_reason);
+    set_ensure(round, job, Ensure::running);
+    return finish(round, job,
+                  open.wait_reason +
+                      ". The resource starts again, and only some of its VMs may have the "
+                      "restored data. Run the restore again");
+  }
+  if (!open.wait_reason.empty()) return;
   if (job.start()) set_ensure(round, job, Ensure::running);
   finish(round, std::move(job), "");
 }
