@@ -3,9 +3,8 @@
 The tests use one VM with a replicated disk and a volume, and run in this order.
 """
 
-import json
+import re
 import shutil
-import subprocess
 
 import pytest
 
@@ -71,18 +70,29 @@ def test_a_volume_is_restored_after_a_change_of_image_and_size(cluster, store):
     store.wait_until_in_sync()
 
 
+def replace_cluster(cluster):
+    """Deletes the resource, and makes a new cluster of the hosts that has only the repository."""
+    cluster.agentctl(cluster.leader(), "delete", "--yes", "db", seconds=backups.SECONDS)
+    for host in cluster.hosts:
+        host.stop("agentd")
+        for file in host.directory.glob("cierzo/state/*.db*"):
+            file.unlink()
+    for host in cluster.hosts:
+        cluster.start_agent(host)
+    cluster.wait_until_online()
+    backups.add_repository(cluster, "nas", cluster.directory / "nas")
+
+
 def test_a_restore_does_not_guess_between_other_clusters(cluster, store):
-    def restic(*words):
-        return subprocess.run(**backups.restic(cluster.directory / "nas", *words), check=True,
-                              capture_output=True).stdout
-    production, staging = [row["id"] for row in backups.listed(cluster, "db")]
-    own = next(tag for tag in json.loads(restic("snapshots", "--json"))[0]["tags"]
-               if tag.startswith("cluster="))
-    for name, backup_id in (("prod", production), ("staging", staging)):
-        restic("tag", "--tag", f"backup={backup_id}", "--remove", own, "--add", f"cluster={name}")
-    cluster.agentctl(cluster.leader(), "delete", "--yes", store.resource, seconds=backups.SECONDS)
-    error = backups.failure(cluster, "restore", "db", "--dry-run")
+    production = backups.listed(cluster, "db")[-1]["id"]
+    replace_cluster(cluster)
+    assert backup(cluster, "restore", "db", "--dry-run")["backups"][0]["id"] == production
+    store.apply(ADDRESS, disk="local")
+    staging = create(cluster)
+    replace_cluster(cluster)
+    error = backups.failure(cluster, "restore", "db", "--yes")
     assert f"--id {production}" in error and f"--id {staging}" in error
-    assert "other cluster staging (host node" in cluster.agentctl(cluster.leader(), "backup", "list")
+    table = cluster.agentctl(cluster.leader(), "backup", "list")
+    assert len(set(re.findall(r"other cluster (\w+) \(host node", table))) == 2
     answer = backup(cluster, "restore", "db", "--id", production, "--dry-run")
-    assert answer["backups"][0]["cluster"] == "prod"
+    assert answer["backups"][0]["id"] == production
