@@ -41,7 +41,11 @@ Decision tidy_current_replica(Context& ctx, const Subject& s, const HostedReplic
 
 Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedReplica& old,
                                const HostedReplica* current) {
+  const DiskRecord& disk = ctx.ledger().records().of(s.instance);
   if (!old.replica->complete) {
+    // Its host may have lost power between the end of the sync and the confirmation.
+    if (old.replica->generation == generation_with_all_writes(ctx.cluster, disk))
+      return try_on_replica(ctx, old, Replicate::Step::confirm, "it was in sync");
     return try_on_replica(ctx, old, Replicate::Step::erase, "its sync was not finished");
   }
   const bool superseded = current && current->replica->complete;
@@ -52,7 +56,7 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
   // A replica beside the disk itself protects against nothing.
   const bool useless = s.vm && s.vm->host == old.host->id && disk_id == old.replica->disk_id;
   if (!superseded && !unwanted && !useless) return close_replica(ctx, old, "it is outdated");
-  const ReplicationRecord& record = ctx.ledger().records().of(s.instance).replication;
+  const ReplicationRecord& record = disk.replication;
   if (may_be_last_copy(ctx.cluster, record, *old.replica, disk_id)) {
     return try_on_replica(ctx, old, Replicate::Step::retain, why_retained(ctx, *old.replica));
   }

@@ -12,6 +12,8 @@ namespace {
 constexpr Duration restart_window = std::chrono::seconds(10);
 // After so many failures the replica is of no use, and the VM starts on its own disk.
 constexpr int inspections_max = 2;
+// No crash leaves a replica so far ahead by writes that were not acknowledged. It is 256 MiB.
+constexpr std::uint64_t unacknowledged_clusters_max = 4096;
 
 // True for a host that will either send its first report or be lost within seconds.
 bool is_about_to_report(const HostView& host) {
@@ -52,11 +54,20 @@ Decision inspect_replica(Context& ctx, const Subject& s) {
     return Decision::pass();
   }
   const HostedReplica* one = find_replica_with_all_writes(ctx.cluster, ctx.index, record);
-  if (!one) return await_replica_host(ctx, s, ctx.index.host(record.replication.replica));
+  const HostView* host = ctx.index.host(record.replication.replica);
+  // Another start would have nothing to compare with, and would accept an outdated disk.
+  if (!one && disk.disk_unfit && host && !StateIndex::answers(*host) &&
+      (!host->confirmed_lost || host->vacated)) {
+    return ctx.block(s.name, ReasonCode::disk_unavailable,
+                     disk.start.error + ". Bring back " + host->name +
+                         ", which has its replica, or run: agentctl confirm-lost " + host->name);
+  }
+  if (!one) return await_replica_host(ctx, s, host);
   if (!one->replica->samples.empty() || one->host->maintenance) return Decision::pass();
   // Once a start has degraded the record, the replica is closed in any case.
   const bool was_closed = has_replica(record.replication) && one->replica->port == 0;
-  if (!was_closed && (disk.start.count > 0 || ctx.cluster.now - disk.since < restart_window)) {
+  if (!was_closed && !disk.disk_unfit &&
+      (disk.start.count > 0 || ctx.cluster.now - disk.since < restart_window)) {
     return Decision::pass();
   }
   const Replicate step{Replicate::Step::inspect, one->replica->generation};
@@ -70,17 +81,23 @@ Decision inspect_replica(Context& ctx, const Subject& s) {
   return ctx.emit(s.name, one->host->id, step, "the disk is compared with it before the start");
 }
 
-// A difference is no proof, because unacknowledged writes may have reached only the replica. It
-// must therefore not keep the VM down when the replica cannot take over.
+// A small difference is no proof, because unacknowledged writes may have reached only the replica.
+// It must therefore not keep the VM down when the replica cannot take over.
 DiskSamples samples_for_start(Context& ctx, const Subject& s, const Observed& disk) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
   const HostedReplica* one = find_replica_with_all_writes(ctx.cluster, ctx.index, record);
-  if (!one || disk.host != record.host || !why_cannot_start(ctx, s, *one->host).empty()) return {};
+  if (!one || disk.host != record.host) return {};
   DiskSamples samples = one->replica->samples;
+  if (!disk.disk_unfit && !why_cannot_start(ctx, s, *one->host).empty()) {
+    std::erase_if(samples, [](const auto& file) {
+      return file.second.clusters <= unacknowledged_clusters_max;
+    });
+    for (auto& [volume, sample] : samples) sample.clusters -= unacknowledged_clusters_max;
+  }
   // Such a replica also has the content of the image (Replicate::with_image).
   const std::string& image = s.instance.image;
   if (image.starts_with('/') ||
-      is_same_image(*ctx.index.host(disk.host), *one->host, image) == false) {
+      is_same_image(*ctx.index.host(disk.host), *one->host, image) != true) {
     samples.erase("");
   }
   return samples;

@@ -63,12 +63,14 @@ const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const 
 }
 
 // True when the promotion cannot end, and the former disk is the better choice. That disk has every
-// acknowledged write, because no VM runs while the record is `promoting`.
+// acknowledged write unless it is unfit, because no VM runs while the record is `promoting`.
 bool must_cancel_promotion(const Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.ledger().records().of(s.instance);
   const HostView* host = ctx.index.host(record.next_host);
   if (!host) return true;
-  const auto on_primary = [&](const Observed* seen) { return seen->host == record.host; };
+  const auto on_primary = [&](const Observed* seen) {
+    return seen->host == record.host && !seen->disk_unfit;
+  };
   const bool can_return = std::ranges::any_of(s.copies.live, on_primary) ||
                           std::ranges::any_of(s.copies.disks, on_primary);
   if (host->state == HostState::lost) return can_return;
@@ -108,10 +110,8 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
     reason = "host " + primary->name + " " + describe_loss(*primary);
   if (record.host == HostId{}) reason = "no host has its disk";
   Replicate step{Replicate::Step::promote, record.replication.promoted};
-  // A damaged replica must not replace a disk that may be good. (rule 25.10)
-  step.verify = std::ranges::any_of(s.copies.disks, [&](const Observed* disk) {
-    return disk->host == record.host && !disk->disk_unfit;
-  });
+  // A damaged replica must not replace a disk that is good, or whose host returns. (rule 25.10)
+  step.verify = true;
   return ctx.emit(s.name, host->id, std::move(step), std::move(reason));
 }
 
