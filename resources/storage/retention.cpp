@@ -10,12 +10,15 @@ namespace {
 
 using Spares = std::vector<const RetainedDisk*>;  // Of one instance, the oldest first.
 
-// Returns the copy that follows another one most closely, but not the newest. A damaged VM is often
-// restarted several times in a row, and only the first of those copies is good.
+// Returns the copy that follows another one most closely, and the newest only if it is one of two.
+// A damaged VM is often restarted several times in a row, and only the first of those copies is
+// good.
 const RetainedDisk& least_useful(const Spares& spares) {
   const auto gap = [&](std::size_t i) {
     return spares[i]->retained_at - spares[i - 1]->retained_at;
   };
+  constexpr std::int64_t one_series = 24 * 60 * 60;  // Seconds.
+  if (spares.size() == 2 && gap(1) < one_series) return *spares[1];
   std::size_t least = 0;
   for (std::size_t i = 1; i + 1 < spares.size(); ++i) {
     if (least == 0 || gap(i) <= gap(least)) least = i;
@@ -103,7 +106,8 @@ std::optional<Eviction> next_eviction(const std::vector<RetainedDisk>& disks,
     if (!disk.stateful && (!oldest || disk.retained_at < oldest->retained_at)) oldest = &disk;
   }
   const bool is_short = is_short_of_space(policy, space);
-  if (!oldest || !is_short) return next_spare(disks, is_short);
+  // The space of spare copies is promised to other disks, even if `min_free` is zero.
+  if (!oldest || !is_short) return next_spare(disks, is_short || is_short_of_space({}, space));
   return Eviction{*oldest, false};
 }
 

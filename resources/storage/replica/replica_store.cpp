@@ -271,6 +271,10 @@ void ReplicaStore::erase(const InstanceName& name, std::uint64_t generation) {
 void ReplicaStore::retain(const InstanceName& name, std::uint64_t generation, bool spare) {
   const std::string directory = directory_of(name, generation);
   if (!read_marker(directory)) return;
+  // The move needs a little space, and a spare copy would be evicted at once anyway.
+  std::error_code error;
+  if (spare && fs::space(directory, error).available < allocation_step)
+    return remove_replica_directory(directory);
   stop_nbd_server(directory);
   DiskOwner owner = read_owner(directory + "/owner");
   owner.spare = spare;
