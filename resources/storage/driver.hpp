@@ -108,6 +108,8 @@ class StorageDriver : public HostStorage {
   }
   // Records durably that this incarnation is about to write to the disk.
   virtual void note_use(const InstanceName& name, const Incarnation& incarnation) = 0;
+  // Called when the instance's VM has just been stopped. It does not throw.
+  virtual void note_stop(const InstanceName& /*name*/) {}
 
   // Retains or deletes the disk, and succeeds when there is none. A disk on which no VM has run is
   // always deleted. `agentctl disk list` shows the `reason`.

@@ -403,8 +403,9 @@ Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& inc
     const auto until = steady_clock::now() + destroy_timeout;
     for (bool first = true;; first = false) {
       const auto found = hypervisor_.find(connection, name);
+      if (!found) return storage_.of(Disk::replicated).note_stop(name);
       // Another incarnation or a foreign domain with this name is left alone.
-      if (!found || !found->metadata || found->metadata->incarnation != incarnation) return;
+      if (!found->metadata || found->metadata->incarnation != incarnation) return;
       if (steady_clock::now() > until) {
         refuse(FailureKind::timeout, "timed out waiting for " + name.value + " to stop");
       }

@@ -4,8 +4,11 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstring>
+#include <filesystem>
 #include <sstream>
 
 #include "resources/common/digest.hpp"
@@ -32,7 +35,8 @@ constexpr std::uint64_t sampled_clusters = (512 << 20) / cluster_bytes;
 // The stamp is in the unused end of the header's cluster. QEMU ignores it, and clears it when it
 // rewrites the header, so a file without a stamp is of unknown age.
 constexpr std::uint64_t stamp_bytes = 512, stamp_offset = cluster_bytes - stamp_bytes;
-constexpr std::string_view stamp_key = "cierzo-start";
+constexpr std::string_view stamp_key = "cierzo-start", seal = "sealed\n";
+constexpr std::size_t tables_searched = 256;  // For a truncation, when there is no time for all.
 
 class Qcow2File {
  public:
@@ -56,10 +60,12 @@ class Qcow2File {
     return table;
   }
   void write_durably(std::uint64_t offset, const std::string& bytes) const {
-    if (::pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset)) < 0 ||
-        ::fdatasync(file_.get()) != 0) {
+    if (::pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset)) < 0)
       refuse_errno(path_);
-    }
+    sync();
+  }
+  void sync() const {
+    if (::fdatasync(file_.get()) != 0) refuse_errno(path_);
   }
 
   // False for a file that an administrator has converted, with other clusters or with subclusters.
@@ -89,6 +95,42 @@ Incarnation parse_stamp(const std::string& text) {
   return in && key == stamp_key ? stamp : Incarnation{};
 }
 
+// The padding overwrites an earlier seal.
+std::string stamp_block(const Incarnation& start, bool sealed) {
+  std::string text = std::string(stamp_key) + " " + std::to_string(start.term.counter) + " " +
+                     std::to_string(start.term.owner.value) + " " + std::to_string(start.sequence) +
+                     "\n" + std::string(sealed ? seal : "");
+  text.resize(stamp_bytes, '\0');
+  return text;
+}
+
+// A file grows at its end, so the last L2 tables are those that point to the last data.
+bool is_truncated(const std::string& path) {
+  const Qcow2File file(path, O_RDONLY);
+  std::error_code error;
+  const std::uint64_t size = std::filesystem::file_size(path, error);
+  if (error || !file.has_our_layout()) return false;
+  std::vector<std::uint64_t> tables = file.read_l1_table();
+  for (std::uint64_t& entry : tables) entry &= offset_mask;
+  std::erase(tables, 0);
+  std::ranges::sort(tables, std::greater{});
+  tables.resize(std::min(tables.size(), tables_searched));
+  const auto is_cut_off = [size](std::uint64_t entry) {
+    return (entry & (compressed | reads_zero)) == 0 && (entry & offset_mask) >= size;
+  };
+  return std::ranges::any_of(tables, [&](std::uint64_t table) {
+    return table >= size ||
+           std::ranges::any_of(file.read_table(table, entries_per_table), is_cut_off);
+  });
+}
+
+// `qemu-img check` has one exit status for a header that it cannot read and for these errors.
+bool blames_the_host(const std::string& output) {
+  const auto is_in_output = [&](const char* text) { return output.find(text) != output.npos; };
+  return std::ranges::any_of(std::array{"\" lock", "Cannot allocate memory", "Too many open files"},
+                             is_in_output);
+}
+
 VolumePaths files_in_use(const Disks& disks, const Instance& instance) {
   VolumePaths files = disks.volumes(instance.name);
   std::erase_if(files, [&](const auto& one) { return !instance.volumes.contains(one.first); });
@@ -100,18 +142,24 @@ VolumePaths files_in_use(const Disks& disks, const Instance& instance) {
 
 bool check_structure(const VolumePaths& files, Duration limit) {
   const auto until = std::chrono::steady_clock::now() + limit;
+  bool is_complete = true;
   for (const auto& [volume, path] : files) {
     // A missing image is no damage of the disk, so it is not opened.
     const std::string alone =
         R"(json:{"driver":"qcow2","backing":null,"file":{"driver":"file","filename":)" +
         json_string(path) + "}}";
-    const ProgramResult ended =
-        run_program({"qemu-img", "check", "-q", alone}, until - std::chrono::steady_clock::now());
-    if (ended.status < 0) return false;
-    if (ended.status != check_incomplete && ended.status != check_corrupt) continue;
-    refuse(FailureKind::unfit, path + " is damaged; examine it with qemu-img check");
+    const ProgramResult ended = is_complete ? run_program({"qemu-img", "check", "-q", alone},
+                                                          until - std::chrono::steady_clock::now())
+                                            : ProgramResult{};
+    is_complete = ended.status >= 0;
+    if (ended.status == check_incomplete && blames_the_host(ended.output))
+      refuse("cannot check " + path + ": " + ended.output);
+    if (is_complete ? ended.status == check_incomplete || ended.status == check_corrupt
+                    : is_truncated(path)) {
+      refuse(FailureKind::unfit, path + " is damaged; examine it with qemu-img check");
+    }
   }
-  return true;
+  return is_complete;
 }
 
 DiskSample sample_disk(const std::string& path) {
@@ -144,12 +192,13 @@ void check_disk(const Disks& disks, const StartVm& start) {
   const std::string stamp_file = disks.stamp_path(start.instance.name);
   const Incarnation expected = parse_stamp(file_text(stamp_file));
   for (const auto& [volume, path] : files) {
-    const Incarnation stamp =
-        parse_stamp(Qcow2File(path, O_RDONLY).read(stamp_offset, stamp_bytes));
+    const std::string block = Qcow2File(path, O_RDONLY).read(stamp_offset, stamp_bytes);
+    const Incarnation stamp = parse_stamp(block);
     if (stamp != Incarnation{} && stamp < expected) {
       refuse(FailureKind::unfit,
              path + " is from before the VM's last start; to use it anyway, remove " + stamp_file);
     }
+    if (block == stamp_block(expected, true)) continue;
     // An external snapshot has the latest writes in another file.
     const auto replica = start.replica.find(volume);
     if (!is_quick || replica == start.replica.end() || !snapshots_on(path).empty()) continue;
@@ -161,15 +210,25 @@ void check_disk(const Disks& disks, const StartVm& start) {
 
 // The files come first, because a stamp that is newer than expected does no harm.
 void stamp_disk(const Disks& disks, const StartVm& start) {
-  const Incarnation& now = start.incarnation;
-  const std::string stamp = std::string(stamp_key) + " " + std::to_string(now.term.counter) + " " +
-                            std::to_string(now.term.owner.value) + " " +
-                            std::to_string(now.sequence) + "\n";
+  const std::string stamp = stamp_block(start.incarnation, false);
   for (const auto& [volume, path] : files_in_use(disks, start.instance)) {
     const Qcow2File file(path, O_RDWR);
     if (file.has_our_layout()) file.write_durably(stamp_offset, stamp);
   }
-  write_whole_file(disks.stamp_path(start.instance.name), stamp);
+  write_whole_file(disks.stamp_path(start.instance.name), stamp.substr(0, stamp.find('\0')));
+}
+
+void seal_disk(const Disks& disks, const InstanceName& name) {
+  const Incarnation start = parse_stamp(file_text(disks.stamp_path(name)));
+  if (start == Incarnation{}) return;
+  VolumePaths files = disks.volumes(name);
+  files[""] = disks.overlay_path(name);
+  for (const auto& [volume, path] : files) {
+    const Qcow2File file(path, O_RDWR);
+    if (file.read(stamp_offset, stamp_bytes) != stamp_block(start, false)) continue;
+    file.sync();  // The seal must not reach the disk before the VM's last writes.
+    file.write_durably(stamp_offset, stamp_block(start, true));
+  }
 }
 
 }  // namespace cierzo

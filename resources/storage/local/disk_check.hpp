@@ -12,7 +12,7 @@
 namespace cierzo {
 
 // Checks the structure of qcow2 files. Leaked clusters, which any crash can leave, are no damage.
-// Returns false if it could not finish within `limit`, which says nothing about the files.
+// Returns false if it could not finish within `limit`, and has only looked for a truncation.
 [[nodiscard]] bool check_structure(const VolumePaths& files, Duration limit);
 
 // Summarizes a qcow2 file without its backing file. It reads at most 512 MiB of data.
@@ -24,5 +24,9 @@ void check_disk(const Disks& disks, const StartVm& start);
 
 // Writes a new stamp into each file of the disk, so that an older copy of a file can be recognized.
 void stamp_disk(const Disks& disks, const StartVm& start);
+
+// Marks the stamped files as those that the VM has left behind. No copy from earlier in that run
+// has the mark, so a sealed file is current even if its replica differs.
+void seal_disk(const Disks& disks, const InstanceName& name);
 
 }  // namespace cierzo

@@ -72,6 +72,9 @@ class LocalStorage : public StorageDriver {
   void note_use(const InstanceName& name, const Incarnation& incarnation) override {
     disks_.note_use(name, incarnation);
   }
+  void note_stop(const InstanceName& name) override {
+    (void)guarded([&] { seal_disk(disks_, name); });  // An unsealed disk is only checked further.
+  }
 
   void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override {
     if (disposal == Disposal::erase) return disks_.remove(name);

@@ -86,6 +86,25 @@ def test_a_good_disk_is_used_and_its_last_replica_is_retained(cluster, db, harm)
     assert inode in [file.stat().st_ino for file in retained_files(replica.host, db.name)]
 
 
+def test_a_replica_from_earlier_in_the_same_run_does_not_win(cluster, db, tmp_path):
+    def overwrite():  # In place, as a database does, so that both copies have as many clusters.
+        return db.shell("dd if=/dev/urandom of=/data/random bs=4096 count=100 conv=notrunc,fsync "
+                        f"2>/dev/null && sync && {CHECKSUM}")
+    replica, primary = db.wait_until_in_sync(), db.primary()
+    write(db)
+    overwrite()
+    shutil.copyfile(replica.directory / "disk.qcow2", tmp_path / "earlier")
+    checksum = overwrite()
+    agentctl(cluster, "stop", "db")
+    closed = replica.directory / "closed"
+    cluster.wait_until(closed.exists, 30, "the replica is closed")
+    shutil.copyfile(tmp_path / "earlier", replica.directory / "disk.qcow2")
+    closed.unlink()  # As in a snapshot of the host.
+    agentctl(cluster, "start", "db")
+    db.wait_until_in_sync()
+    assert (db.shell(CHECKSUM), db.primary()) == (checksum, primary)
+
+
 def test_a_damaged_disk_without_a_current_replica_waits(cluster, db):
     replica, checksum, primary = db.wait_until_in_sync(), write(db), db.primary()
     replica.host.power_cut()

@@ -73,8 +73,20 @@ TEST_P(DiskCheckTest, a_leaked_cluster_is_no_damage) {
   EXPECT_EQ(start(), FailureKind::none);
 }
 
-TEST_P(DiskCheckTest, a_check_that_takes_too_long_is_no_damage) {
+TEST_P(DiskCheckTest, a_check_that_takes_too_long_still_finds_a_truncation) {
   EXPECT_FALSE(check_structure({{"", file_}}, Duration::zero()));
+  fs::resize_file(file_, fs::file_size(file_) - (1 << 20));
+  const auto check = [&] { (void)check_structure({{"", file_}}, Duration::zero()); };
+  EXPECT_EQ(guarded(check).kind, FailureKind::unfit);
+}
+
+TEST_P(DiskCheckTest, the_file_of_a_stopped_vm_wins_over_a_replica_that_was_rolled_back) {
+  save();
+  start_.replica[GetParam()] = sample_disk(file_);
+  write("-P 2 4k 512");
+  LocalStorage(*disks_, {}).note_stop(start_.instance.name);
+  EXPECT_EQ(start(), FailureKind::none);
+  EXPECT_EQ(start(), FailureKind::unfit) << "the start has removed the seal";
 }
 
 TEST_P(DiskCheckTest, a_file_of_an_earlier_start_is_refused_until_it_is_accepted) {
