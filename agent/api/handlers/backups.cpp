@@ -364,16 +364,18 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   }
   if (moves && target.resource->slots != source.resource->slots)
     return call.answer(refused(name + " exists with other addresses", {}, elsewhere));
+  // This comes before the plan, whose remedies replace disks for the sake of this backup.
+  if (answer.backups(0).other_cluster() && !is_new && request.id().empty()) {
+    return call.answer(refused("this cluster has no backup of " + name + ", but another one has: " +
+                                   describe_cluster(listed.cluster(), listed.origin()),
+                               {}, "to restore that, use --id " + listed.id()));
+  }
   const RestorePlan plan = plan_restore(source, target, saved_instances(listed, target), is_new);
   if (!plan.refusal.empty()) {
     const bool has_remedy = !plan.remedy.empty() && !is_copy;
     return call.answer(refused(
         plan.refusal, {},
         (has_remedy ? plan.remedy + ", and then run `" + command + "`. Or, " : "") + elsewhere));
-  }
-  if (answer.backups(0).other_cluster() && !is_new && request.id().empty()) {
-    return call.answer(refused("this cluster has no backup of " + name + ", but another one has",
-                               {}, "to restore that, use --id " + listed.id()));
   }
   job.set_resource(name);
   job.set_source(request.resource());
