@@ -1,6 +1,7 @@
 // Brings one instance's disks from a backup into the retention area, and installs the images that
 // this host lacks. It changes nothing that is in use; the planner does that afterwards.
 #include "agent/worker/backup/tasks.hpp"
+#include "resources/os/error.hpp"
 
 namespace cierzo {
 
@@ -31,6 +32,13 @@ void restore_part(const TaskContext& context) {
   }
   FetchedDisks disks =
       opened.fetch_disks(part.source(), directory.path + "/disk", part.volumes_only());
+  // A volume may have been declared before the backup, but created after it. Its data was then on
+  // the root disk.
+  for (const auto& volume : instance.volumes) {
+    if (!part.volumes_only() || disks.files.contains(volume.first)) continue;
+    refuse("backup " + opened.stored().id + " lacks the volume " + volume.first + " of " +
+           part.source() + ", so its volumes cannot be restored without its root disk");
+  }
   // cloud-init applies new network settings only to a guest with a new ID.
   const DesiredResource saved = read_desired(opened.declaration());
   const Instance* source = find_instance(saved, part.source());
