@@ -57,11 +57,14 @@ RestorePlan find_misfit(const Instance& was, const Instance& now) {
   const auto is_same = [](const auto& old, const auto& current) {
     return old.first == current.first && old.second.mount == current.second.mount;
   };
+  const bool needs_old_image = managed && was.image != now.image && was.volumes.empty();
   if (!std::ranges::equal(was.volumes, now.volumes, is_same)) {
     return {name + " has other volumes or mount points than in the backup",
-            "give it " + describe_volumes(was) + " in the manifest, apply that with --new-disks"};
+            "give it " + describe_volumes(was) +
+                (needs_old_image ? " and the image " + was.image : "") +
+                " in the manifest, apply that with --new-disks"};
   }
-  if (managed && was.image != now.image && was.volumes.empty()) {
+  if (needs_old_image) {
     return {name + " had the image " + was.image + ", but the manifest now names " + now.image,
             "change its image to " + was.image + " in the manifest, apply that with --new-disks"};
   }

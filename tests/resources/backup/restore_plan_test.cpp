@@ -59,9 +59,9 @@ TEST_F(RestorePlanning, EachAdvisedChangeOfTheManifestIsAccepted) {
   for (const InstanceName& name : saved_) cluster.disk_records[name].host = HostId{1};
   const DesiredResource before = declare("image: v1"), now = declare(with_volume("v2", "64M"));
   EXPECT_EQ(plan(before, now).remedy,
-            "give it no volumes in the manifest, apply that with --new-disks");
+            "give it no volumes and the image v1 in the manifest, apply that with --new-disks");
   const DesiredResource next = declare("image: v2");
-  EXPECT_EQ(find_unsafe_volume_changes(now, next, cluster, true), Sentences{});
+  EXPECT_EQ(find_unsafe_volume_changes(now, before, cluster, true), Sentences{});
   EXPECT_EQ(plan(before, next).remedy,
             "change its image to v1 in the manifest, apply that with --new-disks");
   EXPECT_EQ(find_unsafe_volume_changes(next, before, cluster, true), Sentences{});
