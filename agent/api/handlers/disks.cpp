@@ -1,6 +1,7 @@
 // The requests of `agentctl disk`.
 #include <algorithm>
 #include <set>
+#include <vector>
 
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
@@ -58,6 +59,31 @@ bool is_disputed(const ClusterState& cluster, const HostView& lister, const Reta
          });
 }
 
+struct ListedDisk {
+  const HostView* host;
+  const RetainedDisk* disk;
+};
+
+// Puts the newest disk first. Dates order the disks of one host, but the clocks of two hosts may
+// differ, so the last VMs decide between them where both are known. The two criteria are no strict
+// weak ordering, so this merges the hosts' lists instead of sorting by both.
+void order_newest_first(std::vector<ListedDisk>& disks) {
+  std::stable_sort(disks.begin(), disks.end(), [](const ListedDisk& a, const ListedDisk& b) {
+    return a.disk->retained_at > b.disk->retained_at;
+  });
+  for (auto next = disks.begin(); next != disks.end(); ++next) {
+    if (next->disk->last == Incarnation{}) continue;
+    auto newest = next;
+    std::set<const HostView*> seen;
+    for (auto other = next; other != disks.end(); ++other) {
+      if (other->disk->instance != next->disk->instance || !seen.insert(other->host).second)
+        continue;
+      if (newest->disk->last < other->disk->last) newest = other;
+    }
+    std::rotate(next, newest, newest + 1);
+  }
+}
+
 // Stores the decision. `change` is its kind in the response.
 void record_decision(const Call& call, const DiskRequest& request, const DiskDecision& decision,
                      ChangeKind::Value change) {
@@ -89,6 +115,7 @@ void list_disks(const Call& call, Leader& leader) {
   const ClusterState cluster = leader.cluster();
   DisksView view;
   std::set<std::string> pooled;
+  std::vector<ListedDisk> listed;
   for (const HostView& host : cluster.hosts) {
     if (!StateIndex::answers(host)) {
       view.add_warnings(host.name + " is offline, so its retained disks may not be listed");
@@ -97,22 +124,24 @@ void list_disks(const Call& call, Leader& leader) {
     for (auto disk = host.retained.rbegin(); disk != host.retained.rend(); ++disk) {
       if (disk->pooled && (is_disputed(cluster, host, *disk) || !pooled.insert(disk->id).second))
         continue;
-      DiskRow& row = *view.add_disks();
-      row.set_id(disk->id);
-      row.set_instance(disk->instance.value);
-      row.set_host(disk->pooled ? "Ceph" : host.name);
-      row.set_image(disk->image);
-      row.set_stateful(disk->stateful);
-      row.set_bytes(to_number(disk->bytes));
-      row.set_retained_at(format_wall_time(disk->retained_at));
-      row.set_expires_at(format_wall_time(disk->expires_at));
-      row.set_reason(disk->reason);
-      if (disk->switched) row.set_reason_code(DiskReason::switched);
-      row.set_restoring(is_restoring(cluster, *disk));
+      listed.push_back({&host, &*disk});
     }
   }
-  std::stable_sort(view.mutable_disks()->begin(), view.mutable_disks()->end(),
-                   [](const auto& a, const auto& b) { return a.retained_at() > b.retained_at(); });
+  order_newest_first(listed);
+  for (const auto& [host, disk] : listed) {
+    DiskRow& row = *view.add_disks();
+    row.set_id(disk->id);
+    row.set_instance(disk->instance.value);
+    row.set_host(disk->pooled ? "Ceph" : host->name);
+    row.set_image(disk->image);
+    row.set_stateful(disk->stateful);
+    row.set_bytes(to_number(disk->bytes));
+    row.set_retained_at(format_wall_time(disk->retained_at));
+    row.set_expires_at(format_wall_time(disk->expires_at));
+    row.set_reason(disk->reason);
+    if (disk->switched) row.set_reason_code(DiskReason::switched);
+    row.set_restoring(is_restoring(cluster, *disk));
+  }
   add_replicas(cluster, call.cluster.hosts(), view);
   call.reply(view);
 }
