@@ -171,6 +171,34 @@ Assignment place_restored(const ClusterState& cluster, const StateIndex& index,
   return {{part_on(chosen)}};
 }
 
+// Volumes are restored only beside their root disk (request_restore). This finds out before they
+// are fetched to `chosen`.
+Assignment check_root_disk(const StateIndex& index, const DiskRecord& record,
+                           const Instance& instance, HostId chosen) {
+  const Observed* vm = index.copies(instance).right();
+  const HostId home = vm ? vm->host : record.abandoned ? HostId{} : record.host;
+  if (storage_traits(instance.disk).pooled || home == HostId{} || home == chosen) return {};
+  const std::string name = index.host_name(home);
+  const std::string text = "only the volumes of " + instance.name.value +
+                           " can be restored, and its root disk is on " + name + ", which ";
+  const HostView* host = index.host(home);
+  if (host == nullptr || !StateIndex::answers(*host)) {
+    // The host may be back soon, or the replica may be promoted.
+    const bool may_pass =
+        storage_traits(instance.disk).replicated || (host && host->state != HostState::lost);
+    const std::string advice = text +
+                               "is offline; bring that host back, or stop the resource and give up "
+                               "the root disk: agentctl disk abandon " +
+                               instance.name.value;
+    return may_pass ? wait_for(advice) : give_up(advice);
+  }
+  if (host->drain != HostDrain::no)
+    return give_up(text + "is drained; undrain it first: agentctl undrain " + name);
+  return give_up(text + (host->maintenance ? "is in maintenance; end the maintenance first"
+                                           : "cannot take the VM; see: agentctl describe " +
+                                                 instance.name.value));
+}
+
 Assignment assign_restore(const ClusterState& cluster, const StateIndex& index,
                           const DesiredResource& desired, const backup::Job& job) {
   CapacityLedger ledger(cluster, index);
@@ -182,6 +210,11 @@ Assignment assign_restore(const ClusterState& cluster, const StateIndex& index,
     const Assignment placed = place_restored(cluster, index, ledger, *instance);
     if (!placed.wait_reason.empty()) return placed;
     part.set_host(placed.parts.front().host());
+    if (part.volumes_only()) {
+      const Assignment checked =
+          check_root_disk(index, ledger.records().of(*instance), *instance, HostId{part.host()});
+      if (!checked.wait_reason.empty()) return checked;
+    }
     part.add_images(*provided.insert(instance->image).first);
   }
   for (const HostId host : backup_hosts(cluster)) {
@@ -356,7 +389,8 @@ Switchover plan_switchover(const ClusterState& cluster, const backup::Job& job) 
       decision.record.restore = part.disk_id();
       decision.record.restore_host = host->id;
     }
-    if (decision.outcome != DiskDecision::Outcome::changed) return {{}, decision.text};
+    if (decision.outcome != DiskDecision::Outcome::changed)
+      return {{}, decision.text + (decision.next.empty() ? "" : "; " + decision.next)};
     switchover.records.push_back(decision.record);
   }
   return switchover;

@@ -299,6 +299,19 @@ TEST_F(BackupJobs, ARestoreThatThePlannerCancelsHasFailed) {
   EXPECT_EQ(restore_job().state(), backup::FAILED);
 }
 
+TEST_F(BackupJobs, VolumesAreNotFetchedToAHostWithoutTheirRootDisk) {
+  ClusterState state = cluster();
+  state.hosts.emplace_back(host_).id = {2};
+  state.hosts[0].maintenance = true;
+  backup::Job job = leader_->make_job("job", backup::RESTORE, "shop", "nas");
+  job.add_parts()->set_instance("shop-db-1");
+  job.mutable_parts(0)->set_volumes_only(true);
+  const Assignment assignment = assign_job(state, job);
+  EXPECT_TRUE(assignment.permanent);
+  EXPECT_TRUE(assignment.wait_reason.ends_with("end the maintenance first"))
+      << assignment.wait_reason;
+}
+
 TEST_F(BackupJobs, ALabIsBackedUpFourSeatsAtATime) {
   resource_.slots.clear();
   vms_.clear();
