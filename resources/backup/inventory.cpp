@@ -8,6 +8,10 @@
 namespace cierzo {
 namespace {
 
+// A late backup counts as a jump of the clock. Without a limit, a resource whose backups are always
+// late would keep all of them.
+constexpr int free_jumps_max = 8;
+
 // Tags have the form KEY=VALUE.
 std::vector<std::string> tag_values(const StoredSnapshot& snapshot, const std::string& key) {
   std::vector<std::string> values;
@@ -175,6 +179,7 @@ std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& 
   bool has_newest = false, has_verified = false, has_good = false;
   std::vector<StoredBackup> expired;
   const StoredBackup* successor = nullptr;
+  int jumps = 0;
   for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
     if (!backup->complete) {
       // The next backup reuses the data of the newest incomplete ones. A verified backup that has
@@ -191,11 +196,13 @@ std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& 
     has_good = has_good || good;
     const bool precedes_jump = successor && (successor->clock_epoch != backup->clock_epoch ||
                                              successor->time < backup->time);
+    if (precedes_jump) ++jumps;
     successor = &*backup;
     for (std::size_t i = 0; i < left.size(); ++i) {
       const auto rule = static_cast<KeepRule>(i);
       const std::int64_t period = period_of(rule, backup->time);
-      const bool has_periods = rule != KeepRule::last, is_free = has_periods && precedes_jump;
+      const bool has_periods = rule != KeepRule::last,
+                 is_free = has_periods && precedes_jump && jumps <= free_jumps_max;
       if (has_periods && !is_free && last_period[i] == period) continue;
       last_period[i] = period;
       if (!is_free) --left[i];

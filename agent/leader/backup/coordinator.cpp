@@ -20,9 +20,10 @@ constexpr Duration job_begin_limit = std::chrono::minutes(10);
 constexpr Duration switchover_begin_limit = std::chrono::minutes(1);
 // Seconds. A verification is expensive, and usually fails again.
 constexpr std::int64_t backup_first_retry = 30, verify_first_retry = 900;
-// Seconds. No leader sees a jump of the clock while the cluster is down, so a scheduled backup that
-// is this late counts as one.
-constexpr std::int64_t backup_delay_max = 30 * 86400;
+// Seconds. A new leader does not see a jump of the clock from before its term, so a scheduled
+// backup that is two intervals late counts as one. These are the bounds of that delay. An hour is
+// the shortest period of `keep`.
+constexpr std::int64_t backup_delay_min = 3600, backup_delay_max = 30 * 86400;
 constexpr std::ptrdiff_t running_backups_max = 4, running_queries_max = 8;
 constexpr std::size_t ended_jobs_max = 32;
 // Each task runs restic, which takes up to 200 MiB that no host has reserved.
@@ -462,8 +463,9 @@ void BackupCoordinator::schedule(Round& round) {
     } else if (is_run_due(policy->every, backup_first_retry, backups, now) &&
                !has(backup::BACKUP) && desired.resource->ensure == Ensure::running &&
                (backups.scheduled_at != 0 || is_provisioned(round.cluster(), desired))) {
-      if (backups.scheduled_at != 0 &&
-          now - backups.scheduled_at > policy->every + backup_delay_max)
+      const std::int64_t delay =
+          std::clamp<std::int64_t>(2 * policy->every, backup_delay_min, backup_delay_max);
+      if (backups.scheduled_at != 0 && now - backups.scheduled_at > policy->every + delay)
         history.set_clock_epoch(history.clock_epoch() + 1);
       history.set_backup_scheduled_at(now);
       add(backup::BACKUP, "");

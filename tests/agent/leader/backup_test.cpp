@@ -312,6 +312,15 @@ TEST_F(BackupJobs, VolumesAreNotFetchedToAHostWithoutTheirRootDisk) {
       << assignment.wait_reason;
 }
 
+TEST_F(BackupJobs, ANewLeaderTakesAVeryLateBackupForAJumpOfTheClock) {
+  run_for(1min);
+  const auto before = history().clock_epoch();
+  epoch_ += 20 * 86400;
+  change_leader();
+  run_for(1min);
+  EXPECT_NE(history().clock_epoch(), before);
+}
+
 TEST_F(BackupJobs, ALabIsBackedUpFourSeatsAtATime) {
   resource_.slots.clear();
   vms_.clear();
