@@ -100,7 +100,7 @@ bool uses_policy_repository(const DesiredResource& desired, const backup::Job& j
 
 // The failure of a manual job does not change the schedule.
 void note_result(const backup::Job& job, const backup::Status& result, std::int64_t now,
-                 backup::History& history) {
+                 const std::string& cluster_id, backup::History& history) {
   const bool ok = job.state() == backup::SUCCEEDED, scheduled = job.user().empty();
   const std::string error = ok ? "" : job.message();
   if (job.kind() == backup::BACKUP) {
@@ -126,9 +126,12 @@ void note_result(const backup::Job& job, const backup::Status& result, std::int6
     }
     if (ok || scheduled) history.set_verify_failures(ok ? 0 : history.verify_failures() + 1);
     if (!ok) return history.set_verify_failed_at(now);
-    if (result.backups().empty() || result.backups(0).sequence() < history.verified_sequence())
-      return;
-    history.set_verified_sequence(result.backups(0).sequence());
+    if (result.backups().empty()) return;
+    // Another cluster's sequence is not comparable, so its backup counts as older than any own.
+    const std::int64_t sequence =
+        result.backups(0).cluster() == cluster_id ? result.backups(0).sequence() : 0;
+    if (sequence < history.verified_sequence()) return;
+    history.set_verified_sequence(sequence);
     history.set_verified_at(result.backups(0).time());
     history.set_verified_id(job.backup());
   } else if (job.kind() == backup::PRUNE) {
@@ -625,7 +628,7 @@ void BackupCoordinator::finish(Round& round, backup::Job job, const std::string&
   const DesiredResource* desired = find_declared(round.cluster(), job.resource());
   if (desired != nullptr && uses_policy_repository(*desired, job)) {
     backup::History history = round.records.histories[job.resource()];
-    note_result(job, result, deps_.wall_seconds(), history);
+    note_result(job, result, deps_.wall_seconds(), deps_.cluster_id, history);
     round.put(job.resource(), history);
   }
   // Routine pruning would push the other jobs out of the list.
