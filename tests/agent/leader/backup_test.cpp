@@ -321,6 +321,21 @@ TEST_F(BackupJobs, ANewLeaderTakesAVeryLateBackupForAJumpOfTheClock) {
   EXPECT_NE(history().clock_epoch(), before);
 }
 
+TEST_F(BackupJobs, AFailedRestoreStartsTheResourceThatItHasStopped) {
+  resource_.slots[{"db"}].push_back({"10.0.0.2", "a.qcow2", 2});
+  add_vm("shop-db-2");
+  request_restore();
+  report_fetched("shop-db-1");
+  report_fetched("shop-db-2");
+  run_for(40s);
+  ASSERT_EQ(ensure(), Ensure::stopped);
+  host_.retained.pop_back();
+  end_switchover();
+  EXPECT_EQ(restore_job().state(), backup::FAILED);
+  EXPECT_NE(restore_job().message().find("only some of its VMs"), std::string::npos);
+  EXPECT_EQ(ensure(), Ensure::running);
+}
+
 TEST_F(BackupJobs, ALabIsBackedUpFourSeatsAtATime) {
   resource_.slots.clear();
   vms_.clear();
