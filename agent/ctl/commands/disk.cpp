@@ -170,6 +170,8 @@ void await_promotion(Context& context, const DiskOptions& options, const std::st
     if (!view) continue;
     const api::ReplicationRow disk = replication_of(*view, options.instance);
     if (disk.state() == api::SyncState::promoting) continue;
+    // A disk whose host is not recorded has no row until it is promoted.
+    if (disk.instance().empty() && former.empty()) continue;
     if (disk.instance().empty() || disk.primary() != former) return;
     throw Refusal{exit_failed, subject + " could not be promoted", see};
   } while (waiting.again());
