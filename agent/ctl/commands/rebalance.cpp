@@ -16,7 +16,7 @@ struct RebalanceOptions : WaitOptions {
 std::string body_of(const std::string& begin = {}) {
   api::RebalanceRequest request;
   request.set_instance(begin);
-  return api::to_json(request);
+  return api::to_request_json(request);
 }
 
 std::variant<api::RebalanceView, Refusal> ask(const Context& context, const std::string& begin) {

@@ -82,8 +82,8 @@ int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
     const bool may_migrate = waiting.elapsed() < migrate_for;
     request.set_migration_seconds(may_migrate ? std::chrono::duration<double>(migrate_for).count()
                                               : 0);
-    auto answer =
-        waiting.ask<api::HostShutdownView>("POST", "/v1/hosts/shutdown", api::to_json(request));
+    auto answer = waiting.ask<api::HostShutdownView>("POST", "/v1/hosts/shutdown",
+                                                     api::to_request_json(request));
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       if (waiting.elapsed() - answered >= no_leader_timeout) throw *refusal;
       waiting.report_problem(refusal->message + "; waiting");
@@ -139,7 +139,7 @@ int run_cluster_shutdown(Context& context, const ClusterShutdownOptions& options
   api::ClusterShutdownRequest request;
   request.set_cancel(options.cancel);
   const auto accepted = ask_until_answered<api::ApplyAnswer>(
-      context, "POST", "/v1/cluster/shutdown", api::to_json(request));
+      context, "POST", "/v1/cluster/shutdown", api::to_request_json(request));
   Goals goals;
   for (const api::ChangeRow& row : accepted.changes())
     goals[row.name()] = options.cancel ? Ensure::running : Ensure::stopped;
