@@ -10,7 +10,6 @@
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/scheduler/replica_placement.hpp"
-#include "resources/storage/pool_admission.hpp"
 
 namespace cierzo {
 namespace {
@@ -72,6 +71,18 @@ std::vector<Instance> expand_all_slots(Resource resource, const Type& type) {
 // True when the resource may have disks that the catalog does not know. (rule 22)
 bool may_be_newer_than_catalog(const ResourceName& resource, const ClusterState& cluster) {
   return cluster.recovered && !cluster.recovered->settled.contains(resource);
+}
+
+// True when no host can list the Ceph pool, and some host has or may have Ceph.
+bool may_have_unlisted_pool(const ClusterState& cluster) {
+  const auto lists = [](const HostView& host) {
+    return StateIndex::answers(host) && host.pool.access == PoolAccess::usable;
+  };
+  const auto may_have_ceph = [](const HostView& host) {
+    return host.pool.access != PoolAccess::none || !host.inventory_known;
+  };
+  return std::ranges::none_of(cluster.hosts, lists) &&
+         std::ranges::any_of(cluster.hosts, may_have_ceph);
 }
 
 // The kinds of the resource's existing disks. After a recovery, only the hosts may know them, and
@@ -217,9 +228,9 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
     const std::optional<Disk> kept = find_kept_kind(role, vms, before, existing);
     const Disk usual = pool.shortage.empty() ? Disk::replicated : Disk::local;
     RoleDisk& chosen = disks.emplace_back(RoleDisk{role, kept.value_or(usual), false, {}});
-    chosen.is_guess =
-        !kept && may_be_newer_than_catalog(resource.name, cluster) &&
-        (is_pool_unknown(cluster) || std::ranges::none_of(cluster.hosts, StateIndex::answers));
+    chosen.is_guess = !kept && may_be_newer_than_catalog(resource.name, cluster) &&
+                      (may_have_unlisted_pool(cluster) ||
+                       std::ranges::none_of(cluster.hosts, StateIndex::answers));
     if (chosen.disk != usual) {
       chosen.reason = "kept from its existing disks";
       if (pool.shortage.empty() && chosen.disk == Disk::local)

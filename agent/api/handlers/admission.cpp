@@ -261,7 +261,8 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
         after.type->name + "." + after.resource->name.value + "." + disk.role.value +
         ": it may have RBD disks from before the cluster was recovered, and no host can read the "
         "Ceph pool. Make the pool readable (see: agentctl hosts), or set `disk` in the manifest: "
-        "rbd uses those disks, and replicated or local does not");
+        "rbd uses those disks, and replicated or local does not. If no host has ever had Ceph, set "
+        "replicated or local");
   }
   const auto places = request.places.find(after.resource->name.value);
   for (ReplicationProblem& problem : find_replication_problems(disks, before, after, cluster)) {

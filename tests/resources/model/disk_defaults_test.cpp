@@ -148,6 +148,21 @@ TEST_F(DiskDefaults, AStoppedInstanceKeepsItsRbdDiskWhenARecoveryHasLostTheResou
   EXPECT_EQ(disk_of("database"), Disk::rbd);
 }
 
+TEST_F(DiskDefaults, AfterARecoveryASilentHostMayHaveCeph) {
+  const auto guesses = [this] {
+    stored_.reset();
+    apply();
+    return std::ranges::any_of(disks_, &RoleDisk::is_guess);
+  };
+  cluster_.recovered.emplace();
+  for (HostView& host : cluster_.hosts) host.pool.access = PoolAccess::none;
+  EXPECT_FALSE(guesses());
+  cluster_.hosts.at(1).inventory_known = false;
+  EXPECT_TRUE(guesses());
+  cluster_.hosts.at(0).pool.access = PoolAccess::usable;
+  EXPECT_FALSE(guesses());
+}
+
 TEST_F(DiskDefaults, ARebuiltClusterFindsItsRbdDisksInThePool) {
   cluster_.hosts.at(0).pool.disks.push_back({"shop-database-1"});
   apply();
