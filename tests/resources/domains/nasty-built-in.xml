@@ -32,6 +32,7 @@
     <channel type="unix">
       <target type="virtio" name="org.qemu.guest_agent.0" />
     </channel>
+    <panic model="isa" />
     <serial type="pty">
       <log file="/var/log/cierzo/myweb-server-1.log&lt;&amp;&quot;'>]]>" append="off" />
       <target port="0" />

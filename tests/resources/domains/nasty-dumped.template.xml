@@ -50,6 +50,7 @@
       <target type="virtio" name="org.qemu.guest_agent.0" />
     </channel>
     <graphics type="vnc" autoport="yes" listen="127.0.0.1" />
+    <panic model="isa" />
     <serial type="pty">
       <log file="/var/log/cierzo/myweb-server-1.log&lt;&amp;&quot;'>]]>" append="off" />
       <target port="0" />

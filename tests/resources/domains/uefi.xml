@@ -154,6 +154,7 @@
     <vsock model="virtio">
       <cid auto="yes" />
     </vsock>
+    <panic model="isa" />
     <serial type="pty">
       <log file="/var/log/cierzo/myweb-server-1.log" append="off" />
       <target port="0" />

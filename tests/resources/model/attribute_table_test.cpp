@@ -92,7 +92,10 @@ TEST(AttributeTable, ShowsEveryChangeButNoSecret) {
       "disk: local -> shared",
       "update: rolling -> manual",
       "priority: 0 -> -5",
-      "imported_from: none -> 6da8eb75-0251-51dd-a26c-0aee8ec7634c"};
+      "imported_from: none -> 6da8eb75-0251-51dd-a26c-0aee8ec7634c",
+      "hang_timeout: 30s -> off",
+      "boot_timeout: 10m -> 90s",
+      "shutdown_timeout: 5m -> 1h"};
   EXPECT_EQ(difference(&before, after).details, expected);
 }
 
