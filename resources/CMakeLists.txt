@@ -39,7 +39,7 @@ cierzo_library(rbd_storage storage/rbd DEPENDS local_storage LINKS nlohmann_json
 cierzo_library(restic backup/restic DEPENDS backup os LINKS nlohmann_json::nlohmann_json)
 cierzo_library(bridge providers/bridge DEPENDS model os)
 cierzo_library(libvirt providers/libvirt providers/libvirt/backup providers/libvirt/replication
-  providers/libvirt/import providers/libvirt/network providers/libvirt/templates
+  providers/libvirt/guest providers/libvirt/import providers/libvirt/network providers/libvirt/templates
   DEPENDS bridge domain_xml rbd_storage replica_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
 cierzo_library(ec2 providers/ec2 DEPENDS cloud LINKS PkgConfig::CURL pugixml::pugixml)

@@ -249,28 +249,33 @@ bool ActionRunner::guest_hangs(const StopVm& stop) const {
 void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_again) {
   const bool is_slow = context_.executor->now() >= deadline - stop.grace + shutdown_is_slow_after;
   const Duration delay = is_slow ? slow_shutdown_poll : shutdown_poll;
-  context_.executor->after(delay, [self = shared_from_this(), stop, deadline, press_again] {
-    offload<HostPoll>(
-        *self->context_.executor, self->action_.instance.value, call_deadline,
-        [compute = self->context_.compute] { return compute->poll(); },
-        [self, stop, deadline, press_again](std::optional<HostPoll> poll) {
-          bool running = true;  // A failed poll does not prove that the VM is gone. (rule 18)
-          if (poll && poll->outcome.ok()) {
-            running = false;
-            for (const PolledVm& vm : poll->vms) {
-              if (vm.metadata.instance != self->action_.instance) continue;
-              running = vm.run != RunState::shut_off && vm.run != RunState::crashed;
-            }
-          }
-          const Time now = self->context_.executor->now();
-          self->forced_off_ = running;
-          if (!running || now >= deadline || self->guest_hangs(stop)) return self->destroy(stop);
-          // The next command may have to resume the VM, and must not wait for this one.
-          if (!self->context_.may_begin()) return self->refuse();
-          if (now >= press_again) return self->press_power_button(stop, deadline);
-          self->await_gone(stop, deadline, press_again);
-        });
-  });
+  context_.executor->after(
+      delay, [self = shared_from_this(), stop, deadline, press_again, is_slow] {
+        offload<HostPoll>(
+            *self->context_.executor, self->action_.instance.value, call_deadline,
+            [compute = self->context_.compute] { return compute->poll(); },
+            [self, stop, deadline, press_again, is_slow](std::optional<HostPoll> poll) {
+              bool running = true;  // A failed poll does not prove that the VM is gone. (rule 18)
+              if (poll && poll->outcome.ok()) {
+                running = false;
+                for (const PolledVm& vm : poll->vms) {
+                  if (vm.metadata.instance != self->action_.instance) continue;
+                  running = vm.run != RunState::shut_off && vm.run != RunState::crashed;
+                }
+              }
+              const Time now = self->context_.executor->now();
+              self->forced_off_ = running;
+              if (!running || now >= deadline || self->guest_hangs(stop))
+                return self->destroy(stop);
+              // The next command may have to resume the VM, and must not wait long for this one.
+              const bool is_valid = self->context_.may_begin();
+              if (!is_valid &&
+                  (is_slow || self->context_.guard->stopped_under(self->action_.instance) != 0))
+                return self->refuse();
+              if (is_valid && now >= press_again) return self->press_power_button(stop, deadline);
+              self->await_gone(stop, deadline, press_again);
+            });
+      });
 }
 
 // Also runs after the guest has powered off, because only destroy() confirms that the VM is gone.

@@ -50,7 +50,7 @@ const std::vector<Library>& libraries() {
       {"resources/providers/bridge"},
       {"resources/providers/libvirt",
        false,
-       {"backup", "import", "network", "replication", "templates"}},
+       {"backup", "guest", "import", "network", "replication", "templates"}},
       {"resources/providers/ec2"},
       {"resources/providers/wireguard"},
       {"resources/providers/fake"},

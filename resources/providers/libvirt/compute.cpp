@@ -9,8 +9,8 @@
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/host_info.hpp"
-#include "resources/providers/libvirt/activity.hpp"
 #include "resources/providers/libvirt/agent_channel.hpp"
+#include "resources/providers/libvirt/guest/activity.hpp"
 #include "resources/storage/image_format.hpp"
 
 namespace cierzo::libvirt {

@@ -346,12 +346,15 @@ TEST_F(WorkerTest, RepeatsTheShutdownRequest) {
       << "the VM stops before the grace period ends";
 }
 
-TEST_F(WorkerTest, DestroysAVmIfTheShutdownRequestFails) {
+// A restart of libvirtd must not turn a shutdown into a power cut.
+TEST_F(WorkerTest, RepeatsAShutdownRequestThatHasFailed) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return running(); }, 5s));
   provider_.fail_next("shutdown", {FailureKind::other, "no power button"}, 1);
   worker_->command(command(2, StopVm{{term, 1}, 30s, false}));
-  EXPECT_TRUE(executor_.run_until([this] { return !running(); }, 2s));
+  executor_.run_for(2s);
+  EXPECT_TRUE(running());
+  EXPECT_TRUE(executor_.run_until([this] { return !running(); }, 5s));
 }
 
 // The guest may be shutting down after the first request, so a failed repeat must not destroy it.

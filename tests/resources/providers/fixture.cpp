@@ -101,9 +101,9 @@ class LibvirtTestHost : public TestHost {
 };
 
 const char* word_of(VmEvent::What what) {
-  constexpr std::array words = {"started",    "stopped",         "died",
-                                "paused",     "resumed",         "guest_connected",
-                                "guest_gone", "hypervisor_gone", "hypervisor_back"};
+  constexpr std::array words = {
+      "started",  "stopped",         "died",       "paused",          "resumed",
+      "rebooted", "guest_connected", "guest_gone", "hypervisor_gone", "hypervisor_back"};
   return words.at(static_cast<std::size_t>(what));
 }
 

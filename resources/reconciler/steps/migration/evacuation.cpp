@@ -49,6 +49,7 @@ bool has_finished_move(const Context& ctx, const Subject& s) {
   if (!s.copies.unknown.empty() || !s.vm) return false;
   // The VM has arrived or returned. Nothing else moves until it serves.
   if (evacuation_reason(ctx, s, *s.vm).empty()) return is_ready(s);
+  if (s.vm->run == RunState::stopping) return false;  // An earlier leader has begun the move.
   const auto is = [&](Leaving::State state) {
     return std::ranges::any_of(ctx.plan.leaving, [&](const Leaving& one) {
       return one.instance == s.name && one.state == state;

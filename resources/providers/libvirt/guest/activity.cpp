@@ -1,4 +1,4 @@
-#include "resources/providers/libvirt/activity.hpp"
+#include "resources/providers/libvirt/guest/activity.hpp"
 
 #include <algorithm>
 #include <filesystem>
