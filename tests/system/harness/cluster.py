@@ -303,11 +303,14 @@ types: [{", ".join(str(directory) for directory in types)}]
         return "\n".join(text for text in (host.log_tail() for host in self.hosts) if text)
 
     def save_logs(self, directory):
-        """Copies every host's logs and configuration to `directory`."""
+        """Copies every host's logs, consoles and configuration to `directory`."""
         for host in self.hosts:
             target = directory / host.name
             shutil.rmtree(target, ignore_errors=True)
             shutil.copytree(host.directory / "log", target, ignore_dangling_symlinks=True)
+            consoles = host.directory / "cierzo" / "state" / "console"
+            if consoles.exists():
+                shutil.copytree(consoles, target / "console", dirs_exist_ok=True)
             configuration = host.directory / "cierzo" / "agentd.yaml"
             if os.path.exists(configuration):
                 shutil.copy(configuration, target)

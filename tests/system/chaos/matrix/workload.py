@@ -226,8 +226,6 @@ class Workload(contextlib.ExitStack):
         self.cluster.save_logs(directory)
         shutil.copy(self.watch_file, directory)
         for host in self.cluster.hosts:
-            for console in host.directory.glob("cierzo/state/console/*.log"):
-                shutil.copy(console, directory / host.name / f"console-{console.name}")
             for subcommand in ("status", "events") if host.powered else ():
                 with open(directory / host.name / f"{subcommand}.txt", "wb") as file, \
                         contextlib.suppress(subprocess.TimeoutExpired):
