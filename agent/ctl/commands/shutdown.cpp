@@ -51,7 +51,7 @@ Refusal shutdown_timed_out(const api::HostShutdownView& view) {
   return refusal;
 }
 
-// A shutdown has one chance, and the agent may be starting or an election under way. The request
+// A shutdown has one chance, and the agent may be starting or have no leader yet. The request
 // must be idempotent.
 template <class Answer>
 Answer ask_until_answered(Context& context, const std::string& method, const std::string& path,
