@@ -33,7 +33,7 @@ void add_backups(Exposition& out, const Leader& leader) {
     }
   };
   const auto positive = [](std::int64_t value) { return value > 0 ? Value(value) : std::nullopt; };
-  const auto age = [now = wall_seconds()](std::int64_t at) {
+  const auto age = [now = leader.wall_seconds()](std::int64_t at) {
     return at > 0 ? Value(std::max<std::int64_t>(now - at, 0)) : std::nullopt;
   };
   using History = const backup::History&;
