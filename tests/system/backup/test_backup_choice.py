@@ -42,7 +42,10 @@ def running_store(cluster):
     cluster.start_agents()
     cluster.wait_until_online()
     backups.add_repository(cluster, "nas", cluster.directory / "nas")
-    return Store(cluster).apply(ADDRESS, POLICY, disk="replicated")
+    store = Store(cluster).apply(ADDRESS, POLICY, disk="replicated")
+    # The policy's first backup freezes the guest, whose agent then refuses commands.
+    cluster.wait_until(lambda: store.summary()["last_id"], backups.SECONDS, "the first backup")
+    return store
 
 
 def test_backups_dated_in_the_future_do_not_displace_a_new_one(cluster, store):
