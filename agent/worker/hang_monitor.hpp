@@ -39,6 +39,7 @@ class HangMonitor {
   ReportTrigger& trigger_;
   const Find find_;
   std::set<InstanceName> inspected_;  // A call is in progress, or has just ended.
+  std::set<InstanceName> switched_;   // Their calls use the second of two strands.
   Lifetime lifetime_;
 };
 

@@ -140,6 +140,7 @@ class ComputeDriver {
   // Ends the VM with this incarnation and waits until it is gone. Succeeds when there is none.
   [[nodiscard]] virtual Outcome destroy(const InstanceName& name,
                                         const Incarnation& incarnation) = 0;
+  // Resets the guest. A VM whose process hangs cannot do that, and is destroyed instead.
   [[nodiscard]] virtual Outcome reset(const InstanceName& name, const Incarnation& incarnation) = 0;
   // Returns none if the VM is gone or the hypervisor cannot tell now. It may run beside other calls
   // for the instance.

@@ -425,7 +425,9 @@ Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incar
   return guarded([&] {
     const auto connection = hypervisor_.link.get();
     const auto found = hypervisor_.must_find(connection, name, incarnation);
-    if (virDomainReset(found.handle.get(), 0) != 0) {
+    if (monitor_hangs(found.handle)) {
+      if (Outcome gone = destroy(name, incarnation); !gone.ok()) throw Refused{gone};
+    } else if (virDomainReset(found.handle.get(), 0) != 0) {
       hypervisor_.refuse_last(connection, "resetting " + name.value);
     }
   });

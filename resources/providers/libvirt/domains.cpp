@@ -87,6 +87,13 @@ bool is_occupied(const Domain& domain) {
          info.state != VIR_DOMAIN_CONTROL_OK;
 }
 
+bool monitor_hangs(const Domain& domain) {
+  constexpr unsigned long long limit_ms = 10'000;
+  virDomainControlInfo info{};
+  return virDomainGetControlInfo(domain.get(), &info, 0) == 0 &&
+         info.state == VIR_DOMAIN_CONTROL_OCCUPIED && info.stateTime >= limit_ms;
+}
+
 bool undefine(virDomainPtr domain) {
   constexpr unsigned with_all = VIR_DOMAIN_UNDEFINE_MANAGED_SAVE |
                                 VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA |

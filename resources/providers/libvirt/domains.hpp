@@ -48,6 +48,8 @@ struct DomainRow {
 
 // True when another job holds the domain or its QEMU hangs, so that most calls would block.
 [[nodiscard]] bool is_occupied(const Domain& domain);
+// True when QEMU has left one of libvirt's requests unanswered for 10 s.
+[[nodiscard]] bool monitor_hangs(const Domain& domain);
 
 // Makes the domain transient. Returns false on failure.
 bool undefine(virDomainPtr domain);

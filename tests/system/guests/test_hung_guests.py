@@ -4,6 +4,8 @@ The tests share one VM with a replicated disk, and run in order.
 """
 
 import json
+import os
+import signal
 
 import pytest
 
@@ -55,6 +57,17 @@ def test_a_guest_whose_kernel_has_panicked_serves_again_with_its_data(cluster):
         assert writer.missing() == []
     assert "no sign of life" in resets(cluster)[0]
     assert (vm.wait_until_in_sync(), vm.pid()) == (replica, pid), "a reset must not cost a resync"
+
+
+def test_a_vm_whose_qemu_process_hangs_serves_again_with_its_data(cluster):
+    vm = Instance(cluster, NAME)
+    vm.wait_until_in_sync()
+    pid = vm.pid()
+    with RecordWriter(cluster, ADDRESS) as writer:
+        writer.wait_for_writes()
+        os.kill(pid, signal.SIGSTOP)
+        cluster.wait_until(lambda: vm.pid() != pid, 60, "the VM is restarted", poll=1)
+        assert writer.missing() == []
 
 
 @pytest.mark.parametrize("silence, resume", [

@@ -31,10 +31,14 @@ std::optional<GuestActivity> read_guest_activity(Hypervisor& hypervisor, const I
   (void)guarded([&] {
     const auto connection = hypervisor.link.get();
     const auto domain = hypervisor.find_guest(connection, name);
-    if (!domain || is_occupied(domain->handle)) return;
+    if (!domain) return;
+    // A hung process makes no disk request. An earlier call of this function may be what waits.
+    const bool hangs = monitor_hangs(domain->handle);
+    if (!hangs && is_occupied(domain->handle)) return;
     const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
     virDomainBlockStatsStruct all_disks{};
-    if (!xml || virDomainBlockStats(domain->handle.get(), "", &all_disks, sizeof all_disks) != 0)
+    if (!xml) return;
+    if (!hangs && virDomainBlockStats(domain->handle.get(), "", &all_disks, sizeof all_disks) != 0)
       return;
     activity = {static_cast<std::uint64_t>(std::max(all_disks.rd_req + all_disks.wr_req, 0LL)),
                 has_blocked_thread(hypervisor.processes.process(domain->name).pid),
