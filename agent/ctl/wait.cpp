@@ -31,6 +31,12 @@ Outcome wait_for(Context& context, const WaitOptions& options, Progress& progres
       for (const std::string& line : progress.update(view, waiting.elapsed()))
         waiting.print_line(line);
       if (progress.reached()) return Outcome::converged;
+      if (!progress.superseded().empty()) {
+        throw Refusal{exit_failed,
+                      "another command has started, stopped or deleted " + progress.superseded() +
+                          " in the meantime",
+                      "see: agentctl events"};
+      }
       if (progress.failed()) return Outcome::failed;
       waiting.overwrite(progress.summary());
     }

@@ -255,6 +255,9 @@ function banners(cluster, status) {
       "This page shows only local information. The other hosts may still have quorum, so check their pages."));
   }
   if (status?.mass_failure) list.push(banner("mass-failure", "bad", "Failover is suspended: ", status.mass_failure));
+  for (const key of ["shutdown", "maintenance", "clock_problem"]) {
+    if (status?.[key]) list.push(banner(key, "warn", "Note: ", status[key]));
+  }
   return list;
 }
 

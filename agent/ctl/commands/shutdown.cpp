@@ -68,6 +68,16 @@ Answer ask_until_answered(Context& context, const std::string& method, const std
   return value_or_throw(std::move(answer));
 }
 
+// True for the last host after a cluster shutdown: it has no leader, and nothing to hand over.
+bool is_idle_without_leader(Waiting& waiting) {
+  const auto answer = waiting.ask<api::StatusView>("GET", "/v1/status");
+  const auto* view = std::get_if<api::StatusView>(&answer);
+  return view != nullptr && view->local_view() &&
+         std::ranges::all_of(view->resources(), [](const api::ResourceRow& resource) {
+           return std::ranges::all_of(resource.instances(), is_down);
+         });
+}
+
 int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
   const auto self = ask_until_answered<api::LocalHostView>(context, "GET", "/v1/host");
   const Duration migrate_for = options.migrate_for == configured_time
@@ -85,9 +95,12 @@ int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
     auto answer = waiting.ask<api::HostShutdownView>("POST", "/v1/hosts/shutdown",
                                                      api::to_request_json(request));
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      if (waiting.elapsed() - answered >= no_leader_timeout) throw *refusal;
       waiting.report_problem(refusal->message + "; waiting");
-      continue;
+      if (waiting.elapsed() - answered < no_leader_timeout) continue;
+      if (!is_idle_without_leader(waiting)) throw *refusal;
+      answer = api::HostShutdownView{};
+      std::get<api::HostShutdownView>(answer).set_host(self.name());
+      std::get<api::HostShutdownView>(answer).set_done(true);
     }
     answered = waiting.elapsed();
     waiting.report_problem({});
@@ -140,6 +153,8 @@ int run_cluster_shutdown(Context& context, const ClusterShutdownOptions& options
   request.set_cancel(options.cancel);
   const auto accepted = ask_until_answered<api::ApplyAnswer>(
       context, "POST", "/v1/cluster/shutdown", api::to_request_json(request));
+  if (options.cancel && accepted.changes().empty())
+    context.messages() << "no resource is stopped by a cluster shutdown\n";
   Goals goals;
   for (const api::ChangeRow& row : accepted.changes())
     goals[row.name()] = options.cancel ? Ensure::running : Ensure::stopped;

@@ -8,12 +8,16 @@
 namespace cierzo::ctl {
 namespace {
 
+bool has_goal(const api::ResourceRow& resource, Ensure goal) {
+  if (goal == Ensure::running) return resource.ensure() == api::DesiredState::running;
+  return resource.ensure() ==
+         (goal == Ensure::stopped ? api::DesiredState::stopped : api::DesiredState::absent);
+}
+
 bool has_reached(const api::ResourceRow& resource, Ensure goal) {
-  if (goal == Ensure::running)
-    return resource.state() == api::ResourceState::running &&
-           resource.ensure() == api::DesiredState::running;
-  return goal == Ensure::stopped && resource.state() == api::ResourceState::stopped &&
-         resource.ensure() == api::DesiredState::stopped;
+  return goal != Ensure::absent && has_goal(resource, goal) &&
+         resource.state() ==
+             (goal == Ensure::running ? api::ResourceState::running : api::ResourceState::stopped);
 }
 
 bool is_serving(const api::InstanceRow& instance) {
@@ -77,6 +81,11 @@ void Progress::update_disk(const api::InstanceRow& instance, std::vector<std::st
 void Progress::update_resource(const api::ResourceRow& resource, Duration elapsed,
                                std::vector<std::string>& lines) {
   const Ensure goal = goals_.at(resource.name());
+  if (has_goal(resource, goal)) {
+    goal_was_shown_.insert(resource.name());
+  } else if (goal_was_shown_.contains(resource.name())) {
+    superseded_ = resource.name();
+  }
   for (const api::InstanceRow& instance : resource.instances()) {
     std::string& last = states_[instance.name()];
     const std::string reason = notable_reason(instance);

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,8 @@ class Progress {
   // Returns true if a resource has been failed, or without a replica, for failure_timeout.
   [[nodiscard]] bool failed() const { return !failure_.empty(); }
   [[nodiscard]] const std::string& failure() const { return failure_; }  // Which of the two.
+  // Returns the resource to which another command has given another goal; empty if there is none.
+  [[nodiscard]] const std::string& superseded() const { return superseded_; }
   // Returns the progress in one line: "3 of 4 done; myweb-server-2: booting".
   [[nodiscard]] std::string summary() const;
   // Returns one line for each instance or resource that has not reached its goal.
@@ -51,7 +54,8 @@ class Progress {
   std::map<std::string, std::string> disk_steps_;  // The last step of each replicated disk.
   std::map<std::string, Duration> failed_since_;
   std::size_t done_ = 0, total_ = 0;  // Counts of instances.
-  std::string failure_;
+  std::set<std::string> goal_was_shown_;  // An earlier status may be older than the change.
+  std::string failure_, superseded_;
 };
 
 }  // namespace cierzo::ctl

@@ -62,7 +62,10 @@ class ShutdownController final : public Controller {
         context_.catalog.write({{shutdown_key(host), std::nullopt}}, {});
     }
     // A pending write may change one of the resources, and must not be overwritten.
-    if (context_.catalog.is_writing() || !has_cluster_returned()) return;
+    if (context_.catalog.is_writing()) return;
+    if (is_shutdown_superseded())
+      return context_.catalog.write(leader_.desired().cluster_startup_changes(), {});
+    if (!has_cluster_returned()) return;
     context_.catalog.write(leader_.desired().cluster_startup_changes(),
                            lifetime_.bind([this](WriteOutcome outcome, const std::string&) {
                              if (outcome != WriteOutcome::committed) return;
@@ -134,6 +137,12 @@ class ShutdownController final : public Controller {
     return std::ranges::any_of(shutdowns_, leaves) &&
            !context_.node.members().has_quorum(
                [this](HostId host) { return !is_announced(host) && !is_off(host); });
+  }
+
+  // True when an administrator has started or changed every resource that the shutdown stopped.
+  [[nodiscard]] bool is_shutdown_superseded() const {
+    const auto& record = leader_.desired().maintenance().cluster_shutdown;
+    return record && !record->revisions.empty() && leader_.desired().stopped_by_shutdown().empty();
   }
 
   // The cluster was down if a host has rebooted, and those that have stayed on are no quorum.

@@ -187,6 +187,19 @@ TEST(ProgressTest, LinesDoNotRepeatTheState) {
   EXPECT_TRUE(progress.update(view, {}).empty());
 }
 
+TEST(ProgressTest, TheWaitEndsWhenAnotherCommandChangesTheGoal) {
+  Progress progress({{"mine", Ensure::stopped}});
+  api::StatusView view = cluster("running", "running", "running", "");
+  for (const auto ensure : {api::DesiredState::running, api::DesiredState::stopped}) {
+    view.mutable_resources(0)->set_ensure(ensure);
+    (void)progress.update(view, {});
+    EXPECT_EQ(progress.superseded(), "");
+  }
+  view.mutable_resources(0)->set_ensure(api::DesiredState::running);
+  (void)progress.update(view, {});
+  EXPECT_EQ(progress.superseded(), "mine");
+}
+
 TEST(ProgressTest, ASyncIsShownInQuartersAndAMissingReplicaEndsTheWait) {
   using Lines = std::vector<std::string>;
   Progress progress({{"mine", Ensure::running}});
