@@ -98,14 +98,14 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   template <class Call>
   void call_qemu(const std::string& what, Duration deadline, const Incarnation& incarnation,
                  Call function, std::function<void(Outcome)> then) {
-    const auto ended = std::make_shared<bool>(false);
-    call(what, deadline, std::move(function), [ended, then = std::move(then)](Outcome outcome) {
-      *ended = true;
-      then(std::move(outcome));
-    });
-    unblock_if_paused(incarnation, ended);
+    // It lives as long as the executor has the call, which may still block after its deadline.
+    const auto pending = std::make_shared<char>();
+    call(
+        what, deadline, [pending, function = std::move(function)] { return function(); },
+        std::move(then));
+    unblock_if_paused(incarnation, pending);
   }
-  void unblock_if_paused(const Incarnation& incarnation, const std::shared_ptr<bool>& ended);
+  void unblock_if_paused(const Incarnation& incarnation, const std::weak_ptr<char>& pending);
 
   void begin(const StartVm& start);
   void begin(const StopVm& stop);
@@ -145,19 +145,19 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
 // libvirt waits without a limit for a process that the guard has paused, and every later call for
 // the instance would wait behind that one. Only the end of the process frees it. (rule 13)
 void ActionRunner::unblock_if_paused(const Incarnation& incarnation,
-                                     const std::shared_ptr<bool>& ended) {
-  context_.executor->after(blocked_call_check, [self = shared_from_this(), incarnation, ended] {
-    if (*ended) return;
+                                     const std::weak_ptr<char>& pending) {
+  context_.executor->after(blocked_call_check, [self = shared_from_this(), incarnation, pending] {
+    if (pending.expired()) return;
     const InstanceName& name = self->action_.instance;
     if (self->context_.guard->stopped_under(name) == 0)
-      return self->unblock_if_paused(incarnation, ended);
+      return self->unblock_if_paused(incarnation, pending);
     offload<Outcome>(
         *self->context_.executor, "unblock " + name.value, destroy_deadline,
         [compute = self->context_.compute, name, incarnation] {
           return compute->destroy(name, incarnation);
         },
-        [self, incarnation, ended](const std::optional<Outcome>& /*outcome*/) {
-          self->unblock_if_paused(incarnation, ended);
+        [self, incarnation, pending](const std::optional<Outcome>& /*outcome*/) {
+          self->unblock_if_paused(incarnation, pending);
         });
   });
 }
