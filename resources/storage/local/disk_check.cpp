@@ -2,6 +2,7 @@
 
 #include <endian.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -138,6 +139,13 @@ VolumePaths files_in_use(const Disks& disks, const Instance& instance) {
   return files;
 }
 
+// A line of the stamp file. It tells the file that a VM had open from one that was moved over it.
+std::string inode_line(const std::string& path) {
+  struct stat status {};
+  if (::stat(path.c_str(), &status) != 0) refuse_errno(path);
+  return "\ninode " + std::to_string(status.st_ino) + "\n";
+}
+
 }  // namespace
 
 bool check_structure(const VolumePaths& files, Duration limit) {
@@ -211,21 +219,25 @@ void check_disk(const Disks& disks, const StartVm& start) {
 // The files come first, because a stamp that is newer than expected does no harm.
 void stamp_disk(const Disks& disks, const StartVm& start) {
   const std::string stamp = stamp_block(start.incarnation, false);
+  std::string text = stamp.substr(0, stamp.find('\0'));
   for (const auto& [volume, path] : files_in_use(disks, start.instance)) {
+    text += inode_line(path);
     const Qcow2File file(path, O_RDWR);
     if (file.has_our_layout()) file.write_durably(stamp_offset, stamp);
   }
-  write_whole_file(disks.stamp_path(start.instance.name), stamp.substr(0, stamp.find('\0')));
+  write_whole_file(disks.stamp_path(start.instance.name), text);
 }
 
 void seal_disk(const Disks& disks, const InstanceName& name) {
-  const Incarnation start = parse_stamp(file_text(disks.stamp_path(name)));
+  const std::string stamped = file_text(disks.stamp_path(name));
+  const Incarnation start = parse_stamp(stamped);
   if (start == Incarnation{}) return;
   VolumePaths files = disks.volumes(name);
   files[""] = disks.overlay_path(name);
   for (const auto& [volume, path] : files) {
     const Qcow2File file(path, O_RDWR);
     if (file.read(stamp_offset, stamp_bytes) != stamp_block(start, false)) continue;
+    if (stamped.find(inode_line(path)) == stamped.npos) continue;
     file.sync();  // The seal must not reach the disk before the VM's last writes.
     file.write_durably(stamp_offset, stamp_block(start, true));
   }

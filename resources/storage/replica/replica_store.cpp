@@ -62,8 +62,11 @@ VolumePaths replica_files(const std::string& directory) {
 
 std::string identity_of_replica(const std::string& directory) {
   std::string identity;
-  for (const auto& [volume, path] : replica_files(directory))
-    identity += file_identity(path) + "\n";
+  for (const auto& [volume, path] : replica_files(directory)) {
+    // Without the inode, so that the state directory can move to another file system.
+    const std::string file = file_identity(path);
+    identity += file.substr(0, file.rfind('-')) + "\n";
+  }
   return identity;
 }
 

@@ -89,6 +89,15 @@ TEST_P(DiskCheckTest, the_file_of_a_stopped_vm_wins_over_a_replica_that_was_roll
   EXPECT_EQ(start(), FailureKind::unfit) << "the start has removed the seal";
 }
 
+TEST_P(DiskCheckTest, a_file_that_replaced_that_of_a_running_vm_is_not_sealed) {
+  save();
+  write("-P 2 4k 512");
+  start_.replica[GetParam()] = sample_disk(file_);
+  fs::rename(directory_ / "saved", file_);
+  LocalStorage(*disks_, {}).note_stop(start_.instance.name);
+  EXPECT_EQ(start(), FailureKind::unfit);
+}
+
 TEST_P(DiskCheckTest, a_file_of_an_earlier_start_is_refused_until_it_is_accepted) {
   save();
   ASSERT_EQ(start(), FailureKind::none);

@@ -173,6 +173,9 @@ TEST_F(ReplicaStoreTest, a_replica_that_was_damaged_or_changed_at_rest_has_no_sa
   const fs::path replica = directory_ / "state/disks/replicas/db-main-1.2";
   const fs::path volume = replica / "volumes/data.qcow2";
   const auto inspect = [&] { return guarded([&] { store_->inspect(name_, 2); }).kind; };
+  ASSERT_TRUE(run({"cp", "-a", volume, directory_ / "moved"}).ok);
+  fs::rename(directory_ / "moved", volume);
+  EXPECT_EQ(inspect(), FailureKind::none) << "a move to another file system changes nothing";
   ASSERT_TRUE(run({"qemu-io", volume, "-c", "write -P 1 0 4k"}).ok);
   EXPECT_TRUE(list().at(0).samples.empty());
   EXPECT_EQ(inspect(), FailureKind::unfit);
