@@ -4,6 +4,7 @@
 
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
+#include "resources/reconciler/replication/failover.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/records.hpp"
@@ -84,12 +85,12 @@ const HostedReplica* find_replica_in_sync(const StateIndex& index, const DiskRec
 }
 
 // Refuses to give up a missing disk whose data a replica has.
-std::optional<DiskDecision> protect_replica(const StateIndex& index, const DiskRecord& record,
-                                            bool disk_is_missing) {
+std::optional<DiskDecision> protect_replica(const ClusterState& cluster, const StateIndex& index,
+                                            const DiskRecord& record, bool disk_is_missing) {
   const std::string& name = record.instance.value;
   const HostView* host = index.host(record.replication.replica);
   if (record.replication.state == ReplicationState::promoting && host &&
-      host->state != HostState::lost) {
+      host->state != HostState::lost && !reconciler::promotion_keeps_failing(cluster, record)) {
     return DiskDecision{Verdict::refused,
                         "the replica of " + name + " is being promoted on " + host->name,
                         "nothing was changed; see its state: agentctl describe " + name};
@@ -166,7 +167,7 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
             "wait until its host is lost, or if the host is powered off, run: agentctl "
             "confirm-lost HOST"};
   }
-  if (auto refusal = protect_replica(index, record, awaited.has_value())) return *refusal;
+  if (auto refusal = protect_replica(cluster, index, record, awaited.has_value())) return *refusal;
   // A guard only pauses such a VM, which then still has its external disks open. (rule 14)
   if (const HostView* lost = awaited ? index.host(awaited->host) : nullptr;
       lost && lost->state == HostState::lost && lost->fencing_status != FencingStatus::proven &&

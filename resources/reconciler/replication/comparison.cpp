@@ -43,6 +43,19 @@ Decision await_replica_host(Context& ctx, const Subject& s, const HostView* host
           " for it to boot. If it stays down, run: agentctl confirm-lost " + host->name);
 }
 
+// The root disks can be compared only if both hosts are known to have the same image.
+Decision await_image_digests(Context& ctx, const Subject& s, const Observed& disk,
+                             const HostView& replica_host) {
+  const std::string& image = s.instance.image;
+  for (const HostView* host : {ctx.index.host(disk.host), &replica_host}) {
+    if (image.starts_with('/') || !host->images.contains(image) || host->contents.contains(image))
+      continue;
+    return ctx.wait(s.name, ReasonCode::waiting_for_report,
+                    host->name + " has not read " + image + " yet");
+  }
+  return Decision::pass();
+}
+
 }  // namespace
 
 Decision inspect_replica(Context& ctx, const Subject& s) {
@@ -63,7 +76,13 @@ Decision inspect_replica(Context& ctx, const Subject& s) {
                          ", which has its replica, or run: agentctl confirm-lost " + host->name);
   }
   if (!one) return await_replica_host(ctx, s, host);
-  if (!one->replica->samples.empty() || one->host->maintenance) return Decision::pass();
+  if (disk.disk_unfit && one->host->maintenance && one->replica->samples.empty()) {
+    return ctx.block(s.name, ReasonCode::disk_unavailable,
+                     disk.start.error + ". End the maintenance of " + one->host->name +
+                         ", which has its replica");
+  }
+  if (!one->replica->samples.empty()) return await_image_digests(ctx, s, disk, *one->host);
+  if (one->host->maintenance) return Decision::pass();
   // Once a start has degraded the record, the replica is closed in any case.
   const bool was_closed = has_replica(record.replication) && one->replica->port == 0;
   if (!was_closed && !disk.disk_unfit &&

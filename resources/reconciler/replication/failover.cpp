@@ -74,11 +74,12 @@ bool must_cancel_promotion(const Context& ctx, const Subject& s) {
   const bool can_return = std::ranges::any_of(s.copies.live, on_primary) ||
                           std::ranges::any_of(s.copies.disks, on_primary);
   if (host->state == HostState::lost) return can_return;
-  const auto failure = ctx.cluster.action_failures.find(
-      action_key(s.name, host->id, Replicate{Replicate::Step::promote}));
-  if (failure == ctx.cluster.action_failures.end() || failure->second.count < promotions_max) {
-    return false;
-  }
+  if (!promotion_keeps_failing(ctx.cluster, record)) return false;
+  // A replica that is no longer listed may only have been moved, and must not yield to such a disk.
+  const auto is_unfit = [&](const Observed* seen) {
+    return seen->host == record.host && seen->disk_unfit;
+  };
+  if (!can_return && std::ranges::any_of(s.copies.disks, is_unfit)) return false;
   return can_return || std::ranges::none_of(host->replicas, [&](const Replica& replica) {
            return replica.instance == s.name && replica.generation == record.replication.promoted;
          });
@@ -116,6 +117,12 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
 }
 
 }  // namespace
+
+bool promotion_keeps_failing(const ClusterState& cluster, const DiskRecord& record) {
+  const auto failure = cluster.action_failures.find(
+      action_key(record.instance, record.next_host, Replicate{Replicate::Step::promote}));
+  return failure != cluster.action_failures.end() && failure->second.count >= promotions_max;
+}
 
 std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& host) {
   if (host.maintenance) return "is in maintenance";

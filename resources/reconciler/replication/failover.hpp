@@ -24,4 +24,7 @@ namespace cierzo::reconciler {
 // Begins a promotion if the primary is lost, is drained, or cannot run the VM, or continues one.
 Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject& s);
 
+// True when the promotion of the record's replica has failed so often that it may be given up.
+[[nodiscard]] bool promotion_keeps_failing(const ClusterState& cluster, const DiskRecord& record);
+
 }  // namespace cierzo::reconciler

@@ -460,6 +460,8 @@ class Scenario {
         host.inventory_known = value == "yes";
       else if (name == "asked")
         host.images_asked = split(value);
+      else if (name == "unread")
+        host.contents.erase(value);
       else if (name == "has")
         host.images[value] = "1";
       else if (name == "content" || name == "copying" || name == "failed")
@@ -562,6 +564,9 @@ class Scenario {
         copy.resource.value = value;
       } else if (name == "incarnation") {
         copy.incarnation = {{1, HostId{1}}, std::stoull(value)};
+      } else if (name == "disk" && value == "unfit") {
+        copy.disk_unfit = true;
+        copy.start.error = "its disk lacks writes that its replica has";
       } else if (name == "disk") {
         copy.disk_unused = value == "unused";
         copy.incarnation = {};
