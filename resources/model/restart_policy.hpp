@@ -39,7 +39,7 @@ inline constexpr Duration usual_boot_time = std::chrono::minutes(2);
 // The limit of a shutdown that is not worth GuestTimeouts::shutdown.
 inline constexpr Duration short_stop_grace = std::chrono::seconds(30);
 inline constexpr const char* forced_off_text =
-    "its guest did not shut down, so the VM was destroyed. If the guest needs more time, raise "
+    "its guest did not shut down, so the VM was destroyed. Unless the guest had hung, raise "
     "shutdown_timeout in the manifest";
 // How long all other instances must be healthy before a rolling update restarts the next VM.
 inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
