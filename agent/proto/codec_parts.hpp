@@ -211,6 +211,8 @@ void put_vm_settings(const VmSettings& from, Message& to) {
     to.mutable_timeouts()->set_shutdown(from.timeouts.shutdown.count());
   }
   if (from.watchdog) to.set_watchdog(true);
+  if (!from.disk_format.empty()) to.set_disk_format(from.disk_format);
+  for (const std::string& address : from.allowed_addresses) to.add_further_addresses(address);
 }
 
 // `pool_error` is the error for a host name that is too long.
@@ -238,6 +240,8 @@ void get_vm_settings(const Message& from, VmSettings& to, Checker& check, const 
                    get_length(from.timeouts().shutdown(), check, invalid)};
   }
   to.watchdog = from.watchdog();
+  to.disk_format = check.name(from.disk_format(), "format of a disk too long");
+  to.allowed_addresses = get_names(from.further_addresses(), check, "allowed address too long");
 }
 
 }  // namespace cierzo::codec

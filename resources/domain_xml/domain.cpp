@@ -70,6 +70,17 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   set_attribute(cpu, "mode", virtualization == "kvm" ? "host-passthrough" : "maximum");
 }
 
+// Names every file below a disk and ends the chain, so that libvirt reads no header to find them.
+void set_backing_chain(xml_node disk, const std::vector<BackingFile>& chain) {
+  xml_node layer = disk.append_child("backingStore");
+  for (const BackingFile& file : chain) {
+    set_attribute(layer, "type", "file");
+    set_attribute(layer.append_child("format"), "type", file.format);
+    set_attribute(layer.append_child("source"), "file", file.path);
+    layer = layer.append_child("backingStore");
+  }
+}
+
 // Points the boot disk at the instance's disk. Its guest-visible and driver settings stay, and the
 // settings of the template's medium are removed. Other disks are unchanged.
 void set_disk(xml_node devices, const DomainInput& input) {
@@ -86,7 +97,7 @@ void set_disk(xml_node devices, const DomainInput& input) {
   set_attribute(driver, "name", "qemu");
   set_attribute(driver, "type", input.disk_format);
   if (input.disk_format != "qcow2") remove_all(driver, "metadata_cache");
-  if (input.ceph) convert_to_rbd(disk, *input.ceph);
+  input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, input.backing);
   if (!disk.child("target")) {
     set_attribute(disk.append_child("target"), "dev", "vda");
     set_attribute(disk.child("target"), "bus", "virtio");
@@ -154,7 +165,7 @@ void add_volume(xml_node devices, const VolumeDisk& volume, const DomainInput& i
   set_attribute(disk.append_child("target"), "dev", target);
   set_attribute(disk.child("target"), "bus", "virtio");
   set_text(disk, "serial", volume_serial(volume.name));
-  if (input.ceph) convert_to_rbd(disk, *input.ceph);
+  input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, {});
 }
 
 // Attaches the cloud-init seed on the boot disk's bus, because cloud kernels often support no

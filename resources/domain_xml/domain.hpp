@@ -32,6 +32,7 @@ struct DomainInput {
   std::optional<CephLogin> ceph{};  // With it, the paths of the disks are "POOL/IMAGE".
   long bridge_mtu = default_mtu;
   bool open_vswitch = false;     // The bridge is not a Linux bridge.
+  std::vector<BackingFile> backing{};  // The files below `disk_path`, nearest first.
   MachineTypes machine_types{};  // If empty, the template's machine type stays.
 };
 

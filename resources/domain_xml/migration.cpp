@@ -43,7 +43,7 @@ void copy_disk_sources(xml_node devices, xml_node destination) {
     }
     replace_child(disk, other, "source");
     set_attribute(disk, "type", other.attribute("type").value());
-    remove_all(disk, "backingStore");  // libvirt detects it.
+    replace_child(disk, other, "backingStore");
   }
 }
 

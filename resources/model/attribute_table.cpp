@@ -9,6 +9,7 @@
 #include "manifests/number.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/units.hpp"
+#include "resources/model/ip_prefix.hpp"
 
 namespace cierzo {
 namespace {
@@ -20,7 +21,9 @@ AttributeAccess<Owner> choice_of(Enum Owner::*member,
   AttributeAccess<Owner> access;
   for (const auto& word : words) access.choices.push_back(word.first);
   access.print = [=](const Owner& from) {
-    return std::ranges::find(words, from.*member, &std::pair<std::string, Enum>::second)->first;
+    const auto found =
+        std::ranges::find(words, from.*member, &std::pair<std::string, Enum>::second);
+    return found == words.end() ? words.front().first : found->first;
   };
   access.parse = [=](Owner& to, const std::string& text) -> ValueError {
     const auto found = std::ranges::find(words, text, &std::pair<std::string, Enum>::first);
@@ -169,6 +172,19 @@ AttributeAccess<VmSettings> timeout_of(Duration GuestTimeouts::*member, bool may
   return {print, parse};
 }
 
+ValueError parse_allowed_addresses(VmSettings& to, const std::string& text) {
+  constexpr std::size_t entries_max = 64;
+  std::vector<std::string> entries = list_elements(text);
+  const auto is_valid = [](const std::string& one) { return parse_mac(one) || parse_prefix(one); };
+  if (text != any_address &&
+      (entries.size() > entries_max || !std::ranges::all_of(entries, is_valid))) {
+    return "must be `any`, or up to 64 IP addresses, networks and MAC addresses, such as "
+           "[10.0.0.5, 10.1.0.0/24]";
+  }
+  to.allowed_addresses = std::move(entries);
+  return {};
+}
+
 // The channel has no member of its own: it is SSH exactly if there is an SSH user.
 std::string print_channel(const VmSettings& from) {
   return from.ssh.user.empty() ? "agent" : "ssh as " + from.ssh.user;
@@ -270,6 +286,15 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "watchdog", .summary = "`true` adds a watchdog device that resets the VM",
        .vm = choice_of(&VmSettings::watchdog, {{"false", false}, {"true", true}}),
        .restart_key = "watchdog"},
+      {.name = "disk_format", .summary = "Format of a shared disk: `raw` or `qcow2`",
+       .default_note = "recorded at the first start",
+       .vm = choice_of(&VmSettings::disk_format, {{"recorded", std::string()},
+                                                  {"raw", std::string("raw")},
+                                                  {"qcow2", std::string("qcow2")}})},
+      {.name = "allowed_addresses", .summary = "Further addresses that the guest may use, or `any`",
+       .vm = {[](const VmSettings& vm) { return manifests::join(vm.allowed_addresses, "\n"); },
+              parse_allowed_addresses},
+       .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "allowed_addresses"},
   };
   // clang-format on
   return table;

@@ -12,10 +12,24 @@ struct DirectKernel {
   std::string kernel, initrd, cmdline;
 };
 
+// One file of a disk's backing chain.
+struct BackingFile {
+  std::string path, format;
+  bool operator==(const BackingFile&) const = default;
+};
+
 // An image as one host has it.
 struct Image {
   std::string path, format;  // The format is "qcow2", or "raw" for anything else.
   std::optional<DirectKernel> kernel;
+  std::vector<BackingFile> backing{};  // The files below it, nearest first.
+
+  // Returns the backing chain of an overlay of this image.
+  [[nodiscard]] std::vector<BackingFile> chain() const {
+    std::vector<BackingFile> files{{path, format}};
+    files.insert(files.end(), backing.begin(), backing.end());
+    return files;
+  }
 };
 
 enum class ImagePart { disk, kernel, initrd };

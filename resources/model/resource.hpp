@@ -85,6 +85,8 @@ struct GuestTimeouts {
   bool operator==(const GuestTimeouts&) const = default;
 };
 
+inline constexpr const char* any_address = "any";  // See VmSettings::allowed_addresses.
+
 // The settings that a resource makes for all of its VMs and that a role can override. Each member
 // has a row in attribute_table.cpp, and its initializer is the default of that attribute.
 struct VmSettings {
@@ -101,6 +103,10 @@ struct VmSettings {
   Volumes volumes{};
   GuestTimeouts timeouts{};
   bool watchdog = false;  // The VM has a watchdog device, which resets it.
+  std::string disk_format{};  // Of a shared disk: "raw", "qcow2", or empty for the recorded one.
+  // What the guest may use besides its own address and MAC: addresses, networks and MACs, or only
+  // the word `any`. (docs/design/SECURITY.md, "Packet filter")
+  std::vector<std::string> allowed_addresses{};
   bool operator==(const VmSettings&) const = default;
 };
 

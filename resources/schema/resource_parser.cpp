@@ -6,6 +6,7 @@
 #include <set>
 
 #include "manifests/ascii.hpp"
+#include "manifests/join.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/desired/secrets.hpp"
@@ -199,7 +200,11 @@ class ResourceReader {
       backup_ = &entry;
       return;
     }
-    const auto text = scalar_text(entry.value);
+    auto text = scalar_text(entry.value);
+    if (key == "allowed_addresses") {
+      text = manifests::join(as_list(entry.value), "\n",
+                             [](const Value& one) { return scalar_text(one).value_or("?"); });
+    }
     if (key == "pm_password" || key == "root_password") {
       if (!text)
         error(entry.value.at, prefix_ + key, "must be a string");

@@ -39,6 +39,7 @@ struct RootDisk {
   std::vector<VolumeDisk> volumes{};  // One for each of the instance's volumes, ordered by name.
   std::optional<CephLogin> ceph{};    // With it, the paths are "POOL/IMAGE".
   std::string ceph_key{};             // Never log it.
+  std::vector<BackingFile> backing{};  // The files below the root disk, nearest first.
 };
 
 // Identifies a host in storage that several clusters may share.
@@ -91,6 +92,10 @@ class StorageDriver : public HostStorage {
 
   // Resolves the name of an image in a manifest. Refuses with `not_found` when there is none.
   [[nodiscard]] virtual Image find_image(const std::string& name) const = 0;
+  // The same for the image that the instance is about to be started on.
+  [[nodiscard]] virtual Image image_to_start(const Instance& instance) const {
+    return find_image(instance.image);
+  }
   // Makes sure that the instance has a root disk, and retains a disk that a new one supersedes.
   virtual void prepare(const StartVm& start, const Image& image) = 0;
   // Describes the disk that prepare() or expect() provided.

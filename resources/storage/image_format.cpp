@@ -79,8 +79,7 @@ ImageFormat check_variant(ImageFormat format, std::string_view header) {
   if (format.name == "qcow2" && header.size() >= 80) {
     constexpr char external_data_file = 4;  // A bit of incompatible_features, since version 3.
     if (header[7] >= 3 && (header[79] & external_data_file) != 0)
-      return {FormatKind::refused, "", "a qcow2 image whose data is in another file",
-              flatten_advice, true};
+      return refuse("a qcow2 image whose data is in another file", flatten_advice);
     if (!is_zero_field(header, 32, 4))
       return refuse("an encrypted qcow2 image", "Decrypt it with: qemu-img convert");
   }

@@ -52,6 +52,7 @@ TEST(Lint, libraries_depend_one_way) { expect_no_violations(dependencies); }
 TEST(Lint, third_party_headers_are_confined) { expect_no_violations(gates); }
 TEST(Lint, pure_libraries_are_pure) { expect_no_violations(purity); }
 TEST(Lint, known_traps_are_avoided) { expect_no_violations(traps); }
+TEST(Lint, no_disk_format_is_probed) { expect_no_violations(format_probes); }
 TEST(Lint, form) { expect_no_violations(form); }
 
 TEST(Lint, a_class_is_defined_in_one_source_file) {
@@ -94,6 +95,9 @@ TEST(LintRules, catch_violations) {
   EXPECT_TRUE(one(traps({"agent/a.cpp", "socket.send(zmq::buffer(\"abc\"));\n"})));
   EXPECT_TRUE(one(traps({"agent/a.cpp", "co_await offload(pool,\n  [x] { return x; });\n"})));
   EXPECT_TRUE(one(form({"agent/a.cpp", std::string(101, 'x') + "\n"})));
+  EXPECT_TRUE(one(format_probes({"agent/a.cpp", R"(run({"qemu-img", "info", disk});)"})));
+  EXPECT_TRUE(one(format_probes({"agent/a.cpp", R"({"qemu-img", "-f", a, "-b", image};)"})));
+  EXPECT_TRUE(one(format_probes({"agent/a.cpp", R"(return magic == "QFI\xfb";)"})));
   EXPECT_TRUE(one(form({"agent/a.hpp", "int x;\n"})));
   EXPECT_TRUE(one(form({"agent/a.cpp", "// TODO: more\n"})));
 }

@@ -290,6 +290,26 @@ std::vector<std::string> traps(const File& file) {
   return found;
 }
 
+std::vector<std::string> format_probes(const File& file) {
+  std::vector<std::string> found;
+  if (!is_cpp(file.path) || file.path.starts_with("tests/")) return found;
+  static const std::regex tool(R"re("qemu-(img|io|nbd)",[^;]*)re");
+  static const std::regex names_format(R"re("-f"|"--image-opts")re");
+  for (std::sregex_iterator call(file.text.begin(), file.text.end(), tool), end; call != end;
+       ++call) {
+    const std::string words = call->str();
+    const bool probes_backing_file =
+        words.find("\"-b\"") != words.npos && words.find("\"-F\"") == words.npos;
+    if (std::regex_search(words, names_format) && !probes_backing_file) continue;
+    const auto line = std::count(file.text.begin(), file.text.begin() + call->position(), '\n');
+    found.push_back(at(file, static_cast<std::size_t>(line) + 1,
+                       "QEMU must not probe a format; pass -f, and -F with -b"));
+  }
+  if (!file.path.ends_with("/disk_format.cpp") && !file.path.ends_with("/image_format.cpp"))
+    ban(file, R"(QFI\\x)", "only disk_format.cpp may tell a disk's format from its header", found);
+  return found;
+}
+
 std::vector<std::string> form(const File& file) {
   std::vector<std::string> found;
   const std::vector<Line> lines = lines_of(file.text);

@@ -27,6 +27,9 @@ struct File {
 // (T6).
 [[nodiscard]] std::vector<std::string> traps(const File& file);
 
+// Every call of a QEMU tool names the formats of its files, because a guest can forge a header.
+[[nodiscard]] std::vector<std::string> format_probes(const File& file);
+
 // Checks the line length and #pragma once, and bans notes of unfinished work.
 [[nodiscard]] std::vector<std::string> form(const File& file);
 

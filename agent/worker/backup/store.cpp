@@ -80,7 +80,7 @@ class PartWriter {
       return one.image == name && !storage_traits(one.disk).managed;
     });
     if (is_shared_disk) return;
-    if (backing_file(image.path).empty()) return entry.set_path(add_file(image.path));
+    if (image.backing.empty()) return entry.set_path(add_file(image.path));
     const std::string flat = directory_.path + "/image" + std::to_string(manifest_.images_size());
     context_.control.begin_step("merging the image " + name + " with its backing files");
     require_free_space(directory_.path, virtual_size(image.path));

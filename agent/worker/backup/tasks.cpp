@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 
 #include "agent/proto/json.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/join.hpp"
+#include "resources/storage/local/disk_format.hpp"
 
 namespace cierzo {
 namespace {
@@ -102,12 +102,6 @@ StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskC
                          "; for the data from before that, use --id " + earlier);
   }
   return newest[0];
-}
-
-std::string format_of_file(const std::string& path) {
-  std::string magic(4, '\0');
-  std::ifstream(path, std::ios::binary).read(magic.data(), 4);
-  return magic == "QFI\xfb" ? "qcow2" : "raw";
 }
 
 }  // namespace
@@ -244,12 +238,14 @@ Image OpenBackup::fetch_image(const std::string& name, const std::string& prefix
     for (const backup::Manifest::Image& stored : manifest(entry.first).images()) {
       if (stored.name() != name) continue;
       Image image{fetch(stored.path(), "image.img"), {}, {}};
-      image.format = format_of_file(image.path);
+      if (!image.path.empty()) image.format = format_of(image.path);
+      require_standalone(image.path, image.format,
+                         "backup " + stored_.id + " is damaged: its image " + name);
       if (!stored.kernel().empty()) {
         image.kernel = DirectKernel{fetch(stored.kernel(), "kernel"),
                                     fetch(stored.initrd(), "initrd"), stored.cmdline()};
       }
-      mode = stored.mode() & 0666;
+      mode = stored.mode() & 0644;
       return image;
     }
   }

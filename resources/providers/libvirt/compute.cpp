@@ -185,6 +185,7 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.new_disk = disk.fresh;
   input.disk_path = disk.path;
   input.disk_format = disk.format;
+  input.backing = disk.backing;
   input.volumes = disk.volumes;
   input.ceph = disk.ceph;
   if (disk.ceph) hypervisor_.define_ceph_secret(*disk.ceph, disk.ceph_key);
@@ -291,7 +292,7 @@ Outcome LibvirtCompute::create(const StartVm& start) {
     wait_for_name(connection, name, until);  // The old domain may still have the disk open.
     hypervisor_.captures.await_end(name, "the start");
     StorageDriver& storage = storage_.of(start.instance.disk);
-    const auto image = storage.find_image(start.instance.image);
+    const auto image = storage.image_to_start(start.instance);
     storage.prepare(start, image);
     try {
       create_domain(connection, start, prepare_domain(start, image), until);

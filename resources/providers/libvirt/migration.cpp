@@ -250,7 +250,7 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
       refuse("VMs with `channel: ssh` cannot be live-migrated: only the source can log in");
     }
     StorageDriver& storage = storage_.of(instance.disk);
-    const auto image = storage.find_image(instance.image);
+    const auto image = storage.image_to_start(instance);
     storage.expect(instance, image, disk_bytes);
     make_qemu_directory(directory_);
     chown_to_qemu(directory_, qemu_user_of(connection));

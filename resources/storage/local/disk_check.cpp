@@ -156,9 +156,10 @@ bool check_structure(const VolumePaths& files, Duration limit) {
     const std::string alone =
         R"(json:{"driver":"qcow2","backing":null,"file":{"driver":"file","filename":)" +
         json_string(path) + "}}";
-    const ProgramResult ended = is_complete ? run_program({"qemu-img", "check", "-q", alone},
-                                                          until - std::chrono::steady_clock::now())
-                                            : ProgramResult{};
+    const ProgramResult ended = is_complete
+                                    ? run_program({"qemu-img", "check", "-q", "-f", "qcow2", alone},
+                                                  until - std::chrono::steady_clock::now())
+                                    : ProgramResult{};
     is_complete = ended.status >= 0;
     if (ended.status == check_incomplete && blames_the_host(ended.output))
       refuse("cannot check " + path + ": " + ended.output);

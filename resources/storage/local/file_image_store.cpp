@@ -237,9 +237,8 @@ FileImageStore::Known FileImageStore::inspect(const std::string& image) const {
       known.content.files.push_back({part, static_cast<std::uint64_t>(status.st_size),
                                      digest == digests_.end() ? "" : digest->second});
     }
-    const std::string below = backing_file(path);
-    if (!below.empty()) {
-      refuse("the image is an overlay of " + below +
+    if (!found.backing.empty()) {
+      refuse("the image is an overlay of " + found.backing.front().path +
              ", and only standalone images are copied; flatten it with: qemu-img convert -O qcow2");
     }
   });
@@ -491,6 +490,7 @@ void FileImageStore::put_in_place(const std::string& image, const Writing& writi
   if (const std::string below = backing_file(disk); !below.empty()) {
     refuse("rejected " + image + ": it is an overlay of " + below);
   }
+  require_standalone(disk, format_of(disk), image);
   for (const ImageFile& file : writing.content.files) {
     if (file.part == ImagePart::disk) continue;
     rename_file(part_path(image, file.part), path + suffix_of(file.part));

@@ -46,6 +46,10 @@ class LocalStorage : public StorageDriver {
   }
 
   Image find_image(const std::string& name) const override { return disks_.find(name); }
+  Image image_to_start(const Instance& instance) const override {
+    return storage_traits(instance.disk).managed ? disks_.find(instance.image)
+                                                 : disks_.find_shared(instance);
+  }
   void prepare(const StartVm& start, const Image& image) override {
     const StorageTraits traits = storage_traits(start.instance.disk);
     if (traits.replicated) check_disk(disks_, start);
@@ -55,10 +59,13 @@ class LocalStorage : public StorageDriver {
   RootDisk root_disk(const StartVm& start, const Image& image) const override {
     const InstanceName& name = start.instance.name;
     if (!storage_traits(start.instance.disk).managed) {
-      return {image.path, image.format, disks_.nvram_path(name), start.new_disk};
+      RootDisk shared{image.path, image.format, disks_.nvram_path(name), start.new_disk};
+      shared.backing = image.backing;
+      return shared;
     }
     RootDisk disk{disks_.overlay_path(name), "qcow2", disks_.nvram_path(name),
                   disks_.is_fresh(name)};
+    disk.backing = image.chain();
     for (const auto& [volume, path] : disks_.volumes(name)) {
       disk.volumes.push_back({volume, path, "qcow2"});
     }

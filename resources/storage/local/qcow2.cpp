@@ -36,13 +36,6 @@ constexpr std::string_view owner_suffix = ".owner";
 constexpr std::string_view expected_suffix = ".expected";
 constexpr std::string_view mounted_note = "/disks.mounted";  // In the state directory.
 constexpr std::string_view unfinished_suffix = ".new";
-constexpr std::string_view qcow2_magic{"QFI\xfb", 4};
-
-std::uint64_t big_endian(std::string_view bytes) {
-  std::uint64_t value = 0;
-  for (const char byte : bytes) value = value << 8 | static_cast<unsigned char>(byte);
-  return value;
-}
 
 std::string resolved(const fs::path& directory, const std::string& path) {
   return path.empty() ? path : (directory / path).lexically_normal().string();
@@ -115,6 +108,9 @@ std::string image_file_problem(const std::string& path) {
   const fs::file_status status = fs::status(path, error);
   if (fs::is_regular_file(status)) {
     if (::access(path.c_str(), R_OK) != 0) return "the agent cannot read it. Check its permissions";
+    std::string recorded;
+    (void)guarded([&] { recorded = recorded_format(path); });
+    if (recorded == "raw") return {};  // Its guest may have written anything.
     return format_problem(detect_image_format(first_bytes(path, image_header_bytes)), path);
   }
   if (fs::is_block_file(status))
@@ -160,18 +156,6 @@ std::string file_identity(const std::string& path) {
   if (stat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode)) return {};
   return std::to_string(status.st_size) + "-" + std::to_string(status.st_mtim.tv_sec) + "." +
          std::to_string(status.st_mtim.tv_nsec) + "-" + std::to_string(status.st_ino);
-}
-
-std::string backing_file(const std::string& path) {
-  // docs/interop/qcow2.txt: magic, version (4), offset (8) and length (4) of the backing file's
-  // name, which lies in the first cluster; the name is at most 1023 bytes.
-  const std::string header = first_bytes(path, 64 * 1024);
-  const std::string_view bytes = header;
-  if (bytes.size() < 20 || bytes.substr(0, 4) != qcow2_magic) return {};
-  const auto offset = big_endian(bytes.substr(8, 8));
-  const auto length = big_endian(bytes.substr(16, 4));
-  if (offset == 0 || length > 1023 || offset > bytes.size() - length) return {};
-  return std::string(bytes.substr(offset, length));
 }
 
 Disks::Disks(std::string images_directory, std::string state_directory)
@@ -256,13 +240,30 @@ std::map<std::string, std::string> Disks::images() const {
   return images;
 }
 
-Image Disks::find(const std::string& name) const {
+Image Disks::find_shared(const Instance& instance) const {
+  const std::string& name = instance.image;
+  const std::string path = name.starts_with('/') ? name : images_directory_ + "/" + name;
+  const std::string& declared = instance.disk_format;
+  if (declared == "raw" || declared == "qcow2") {
+    // The record only serves other uses of the file, so a read-only directory is no obstacle.
+    if (path_exists(path)) (void)guarded([&] { record_format(path, declared); });
+    return find(name, declared);
+  }
+  const Image image = find(name);
+  if (image.format == "qcow2" && path.ends_with(".raw") && recorded_format(path).empty())
+    refuse(path + " is named like a raw disk, but has a qcow2 header; set disk_format");
+  if (const Outcome stored = guarded([&] { record_format(path, image.format); }); !stored.ok())
+    refuse("cannot record the format of the disk: " + stored.text + "; set disk_format");
+  return image;
+}
+
+Image Disks::find(const std::string& name, const std::string& format) const {
   const bool absolute = !name.empty() && name.front() == '/';
   if (!absolute && (name.empty() || name.find('/') != std::string::npos)) {
     refuse("image '" + name + "' must be a file name or an absolute path");
   }
   const std::string path = absolute ? name : images_directory_ + "/" + name;
-  if (const std::string problem = image_file_problem(path); !problem.empty())
+  if (const std::string problem = image_file_problem(path); !problem.empty() && format != "raw")
     refuse("cannot use the image " + name + ": " + problem);
   std::error_code error;
   if (!fs::is_regular_file(path, error)) {
@@ -271,7 +272,8 @@ Image Disks::find(const std::string& name) const {
   }
   Image image;
   image.path = fs::absolute(path).lexically_normal().string();
-  image.format = first_bytes(path, 4) == qcow2_magic ? "qcow2" : "raw";
+  image.format = format.empty() ? format_of(path) : format;
+  image.backing = backing_chain(image.path, image.format, images_directory_);
   image.kernel = read_sidecar(path + ".yaml");
   return image;
 }

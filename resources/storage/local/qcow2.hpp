@@ -11,6 +11,7 @@
 #include "resources/model/action.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/image.hpp"
+#include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/retention_area.hpp"
 
 namespace cierzo {
@@ -40,8 +41,10 @@ class Disks {
 
   // Resolves a name in the image directory or an absolute path, or refuses with `not_found`. The
   // sidecar of `web.qcow2` is `web.qcow2.yaml`, and may set `kernel`, `initrd` (relative paths) and
-  // `cmdline`.
-  [[nodiscard]] Image find(const std::string& name) const;
+  // `cmdline`. An empty `format` stands for format_of() the file.
+  [[nodiscard]] Image find(const std::string& name, const std::string& format = {}) const;
+  // The same for the shared disk that an instance is about to write to. It records the format.
+  [[nodiscard]] Image find_shared(const Instance& instance) const;
 
   // Lists all overlays or throws, because a disk that is not listed counts as missing.
   [[nodiscard]] std::map<InstanceName, DiskUse> overlays() const;
@@ -175,8 +178,5 @@ class Disks {
 // Fingerprints an image without reading all of it: its size, samples from all over it, and the
 // start of the first partition, where the file system records its last write.
 [[nodiscard]] std::string sample_of(const std::string& path);
-
-// Returns the backing file of a qcow2 file; empty if it has none or is not qcow2.
-[[nodiscard]] std::string backing_file(const std::string& path);
 
 }  // namespace cierzo

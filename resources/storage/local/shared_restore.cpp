@@ -1,13 +1,13 @@
 #include "resources/storage/local/shared_restore.hpp"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
 
-#include "resources/common/text.hpp"
 #include "resources/os/files.hpp"
-#include "resources/os/subprocess.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 namespace {
@@ -25,12 +25,20 @@ std::string shared_disk_of(const RetentionArea& retention, const InstanceName& n
   return disk;
 }
 
+// QEMU locks byte 101 of each file that it may write to (block/file-posix.c).
+bool has_writer(const std::string& disk) {
+  const UniqueFd file(::open(disk.c_str(), O_RDONLY | O_CLOEXEC));
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  lock.l_start = 101;
+  lock.l_len = 1;
+  return file && ::fcntl(file.get(), F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
 void keep_replaced_disk(const std::string& disk, const std::string& restored,
                         const std::string& id) {
-  // QEMU's lock reveals a VM that this cluster does not know. A damaged disk is no obstacle.
-  const ProgramResult probe = run_program({"qemu-img", "info", disk}, std::chrono::seconds(10));
-  if (probe.timed_out || (!probe.ok && probe.output.find("\" lock") != std::string::npos))
-    refuse(disk + " is in use: " + brief(probe.output));
+  // The lock reveals a VM that this cluster does not know.
+  if (has_writer(disk)) refuse(disk + " is in use: a QEMU process has it open for writing");
   struct stat old {};
   if (::stat(disk.c_str(), &old) != 0) refuse_errno(disk);
   // A server that maps root to another user refuses this, and then the mode has to suffice.

@@ -11,27 +11,17 @@
 namespace cierzo::rbd {
 namespace {
 
-// The file and its backing files, which are all part of its content.
-std::vector<std::string> chain_of(const Image& file) {
-  constexpr std::size_t chain_max = 32;
-  std::vector<std::string> chain{file.path};
-  for (std::string next; !(next = backing_file(chain.back())).empty();) {
-    if (chain.size() == chain_max) refuse(file.path + " has too many backing files");
-    chain.push_back((std::filesystem::path(chain.back()).parent_path() / next).string());
-  }
-  return chain;
-}
-
 std::string identity_of(const Image& file) {
   std::string identity;
-  for (const std::string& path : chain_of(file)) identity += path + "=" + file_identity(path) + " ";
+  for (const auto& [path, format] : file.chain())
+    identity += path + "=" + file_identity(path) + " ";
   return identity;
 }
 
 std::string hash_content(const Image& file) {
   Sha256 hash;
   std::string block(1 << 20, '\0');
-  for (const std::string& path : chain_of(file)) {
+  for (const auto& [path, format] : file.chain()) {
     std::ifstream in(path, std::ios::binary);
     while (in.read(block.data(), static_cast<std::streamsize>(block.size())).gcount() > 0)
       hash.add(std::string_view(block).substr(0, static_cast<std::size_t>(in.gcount())));

@@ -67,7 +67,7 @@ inline constexpr int count<election::Message> = 2;
 template <>
 inline constexpr int count<election::Record> = 12;
 template <>
-inline constexpr int count<VmSettings> = 13;
+inline constexpr int count<VmSettings> = 15;
 template <>
 inline constexpr int count<GuestTimeouts> = 3;
 template <>

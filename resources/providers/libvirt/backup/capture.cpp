@@ -125,7 +125,8 @@ class Capturer::Capture final : public DiskCapture {
     const auto domain = hypervisor_.find(connection, name_);
     if (domain ? !domain->metadata || run_state(domain->handle) != RunState::running : running)
       refuse(name_.value + " is not running on this host");
-    domain ? begin_running(connection, *domain, scripts) : begin_stopped(instance);
+    domain ? begin_running(connection, *domain, scripts, instance.disk_format)
+           : begin_stopped(instance);
     const std::string id = owner_.disks_.disk_id(name_);
     disk_id = id.substr(std::min(id.size(), name_.value.size() + 1));
     if (const std::string variables = owner_.disks_.nvram_path(name_); path_exists(variables)) {
@@ -162,9 +163,9 @@ class Capturer::Capture final : public DiskCapture {
   }
 
   void begin_running(const Connection& connection, const DomainFound& domain,
-                     const BackupScripts& scripts) {
+                     const BackupScripts& scripts, const std::string& format) {
     require_free_space(directory_);
-    const std::string job = describe_job(connection, domain);
+    const std::string job = describe_job(connection, domain, format);
     if (is_guest_frozen(domain) == true) refuse(name_.value + ": " + frozen_guest_error(name_));
     marker_ = {domain.name.uuid, domain.name.id};
     start_watchdog();
@@ -242,12 +243,13 @@ class Capturer::Capture final : public DiskCapture {
   }
 
   // Fills in `disks`, and returns the XML of the job.
-  std::string describe_job(const Connection& connection, const DomainFound& domain) {
+  std::string describe_job(const Connection& connection, const DomainFound& domain,
+                           const std::string& format) {
     const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
     if (!xml) hypervisor_.refuse_last(connection, "reading the XML of " + name_.value);
     std::string root = owner_.disks_.overlay_path(name_);
     if (!storage_traits(domain.metadata->disk).managed) {
-      const Image image = owner_.disks_.find(image_of(domain.metadata->spec_digest));
+      const Image image = owner_.disks_.find(image_of(domain.metadata->spec_digest), format);
       root = image.path;
       shared_format = image.format;
     }

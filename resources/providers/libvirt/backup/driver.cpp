@@ -169,8 +169,12 @@ void LibvirtBackup::retain(const Instance& instance, const std::string& id,
   } else {
     // The disk may be a symbolic link, which must stay one.
     const std::string shared = std::filesystem::weakly_canonical(image_path(instance.image));
-    convert_raw(disks.files.at(""), disks.shared_format == "raw" ? "raw" : "qcow2",
-                restored_shared_path(shared, id), control);
+    // The disk keeps its format, because the record cannot change together with the file.
+    std::string format =
+        instance.disk_format.empty() ? recorded_format(shared) : instance.disk_format;
+    if (format.empty())
+      record_format(shared, format = disks.shared_format == "raw" ? "raw" : "qcow2");
+    convert_raw(disks.files.at(""), format, restored_shared_path(shared, id), control);
     point_to_shared_disk(entry, shared);
   }
   write_owner(entry + "/owner", instance.name, owner);

@@ -101,6 +101,7 @@ class LibvirtSandbox final : public Sandbox {
     } else {
       input.disk_path = file_of(instance.name, "qcow2");
       input.disk_format = "qcow2";
+      input.backing = image.chain();
       run_to_end({"qemu-img", "create", "-q", "-f", "qcow2", "-F", image.format, "-b", image.path,
                   input.disk_path},
                  control_);
