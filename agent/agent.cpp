@@ -125,6 +125,9 @@ void Agent::start() {
     deps_.executor.post([this, event] { worker_.event(event); });
   });
   deps_.network.set_members(node_.members());
+  shared_.tokens = api_tokens(node_.local_view());  // Until a leader sends them.
+  if (!shared_.tokens.empty()) worker_.set_shared_digest("unconfirmed");
+  use_shared_state();
   worker_.start();
   leaderless_since_ = now();
   if (node_.timing() != config_.timing) {
@@ -181,6 +184,7 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* result = std::get_if<CommandResult>(&message)) {
     if (leader != nullptr) leader->result(from, *result);
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
+    if (node_.leader() && node_.leader()->owner == from) take_shared_state(request->shared);
     worker_.ask_images(request->images);
     worker_.ask_originals(request->originals);
     worker_.storage().watch(request->storage, request->marked);
@@ -208,6 +212,23 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* tested = std::get_if<AddressTested>(&message)) {
     address_tester_.received(from, *tested);
   }
+}
+
+void Agent::take_shared_state(const std::string& text) {
+  if (shared_text_ == text) return;
+  shared_text_ = text;
+  shared_ = decode_shared_state(text);
+  worker_.set_shared_digest(shared_state_digest(text));
+  use_shared_state();
+}
+
+void Agent::use_shared_state() {
+  deps_.drivers.compute.protect_hosts(protected_hosts(node_.members(), shared_));
+}
+
+void Agent::handle(const election::MembersChanged& fact) {
+  deps_.network.set_members(fact.members);
+  use_shared_state();
 }
 
 // The leader names a replica's host by its first address. Only this host knows which links work.

@@ -92,12 +92,14 @@ class Agent final : private ElectionListener, private WorkerOwner {
   void handle(const election::HostStopped& fact);
   void handle(const election::HostLost& fact);
   void handle(const election::InventoryDigest& fact);
-  void handle(const election::MembersChanged& fact) { deps_.network.set_members(fact.members); }
+  void handle(const election::MembersChanged& fact);
   void handle(const election::ClusterFounded& fact);
   void handle(const election::StateJoined& fact);
   void handle(const election::ClusterRecovered& fact);
   void handle(const election::RivalCluster& fact);
 
+  void take_shared_state(const std::string& text);
+  void use_shared_state();
   void choose_replication_link(Command& command) const;
   void load_host_events();
   // Emits the event "HOST `text`" and notifies the leader.
@@ -136,6 +138,8 @@ class Agent final : private ElectionListener, private WorkerOwner {
 
   std::set<std::string> invited_;                // The keys that the network was last given.
   std::map<HostId, std::string> refused_peers_;  // With the reason; see peer_refused().
+  SharedState shared_;
+  std::optional<std::string> shared_text_;  // None until a leader has sent it.
   std::optional<Time> leaderless_since_;
   std::map<std::string, std::string> host_events_;  // The last event of each host, by its name.
 };

@@ -7,6 +7,7 @@
 #include "agent/config/address.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/runtime/clock.hpp"
+#include "manifests/join.hpp"
 #include "resources/common/ipv4.hpp"
 
 namespace cierzo {
@@ -21,6 +22,25 @@ std::string sole_voter_warning(const election::Members& members,
   if (!alone || !election::first_term(committed)) return {};
   return "the only voter since the cluster was recovered; when other hosts have joined, run "
          "`agentctl host set NAME --voter yes`";
+}
+
+std::string describe_missing_filter(const FilterReport& filter) {
+  if (!filter.error.empty()) {
+    return "its packet filter cannot be loaded, so a guest can disturb the cluster's network (" +
+           filter.error + "). Install or repair nftables";
+  }
+  if (filter.unfiltered.empty()) return {};
+  return "the packet filter does not cover every interface of " +
+         manifests::join(filter.unfiltered, ", ", &InstanceName::value) +
+         ". It needs a Linux bridge, and an interface from the manifest";
+}
+
+std::string describe_dropped_packets(const FilterReport& filter) {
+  if (filter.dropping.empty()) return {};
+  return "the packet filter drops packets of " +
+         manifests::join(filter.dropping, ", ", &InstanceName::value) +
+         ", for a forged address, a flood or a host's port. If a guest needs further addresses, "
+         "set allowed_addresses in its manifest";
 }
 
 }  // namespace
@@ -63,6 +83,8 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       for (const NetworkState& state : leader->network_states(facts.id, all)) {
         add(api::HostReason::network_fault, describe_network(state));
       }
+      add(api::HostReason::filter_unavailable, describe_missing_filter(report->filter));
+      add(api::HostReason::packets_dropped, describe_dropped_packets(report->filter));
       for (const ImageCopy& copy : report->copies) {
         if (report->images.contains(copy.image)) continue;  // The copy has finished.
         add(copy.in_progress ? api::HostReason::image_copy : api::HostReason::image_copy_failed,

@@ -69,6 +69,8 @@ LibvirtConfig provider_config(const Config& config) {
   // A replica's server has a single address, and must be reachable over every link.
   if (listens_on != "*" && config.listen.size() == 1) made.replication.address = listens_on;
   made.ceph = config.ceph;
+  made.trusted_vms = config.trusted_vms;
+  made.shared_addresses = config.shared_addresses;
   return made;
 }
 

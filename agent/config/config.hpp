@@ -91,6 +91,8 @@ struct Config {
   CephConfig ceph{};
   // The cluster links that migrations and replicated disks from this host prefer.
   std::uint32_t migration_link = 0, replication_link = 0;
+  std::vector<std::string> trusted_vms{};  // The instances that may reach the hosts' ports.
+  std::vector<std::string> shared_addresses{};  // Those of this host that a VM may take over.
 };
 
 struct ConfigRead {

@@ -149,6 +149,15 @@ const std::vector<Key>& keys() {
        "probes. Turn it off if "
        "the bridge's own interface is not in the guests' VLAN, or if a filter drops the probes.",
        [](Draft& d, const Field& f) { keep(f.boolean(), d.config.networks.back().probe); }},
+      {"filter.trusted_vms", "none",
+       "The instance, or list of instances, that the packet filter lets reach the hosts' ports for "
+       "agents and replicas, such as a router between the hosts. Set it on every host that can "
+       "run them.",
+       [](Draft& d, const Field& f) { d.config.trusted_vms = f.texts(); }},
+      {"filter.shared_addresses", "none",
+       "The IP address, or list of addresses, that this host has at times and that a VM may take "
+       "over, such as a virtual IP. No VM can use any other address of a host.",
+       [](Draft& d, const Field& f) { d.config.shared_addresses = f.texts(); }},
       {"capacity.memory", "the host's memory minus reserved_memory",
        "The total memory that VMs may use on this host, in KiB or with a unit, such as `2 GiB`.",
        [](Draft& d, const Field& f) { d.config.capacity.memory_kib = f.memory_kib(); }},

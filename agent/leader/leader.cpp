@@ -69,6 +69,10 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
   desired_changed_ = true;
   for (const auto& controller : controllers_) controller->catalog_changed(catalog);
   update_images_wanted();
+  if (std::vector<ApiToken> tokens = api_tokens(catalog); tokens != shared_.tokens) {
+    shared_.tokens = std::move(tokens);
+    publish_shared_state();
+  }
   originals_wanted_ = originals_to_hold(desired_, cluster_.observed);
   for (const HostFacts& host : deps_.election.usable_hosts()) {
     names_[host.id] = host.name;
@@ -94,6 +98,12 @@ void Leader::update_images_wanted() {
   std::erase_if(images_awaited_, [&](const auto& entry) { return !images.contains(entry.first); });
 }
 
+// want_report() passes it on.
+void Leader::publish_shared_state() {
+  shared_text_ = encode_shared_state(shared_);
+  shared_digest_ = shared_state_digest(shared_text_);
+}
+
 void Leader::report(const Report& report) {
   // A report from an earlier lease epoch may miss commands that were sent in that epoch.
   if (report.term != term_ || report.lease_epoch < deps_.election.lease_epoch(report.host)) return;
@@ -103,6 +113,10 @@ void Leader::report(const Report& report) {
   const Report* before = inventory_.of(report.host);
   if (before == nullptr || before->contents != report.contents) recorder_->images_changed();
   inventory_.take(report, now());
+  if (const auto& addresses = report.filter.addresses;
+      !addresses.empty() && std::exchange(shared_.addresses[report.host], addresses) != addresses) {
+    publish_shared_state();
+  }
   clock_.take(report.host, report.wall_seconds, now());
   // A host that has not polled its hypervisor may not see the effects of its commands yet.
   if (report.polled) dispatcher_.acknowledge(report);
@@ -116,13 +130,13 @@ void Leader::want_report(HostId host, const std::string& digest) {
       report != nullptr && inventory_.digest(host) == digest &&
       report->images_asked == images_wanted_ && storage_->is_covered_by(*report) &&
       std::ranges::equal(report->originals, originals_wanted_, {}, &OriginalVm::uuid) &&
-      !dispatcher_.awaits_report(host);
+      report->shared_digest == shared_digest_ && !dispatcher_.awaits_report(host);
   if (!current) request_report(host);
 }
 
 void Leader::request_report(HostId host) {
   deps_.peers.send(host, ReportRequest{images_wanted_, storage_->wanted(), storage_->marked(),
-                                       originals_wanted_});
+                                       originals_wanted_, shared_text_});
 }
 
 bool Leader::probe_storage(const std::vector<std::string>& sources) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "agent/cluster/catalog_view.hpp"
+#include "agent/cluster/shared_state.hpp"
 #include "agent/leader/command_dispatcher.hpp"
 #include "agent/leader/controller.hpp"
 #include "agent/leader/dependencies.hpp"
@@ -132,6 +133,7 @@ class Leader {
   };
 
   void update_images_wanted();
+  void publish_shared_state();
   void request_report(HostId host);
   void observe(ClusterState& cluster) const;
   void converge();
@@ -150,6 +152,8 @@ class Leader {
   std::vector<std::string> images_wanted_;      // Absolute paths, sorted.
   std::map<std::string, Time> images_awaited_;  // ClusterState::images_awaited
   std::vector<std::string> originals_wanted_;   // UUIDs, sorted.
+  SharedState shared_;
+  std::string shared_text_, shared_digest_;     // Of shared_.
   ClusterState cluster_;                        // The input of the last plan.
   CommandDispatcher dispatcher_;
   AutoscaleStatuses autoscaling_;

@@ -57,12 +57,14 @@ void put(const ReportRequest& from, wire::Envelope& to) {
   to.mutable_report_request()->mutable_storage()->Add(from.storage.begin(), from.storage.end());
   to.mutable_report_request()->mutable_marked()->Add(from.marked.begin(), from.marked.end());
   for (const std::string& uuid : from.originals) to.mutable_report_request()->add_originals(uuid);
+  to.mutable_report_request()->set_shared(from.shared);
 }
 ReportRequest get(const wire::ReportRequest& from, Checker& check) {
   return {codec::get_names(from.images(), check, "report request: path of an image too long"),
           {from.storage().begin(), from.storage().end()},
           {from.marked().begin(), from.marked().end()},
-          codec::get_names(from.originals(), check, "report request: UUID too long")};
+          codec::get_names(from.originals(), check, "report request: UUID too long"),
+          from.shared()};
 }
 void put(const BackupMessage& from, wire::Envelope& to) { to.set_backup(from.bytes); }
 void put(const Command& from, wire::Envelope& to) { *to.mutable_command() = codec::put(from); }

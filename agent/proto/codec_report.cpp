@@ -392,6 +392,11 @@ void put(const Report& report, wire::Envelope& envelope) {
   for (const RetainedDisk& disk : report.retained) *to.add_retained() = put(disk);
   to.set_replicates(report.replicates);
   to.set_isolates_seats(report.isolates_seats);
+  to.set_filter_error(report.filter.error);
+  for (const InstanceName& name : report.filter.dropping) to.add_filter_dropping(name.value);
+  for (const InstanceName& name : report.filter.unfiltered) to.add_filter_unfiltered(name.value);
+  for (const std::string& address : report.filter.addresses) to.add_addresses(address);
+  to.set_shared_digest(report.shared_digest);
   to.set_replication_problem(report.replication_problem);
   for (const Replica& replica : report.replicas) *to.add_replicas() = put(replica);
   for (const InstanceName& name : report.pool.disks) to.add_pool_disks(name.value);
@@ -480,6 +485,11 @@ Report get(const wire::Report& from, Checker& check) {
   for (const wire::RetainedDisk& disk : from.retained()) to.retained.push_back(get(disk, check));
   to.replicates = from.replicates();
   to.isolates_seats = from.isolates_seats();
+  to.filter.error = from.filter_error();
+  for (const std::string& name : from.filter_dropping()) to.filter.dropping.push_back({name});
+  for (const std::string& name : from.filter_unfiltered()) to.filter.unfiltered.push_back({name});
+  to.filter.addresses = get_names(from.addresses(), check, "report: address too long");
+  to.shared_digest = check.name(from.shared_digest(), "report: digest too long");
   to.replication_problem = from.replication_problem();
   for (const wire::Replica& replica : from.replicas()) to.replicas.push_back(get(replica, check));
   for (const std::string& name : from.pool_disks())

@@ -75,6 +75,7 @@ struct ReportRequest {
   std::vector<std::string> marked{};
   // The UUIDs of the originals of running resources, sorted. The host keeps them from starting.
   std::vector<std::string> originals{};
+  std::string shared{};  // See agent/cluster/shared_state.hpp.
 };
 
 // An API request that is forwarded to the leader. Only the leader of `term` may begin a change, and

@@ -390,6 +390,17 @@ void ActionRunner::set_clock(const Resume& resume, Time give_up) {
 }
 
 void ActionRunner::begin(Configure configure) {
+  if (const std::string pinned = std::exchange(context_.pinned_address, {});
+      !pinned.empty() && pinned != configure.address) {
+    return call(
+        "changing the packet filter", call_deadline,
+        [compute = context_.compute, name = action_.instance, configure] {
+          return compute->pin_address(name, configure.incarnation, configure.address);
+        },
+        [self = shared_from_this(), configure](Outcome outcome) {
+          outcome.ok() ? self->begin(configure) : self->finish(std::move(outcome));
+        });
+  }
   if (context_.in_cloud) configure.network = NetworkBy::cloud_init;
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});

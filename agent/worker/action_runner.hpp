@@ -49,6 +49,7 @@ struct ActionContext {
   // Opens, changes or closes the cloud gateway, and calls back when that is done.
   std::function<void(const SetGateway&, std::function<void(Outcome)>)> set_gateway;
   GuestDisks disks;       // Those of the instance's VM on this host.
+  std::string pinned_address;  // The one that its packet filter allows; empty if it allows any.
   bool in_cloud = false;  // The guest is a cloud instance behind this host's gateway.
 };
 

@@ -250,6 +250,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   if (subject.vm) {
     const VmMetadata& metadata = subject.vm->metadata;
     action_context.disks = {metadata.disk_bytes != 0, metadata.volumes};
+    if (metadata.port_filter) action_context.pinned_address = metadata.port_filter->address;
   }
   action_context.copy_image = [this](const CopyImage& copy) { return copier_.begin(copy); };
   action_context.migrate = [this, id = command.id, may_begin = action_context.may_begin](
@@ -655,6 +656,8 @@ Report Worker::report() const {
   report.retained = storage_.retained();
   report.pool = poll.disks.pool;
   report.gateway = gateway_.report(config_.self);
+  report.filter = poll.filter;
+  report.shared_digest = shared_digest_;
   report.software = CIERZO_VERSION;
   return report;
 }

@@ -96,6 +96,8 @@ class Worker final : private MigratorOwner {
   void ask_images(std::vector<std::string> paths);
   // Sets the originals of imported VMs that the host holds and reports on.
   void ask_originals(std::vector<std::string> uuids);
+  // Sets Report::shared_digest.
+  void set_shared_digest(std::string digest) { shared_digest_ = std::move(digest); }
   // These handle the messages of other hosts.
   [[nodiscard]] ImageCopier& copier() { return copier_; }
   [[nodiscard]] Migrator& migrator() { return migrator_; }
@@ -173,6 +175,7 @@ class Worker final : private MigratorOwner {
   // image that was not checked is unknown, not absent.
   std::vector<std::string> images_asked_, images_looked_for_;
   std::vector<std::string> originals_asked_;
+  std::string shared_digest_;
   bool retired_ = false;
   bool polled_ = false, hypervisor_answers_ = false, disks_unreadable_ = false;
   bool disks_polled_ = false;  // The disks were listed after a boot; see fresh_boot.

@@ -144,6 +144,10 @@ std::string report_digest(const Report& report) {
   }
   for (const OriginalVm& vm : report.originals)
     input.add(vm.uuid, vm.name, vm.running, vm.autostart);
+  input.add(report.shared_digest, report.filter.error);
+  input.add_all(report.filter.addresses);
+  for (const InstanceName& name : report.filter.dropping) input.add(name.value);
+  for (const InstanceName& name : report.filter.unfiltered) input.add(name.value, true);
   return input.digest();
 }
 

@@ -162,6 +162,8 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     instance.image = vm.image;
     static_cast<VmSettings&>(instance) = vm_settings_of(vm.roles, resource, type);
     instance.spec_digest = spec_digest(instance);
+    if (!resource.imported_from.empty() && instance.allowed_addresses.empty())
+      instance.allowed_addresses = {any_address};
     instance.stateful =
         storage_traits(instance.disk).replicated ||
         is_stateful(vm.roles, instance.roles, resource, type, !instance.volumes.empty());

@@ -360,7 +360,7 @@ std::string domain_xml(const DomainInput& input) {
   if (storage_traits(input.instance.disk).replicated) prepare_for_replica(devices, input);
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
   set_interfaces(devices, input, uuid);
-  if (port_filter_of(input.instance)) name_seat_port(devices, input.instance.name, input.bridge);
+  name_taps(devices, input.instance, input.bridge);
   set_guest_agent(devices);
   if (input.instance.timeouts.hang != Duration::zero()) add_panic_device(domain, devices);
   set_watchdog(devices, input.instance.watchdog);

@@ -3,6 +3,8 @@
 #include <pugixml.hpp>
 #include <string_view>
 
+#include "resources/filter/ruleset.hpp"
+
 namespace cierzo {
 
 std::vector<BridgePort> bridge_ports(const std::string& xml) {
@@ -18,6 +20,19 @@ std::vector<BridgePort> bridge_ports(const std::string& xml) {
       plugs.push_back({name, bridge, one.child("mac").attribute("address").value()});
   }
   return plugs;
+}
+
+bool has_unfiltered_interface(const std::string& xml) {
+  pugi::xml_document document;
+  document.load_buffer(xml.data(), xml.size());
+  for (const pugi::xml_node one :
+       document.document_element().child("devices").children("interface")) {
+    if (!is_filtered_tap(one.child("target").attribute("dev").value()) ||
+        !one.child("source").attribute("bridge") || one.child("virtualport")) {
+      return true;
+    }
+  }
+  return false;
 }
 
 bool guest_agent_connected(const std::string& xml) {

@@ -7,7 +7,7 @@
 
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/nodes.hpp"
-#include "resources/lab/isolation.hpp"
+#include "resources/filter/ruleset.hpp"
 
 namespace cierzo {
 namespace {
@@ -59,7 +59,7 @@ void copy_interface_sources(xml_node devices, xml_node destination) {
     if (!interface.child("virtualport")) replace_child(interface, other, "virtualport");
     set_attribute(interface, "type", other.attribute("type").value());
     interface.remove_child("target");  // The destination names its own tap device.
-    if (target_of(other).starts_with(seat_port_prefix)) replace_child(interface, other, "target");
+    if (is_filtered_tap(target_of(other))) replace_child(interface, other, "target");
     other = other.next_sibling("interface");
   }
 }

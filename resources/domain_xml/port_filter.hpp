@@ -1,4 +1,4 @@
-// The parts of a domain's XML that the isolation of seats needs. Only this directory uses them.
+// The parts of a domain's XML that the packet filter needs. Only this directory uses them.
 #pragma once
 #include <optional>
 #include <string>
@@ -8,10 +8,10 @@
 
 namespace cierzo {
 
-// Names the VM's tap device after seat_port(). Throws std::invalid_argument unless the VM has only
-// one interface and that is on `bridge`, because any other would bypass the packet filter.
-void name_seat_port(pugi::xml_node devices, const InstanceName& instance,
-                    const std::string& bridge);
+// Names the VM's tap devices after tap_name(). Throws std::invalid_argument for an isolated seat
+// unless it has only one interface and that is on `bridge`, because any other would bypass its
+// rules.
+void name_taps(pugi::xml_node devices, const Instance& instance, const std::string& bridge);
 
 // These store the filter in attributes of Cierzo's metadata element.
 void write_port_filter(pugi::xml_node metadata, const PortFilter& filter);

@@ -173,11 +173,10 @@ AttributeAccess<VmSettings> timeout_of(Duration GuestTimeouts::*member, bool may
 }
 
 ValueError parse_allowed_addresses(VmSettings& to, const std::string& text) {
-  constexpr std::size_t entries_max = 64;
   std::vector<std::string> entries = list_elements(text);
   const auto is_valid = [](const std::string& one) { return parse_mac(one) || parse_prefix(one); };
   if (text != any_address &&
-      (entries.size() > entries_max || !std::ranges::all_of(entries, is_valid))) {
+      (entries.size() > allowed_addresses_max || !std::ranges::all_of(entries, is_valid))) {
     return "must be `any`, or up to 64 IP addresses, networks and MAC addresses, such as "
            "[10.0.0.5, 10.1.0.0/24]";
   }

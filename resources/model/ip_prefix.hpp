@@ -9,6 +9,8 @@
 
 namespace cierzo {
 
+inline constexpr std::size_t allowed_addresses_max = 64;  // The entries of that attribute.
+
 struct IpPrefix {
   bool is_v6 = false;
   std::array<unsigned char, 16> bytes{};  // In network order. IPv4 uses the first four.

@@ -3,9 +3,12 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "resources/common/ids.hpp"
 
 namespace cierzo {
 
@@ -25,6 +28,27 @@ struct NetworkConfig {
   std::string gateway;           // May be empty.
   std::vector<std::string> dns;  // Empty keeps the guests' own setting.
   bool probe = true;             // The host checks the VMs and the gateway with ARP probes.
+};
+
+// What identifies a host on the network, and so what no guest may use.
+struct HostAddresses {
+  std::vector<std::string> configured{};  // Those of its agent, without ports. They may be names.
+  std::vector<std::string> reported{};    // The IP and MAC addresses of its interfaces, if known.
+  bool operator==(const HostAddresses&) const = default;
+};
+struct ProtectedHosts {
+  std::map<HostId, HostAddresses> hosts{};
+  std::set<std::uint16_t> ports{};  // The TCP ports of their agents.
+  bool operator==(const ProtectedHosts&) const = default;
+};
+
+// The state of a host's packet filter.
+struct FilterReport {
+  std::string error{};                     // Why the rules are not in force; empty if they are.
+  std::vector<InstanceName> dropping{};    // They have lost packets to it lately. Sorted.
+  std::vector<InstanceName> unfiltered{};  // They have an interface that it cannot see. Sorted.
+  std::vector<std::string> addresses{};    // HostAddresses::reported
+  bool operator==(const FilterReport&) const = default;
 };
 
 struct BridgePort {  // The host's end of a VM's interface, and its bridge.

@@ -9,17 +9,23 @@
 
 namespace cierzo {
 
-// Everything that the packet filter of an isolated VM is made from.
+// The packet filter of a VM whose main interface is pinned to its addresses.
 struct PortFilter {
-  std::string mac{}, address{};  // The only source addresses that the VM may use.
+  std::string mac{}, address{};  // The source addresses that the VM may use.
   SeatIsolation isolation{};
+  std::vector<std::string> further{};  // VmSettings::allowed_addresses. A seat has none.
+  [[nodiscard]] bool isolates() const { return !isolation.allowed.empty(); }
   bool operator==(const PortFilter&) const = default;
 };
 
-// Returns none if the instance is not isolated.
+// Returns none if Cierzo does not configure the guest's address, or the manifest opts out.
 [[nodiscard]] inline std::optional<PortFilter> port_filter_of(const Instance& instance) {
-  if (instance.isolation.allowed.empty()) return std::nullopt;
-  return PortFilter{instance.mac, instance.address, instance.isolation};
+  if (!instance.isolation.allowed.empty())
+    return PortFilter{instance.mac, instance.address, instance.isolation};
+  const std::vector<std::string>& further = instance.allowed_addresses;
+  if (instance.network == NetworkBy::image || (!further.empty() && further[0] == any_address))
+    return std::nullopt;
+  return PortFilter{instance.mac, instance.address, {}, further};
 }
 
 struct VmMetadata {

@@ -4,6 +4,7 @@
 #include <ifaddrs.h>
 #include <linux/sockios.h>
 #include <net/if.h>
+#include <netpacket/packet.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
@@ -14,6 +15,11 @@
 #include <memory>
 
 #include "resources/os/unique_fd.hpp"
+
+#include <array>
+#include <set>
+
+#include "resources/common/ipv4.hpp"
 
 namespace cierzo {
 namespace {
@@ -77,6 +83,36 @@ bool is_own_address(const std::string& address) {
 bool is_interface(const std::string& name) { return if_nametoindex(name.c_str()) != 0; }
 
 bool is_linux_bridge(const std::string& name) { return has_interface_entry(name, "bridge"); }
+
+std::vector<std::string> own_addresses() {
+  ifaddrs* all = nullptr;
+  if (::getifaddrs(&all) != 0) return {};
+  std::set<std::string> found;
+  for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
+    if (one->ifa_addr == nullptr || (one->ifa_flags & IFF_LOOPBACK) != 0) continue;
+    const int family = one->ifa_addr->sa_family;
+    // A tap device may be that of a VPN, and its IPv4 address is then the host's.
+    if (family != AF_INET && (has_interface_entry(one->ifa_name, "tun_flags") ||
+                              has_interface_entry(one->ifa_name, "macvtap"))) {
+      continue;
+    }
+    std::array<char, INET6_ADDRSTRLEN> text{};
+    if (family == AF_INET) {
+      found.insert(::inet_ntop(family, &reinterpret_cast<sockaddr_in*>(one->ifa_addr)->sin_addr,
+                               text.data(), text.size()));
+    } else if (family == AF_INET6) {
+      found.insert(::inet_ntop(family, &reinterpret_cast<sockaddr_in6*>(one->ifa_addr)->sin6_addr,
+                               text.data(), text.size()));
+    } else if (const auto* link = reinterpret_cast<sockaddr_ll*>(one->ifa_addr);
+               family == AF_PACKET && link->sll_halen == 6) {
+      std::uint64_t mac = 0;
+      for (int i = 0; i < 6; ++i) mac = mac << 8 | link->sll_addr[i];
+      found.insert(print_mac(mac));
+    }
+  }
+  ::freeifaddrs(all);
+  return {found.begin(), found.end()};
+}
 
 bool attach_to_bridge(const BridgePort& plug) {
   return !has_interface_entry(plug.interface, "master") && is_linux_bridge(plug.bridge) &&

@@ -1,6 +1,7 @@
 // The host's network bridges, and the VM interfaces attached to them.
 #pragma once
 #include <string>
+#include <vector>
 
 #include "resources/model/network.hpp"
 
@@ -19,6 +20,10 @@ namespace cierzo {
 
 // True when an interface of the host has this IPv4 or IPv6 address.
 [[nodiscard]] bool is_own_address(const std::string& address);
+
+// Returns the IP and MAC addresses of the host's interfaces, sorted. It leaves out the loopback
+// interface and those that belong to VMs.
+[[nodiscard]] std::vector<std::string> own_addresses();
 
 // Reattaches an interface that is on no bridge, and returns true if it did. Recreating a bridge, as
 // `systemctl restart networking` does, silently disconnects its VMs. libvirt repairs that only when

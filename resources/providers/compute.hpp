@@ -68,6 +68,7 @@ struct HostPoll {
   std::map<std::string, long> bridge_mtus;  // Of the others, in bytes.
   std::vector<std::string> repairs;       // One sentence for each problem that the poll fixed.
   std::vector<OriginalVm> originals{};    // The worker adds them from hold_originals().
+  FilterReport filter{};
 };
 
 // What the hypervisor sees of a guest, without the guest's help.
@@ -146,6 +147,16 @@ class ComputeDriver {
   // for the instance.
   [[nodiscard]] virtual std::optional<GuestActivity> read_activity(const InstanceName& /*name*/) {
     return std::nullopt;
+  }
+
+  // Names the addresses and ports that the packet filter keeps guests from. It does not block, and
+  // takes effect with the next poll or start.
+  virtual void protect_hosts(const ProtectedHosts& /*cluster*/) {}
+  // Pins a running VM to the address that its guest is about to get.
+  [[nodiscard]] virtual Outcome pin_address(const InstanceName& /*name*/,
+                                            const Incarnation& /*incarnation*/,
+                                            const std::string& /*address*/) {
+    return {};
   }
 
   // These two are StorageDriver::remove() and restore(), but they refuse while a VM of that name

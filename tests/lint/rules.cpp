@@ -27,6 +27,7 @@ const std::vector<Library>& libraries() {
       {"resources/autoscale", true},
       {"resources/model", true, {"cloud", "storage"}},
       {"resources/lab", true},
+      {"resources/filter", true},
       {"resources/guest", true},
       {"resources/cloud", true},
       {"resources/domain_xml", true},

@@ -130,7 +130,8 @@ struct Replicate {
   ResourceName resource{};
   std::string image{};
   DiskLayout layout{};
-  // For `copy`: the address of the replica's agent, and Replica::port and Replica::key.
+  // For `copy`: the address of the replica's agent, and Replica::port and Replica::key. For
+  // `serve`: the address of the primary's agent, whose host alone may connect.
   std::string address{};
   std::uint16_t port = 0;
   std::string key{};

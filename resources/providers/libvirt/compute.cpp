@@ -46,7 +46,8 @@ std::string private_directory_advice(const Image& image) {
 
 LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor,
                                StorageDrivers& storage, const ImageStore& images, SshGuests& ssh,
-                               const LibvirtConsole& console, LibvirtReplication& replication)
+                               const LibvirtConsole& console, LibvirtReplication& replication,
+                               Firewall& firewall)
     : config_(config),
       test_driver_(config.uri.starts_with("test:") || config.uri.starts_with("test+")),
       virtualization_(test_driver_                      ? "test"
@@ -58,6 +59,7 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
       ssh_(ssh),
       console_(console),
       replication_(replication),
+      firewall_(firewall),
       memory_(config.capacity, test_driver_),
       requirements_(hypervisor.link, config.networks, virtualization_) {}
 
@@ -65,19 +67,28 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
 
 // Keeps the VMs on their bridges, but an isolated VM only while its packet filter is in force.
 void LibvirtCompute::maintain_ports(const std::vector<DomainRow>& rows, HostPoll& poll) {
-  SeatFirewall::Filters filters;
+  Firewall::Vms vms;
   for (const DomainRow& row : rows) {
-    if (test_driver_ || !row.metadata || !row.metadata->port_filter) continue;
-    filters.emplace(row.metadata->instance, *row.metadata->port_filter);
+    if (test_driver_ || !row.metadata) continue;
+    const InstanceName& name = row.metadata->instance;
+    std::optional<PortFilter> filter = row.metadata->port_filter;
+    // A VM keeps its MAC address when its IP address changes, also across a live migration.
+    for (const BridgePort& plug : row.plugs) {
+      if (filter && plug.interface == tap_name(name, 0, false)) filter->mac = plug.mac;
+    }
+    vms[name] = {row.metadata->incarnation, std::move(filter)};
+    if (row.bypasses_filter) poll.filter.unfiltered.push_back(name);
   }
-  const SeatFirewall::State firewall = firewall_.maintain(filters);
-  if (firewall.restored && firewall.error.empty()) {
-    poll.repairs.push_back(
-        "another program had changed the nftables rules that isolate seats: "
-        "reloaded them");
-  }
+  std::ranges::sort(poll.filter.unfiltered);
+  const Firewall::State firewall = test_driver_ ? Firewall::State{} : firewall_.maintain(vms);
+  poll.filter.error = firewall.error;
+  poll.filter.dropping.assign(firewall.dropping.begin(), firewall.dropping.end());
+  poll.filter.addresses = firewall.addresses;
+  if (firewall.restored && firewall.error.empty())
+    poll.repairs.push_back("another program had deleted Cierzo's nftables rules: reloaded them");
   for (const DomainRow& row : rows) {
-    const bool is_unfiltered = !firewall.error.empty() && filters.contains({row.name.domain});
+    const bool is_unfiltered = !firewall.error.empty() && row.metadata &&
+                               row.metadata->port_filter && row.metadata->port_filter->isolates();
     for (const BridgePort& plug : row.plugs) {
       if (is_unfiltered && detach_from_bridge(plug)) {
         poll.repairs.push_back(row.name.domain +
@@ -215,13 +226,14 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.virtualization = virtualization_;
   input.console_log = console_.log_path(start.instance.name);
   input.kernel = image.kernel;
-  if (const auto filter = port_filter_of(start.instance); filter && !test_driver_) {
+  const auto filter = port_filter_of(start.instance);
+  if (filter && filter->isolates() && !test_driver_) {
     if (!network) refuse(no_network(start.instance.address));
     if (!is_linux_bridge(network->bridge)) {
       refuse("cannot isolate the seat: " + network->bridge + " is not a Linux bridge");
     }
-    firewall_.admit(start.instance.name, *filter);
   }
+  if (!test_driver_) firewall_.admit(start.instance.name, {start.incarnation, filter});
   return domain_xml(input);
 }
 
@@ -372,13 +384,31 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
     }
     auto metadata = *found.metadata;
     metadata.incarnation = resume.incarnation;
-    const auto xml = metadata_xml(metadata);
-    if (virDomainSetMetadata(found.handle.get(), VIR_DOMAIN_METADATA_ELEMENT, xml.c_str(),
-                             metadata_prefix, metadata_uri, VIR_DOMAIN_AFFECT_LIVE) != 0) {
-      hypervisor_.refuse_last(connection, "writing the incarnation of " + name.value);
-    }
-    hypervisor_.domains.forget(found.name);
+    write_metadata(connection, found, metadata);
     hypervisor_.processes.follow(found.name, resume.incarnation);
+  });
+}
+
+void LibvirtCompute::write_metadata(const Connection& connection, const DomainFound& domain,
+                                    const VmMetadata& metadata) {
+  if (virDomainSetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT,
+                           metadata_xml(metadata).c_str(), metadata_prefix, metadata_uri,
+                           VIR_DOMAIN_AFFECT_LIVE) != 0) {
+    hypervisor_.refuse_last(connection, "writing the metadata of " + domain.name.domain);
+  }
+  hypervisor_.domains.forget(domain.name);
+}
+
+Outcome LibvirtCompute::pin_address(const InstanceName& name, const Incarnation& incarnation,
+                                    const std::string& address) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto found = hypervisor_.must_find(connection, name, incarnation);
+    VmMetadata metadata = *found.metadata;
+    if (!metadata.port_filter) return;
+    metadata.port_filter->address = address;
+    write_metadata(connection, found, metadata);
+    if (!test_driver_) firewall_.admit(name, {incarnation, metadata.port_filter});
   });
 }
 

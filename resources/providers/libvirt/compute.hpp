@@ -11,7 +11,7 @@
 #include "resources/providers/libvirt/console.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/providers/libvirt/import/originals.hpp"
-#include "resources/providers/libvirt/network/seat_firewall.hpp"
+#include "resources/providers/libvirt/network/firewall.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/providers/storage_drivers.hpp"
@@ -23,7 +23,7 @@ class LibvirtCompute : public ComputeDriver {
   // All arguments must outlive this object.
   LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor, StorageDrivers& storage,
                  const ImageStore& images, SshGuests& ssh, const LibvirtConsole& console,
-                 LibvirtReplication& replication);
+                 LibvirtReplication& replication, Firewall& firewall);
 
   HostPoll poll() override;
   std::vector<OriginalVm> hold_originals(const std::vector<std::string>& uuids) override {
@@ -39,6 +39,9 @@ class LibvirtCompute : public ComputeDriver {
   Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
   std::optional<GuestActivity> read_activity(const InstanceName& name) override;
+  void protect_hosts(const ProtectedHosts& cluster) override { firewall_.set_hosts(cluster); }
+  Outcome pin_address(const InstanceName& name, const Incarnation& incarnation,
+                      const std::string& address) override;
   Outcome remove_disk(const InstanceName& name, Disposal disposal,
                       const RetentionReason& reason) override;
   Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
@@ -57,6 +60,8 @@ class LibvirtCompute : public ComputeDriver {
   [[nodiscard]] std::string identity_of(const Instance& instance) const;
   void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
   void maintain_ports(const std::vector<DomainRow>& rows, HostPoll& poll);
+  void write_metadata(const Connection& connection, const DomainFound& domain,
+                      const VmMetadata& metadata);
   void require_no_domain(const InstanceName& name);
   void resume_cpus(const Connection& connection, const DomainFound& domain);
   [[nodiscard]] bool name_is_dying(const DomainFound& domain);
@@ -74,11 +79,11 @@ class LibvirtCompute : public ComputeDriver {
   SshGuests& ssh_;
   const LibvirtConsole& console_;
   LibvirtReplication& replication_;
+  Firewall& firewall_;
   // The value of Link::opened() when libvirt was found to support live migration.
   std::atomic<unsigned> migration_checked_at_ = 0;
   HostMemory memory_;
   RequirementChecker requirements_;
-  SeatFirewall firewall_;
   Originals originals_;
 };
 

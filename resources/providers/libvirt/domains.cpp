@@ -136,6 +136,7 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
       fresh.vcpus = std::max(virDomainGetVcpusFlags(domain, VIR_DOMAIN_AFFECT_LIVE), 0);
       const Text xml(fresh.metadata ? virDomainGetXMLDesc(domain, 0) : nullptr);
       if (xml) fresh.plugs = bridge_ports(xml.get());
+      fresh.bypasses_filter = xml && has_unfiltered_interface(xml.get());
       known = known_.insert_or_assign(name, std::move(fresh)).first;
     }
     virDomainRef(domain);
@@ -146,7 +147,8 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
     const Known& it = known->second;
     rows.push_back({name, it.metadata, run_state_of(state), it.memory_kib, it.vcpus,
                     is_coming(state, reason),
-                    state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR, it.plugs});
+                    state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR, it.plugs,
+                    it.bypasses_filter});
     seen.emplace(name, it);
   }
   known_ = std::move(seen);

@@ -29,6 +29,7 @@ struct DomainRow {
   bool coming = false;  // An incoming migration is incomplete.
   bool disk_fails = false;
   std::vector<BridgePort> plugs;  // Only for our domains.
+  bool bypasses_filter = false;   // See has_unfiltered_interface().
 };
 
 // True for the state of an incomplete incoming migration. After a complete one, the reason for the
@@ -86,6 +87,7 @@ class DomainList {
     std::uint64_t memory_kib = 0;
     int vcpus = 0;
     std::vector<BridgePort> plugs;
+    bool bypasses_filter = false;
   };
   mutable std::mutex mutex_;
   std::map<ProcessName, Known> known_;

@@ -41,8 +41,9 @@ struct Host {
   SshGuests ssh{config.state_directory + "/ssh"};
   Hypervisor hypervisor{config};
   LibvirtConsole console{hypervisor, std::bind_front(&Disks::console_path, &disks)};
-  LibvirtReplication replication{config, hypervisor, disks};
-  LibvirtCompute compute{config, hypervisor, storage, images, ssh, console, replication};
+  Firewall firewall{config};
+  LibvirtReplication replication{config, hypervisor, disks, firewall};
+  LibvirtCompute compute{config, hypervisor, storage, images, ssh, console, replication, firewall};
   LibvirtMigration migration{hypervisor, compute, storage, config.migration_directory};
   AgentChannel agent_channel{hypervisor};
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};

@@ -287,6 +287,7 @@ Decision Redundancy::continue_sync(const Subject& s) {
     step.step = ReplicaStep::serve;
     step.resource = s.instance.resource;
     step.image = image;
+    step.address = primary.address;
     step.layout = vm.link.layout;
     step.layout.used_bytes = replica_bytes(s);
     return try_step(s, host.id, std::move(step), "only " + primary.name + " has the current disk");

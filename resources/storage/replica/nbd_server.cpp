@@ -102,7 +102,7 @@ std::vector<std::string> server_command(const std::string& directory,
 
 std::uint16_t NbdServers::start(const std::string& directory,
                                 const std::map<std::string, std::string>& exports,
-                                const std::string& key) {
+                                const std::string& key, const std::string& client) {
   write_whole_file(directory + nbd_key_file, std::string(nbd_user) + ":" + key + "\n");
   const std::lock_guard lock(mutex_);
   const unsigned ports = listener_.last_port - listener_.first_port + 1U;
@@ -110,6 +110,7 @@ std::uint16_t NbdServers::start(const std::string& directory,
     // The ports are used in turn, because the client of an earlier server may still be retrying.
     const auto port = static_cast<std::uint16_t>(listener_.first_port + next_++ % ports);
     if (!is_port_free(port)) continue;
+    if (listener_.admit) listener_.admit(port, client);
     const ProgramResult ended = run_program(
         server_command(directory, exports, listener_.address, port), server_start_limit);
     if (!ended.ok) refuse("cannot start the replica's server: " + ended.output);

@@ -6,6 +6,7 @@
 #pragma once
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <string>
@@ -25,6 +26,8 @@ inline constexpr const char* nbd_key_file = "/keys.psk";
 struct NbdListener {
   std::string address;  // Empty for all addresses of the host.
   std::uint16_t first_port = 0, last_port = 0;
+  // Called with the port and the client's address before a server listens there. May be empty.
+  std::function<void(std::uint16_t, const std::string&)> admit{};
 };
 
 class NbdServers {
@@ -35,7 +38,7 @@ class NbdServers {
   // connection for each file.
   [[nodiscard]] std::uint16_t start(const std::string& directory,
                                     const std::map<std::string, std::string>& exports,
-                                    const std::string& key);
+                                    const std::string& key, const std::string& client);
 
  private:
   const NbdListener listener_;

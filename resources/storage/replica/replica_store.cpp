@@ -214,7 +214,8 @@ void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
     for (const auto& [volume, bytes] : step.layout.sizes) {
       exports[nbd_export_name(volume)] = replica_file(directory, volume);
     }
-    const std::uint16_t port = servers_.start(directory, exports, random_hex(key_digits));
+    const std::uint16_t port =
+        servers_.start(directory, exports, random_hex(key_digits), step.address);
     write_marker(directory, {step.resource.value, port, step.layout.used_bytes, false});
     sync_directory(root_);
     sync_directory(fs::path(root_).parent_path());

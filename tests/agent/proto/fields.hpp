@@ -169,7 +169,9 @@ inline constexpr int count<Unfinished> = 2;
 template <>
 inline constexpr int count<HostCapacity> = 8;
 template <>
-inline constexpr int count<Report> = 35;
+inline constexpr int count<Report> = 37;
+template <>
+inline constexpr int count<FilterReport> = 4;
 template <>
 inline constexpr int count<OriginalVm> = 4;
 template <>
@@ -187,7 +189,7 @@ inline constexpr int count<Command> = 5;
 template <>
 inline constexpr int count<CommandResult> = 4;
 template <>
-inline constexpr int count<ReportRequest> = 4;
+inline constexpr int count<ReportRequest> = 5;
 template <>
 inline constexpr int count<Forward> = 8;
 template <>
@@ -343,11 +345,11 @@ auto all(T& x) {
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
                     z4, z5, z6, z7, z8, z9, z10, z11, z12, z13);
   } else {
-    static_assert(n == 35);
+    static_assert(n == 37);
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6, z7, z8, z9, z10, z11, z12] = x;
+           z6, z7, z8, z9, z10, z11, z12, z13, z14] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6, z7, z8, z9, z10, z11, z12);
+                    z4, z5, z6, z7, z8, z9, z10, z11, z12, z13, z14);
   }
   // clang-format on
 }

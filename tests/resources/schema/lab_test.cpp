@@ -5,8 +5,8 @@
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/domain_xml/domain.hpp"
+#include "resources/filter/ruleset.hpp"
 #include "resources/lab/expiry.hpp"
-#include "resources/lab/isolation.hpp"
 #include "resources/lab/roster.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/scheduler/placement.hpp"
@@ -201,9 +201,11 @@ TEST(Lab, ExpiryNeedsAValidDateAndAnOffset) {
 TEST(Lab, MalformedFilterGetsNoRules) {
   PortFilter filter{
       "52:54:00:00:00:01", "10.0.0.1", {{"10.0.0.1"}, {"10.0.0.1-10.0.0.9", "10.0.0.5-10.0.0.12"}}};
-  EXPECT_NE(isolation_ruleset({{{"a"}, filter}}).find("{ 10.0.0.1-10.0.0.12 }"), std::string::npos);
+  const auto rules = [&] { return filter_ruleset({{{{"a"}, filter}}}); };
+  EXPECT_NE(rules().find("{ 10.0.0.1-10.0.0.12 }"), std::string::npos);
   filter.isolation.allowed = {"10.0.0.1 }; flush ruleset"};
-  EXPECT_EQ(isolation_ruleset({{{"a"}, filter}}), isolation_ruleset({}));
+  EXPECT_EQ(rules().find("flush"), std::string::npos);
+  EXPECT_NE(rules().find(tap_name({"a"}, 0, true) + "\" : drop"), std::string::npos);
 }
 
 TEST(Lab, OlderAgentGetsNoIsolatedSeat) {
@@ -222,7 +224,7 @@ TEST(Lab, TemplateCannotBypassTheFilter) {
   DomainInput input;
   input.instance = admitted(read_class("a\n")).instances.front();
   input.bridge = "br0";
-  EXPECT_NE(domain_xml(input).find(seat_port(input.instance.name)), std::string::npos);
+  EXPECT_NE(domain_xml(input).find(tap_name(input.instance.name, 0, true)), std::string::npos);
   const std::string interface = R"(<interface type="bridge"><source bridge="br0"/></interface>)";
   input.instance.domain_template =
       "<domain><devices>" + interface + interface + "</devices></domain>";

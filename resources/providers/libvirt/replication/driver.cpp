@@ -51,13 +51,15 @@ std::string replica_host(std::string address) {
 }  // namespace
 
 LibvirtReplication::LibvirtReplication(const LibvirtConfig& config, Hypervisor& hypervisor,
-                                       const Disks& disks)
+                                       const Disks& disks, Firewall& firewall)
     : config_(config),
       hypervisor_(hypervisor),
       disks_(disks),
-      replicas_(disks, config.state_directory,
-                {config.replication.address, config.replication.first_port,
-                 config.replication.last_port}) {}
+      firewall_(firewall),
+      replicas_(
+          disks, config.state_directory,
+          {config.replication.address, config.replication.first_port, config.replication.last_port,
+           std::bind_front(&Firewall::admit_replica, &firewall)}) {}
 
 DiskPaths LibvirtReplication::paths_of(const VmMetadata& vm) const {
   DiskPaths paths = disks_.volumes(vm.instance);
@@ -229,6 +231,9 @@ void LibvirtReplication::check_link(const PolledVm& vm, Known& known) {
 
 void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
   poll.replicas = replicas_.list(poll.disks.promised_bytes);
+  std::set<std::uint16_t> ports;
+  for (const Replica& replica : poll.replicas) ports.insert(replica.port);
+  firewall_.keep_replicas(ports);
   poll.replication_problem =
       poll.has_processes ? nbd_server_problem() : "libvirt's test driver does not support it";
   poll.replicates = poll.replication_problem.empty();

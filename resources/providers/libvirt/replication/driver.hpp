@@ -8,6 +8,7 @@
 
 #include "resources/providers/compute.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
+#include "resources/providers/libvirt/network/firewall.hpp"
 #include "resources/providers/libvirt/replication/block_graph.hpp"
 #include "resources/providers/replication.hpp"
 #include "resources/storage/replica/replica_store.hpp"
@@ -19,7 +20,8 @@ class LibvirtReplication : public Replication {
   using Clock = std::chrono::steady_clock;
 
   // All arguments must outlive this object.
-  LibvirtReplication(const LibvirtConfig& config, Hypervisor& hypervisor, const Disks& disks);
+  LibvirtReplication(const LibvirtConfig& config, Hypervisor& hypervisor, const Disks& disks,
+                     Firewall& firewall);
 
   Outcome perform(const InstanceName& name, const Replicate& step) override;
   void disconnect(const InstanceName& name, std::uint64_t generation) override;
@@ -50,6 +52,7 @@ class LibvirtReplication : public Replication {
   const LibvirtConfig& config_;
   Hypervisor& hypervisor_;
   const Disks& disks_;
+  Firewall& firewall_;
   ReplicaStore replicas_;
   std::mutex mutex_;
   std::map<InstanceName, Known> known_;

@@ -1,0 +1,94 @@
+#include "agent/cluster/shared_state.hpp"
+
+#include <cstdlib>
+
+#include "agent/cluster/catalog_view.hpp"
+#include "agent/config/address.hpp"
+#include "agent/proto/api.pb.h"
+#include "agent/proto/json.hpp"
+#include "resources/common/digest.hpp"
+
+namespace cierzo {
+namespace {
+
+api::TokenRecord token_record(const ApiToken& token) {
+  api::TokenRecord record;
+  record.set_name(token.name);
+  record.set_role(token.role);
+  record.set_sha256(token.sha256);
+  api::append(*record.mutable_resources(), token.resources);
+  record.set_expires_at(static_cast<double>(token.expires_at));
+  record.set_created_at(static_cast<double>(token.created_at));
+  record.set_created_by(token.created_by);
+  return record;
+}
+
+ApiToken token_of_record(const api::TokenRecord& record) {
+  return {record.name(),
+          record.role(),
+          record.sha256(),
+          {record.resources().begin(), record.resources().end()},
+          static_cast<std::int64_t>(api::to_integer(record.expires_at())),
+          static_cast<std::int64_t>(api::to_integer(record.created_at())),
+          record.created_by()};
+}
+
+}  // namespace
+
+std::string encode_api_token(const ApiToken& token) {
+  return token_record(token).SerializeAsString();
+}
+
+std::vector<ApiToken> api_tokens(const election::Catalog& catalog) {
+  std::vector<ApiToken> tokens;
+  for (const CatalogEntry& entry : entries_under(catalog, api_token_prefix)) {
+    if (api::TokenRecord record; record.ParseFromString(entry.value))
+      tokens.push_back(token_of_record(record));
+  }
+  return tokens;
+}
+
+std::string encode_shared_state(const SharedState& state) {
+  api::SharedState message;
+  for (const auto& [id, addresses] : state.addresses) {
+    api::SharedState::Host& host = *message.add_hosts();
+    host.set_id(id.value);
+    api::append(*host.mutable_addresses(), addresses);
+  }
+  for (const ApiToken& token : state.tokens) *message.add_tokens() = token_record(token);
+  return message.SerializeAsString();
+}
+
+SharedState decode_shared_state(const std::string& text) {
+  SharedState state;
+  api::SharedState message;
+  if (!message.ParseFromString(text)) return state;
+  for (const api::SharedState::Host& host : message.hosts())
+    state.addresses[{host.id()}].assign(host.addresses().begin(), host.addresses().end());
+  for (const api::TokenRecord& record : message.tokens())
+    state.tokens.push_back(token_of_record(record));
+  return state;
+}
+
+std::string shared_state_digest(const std::string& text) {
+  return text.empty() ? "" : sha256(text).substr(0, 32);
+}
+
+ProtectedHosts protected_hosts(const election::Members& members, const SharedState& state) {
+  ProtectedHosts cluster;
+  for (const election::Member& member : members.all()) {
+    HostAddresses& host = cluster.hosts[member.id];
+    for (const std::string& address : member.addresses()) {
+      const auto endpoint = endpoint_of(address);
+      if (!endpoint) continue;
+      host.configured.push_back(host_of(*endpoint));
+      cluster.ports.insert(
+          static_cast<std::uint16_t>(std::atoi(endpoint->c_str() + endpoint->rfind(':') + 1)));
+    }
+    if (const auto known = state.addresses.find(member.id); known != state.addresses.end())
+      host.reported = known->second;
+  }
+  return cluster;
+}
+
+}  // namespace cierzo

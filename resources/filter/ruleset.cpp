@@ -1,0 +1,307 @@
+#include "resources/filter/ruleset.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "manifests/join.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/common/ipv4.hpp"
+#include "resources/model/ip_prefix.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::string_view vm_tap_prefix = "czv", seat_tap_prefix = "czs";
+constexpr std::pair<std::uint32_t, std::uint32_t> default_agent_port{7400, 7400},
+    default_replica_ports{7700, 7899};
+
+// `ether type` sees a VLAN tag, whereas `ip` and `arp` would look behind it. 0x8035 is RARP, with
+// which QEMU announces a VM after a live migration. A DHCP client has no address yet.
+constexpr std::string_view seat_rules = R"(  chain from_{port} {{
+    ether saddr != {mac} goto rejected
+    ether type 0x8035 accept
+    ether type != {{ ip, arp }} drop
+    arp saddr ether != {mac} goto rejected
+    arp saddr ip 0.0.0.0 drop
+    arp saddr ip != {address} goto rejected
+    arp daddr ip {{ {allowed} }} accept
+    arp daddr ip {{ {blocked} }} drop
+    ip saddr 0.0.0.0 ip daddr 255.255.255.255 udp sport 68 udp dport 67 accept
+    ip saddr 0.0.0.0 drop
+    ip saddr != {address} goto rejected
+    ip daddr {{ {allowed} }} accept
+    ip daddr {{ {blocked} }} drop
+    meta protocol ip ether daddr & 01:00:00:00:00:00 == 01:00:00:00:00:00 drop
+    accept
+  }}
+  chain to_{port} {{
+    ether type != {{ ip, arp }} drop
+    arp saddr ip {{ {allowed} }} accept
+    arp saddr ip {{ {blocked} }} drop
+    ip saddr {{ {allowed} }} accept
+    ip saddr {{ {blocked} }} drop
+    ip saddr 0.0.0.0 drop
+    accept
+  }}
+)";
+
+// Over IPv6 a guest has its link-local addresses, and those that end in the EUI-64 of its MAC
+// (RFC 4291, appendix A). The target of a neighbor advertisement follows 64 bits of header.
+constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
+    ether saddr != {{ {macs} }} goto rejected
+    ether type 0x8035 accept
+    ether type {{ 0x8100, 0x88a8 }} goto rejected
+    ether type != {{ ip, arp, ip6 }} drop
+    arp saddr ether != {{ {macs} }} goto rejected
+    arp saddr ip != 0.0.0.0 jump source_{port}
+    ip saddr 0.0.0.0 udp sport 68 udp dport 67 accept
+    ip saddr 0.0.0.0 drop
+    meta protocol ip jump source_{port}
+    meta protocol != ip6 accept
+    icmpv6 type {{ nd-router-advert, nd-redirect }} goto rejected
+    ip6 saddr != {{ ::, fe80::/10 }} @nh,128,64 != {eui} jump source_{port}
+    icmpv6 type nd-neighbor-advert @th,64,16 != 0xfe80 @th,128,64 != {eui} jump target_{port}
+    accept
+  }}
+  chain source_{port} {{
+{sources}    goto rejected
+  }}
+  chain target_{port} {{
+{targets}    goto rejected
+  }}
+)";
+
+// A second VLAN tag would hide the rest of a frame from the rules, but not from a host. A switch
+// may shut its port down when it receives STP. Frames for such link-local groups skip `prerouting`
+// and pass only `input`.
+constexpr std::string_view table_rules = R"(table bridge {table}
+delete table bridge {table}
+table bridge {table} {{
+{counters}  chain rejected {{
+{count}    drop
+  }}
+{ports}  chain discovery {{
+{limits}  }}
+  chain host_ports {{
+{trusted}    ip daddr {{ {v4} }} goto rejected
+    ip6 daddr {{ {v6} }} goto rejected
+  }}
+  chain from_vm {{
+    ether saddr {{ {macs} }} goto rejected
+    ether daddr {{ 01:80:c2:00:00:00, 01:00:0c:cc:cc:cd }} drop
+    meta protocol {{ 0x8100, 0x88a8 }} goto rejected
+    arp saddr ether {{ {macs} }} goto rejected
+    arp saddr ip {{ {v4} }} goto rejected
+    meta protocol arp jump discovery
+    icmp type redirect ip daddr {{ {v4} }} goto rejected
+    icmpv6 type 133-137 ip6 saddr {{ {v6} }} goto rejected
+    icmpv6 type nd-neighbor-advert @th,64,128 {{ {targets} }} goto rejected
+    ip6 saddr :: icmpv6 type nd-neighbor-solicit @th,64,128 {{ {targets} }} goto rejected
+    icmpv6 type 133-137 jump discovery
+    tcp dport {{ {tcp_ports} }} jump host_ports
+{from}    iifname "{seat}*" drop
+  }}
+  chain to_seat {{
+{to}    drop
+  }}
+  chain prerouting {{
+    type filter hook prerouting priority -300
+    iifname "{vm}*" goto from_vm
+    iifname "{seat}*" goto from_vm
+  }}
+  chain input {{
+    type filter hook input priority -300
+    ether daddr & ff:ff:ff:ff:ff:f0 != 01:80:c2:00:00:00 accept
+    iifname "{vm}*" goto from_vm
+    iifname "{seat}*" goto from_vm
+  }}
+  chain postrouting {{
+    type filter hook postrouting priority 300; oifname "{seat}*" goto to_seat
+  }}
+}}
+table inet {table}
+delete table inet {table}
+table inet {table} {{
+  chain input {{
+    type filter hook input priority -10
+{replicas}  }}
+}}
+)";
+
+std::string hash_of(const InstanceName& instance) { return sha256(instance.value).substr(0, 10); }
+
+// Returns a 128-bit constant.
+std::string hexadecimal(const std::array<unsigned char, 16>& bytes) {
+  std::string text = "0x";
+  for (const unsigned char byte : bytes) text += fmt::format("{:02x}", byte);
+  return text;
+}
+
+// Single addresses by kind, as the elements of sets. nft runs as root, and the texts come from
+// peers, so each is parsed and printed again. A set must not be empty.
+struct AddressSets {
+  void add(const std::vector<std::string>& texts) {
+    for (const std::string& text : texts) {
+      const auto prefix = parse_prefix(text);
+      if (const auto mac = parse_mac(text)) macs.insert(print_mac(*mac));
+      if (!prefix || !prefix->is_address()) continue;
+      (prefix->is_v6 ? v6 : v4).insert(prefix->text());
+      if (prefix->is_v6) targets.insert(hexadecimal(prefix->bytes));
+    }
+  }
+  std::set<std::string> macs{"00:00:00:00:00:00"}, v4{"127.0.0.1"}, v6{"::1"},
+      targets{hexadecimal(parse_prefix("::1")->bytes)};
+};
+
+std::string elements(const std::set<std::string>& set) { return manifests::join(set, ", "); }
+
+bool is_address(const std::string& text) { return parse_ipv4(text).has_value(); }
+
+bool is_well_formed(const PortFilter& filter) {
+  const auto is_range = [](const std::string& text) {
+    const std::size_t dash = text.find('-');
+    const auto first = parse_ipv4(text.substr(0, dash)), last = parse_ipv4(text.substr(dash + 1));
+    return first && last && *first <= *last;
+  };
+  const SeatIsolation& isolation = filter.isolation;
+  return parse_mac(filter.mac) && is_address(filter.address) &&
+         isolation.allowed.empty() == isolation.blocked.empty() &&
+         std::ranges::all_of(isolation.allowed, is_address) &&
+         std::ranges::all_of(isolation.blocked, is_range);
+}
+
+// nft refuses a set whose ranges overlap, and a range of one element.
+using Ranges = std::multimap<std::uint32_t, std::uint32_t>;
+std::string merged_ranges(const Ranges& ends, std::string (*print)(std::uint32_t)) {
+  std::vector<std::string> ranges;
+  for (auto at = ends.begin(); at != ends.end();) {
+    auto [first, last] = std::pair(at->first, at->second);
+    for (++at; at != ends.end() && at->first - 1 <= last; ++at) last = std::max(last, at->second);
+    ranges.push_back(print(first) + (first == last ? "" : "-" + print(last)));
+  }
+  return manifests::join(ranges, ", ");
+}
+
+std::string seat_chains(const std::string& port, const PortFilter& filter) {
+  Ranges blocked;
+  for (const std::string& text : filter.isolation.blocked) {
+    const std::size_t dash = text.find('-');
+    blocked.emplace(parse_ipv4(text.substr(0, dash)).value_or(0),
+                    parse_ipv4(text.substr(dash + 1)).value_or(0));
+  }
+  return fmt::format(seat_rules, fmt::arg("port", port), fmt::arg("mac", filter.mac),
+                     fmt::arg("address", filter.address),
+                     fmt::arg("allowed", manifests::join(filter.isolation.allowed, ", ")),
+                     fmt::arg("blocked", merged_ranges(blocked, print_ipv4)));
+}
+
+// The allowed networks may overlap, so each gets a rule instead of a place in a set.
+std::string pinned_chain(const std::string& port, const PortFilter& filter) {
+  std::vector<std::string> allowed = filter.further;
+  allowed.resize(std::min(allowed.size(), allowed_addresses_max));
+  allowed.insert(allowed.end(), {filter.mac, filter.address});
+  std::set<std::string> macs;
+  std::string sources, targets;
+  for (const std::string& text : allowed) {
+    if (const auto mac = parse_mac(text)) macs.insert(print_mac(*mac));
+    const auto prefix = parse_prefix(text);
+    if (!prefix) continue;
+    if (!prefix->is_v6) {
+      sources +=
+          fmt::format("    ip saddr {0} return\n    arp saddr ip {0} return\n", prefix->text());
+      continue;
+    }
+    std::array<unsigned char, 16> mask{};
+    for (int bit = 0; bit < prefix->length; ++bit)
+      mask[static_cast<std::size_t>(bit / 8)] |= static_cast<unsigned char>(0x80 >> bit % 8);
+    sources += "    ip6 saddr " + prefix->text() + " return\n";
+    targets += fmt::format("    @th,64,128 & {} == {} return\n", hexadecimal(mask),
+                           hexadecimal(prefix->bytes));
+  }
+  const std::uint64_t mac = parse_mac(filter.mac).value_or(0);
+  const std::string eui = fmt::format("0x{:06x}fffe{:06x}", (mac >> 24) ^ 0x020000, mac & 0xffffff);
+  return fmt::format(pinned_rules, fmt::arg("port", port), fmt::arg("macs", elements(macs)),
+                     fmt::arg("sources", sources), fmt::arg("targets", targets),
+                     fmt::arg("eui", eui));
+}
+
+std::string protected_ports(const FilterInput& input) {
+  Ranges ports{default_agent_port, default_replica_ports};
+  for (const std::uint16_t port : input.cluster.ports) ports.emplace(port, port);
+  if (input.first_port != 0) ports.emplace(input.first_port, input.last_port);
+  return merged_ranges(ports, [](std::uint32_t port) { return std::to_string(port); });
+}
+
+// The primary may send from any of its addresses. While those are unknown, the port stays open.
+std::string replica_rules(const FilterInput& input) {
+  std::string rules;
+  for (const auto& [port, peer] : input.replicas) {
+    for (const auto& [id, host] : input.cluster.hosts) {
+      if (host.reported.empty() || std::ranges::count(host.configured, peer) == 0) continue;
+      AddressSets sources{{}, {"0.0.0.0"}, {"::"}};
+      sources.add(host.configured);
+      sources.add(host.reported);
+      rules += fmt::format(
+          "    tcp dport {0} ip saddr {{ {1} }} accept\n"
+          "    tcp dport {0} ip6 saddr {{ {2} }} accept\n",
+          port, elements(sources.v4), elements(sources.v6));
+    }
+    if (rules.find(fmt::format("dport {} ", port)) != rules.npos)
+      rules += fmt::format("    tcp dport {} drop\n", port);
+  }
+  return rules;
+}
+
+}  // namespace
+
+std::string tap_name(const InstanceName& instance, int number, bool is_seat) {
+  // The name of an interface has at most 15 characters.
+  return fmt::format("{}{}{:02}", is_seat ? seat_tap_prefix : vm_tap_prefix, hash_of(instance),
+                     number);
+}
+
+bool is_filtered_tap(std::string_view name) {
+  return name.starts_with(vm_tap_prefix) || name.starts_with(seat_tap_prefix);
+}
+
+std::string drop_counter_name(const InstanceName& instance) { return "vm_" + hash_of(instance); }
+
+std::string filter_ruleset(const FilterInput& input) {
+  std::string counters, count, limits, trusted, ports, to;
+  std::vector<std::string> verdicts;
+  for (const auto& [instance, filter] : input.vms) {
+    const bool is_seat = filter && filter->isolates();
+    const std::string port = tap_name(instance, 0, is_seat), counter = drop_counter_name(instance);
+    const std::string any_port = "    iifname \"" + port.substr(0, port.size() - 2) + "*\" ";
+    counters += "  counter " + counter + " { }\n";
+    count += any_port + "counter name " + counter + " drop\n";
+    // A flood of ARP or neighbor discovery would fill the hosts' neighbor tables.
+    limits += any_port + "limit rate over 200/second burst 1000 packets goto rejected\n";
+    if (input.trusted.contains(instance)) trusted += any_port + "return\n";
+    if (!filter) continue;
+    const bool is_usable = is_well_formed(*filter);
+    verdicts.push_back("\"" + port + "\" : " + (is_usable ? "goto from_" + port : "drop"));
+    if (!is_usable) continue;
+    ports += is_seat ? seat_chains(port, *filter) : pinned_chain(port, *filter);
+    if (is_seat) to += fmt::format("    oifname \"{0}\" goto to_{0}\n", port);
+  }
+  const std::string from =
+      verdicts.empty() ? "" : "    iifname vmap { " + manifests::join(verdicts, ", ") + " }\n";
+  AddressSets hosts;
+  hosts.add(input.own_addresses);
+  for (const auto& [id, host] : input.cluster.hosts) {
+    hosts.add(host.configured);
+    hosts.add(host.reported);
+  }
+  return fmt::format(table_rules, fmt::arg("table", filter_table), fmt::arg("counters", counters),
+                     fmt::arg("count", count), fmt::arg("limits", limits),
+                     fmt::arg("trusted", trusted), fmt::arg("ports", ports), fmt::arg("from", from),
+                     fmt::arg("to", to), fmt::arg("macs", elements(hosts.macs)),
+                     fmt::arg("v4", elements(hosts.v4)), fmt::arg("v6", elements(hosts.v6)),
+                     fmt::arg("targets", elements(hosts.targets)),
+                     fmt::arg("tcp_ports", protected_ports(input)), fmt::arg("vm", vm_tap_prefix),
+                     fmt::arg("seat", seat_tap_prefix), fmt::arg("replicas", replica_rules(input)));
+}
+
+}  // namespace cierzo

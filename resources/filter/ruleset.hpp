@@ -1,0 +1,42 @@
+// The nftables rules that a host applies to its VMs and to the ports of its replicas. Pure.
+// (docs/design/SECURITY.md, "Packet filter"; docs/design/LABS.md, "Isolation")
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "resources/model/network.hpp"
+#include "resources/model/vm_metadata.hpp"
+
+namespace cierzo {
+
+inline constexpr const char* filter_table = "cierzo";  // In the families `bridge` and `inet`.
+
+// Returns the name of a VM's tap device, which is the same on every host. The main interface has
+// the number 0, and the last possible one 99. The device of an isolated seat passes no packet
+// unless the table has rules for it.
+[[nodiscard]] std::string tap_name(const InstanceName& instance, int number, bool is_seat);
+[[nodiscard]] bool is_filtered_tap(std::string_view name);
+
+// Returns the name of the counter of the VM's forged and forbidden packets.
+[[nodiscard]] std::string drop_counter_name(const InstanceName& instance);
+
+struct FilterInput {
+  std::map<InstanceName, std::optional<PortFilter>> vms{};  // None: the VM is not pinned.
+  std::set<InstanceName> trusted{};                         // They may reach the hosts' ports.
+  ProtectedHosts cluster{};
+  std::vector<std::string> own_addresses{};         // Those of this host's interfaces.
+  std::uint16_t first_port = 0, last_port = 0;      // Those for this host's replicas.
+  std::map<std::uint16_t, std::string> replicas{};  // An address of the primary's host, by port.
+  bool operator==(const FilterInput&) const = default;
+};
+
+// Returns the input for `nft -f`, which replaces both tables in one transaction. A malformed
+// address is left out. If it is a VM's own, that VM is cut off.
+[[nodiscard]] std::string filter_ruleset(const FilterInput& input);
+
+}  // namespace cierzo

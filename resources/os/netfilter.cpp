@@ -1,0 +1,87 @@
+#include "resources/os/netfilter.hpp"
+
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <linux/netlink.h>
+#include <sys/socket.h>
+
+#include <cstring>
+#include <string_view>
+#include <vector>
+
+namespace cierzo {
+namespace {
+
+constexpr std::uint8_t bridge_family = 7;  // NFPROTO_BRIDGE, whose header clashes with libc's.
+
+std::size_t netlink_aligned(std::size_t size) { return (size + 3) / 4 * 4; }
+
+// Returns the content of the attribute of that type; empty if there is none. See netlink(7).
+std::string_view netlink_attribute(std::string_view all, int type) {
+  for (nlattr head{}; all.size() >= sizeof head;) {
+    std::memcpy(&head, all.data(), sizeof head);
+    if (head.nla_len < sizeof head) break;
+    if ((head.nla_type & NLA_TYPE_MASK) == type)
+      return all.substr(sizeof head, head.nla_len - sizeof head);
+    all.remove_prefix(std::min(all.size(), netlink_aligned(head.nla_len)));
+  }
+  return {};
+}
+
+std::uint64_t netlink_number(std::string_view bytes) {
+  std::uint64_t value = 0;
+  for (const char byte : bytes) value = value << 8 | static_cast<unsigned char>(byte);
+  return value;
+}
+
+std::string netlink_text(std::string_view bytes) {
+  return std::string(bytes.substr(0, bytes.find('\0')));
+}
+
+// Sends a request without attributes, and returns the attributes of each message of the answer.
+// The kernel answers within the call, so nothing waits.
+std::vector<std::string> ask_nftables(UniqueFd& socket, int type, std::uint8_t family, bool all) {
+  if (!socket) socket = UniqueFd(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER));
+  struct {
+    nlmsghdr head;
+    nfgenmsg body;
+  } request{};
+  request.head.nlmsg_len = sizeof request;
+  request.head.nlmsg_type = static_cast<std::uint16_t>(NFNL_SUBSYS_NFTABLES << 8 | type);
+  request.head.nlmsg_flags = static_cast<std::uint16_t>(NLM_F_REQUEST | (all ? NLM_F_DUMP : 0));
+  request.body.nfgen_family = family;
+  std::vector<std::string> messages;
+  if (::send(socket.get(), &request, sizeof request, 0) < 0) return messages;
+  std::string buffer(32 * 1024, '\0');
+  for (ssize_t size;
+       (size = ::recv(socket.get(), buffer.data(), buffer.size(), MSG_DONTWAIT)) > 0;) {
+    std::string_view rest(buffer.data(), static_cast<std::size_t>(size));
+    for (nlmsghdr head{}; rest.size() >= sizeof request;) {
+      std::memcpy(&head, rest.data(), sizeof head);
+      if (head.nlmsg_len < sizeof request || head.nlmsg_type < NLMSG_MIN_TYPE) break;
+      messages.emplace_back(rest.substr(sizeof request, head.nlmsg_len - sizeof request));
+      rest.remove_prefix(std::min(rest.size(), netlink_aligned(head.nlmsg_len)));
+    }
+  }
+  return messages;
+}
+
+}  // namespace
+
+std::optional<std::uint32_t> Netfilter::generation() {
+  const auto messages = ask_nftables(socket_, NFT_MSG_GETGEN, AF_UNSPEC, false);
+  if (messages.empty()) return std::nullopt;
+  return static_cast<std::uint32_t>(netlink_number(netlink_attribute(messages[0], NFTA_GEN_ID)));
+}
+
+std::map<std::string, std::uint64_t> Netfilter::bridge_counters(const std::string& table) {
+  std::map<std::string, std::uint64_t> counters;
+  for (const std::string& one : ask_nftables(socket_, NFT_MSG_GETOBJ, bridge_family, true)) {
+    if (netlink_text(netlink_attribute(one, NFTA_OBJ_TABLE)) != table) continue;
+    counters[netlink_text(netlink_attribute(one, NFTA_OBJ_NAME))] = netlink_number(
+        netlink_attribute(netlink_attribute(one, NFTA_OBJ_DATA), NFTA_COUNTER_PACKETS));
+  }
+  return counters;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,24 @@
+// Reads the state of nftables over netlink, which costs far less than a run of `nft`. One thread at
+// a time may use an object. Nothing throws: an answer that the kernel refuses is empty.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "resources/os/unique_fd.hpp"
+
+namespace cierzo {
+
+class Netfilter {
+ public:
+  // Returns a number that each transaction on any table raises by one.
+  [[nodiscard]] std::optional<std::uint32_t> generation();
+  // Returns the packets of each named counter in a table of the family `bridge`.
+  [[nodiscard]] std::map<std::string, std::uint64_t> bridge_counters(const std::string& table);
+
+ private:
+  UniqueFd socket_;
+};
+
+}  // namespace cierzo

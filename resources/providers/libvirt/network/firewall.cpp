@@ -1,0 +1,184 @@
+#include "resources/providers/libvirt/network/firewall.hpp"
+
+#include <iterator>
+#include <sstream>
+
+#include "manifests/join.hpp"
+#include "resources/common/text.hpp"
+#include "resources/model/ip_prefix.hpp"
+#include "resources/os/bridges.hpp"
+#include "resources/os/files.hpp"
+#include "resources/os/subprocess.hpp"
+
+namespace cierzo::libvirt {
+namespace {
+
+constexpr std::chrono::seconds nft_limit(10), read_addresses_every(10), read_counters_every(2);
+constexpr std::chrono::minutes admission_lifetime(5), drop_report_time(1);
+
+// The lines are "host ID ADDRESS..." and "replica PORT PEER".
+std::string print_filter_state(const FilterInput& input) {
+  std::string text;
+  for (const auto& [id, host] : input.cluster.hosts)
+    text += "host " + std::to_string(id.value) + " " + manifests::join(host.reported, " ") + "\n";
+  for (const auto& [port, peer] : input.replicas)
+    text += "replica " + std::to_string(port) + " " + peer + "\n";
+  return text;
+}
+
+void read_filter_state(const std::string& text, FilterInput& input) {
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    std::istringstream words(line);
+    std::string kind;
+    std::uint32_t number = 0;
+    words >> kind >> number;
+    if (kind == "replica") words >> input.replicas[static_cast<std::uint16_t>(number)];
+    if (kind == "host")
+      input.cluster.hosts[{number}].reported.assign(std::istream_iterator<std::string>(words), {});
+  }
+}
+
+}  // namespace
+
+Firewall::Firewall(const LibvirtConfig& config)
+    : file_(config.state_directory + "/packet-filter"),
+      shared_addresses_(config.shared_addresses),
+      stored_(file_text(file_)) {
+  read_filter_state(stored_, input_);
+  for (const std::string& name : config.trusted_vms) input_.trusted.insert({name});
+  input_.first_port = config.replication.first_port;
+  input_.last_port = config.replication.last_port;
+}
+
+void Firewall::set_hosts(ProtectedHosts cluster) {
+  const std::lock_guard lock(input_mutex_);
+  for (auto& [id, host] : cluster.hosts) {
+    if (host.reported.empty()) host.reported = input_.cluster.hosts[id].reported;
+  }
+  input_.cluster = std::move(cluster);
+}
+
+void Firewall::keep_replicas(const std::set<std::uint16_t>& ports) {
+  const std::lock_guard lock(input_mutex_);
+  std::erase_if(admitted_ports_, [&](const auto& entry) {
+    return entry.second + admission_lifetime < Clock::now();
+  });
+  std::erase_if(input_.replicas, [&](const auto& entry) {
+    return !ports.contains(entry.first) && !admitted_ports_.contains(entry.first);
+  });
+}
+
+void Firewall::refresh_own_addresses() {
+  if (Clock::now() - addresses_read_ < read_addresses_every) return;
+  addresses_read_ = Clock::now();
+  std::vector<std::string> addresses = own_addresses();
+  for (const std::string& text : shared_addresses_) {
+    if (const auto address = parse_prefix(text)) std::erase(addresses, address->text());
+  }
+  const std::lock_guard lock(input_mutex_);
+  if (!addresses.empty()) input_.own_addresses = std::move(addresses);
+}
+
+void Firewall::read_counters() {
+  counters_read_ = Clock::now();
+  const auto before = std::exchange(counters_, netfilter_.bridge_counters(filter_table));
+  if (!loaded_ || counters_ == before) return;
+  for (const auto& [instance, filter] : loaded_->vms) {
+    const std::string name = drop_counter_name(instance);
+    const auto now = counters_.find(name);
+    const auto earlier = before.find(name);
+    if (now != counters_.end() && now->second > (earlier == before.end() ? 0 : earlier->second))
+      dropped_at_[instance] = counters_read_;
+  }
+}
+
+std::string Firewall::load() {
+  refresh_own_addresses();
+  std::unique_lock lock(input_mutex_);
+  FilterInput input = input_;
+  for (const auto& [instance, vm] : vms_) input.vms[instance] = vm.filter;
+  lock.unlock();
+  was_used_ = was_used_ || !input.vms.empty() || !input.replicas.empty();
+  // One run serves all starts that have waited for it.
+  const std::optional<std::uint32_t> before = was_used_ ? netfilter_.generation() : std::nullopt;
+  if (!was_used_ || (loaded_ == input && before == generation_)) return {};
+  if (std::string text = print_filter_state(input); text != stored_) {
+    if (guarded([&] { write_whole_file(file_, text); }).ok()) stored_ = std::move(text);
+  }
+  read_counters();  // The new table begins at zero.
+  loaded_.reset();
+  const ProgramResult result = run_program({"nft", "-f", "-"}, nft_limit, filter_ruleset(input));
+  if (!result.ok)
+    return "nft failed: " + (result.timed_out ? "it timed out" : brief(result.output));
+  counters_.clear();
+  loaded_ = std::move(input);
+  // If another program has made a change meanwhile, the next call sees another generation.
+  generation_ = before ? std::optional(*before + 1) : netfilter_.generation();
+  return {};
+}
+
+void Firewall::admit(const InstanceName& instance, const Vm& vm) {
+  {
+    const std::lock_guard lock(input_mutex_);
+    vms_[instance] = vm;
+    admitted_[instance] = Clock::now();
+  }
+  const std::lock_guard lock(nft_mutex_);
+  if (const std::string error = load(); !error.empty() && vm.filter && vm.filter->isolates()) {
+    refuse("cannot isolate the seat: " + error +
+           "; install nftables on this host, or set isolate_seats: false");
+  }
+}
+
+void Firewall::admit_replica(std::uint16_t port, const std::string& peer) {
+  {
+    const std::lock_guard lock(input_mutex_);
+    input_.replicas[port] = peer;
+    admitted_ports_[port] = Clock::now();
+  }
+  const std::lock_guard lock(nft_mutex_);
+  (void)load();
+}
+
+void Firewall::restore() {
+  std::unique_lock input_lock(input_mutex_);
+  // Rules that an earlier run of the agent has loaded know more than this one does yet.
+  if (vms_.empty()) return;
+  input_lock.unlock();
+  const std::lock_guard lock(nft_mutex_);
+  (void)load();
+}
+
+Firewall::State Firewall::maintain(const Vms& running) {
+  {
+    const std::lock_guard lock(input_mutex_);
+    std::erase_if(admitted_, [](const auto& entry) {
+      return entry.second + admission_lifetime < Clock::now();
+    });
+    std::erase_if(vms_, [&](const auto& entry) { return !admitted_.contains(entry.first); });
+    for (const auto& [instance, vm] : running) {
+      // The predecessor of an admitted VM may still be listed.
+      Vm& known = vms_.try_emplace(instance, vm).first->second;
+      if (!(vm.incarnation < known.incarnation)) known = vm;
+    }
+  }
+  const std::lock_guard lock(nft_mutex_);
+  State state;
+  if (loaded_ && !loaded_->vms.empty() &&
+      (Clock::now() - counters_read_ >= read_counters_every ||
+       netfilter_.generation() != generation_)) {
+    read_counters();
+    state.restored = counters_.empty() && generation_;
+  }
+  state.error = load();
+  std::erase_if(dropped_at_, [&](const auto& entry) {
+    return entry.second + drop_report_time < Clock::now() || !running.contains(entry.first);
+  });
+  for (const auto& [instance, at] : dropped_at_) state.dropping.insert(instance);
+  const std::lock_guard input_lock(input_mutex_);
+  state.addresses = input_.own_addresses;
+  return state;
+}
+
+}  // namespace cierzo::libvirt

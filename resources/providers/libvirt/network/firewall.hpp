@@ -1,0 +1,78 @@
+// Keeps the nftables rules of resources/filter/ruleset.hpp in force on this host. A host without
+// VMs and replicas never runs nft. Any thread may use it; calls block while nft runs, unless they
+// say otherwise.
+#pragma once
+#include <chrono>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "resources/filter/ruleset.hpp"
+#include "resources/os/netfilter.hpp"
+#include "resources/providers/libvirt/factory.hpp"
+
+namespace cierzo::libvirt {
+
+class Firewall {
+ public:
+  struct Vm {
+    Incarnation incarnation;
+    std::optional<PortFilter> filter;  // None if it is not pinned.
+  };
+  using Vms = std::map<InstanceName, Vm>;
+
+  // Reads what an earlier run of the agent knew of the hosts and the replicas, so that the rules
+  // are complete before there is a leader.
+  explicit Firewall(const LibvirtConfig& config);
+
+  // These load the rules of a tap device and of a replica's port before those exist. A failure
+  // throws Refused only for an isolated seat. maintain() reports it in any case.
+  void admit(const InstanceName& instance, const Vm& vm);
+  void admit_replica(std::uint16_t port, const std::string& peer);
+
+  // These two do not block, and take effect with the next call that does.
+  void set_hosts(ProtectedHosts cluster);
+  void keep_replicas(const std::set<std::uint16_t>& ports);
+
+  struct State {
+    std::string error{};                   // Why the rules are not in force; empty if they are.
+    bool restored = false;                 // Another program had deleted them.
+    std::set<InstanceName> dropping{};     // They have lost packets within the last minute.
+    std::vector<std::string> addresses{};  // own_addresses()
+  };
+  // Loads the rules for the VMs that exist, if they or the kernel's tables have changed. It drops
+  // the rules of other VMs once they are too old to belong to a start in progress.
+  [[nodiscard]] State maintain(const Vms& running);
+  // The same for the VMs that are known, when they cannot be listed.
+  void restore();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  // These require nft_mutex_. load() returns an error, or an empty string.
+  [[nodiscard]] std::string load();
+  void read_counters();
+  void refresh_own_addresses();
+
+  const std::string file_;
+  const std::vector<std::string> shared_addresses_;
+  std::mutex input_mutex_;  // For the next five. Starts add to them while nft runs.
+  FilterInput input_;       // Its `vms` follow from vms_.
+  Vms vms_;
+  std::map<InstanceName, Clock::time_point> admitted_;
+  std::map<std::uint16_t, Clock::time_point> admitted_ports_;
+  std::mutex nft_mutex_;  // For the rest. It is locked first.
+  Netfilter netfilter_;
+  std::optional<FilterInput> loaded_;        // What nft has last accepted; none after a failure.
+  std::optional<std::uint32_t> generation_;  // The kernel's, right after that.
+  bool was_used_ = false;
+  std::string stored_;  // The content of file_.
+  std::map<std::string, std::uint64_t> counters_;
+  std::map<InstanceName, Clock::time_point> dropped_at_;
+  Clock::time_point addresses_read_{}, counters_read_{};
+};
+
+}  // namespace cierzo::libvirt
