@@ -42,7 +42,7 @@ cierzo_library(leader leader leader/backup leader/controllers DEPENDS autoscale 
   SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 add_subdirectory(ui)
-cierzo_library(api api api/handlers api/views DEPENDS leader links metrics status ui worker
+cierzo_library(api api api/access api/handlers api/views DEPENDS leader links metrics status ui worker
   SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
 cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http libvirt net store telemetry wireguard

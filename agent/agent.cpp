@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "agent/api/token_auth.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
 #include "agent/leader/backup/coordinator.hpp"
@@ -21,6 +22,10 @@ void log_event(const Event& event) {
   log::info(event.message, {{"kind", event.kind}, {"subject", event.subject}});
 }
 
+void log_audit_entry(const Event& entry) {
+  log::info("audit: " + entry.kind + " from " + entry.subject + ": " + entry.message);
+}
+
 }  // namespace
 
 // ---- Wiring
@@ -33,6 +38,7 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       boot_(std::move(boot)),
       process_(deps_.process.random_id()),
       events_(process_, config_.name, time_since_1970, log_event),
+      audit_(process_, config_.name, time_since_1970, log_audit_entry),
       election_(deps_.executor, deps_.store, deps_.guard, deps_.network, *this, election_config()),
       node_(election_.node()),
       catalog_(deps_.executor, election_, events_, config_.name),
@@ -40,6 +46,8 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       telemetry_(deps_.executor, node_, hosts_, catalog_, config_.name, deps_.hooks),
       event_replication_(deps_.executor, events_, config_.self, election_, deps_.network,
                          deps_.event_archive),
+      audit_replication_(deps_.executor, audit_, config_.self, election_, deps_.network,
+                         deps_.audit_archive, true),
       links_(deps_.executor, node_, deps_.network, events_, config_.self),
       address_tester_(deps_.executor, deps_.network, process_),
       worker_({deps_.executor, deps_.drivers, deps_.guard, deps_.store, deps_.network, events_,
@@ -64,7 +72,9 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       api_backend_({config_, deps_, mutations_, process_, election_, hosts_, leadership_, worker_,
                     guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_, links_,
                     address_tester_}),
-      router_({deps_.executor, api_backend_, catalog_, api_backend_, events_}, deps_.network),
+      router_({deps_.executor, api_backend_, catalog_, api_backend_, events_,
+               deps_.audit_archive != nullptr ? &audit_ : nullptr},
+              deps_.network),
       stop_(deps_.executor, election_, worker_, router_, deps_.process) {}
 
 // The compute driver outlives the agent, and its threads keep reporting events.
@@ -202,7 +212,7 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* answer = std::get_if<ForwardAnswer>(&message)) {
     router_.forward_answered(from, *answer);
   } else if (const auto* replicated = std::get_if<ReplicatedEvents>(&message)) {
-    event_replication_.receive(from, *replicated);
+    (replicated->audit ? audit_replication_ : event_replication_).receive(from, *replicated);
   } else if (const auto* status = std::get_if<BackupMessage>(&message)) {
     if (leader != nullptr) leader->backups().received(from, *status);
   } else if (const auto* failures = std::get_if<LinkReport>(&message)) {
@@ -224,6 +234,7 @@ void Agent::take_shared_state(const std::string& text) {
 
 void Agent::use_shared_state() {
   deps_.drivers.compute.protect_hosts(protected_hosts(node_.members(), shared_));
+  if (deps_.tokens != nullptr) deps_.tokens->replace(shared_.tokens);
 }
 
 void Agent::handle(const election::MembersChanged& fact) {
@@ -274,6 +285,7 @@ void Agent::handle(const election::LeaderChanged& fact) {
     } else {
       events_.note("leader", name, text);
       event_replication_.leader_changed(fact.leader->owner);
+      if (deps_.audit_archive != nullptr) audit_replication_.leader_changed(fact.leader->owner);
     }
     reports_.publish();
   }

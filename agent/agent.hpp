@@ -117,13 +117,13 @@ class Agent final : private ElectionListener, private WorkerOwner {
   const election::Mutations mutations_;
   const std::string boot_;
   const std::string process_;  // The ID of this run of the agent.
-  EventLog events_;
+  EventLog events_, audit_;
   ElectionDriver election_;
   const election::Node& node_;
   ReplicatedCatalogWriter catalog_;
   HostTable hosts_;
   TelemetryCollector telemetry_;
-  EventReplication event_replication_;
+  EventReplication event_replication_, audit_replication_;
   LinkMonitor links_;
   AddressTester address_tester_;
   LogSink log_;

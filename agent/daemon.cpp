@@ -105,6 +105,9 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
         store_(io, config.state, boot_,
                [this](const std::string& reason) { stop_after_store_failure(reason); }),
         events_(config.state, events_kept_max, [](const std::string& line) { log::warning(line); }),
+        audit_(
+            config.state, events_kept_max, [](const std::string& line) { log::warning(line); },
+            "audit"),
         drivers_(make_libvirt_drivers(provider_config(config))),
         gateway_(wireguard::make_gateway(config.networks, config.state + "/cloud-ssh")),
         guard_(make_guard(config, boot_)),
@@ -116,11 +119,12 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
         backups_(executor_, *drivers_->backup, *this, config.state + "/backup"),
         server_(std::make_unique<api::Server>(
             io, config.socket,
-            api::find_groups(config.operators, !config.operators_given, config.readers),
+            api::find_groups(config.operators, !config.operators_given, config.readers,
+                             config.admins),
             std::bind_front(&Agent::request, &agent_))) {
     if (!config.http.address.empty()) {
-      web_ =
-          std::make_unique<TcpListener>(io, config.http, std::bind_front(&Agent::request, &agent_));
+      web_ = std::make_unique<TcpListener>(io, config.http, tokens_,
+                                           std::bind_front(&Agent::request, &agent_));
     }
     if (store_.loaded().created) {
       log::info("found no state in " + config.state + "; starting with an empty state");
@@ -165,6 +169,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
                            *this,     &tunnel_, &events_,  &hooks_, run_fence};
     made.clouds = {{{"ec2", &ec2_}}, wireguard::make_key_pair, make_ssh_key_pair};
     made.gateway = gateway_.get();
+    made.audit_archive = &audit_;
+    made.tokens = &tokens_;
     return made;
   }
 
@@ -211,7 +217,13 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
             },
             [this](const api::JoinRequest& request, const JoinReply& answer) {
               agent_.request(
-                  {"POST", "/v1/cluster/join", api::to_json(request), 0, 0},
+                  {"POST",
+                   "/v1/cluster/join",
+                   api::to_json(request),
+                   0,
+                   0,
+                   {},
+                   {api::Role::admin, "invited host", "cluster link"}},
                   [answer](const api::ApiResponse& done) { answer(done.status, done.body); });
             },
             [](const std::string& line) { log::info(line); },
@@ -226,7 +238,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   asio::io_context& io_;
   const std::string boot_;
   SqliteStore store_;
-  EventStore events_;
+  EventStore events_, audit_;
+  api::TokenTable tokens_;
   const std::shared_ptr<const HostDrivers> drivers_;
   ec2::Driver ec2_;
   const std::unique_ptr<GatewayDriver> gateway_;
@@ -247,7 +260,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
 MissingPrerequisites missing_prerequisites(const Config& config) {
   MissingPrerequisites missing;
   try {
-    (void)api::find_groups(config.operators, !config.operators_given, config.readers);
+    (void)api::find_groups(config.operators, !config.operators_given, config.readers,
+                           config.admins);
   } catch (const std::exception& error) {
     missing.groups.emplace_back(error.what());
   }
@@ -265,7 +279,6 @@ MissingPrerequisites missing_prerequisites(const Config& config) {
   const HttpConfig& http = config.http;
   if (!http.certificate.empty()) need("http.certificate", http.certificate, false);
   if (!http.key.empty()) need("http.key", http.key, false);
-  if (!http.tokens.empty()) need("http.tokens", http.tokens, false);
   for (const HostConfig& host : config.hosts) {
     if (!host.fence) continue;
     if (host.fence->agent.starts_with('/')) need("hosts[].fence.agent", host.fence->agent, false);

@@ -19,6 +19,9 @@
 namespace cierzo {
 
 class EventHooks;
+namespace api {
+class TokenTable;
+}
 
 // The network between agents. Main loop only.
 class PeerNetwork : public LinkNetwork {
@@ -55,6 +58,8 @@ struct AgentDependencies {
   AutoscaleHost autoscale{};
   CloudDrivers clouds{};             // Without them no cloud can be added.
   GatewayDriver* gateway = nullptr;  // Without it this host cannot be the cloud gateway.
+  EventArchive* audit_archive = nullptr;  // Without it there is no audit log.
+  api::TokenTable* tokens = nullptr;      // Without it no token is valid on this host.
 };
 
 }  // namespace cierzo

@@ -21,20 +21,6 @@ bool in_any(const Caller& caller, const std::vector<Group>& groups) {
   });
 }
 
-const char* name_of(Role role) {
-  switch (role) {
-    case Role::none:
-      return "none";
-    case Role::reader:
-      return "reader";
-    case Role::operating:
-      return "operator";
-    case Role::owner:
-      return "root";
-  }
-  return "none";
-}
-
 std::vector<Group> find_all(const std::vector<std::string>& names, const char* key, bool optional) {
   std::vector<Group> groups;
   for (const std::string& name : names) {
@@ -52,7 +38,6 @@ std::vector<Group> find_all(const std::vector<std::string>& names, const char* k
 
 // Reads only /etc/passwd, because a name service could block the main loop for seconds.
 std::string user_name(uid_t uid) {
-  if (uid == static_cast<uid_t>(-1)) return "API token";
   struct Close {
     void operator()(FILE* file) const { std::fclose(file); }
   };
@@ -64,13 +49,15 @@ std::string user_name(uid_t uid) {
 }
 
 Access find_groups(const std::vector<std::string>& operators, bool operators_optional,
-                   const std::vector<std::string>& readers) {
-  return {find_all(operators, "operators", operators_optional),
-          find_all(readers, "readers", false)};
+                   const std::vector<std::string>& readers,
+                   const std::vector<std::string>& admins) {
+  return {find_all(operators, "operators", operators_optional), find_all(readers, "readers", false),
+          find_all(admins, "admins", false)};
 }
 
 SocketOwner socket_owner(const Access& access) {
-  if (!access.readers.empty() || access.operators.size() > 1) return {std::nullopt, 0666};
+  if (!access.readers.empty() || !access.admins.empty() || access.operators.size() > 1)
+    return {std::nullopt, 0666};
   if (access.operators.empty()) return {std::nullopt, 0600};
   return {access.operators.front().id, 0660};
 }
@@ -89,7 +76,7 @@ Caller caller_of(int socket) {
 
 Role role_of(const Caller& caller, const Access& access) {
   const bool own = caller.uid == 0 || caller.uid == ::geteuid();
-  if (own) return Role::owner;
+  if (own || in_any(caller, access.admins)) return Role::admin;
   if (in_any(caller, access.operators)) return Role::operating;
   return in_any(caller, access.readers) ? Role::reader : Role::none;
 }
@@ -99,13 +86,16 @@ ApiResponse forbidden(const Caller& caller, const Access& access, const std::str
   const std::string user = user_name(caller.uid);
   const Role role = role_of(caller, access);
   const bool readers = needed == Role::reader && !access.readers.empty();
-  const auto& groups = readers ? access.readers : access.operators;
-  return failure(403,
-                 user + " may not " + what + ": this requires the role " + name_of(needed) +
-                     ", and " + user +
-                     (role == Role::none ? " has no role" : std::string(" is a ") + name_of(role)),
-                 groups.empty() || needed == Role::owner
-                     ? "run it as root"
+  const auto& groups = needed == Role::admin ? access.admins
+                       : readers             ? access.readers
+                                             : access.operators;
+  return failure(
+      403,
+      user + " may not " + what + ": this requires the role " + role_name(needed) + ", and " +
+          user +
+          (role == Role::none ? " has no role"
+                              : (role == Role::reader ? " is a " : " is an ") + role_name(role)),
+      groups.empty() ? "run it as root"
                      : "run it as root, or join the group and log in again: usermod -aG " +
                            groups.front().name + " " + user);
 }

@@ -1,9 +1,6 @@
-// Authorization on the control socket. A reader can see everything and change nothing. An operator
-// can change the whole cluster, which is equivalent to root on every host.
-//
-// Root and the agent's own user may also manage this host's state. Other users get their role from
-// the groups of their process (SO_PEERCRED, SO_PEERGROUPS), so no name service can block the agent.
-// Forwarded requests were authorized by the host that received them.
+// Authorization on the control socket. Root and the agent's own user are admins. Other users get
+// their role from the groups of their process (SO_PEERCRED, SO_PEERGROUPS), so no name service can
+// block the agent. Forwarded requests were authorized by the host that received them.
 #pragma once
 
 #include <sys/types.h>
@@ -23,7 +20,7 @@ struct Caller {
   std::vector<gid_t> groups{};  // Supplementary groups.
 };
 
-// Returns "alice", "user 1234" if /etc/passwd lacks the user, or "API token" for a TCP client.
+// Returns "alice", or "user 1234" if /etc/passwd lacks the user.
 [[nodiscard]] std::string user_name(uid_t uid);
 
 struct Group {
@@ -33,12 +30,14 @@ struct Group {
 
 struct Access {
   std::vector<Group> operators, readers;
+  std::vector<Group> admins{};
 };
 
 // Resolves the groups of the `control:` section at startup. Throws std::runtime_error if one does
 // not exist, unless it is the default operator group (`operators_optional`).
 [[nodiscard]] Access find_groups(const std::vector<std::string>& operators, bool operators_optional,
-                                 const std::vector<std::string>& readers);
+                                 const std::vector<std::string>& readers,
+                                 const std::vector<std::string>& admins = {});
 
 // The group and mode of the socket file. File permissions can express only one group. With more,
 // every user may connect, and users without a role get status 403.

@@ -8,4 +8,23 @@ bool read_empty_body(const Call& call) {
   return read_body<EmptyRequest>(call, Body::optional).has_value();
 }
 
+void compute_aside(const Call& call, Leader& leader, const char* strand, Time give_up,
+                   std::function<void()> work, std::function<void(Leader&)> then) {
+  if (strand == nullptr) {
+    work();
+    return then(leader);
+  }
+  call.executor.offload(
+      strand, give_up - call.executor.now(), std::move(work),
+      [&cluster = call.cluster, term = call.cluster.leader_term(), answer = call.answer,
+       then = std::move(then)](bool in_time) {
+        Leader* still = cluster.active_leader();
+        if (still == nullptr || cluster.leader_term() != term)
+          return answer(no_leader("the leader has changed; nothing was changed"));
+        if (in_time) return then(*still);
+        answer(failure(429, "the leader did not finish planning in time; nothing was changed",
+                       "try again, with fewer instances at once"));
+      });
+}
+
 }  // namespace cierzo::api

@@ -3,7 +3,6 @@
 
 #include <optional>
 #include <string>
-#include <type_traits>
 #include <utility>
 
 #include "agent/api/dependencies.hpp"
@@ -35,22 +34,27 @@ struct InstanceHost {
 // Whether an empty body is an error or stands for an empty message.
 enum class Body { required, optional };
 
-// Parses the body as a message or as Declarations. On an error it answers the call with status 400.
+// Parses the body as a message. On an error it answers the call with status 400.
 template <class Request>
 [[nodiscard]] std::optional<Request> read_body(const Call& call, Body body = Body::required) {
   const std::string& text = call.request.body;
   if (text.empty() && body == Body::optional) return Request();
-  auto parsed = [&text] {
-    if constexpr (std::is_same_v<Request, Declarations>) {
-      return read_declarations(text);
-    } else {
-      return from_json<Request>(text, UnknownFields::refuse);
-    }
-  }();
+  auto parsed = from_json<Request>(text, UnknownFields::refuse);
   if (auto* request = std::get_if<Request>(&parsed)) return std::move(*request);
   call.answer(usage("invalid request body: " + std::get<JsonError>(parsed).text));
   return std::nullopt;
 }
+
+// Calls `work`, and then `then` on the main loop, with the leader if its term has lasted. The call
+// is refused if it has not, or if `give_up` passes first. With a `strand`, `work` runs on another
+// thread after the earlier work of that name, and so may use only what it owns.
+void compute_aside(const Call& call, Leader& leader, const char* strand, Time give_up,
+                   std::function<void()> work, std::function<void(Leader&)> then);
+// A reader's work must not delay a change, nor a plan the status.
+inline constexpr const char *status_strand = "planning status", *plan_strand = "planning preview",
+                            *change_strand = "planning change";
+// The time for such work. A forwarded change must begin before its sender gives up. (rule 10)
+inline constexpr Duration planning_limit = std::chrono::seconds(7);
 
 // Returns true if the body is empty or has no fields. Otherwise it answers with status 400.
 [[nodiscard]] bool read_empty_body(const Call& call);

@@ -125,6 +125,7 @@ struct Dependencies {
   CatalogWriter& catalog;
   LocalHost& host;
   EventLog& events;
+  EventLog* audit = nullptr;  // See access/audit.hpp. Without it nothing is recorded.
 };
 
 }  // namespace cierzo::api

@@ -31,8 +31,16 @@ bool LeaderForwarder::send_to_leader(HostId leader, const Call& call,
   const std::string id = deps_.host.random_id();
   const ApiRequest& request = call.request;
   const Duration lease = deps_.cluster.timing().leader_lease;
-  const Forward message{id,         request.method, request.target,        request.body,
-                        beat->term, beat->at,       forward_valid + lease, request.user};
+  const Forward message{id,
+                        request.method,
+                        request.target,
+                        request.body,
+                        beat->term,
+                        beat->at,
+                        forward_valid + lease,
+                        request.user,
+                        role_name(request.identity.role),
+                        request.identity.token};
   if (!peers_.send(leader, message)) return false;
   to_leader_[id] = {beat->term, call.target.route->mutates, std::move(done)};
   deps_.executor.after(forward_timeout + forward_leases * lease + call.target.wait, [this, id] {

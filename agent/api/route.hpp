@@ -20,9 +20,6 @@ namespace cierzo::api {
 struct Call;
 struct InstanceHost;
 
-// Each role may do what the earlier ones may. `owner` is root and the user that the agent runs as.
-enum class Role { none, reader, operating, owner };
-
 // Where the handler of a route runs.
 enum class ServedBy {
   any_host,         // On the host that receives the request.
@@ -55,8 +52,6 @@ struct Route {
   Query query = Query::none;
   // For instance_host: finds the host, or answers the call itself and returns nothing.
   std::optional<InstanceHost> (*locate)(const Call& call, Leader& leader) = nullptr;
-  // Optional. Returns true while the leader should delay the call for reports from the hosts.
-  bool (*needs_reports)(const Call& call, Leader& leader) = nullptr;
 };
 
 // The HTTP server treats these two routes specially.

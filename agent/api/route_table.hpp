@@ -34,10 +34,12 @@ void get_page(const Call&);
 void refuse_live_view(const Call&);
 
 // apply.cpp
-void plan_changes(const Call&, Leader&, const Declarations&);
-void apply_changes(const Call&, Leader&, const Declarations&);
+// These two parse the body themselves, because a large one is parsed on another thread.
+void plan_manifests(const Call&, Leader*);
+void apply_manifests(const Call&, Leader*);
+// The same for declarations that another handler has made.
+void admit_declarations(const Call&, Leader&, Declarations, bool dry_run);
 void export_catalog(const Call&, Leader&);
-bool probe_external_disks(const Call&, Leader&);
 
 // resources.cpp
 void get_resource(const Call&, Leader&);
@@ -118,6 +120,14 @@ void admit_host(const Call&, const JoinRequest&);
 // recover.cpp
 void recover_from_this_host(const Call&, const RecoverRequest&);
 
+// ../access/tokens.cpp
+void list_tokens(const Call&, Leader&);
+void create_token(const Call&, Leader&, const ApiTokenRequest&);
+void revoke_token(const Call&, Leader&);
+
+// ../access/audit.cpp
+void list_audit_entries(const Call&);
+
 // ---- The routes
 
 inline constexpr Route route_table[] = {
@@ -150,14 +160,13 @@ inline constexpr Route route_table[] = {
     {"GET", live_path, "Stream status and events (TCP only).", Role::reader, ServedBy::any_host,
      Mutates::no, adapt<refuse_live_view>},
     {"POST", "/v1/plan", "Preview the effects of an apply.", Role::reader, ServedBy::leader,
-     Mutates::no, adapt<plan_changes, Body::optional>, Query::none, nullptr, probe_external_disks},
+     Mutates::no, plan_manifests},
     {"POST", "/v1/plan/host-loss", "Preview the effects of losing hosts.", Role::reader,
      ServedBy::leader, Mutates::no, adapt<preview_host_loss>},
     {"POST", "/v1/apply", "Create, change or roll back resources.", Role::operating,
-     ServedBy::leader, Mutates::yes, adapt<apply_changes>, Query::none, nullptr,
-     probe_external_disks},
+     ServedBy::leader, Mutates::yes, apply_manifests},
     // The export contains all secrets.
-    {"GET", "/v1/catalog", "Export the catalog, including secrets.", Role::owner, ServedBy::leader,
+    {"GET", "/v1/catalog", "Export the catalog, including secrets.", Role::admin, ServedBy::leader,
      Mutates::no, adapt<export_catalog>},
     // Commands and templates are not secrets, but readers see them nowhere else.
     {"GET", "/v1/resources/{resource}", "Return a resource and its type, without secrets.",
@@ -203,8 +212,8 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<purge_retained_disk>, Query::none, locate_retained_disk},
     {"GET", "/v1/backups/repositories", "List the backup repositories.", Role::reader,
      ServedBy::leader, Mutates::no, adapt<list_repositories>},
-    {"POST", "/v1/backups/repositories", "Manage a repository, or get its password.",
-     Role::operating, ServedBy::leader, Mutates::yes, adapt<change_repository>},
+    {"POST", "/v1/backups/repositories", "Manage a repository, or get its password.", Role::admin,
+     ServedBy::leader, Mutates::yes, adapt<change_repository>},
     {"POST", "/v1/backups/list", "List the backups in the repositories.", Role::reader,
      ServedBy::leader, Mutates::no, adapt<list_backups>},
     {"GET", "/v1/backups/jobs", "List the current and recent backup jobs.", Role::reader,
@@ -221,11 +230,11 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<cancel_backup_job>},
     {"GET", "/v1/clouds", "List the clouds and their use.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_clouds>},
-    {"POST", "/v1/clouds", "Add or change a cloud, without verifying it.", Role::operating,
+    {"POST", "/v1/clouds", "Add or change a cloud, without verifying it.", Role::admin,
      ServedBy::leader, Mutates::yes, adapt<add_cloud>},
-    {"POST", "/v1/cloud-check", "Verify a cloud's settings with a dry run.", Role::operating,
+    {"POST", "/v1/cloud-check", "Verify a cloud's settings with a dry run.", Role::admin,
      ServedBy::leader, Mutates::no, adapt<verify_cloud>},
-    {"DELETE", "/v1/clouds/{name}", "Remove an unused cloud.", Role::operating, ServedBy::leader,
+    {"DELETE", "/v1/clouds/{name}", "Remove an unused cloud.", Role::admin, ServedBy::leader,
      Mutates::yes, adapt<remove_cloud>},
     {"POST", "/v1/hosts/drain", "Drain or undrain a host.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<drain_host>},
@@ -241,19 +250,27 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<set_maintenance>},
     {"POST", "/v1/leader/handover", "Transfer the leadership.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<hand_over_leadership>},
-    {"POST", "/v1/hosts/change", "Add, change, replace or remove a host.", Role::operating,
+    {"POST", "/v1/hosts/change", "Add, change, replace or remove a host.", Role::admin,
      ServedBy::leader, Mutates::yes, adapt<change_host>},
     {"POST", "/v1/confirm-lost", "Confirm that hosts are powered off.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<confirm_hosts_lost>},
     {"GET", "/v1/cluster/timing", "Show the timing settings.", Role::reader, ServedBy::any_host,
      Mutates::no, adapt<get_timing>},
-    {"POST", "/v1/cluster/timing", "Change timing settings.", Role::operating, ServedBy::leader,
+    {"POST", "/v1/cluster/timing", "Change timing settings.", Role::admin, ServedBy::leader,
      Mutates::yes, adapt<set_timing>},
-    {"POST", "/v1/cluster/invite", "Create or revoke invitations.", Role::operating,
-     ServedBy::leader, Mutates::yes, adapt<invite_host>},
-    {"POST", "/v1/cluster/join", "Admit an invited host.", Role::operating, ServedBy::leader,
+    {"POST", "/v1/cluster/invite", "Create or revoke invitations.", Role::admin, ServedBy::leader,
+     Mutates::yes, adapt<invite_host>},
+    {"POST", "/v1/cluster/join", "Admit an invited host.", Role::admin, ServedBy::leader,
      Mutates::yes, adapt<admit_host>},
-    {"POST", "/v1/cluster/recover", "Recover the cluster after quorum loss.", Role::owner,
+    {"GET", "/v1/tokens", "List the API tokens.", Role::admin, ServedBy::leader, Mutates::no,
+     adapt<list_tokens>},
+    {"POST", "/v1/tokens", "Create an API token.", Role::admin, ServedBy::leader, Mutates::yes,
+     adapt<create_token>},
+    {"DELETE", "/v1/tokens/{name}", "Revoke an API token.", Role::admin, ServedBy::leader,
+     Mutates::yes, adapt<revoke_token>},
+    {"GET", "/v1/audit", "List the audit log.", Role::admin, ServedBy::leader_or_local, Mutates::no,
+     adapt<list_audit_entries>},
+    {"POST", "/v1/cluster/recover", "Recover the cluster after quorum loss.", Role::admin,
      ServedBy::any_host, Mutates::yes, adapt<recover_from_this_host>},
 };
 

@@ -1,5 +1,6 @@
 #include "agent/api/router.hpp"
 
+#include "agent/api/access/scope.hpp"
 #include "agent/api/route_table.hpp"
 
 namespace cierzo::api {
@@ -9,26 +10,25 @@ using namespace std::chrono_literals;
 
 constexpr Duration leader_timeout = 2s;  // Longer than an election, so that one refuses no request.
 constexpr Duration retry_interval = 50ms;
+constexpr Duration slow_handler = 20ms;
 constexpr std::size_t forwards_remembered = 4096;
 
 // The request of hold_self(). Only agents send it, so it is not in the route table.
-constexpr Route hold_route{"HOLD",           "/v1/hosts/self", "",     Role::owner,
+constexpr Route hold_route{"HOLD",           "/v1/hosts/self", "",     Role::admin,
                            ServedBy::leader, Mutates::yes,     nullptr};
 
 bool mutates(const Call& call) { return call.target.route->mutates == Mutates::yes; }
-
-// A change is computed from the committed catalog, so it waits for pending writes.
-bool must_wait(const Call& call, Leader& leader, bool may_wait_for_reports) {
-  if (mutates(call) && call.catalog.is_writing()) return true;
-  const auto needs_reports = call.target.route->needs_reports;
-  return may_wait_for_reports && needs_reports != nullptr && needs_reports(call, leader);
-}
 
 // Some reads show what this host knows, labeled as such. Everything else is refused. (rule 21)
 void serve_without_leader(const Call& call) {
   const Route& route = *call.target.route;
   if (route.served_by != ServedBy::leader_or_local) return call.refuse_without_leader();
+  if (auto refusal = refuse_outside_scope(call, nullptr)) return call.answer(*refusal);
   route.handler(call, nullptr);
+}
+
+ApiResponse too_busy() {
+  return failure(429, "the leader is busy with other requests; nothing was changed", "try again");
 }
 
 // The response to a change that will never begin. Its sender retries while it has time.
@@ -48,19 +48,29 @@ void Router::handle(const ApiRequest& request, const Answer& answer) {
   const auto parsed = parse_target(request.method, request.target);
   if (const auto* refusal = std::get_if<ApiResponse>(&parsed)) return answer(*refusal);
   Call call{deps_, request, std::get<Target>(parsed), answer};
+  call.answer = auditor_.record(call);
   if (call.target.route->served_by == ServedBy::any_host) {
+    if (auto refusal = refuse_outside_scope(call, nullptr)) return call.answer(*refusal);
     return call.target.route->handler(call, nullptr);
   }
-  call.request.user += (request.user.empty() ? "on " : " on ") + deps_.host.config().name;
+  const std::string& user = request.identity.user;
+  call.request.user = user + (user.empty() ? "on " : " on ") + deps_.host.config().name;
   route(call, deps_.executor.now() + leader_timeout);
+}
+
+// A change is computed from the committed catalog, so it waits for pending writes.
+bool Router::must_wait(const Call& call) const {
+  return (mutates(call) && call.catalog.is_writing()) || deps_.executor.now() < rests_until_;
 }
 
 void Router::route(const Call& call, Time give_up) {
   // The main loop may have stalled, and the client may have given up by now.
   if (mutates(call) && deps_.executor.now() > give_up) return serve_without_leader(call);
   if (Leader* leader = deps_.cluster.active_leader()) {
-    const bool has_time = deps_.executor.now() + 4 * retry_interval < give_up;
-    if (!must_wait(call, *leader, has_time)) return serve_on_leader(call, *leader);
+    if (!must_wait(call)) return serve_on_leader(call, *leader);
+    if (const Time now = deps_.executor.now();
+        now < rests_until_ && now + retry_interval >= give_up)
+      return call.answer(too_busy());
   } else if (const auto elsewhere = leader_elsewhere()) {
     return forward_to(*elsewhere, call, give_up);
   }
@@ -97,7 +107,13 @@ void Router::forwarded(HostId from, const Forward& forward) {
   const auto parsed = parse_target(forward.method, forward.target);
   const auto* target = std::get_if<Target>(&parsed);
   const Call call{deps_,
-                  {forward.method, forward.target, forward.body, 0, 0, forward.user},
+                  {forward.method,
+                   forward.target,
+                   forward.body,
+                   0,
+                   0,
+                   forward.user,
+                   {role_named(forward.role), {}, {}, forward.token}},
                   target != nullptr ? *target : Target{},
                   [this, from, id = forward.id](const ApiResponse& response) {
                     forwarder_.send_response(from, id, response);
@@ -137,11 +153,21 @@ void Router::begin_forwarded(const Call& call, const Forward& forward) {
   if (call.target.route->served_by == ServedBy::any_host) {
     return call.answer(not_found("this request cannot be forwarded to the leader"));
   }
-  if (!must_wait(call, *leader, true)) return serve_on_leader(call, *leader);
+  if (!must_wait(call)) return serve_on_leader(call, *leader);
   deps_.executor.after(retry_interval, [this, call, forward] { begin_forwarded(call, forward); });
 }
 
-void Router::serve_on_leader(const Call& call, Leader& leader) {
+void Router::serve_on_leader(Call call, Leader& leader) {
+  auto refusal = confirm_token(call, leader);
+  if (!refusal) refusal = refuse_outside_scope(call, &leader);
+  if (refusal) return call.answer(*refusal);
+  const Time began = deps_.executor.now();
+  dispatch_on_leader(call, leader);
+  const Time ended = deps_.executor.now();
+  if (ended - began > slow_handler) rests_until_ = ended + (ended - began);
+}
+
+void Router::dispatch_on_leader(const Call& call, Leader& leader) {
   const Route& row = *call.target.route;
   if (row.served_by != ServedBy::instance_host) return row.handler(call, &leader);
   const std::optional<InstanceHost> where = row.locate(call, leader);

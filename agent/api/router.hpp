@@ -13,6 +13,7 @@
 #include <string>
 #include <utility>
 
+#include "agent/api/access/audit.hpp"
 #include "agent/api/call.hpp"
 #include "agent/api/leader_forwarder.hpp"
 
@@ -21,7 +22,9 @@ namespace cierzo::api {
 class Router {
  public:
   Router(const Dependencies& dependencies, PeerSender& peers)
-      : deps_(dependencies), forwarder_(dependencies, peers) {}
+      : deps_(dependencies),
+        forwarder_(dependencies, peers),
+        auditor_(dependencies.executor, dependencies.audit) {}
 
   // Serves a request from the HTTP server, which has checked the client's role.
   void handle(const ApiRequest& request, const Answer& answer);
@@ -49,13 +52,17 @@ class Router {
   void retry(const Call& call, Time give_up);
   void forward_to(HostId leader, const Call& call, Time give_up);
   void begin_forwarded(const Call& call, const Forward& forward);
-  void serve_on_leader(const Call& call, Leader& leader);
+  void serve_on_leader(Call call, Leader& leader);
+  void dispatch_on_leader(const Call& call, Leader& leader);
+  [[nodiscard]] bool must_wait(const Call& call) const;
   // Notes a forwarded request. Returns false if it has arrived before.
   [[nodiscard]] bool remember(HostId from, const std::string& id);
   [[nodiscard]] std::optional<HostId> leader_elsewhere() const;
 
   const Dependencies deps_;
   LeaderForwarder forwarder_;
+  Auditor auditor_;
+  Time rests_until_{};  // After a slow handler, the main loop gets as much time for its other work.
   std::set<std::pair<HostId, std::string>> seen_;
   std::deque<std::pair<HostId, std::string>> seen_order_;
 };

@@ -1,12 +1,9 @@
 #include "agent/api/token_auth.hpp"
 
-#include <sys/stat.h>
-
 #include <algorithm>
-#include <fstream>
-#include <sstream>
-#include <stdexcept>
 #include <string_view>
+
+#include "resources/common/digest.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -30,30 +27,22 @@ bool is_own_host(const WebAccess& access, const std::string& host) {
          std::find(access.names.begin(), access.names.end(), name) != access.names.end();
 }
 
-// Compares in constant time.
-bool equals_constant_time(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  unsigned difference = 0;
-  for (std::size_t i = 0; i < a.size(); ++i) {
-    difference |= static_cast<unsigned char>(a[i]) ^ static_cast<unsigned char>(b[i]);
-  }
-  return difference == 0;
-}
-
-Role role_of(const WebAccess& access, const std::string& authorization) {
-  constexpr std::string_view bearer = "Bearer ";
-  Role role = access.open && authorization.empty() ? Role::reader : Role::none;
-  if (!authorization.starts_with(bearer)) return role;
-  const std::string_view given = std::string_view(authorization).substr(bearer.size());
-  for (const Token& token : access.tokens) {
-    if (equals_constant_time(token.secret, given)) role = std::max(role, token.role);
-  }
-  return role;
-}
-
 }  // namespace
 
-std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& request) {
+void TokenTable::replace(std::vector<ApiToken> tokens) {
+  const std::lock_guard lock(mutex_);
+  tokens_ = std::move(tokens);
+}
+
+// The time that the comparison of digests takes says nothing about the secrets.
+std::optional<ApiToken> TokenTable::find(std::string_view secret) const {
+  const std::string digest = sha256(secret);
+  const std::lock_guard lock(mutex_);
+  const auto found = std::ranges::find(tokens_, digest, &ApiToken::sha256);
+  return found == tokens_.end() ? std::nullopt : std::optional(*found);
+}
+
+Authorization authorize(const WebAccess& access, const WebRequest& request, std::int64_t now) {
   if (!is_own_host(access, request.host)) {
     return failure(421, "'" + without_port(request.host) + "' is not a known name of this host",
                    "use the IP address, or add the name to http.names in agentd.yaml");
@@ -68,53 +57,30 @@ std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& re
   const auto parsed = parse_target(request.method, request.target);
   const auto* target = std::get_if<Target>(&parsed);
   if (target != nullptr && target->route->path == page_path)
-    return std::nullopt;  // The page itself contains no data.
-  Role needed = target != nullptr ? target->route->role : Role::reader;
-  const Role role = role_of(access, request.authorization);
-  const bool anonymous = request.authorization.empty();
-  // Without a token only GET is allowed, because any web page can make a browser send a POST.
-  if (anonymous && request.method != "GET") needed = std::max(needed, Role::operating);
-  if (role >= needed) return std::nullopt;
-  if (needed == Role::owner) {
-    return failure(403, request.target + " is not available over TCP",
-                   "run agentctl as root on that host");
+    return Identity{Role::none};  // The page itself contains no data.
+  const Role needed = target != nullptr ? target->route->role : Role::reader;
+  const std::string hint =
+      "send the header 'Authorization: Bearer TOKEN'; to get a token, run: agentctl token create";
+  if (request.authorization.empty()) {
+    // Without a token only GET is allowed, because any web page can make a browser send a POST.
+    if (access.open && request.method == "GET" && needed == Role::reader)
+      return Identity{Role::reader, "anonymous"};
+    return failure(401, "a token is required", hint);
   }
-  const std::string header =
-      "send the header 'Authorization: Bearer TOKEN' with a token from http.tokens";
-  if (role == Role::none || anonymous) {
-    return failure(401, anonymous ? "a token is required" : "invalid token", header);
-  }
-  return failure(403, "a reader token may not " + request.method + " " + request.target, header);
-}
-
-std::vector<Token> read_tokens(const std::string& path) {
-  struct stat found {};
-  std::ifstream file(path);
-  if (!file || ::stat(path.c_str(), &found) != 0) {
-    throw std::runtime_error(path + " cannot be read; it must have lines such as 'reader SECRET'");
-  }
-  if ((found.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-    throw std::runtime_error(path + " is accessible to other users; run: chmod 600 " + path);
-  }
-  std::vector<Token> tokens;
-  std::string line;
-  for (int number = 1; std::getline(file, line); ++number) {
-    std::istringstream words(line.substr(0, line.find('#')));
-    std::string role, secret, more;
-    if (!(words >> role)) continue;
-    words >> secret >> more;
-    const std::string at = path + ":" + std::to_string(number) + ": ";
-    if ((role != "reader" && role != "operator") || secret.empty() || !more.empty()) {
-      throw std::runtime_error(at + "must be 'reader SECRET' or 'operator SECRET'");
-    }
-    if (secret.size() < token_length_min) {
-      throw std::runtime_error(at +
-                               "the secret is too short; generate one with: openssl rand -hex 32");
-    }
-    tokens.push_back({role == "reader" ? Role::reader : Role::operating, secret});
-  }
-  if (tokens.empty()) throw std::runtime_error(path + " contains no tokens");
-  return tokens;
+  constexpr std::string_view bearer = "Bearer ";
+  const auto token = access.tokens != nullptr && request.authorization.starts_with(bearer)
+                         ? access.tokens->find(request.authorization.substr(bearer.size()))
+                         : std::nullopt;
+  if (!token) return failure(401, "invalid token", hint);
+  const std::string user = "token " + token->name;
+  if (token->has_expired(now)) return failure(401, user + " has expired", hint);
+  const std::string refused = user + " may not " + request.method + " " + request.target;
+  if (role_named(token->role) < needed)
+    return failure(403, refused + ": this requires the role " + role_name(needed), hint);
+  // The live view shows every resource, and does not pass the Router.
+  if (target != nullptr && target->route->path == live_path && !token->resources.empty())
+    return failure(403, refused + ": it is limited to some resources", "use GET /v1/status");
+  return Identity{role_named(token->role), user, {}, token->sha256, token->resources};
 }
 
 }  // namespace cierzo::api

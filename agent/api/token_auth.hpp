@@ -1,27 +1,35 @@
-// Authorization over TCP. Clients need a token, except for reads on a loopback listener without
-// tokens. Pure except for read_tokens().
+// Authorization over TCP. Clients need a token, except for reads on a loopback listener.
 //
 // Any web page can make a browser on this host send requests. Therefore the Host header must name
 // this host (against DNS rebinding), the origin must be this host's own page, and a change needs a
 // token, which browsers never add by themselves.
 #pragma once
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "agent/api/authorization.hpp"
+#include "agent/cluster/shared_state.hpp"
 #include "agent/proto/request.hpp"
 
 namespace cierzo::api {
 
-struct Token {
-  Role role = Role::none;  // reader or operating
-  std::string secret;
+// The cluster's tokens as this host knows them. Any thread may use it.
+class TokenTable {
+ public:
+  void replace(std::vector<ApiToken> tokens);
+  // Returns the token with this secret, even if it has expired.
+  [[nodiscard]] std::optional<ApiToken> find(std::string_view secret) const;
+
+ private:
+  mutable std::mutex mutex_;
+  std::vector<ApiToken> tokens_;
 };
 
 struct WebAccess {
   bool open = false;               // Readers need no token, because the listener is on loopback.
-  std::vector<Token> tokens;       // Never logged.
+  const TokenTable* tokens = nullptr;  // It must outlive the listener. Null means no tokens.
   std::vector<std::string> names;  // Accepted host names besides IP addresses and localhost.
 };
 
@@ -32,13 +40,11 @@ struct WebRequest {
   std::string fetch_site, fetch_mode;  // Sec-Fetch-*, which no page can forge.
 };
 
-// Returns the response that refuses the request, or nothing if it is authorized.
-[[nodiscard]] std::optional<ApiResponse> refusal(const WebAccess& access,
-                                                 const WebRequest& request);
+// The client of an authorized request, or the response that refuses the request.
+using Authorization = std::variant<Identity, ApiResponse>;
 
-// Reads lines of the form "reader SECRET" or "operator SECRET"; # starts a comment. Throws
-// std::runtime_error if the file is unreadable, invalid or accessible to other users.
-[[nodiscard]] std::vector<Token> read_tokens(const std::string& path);
-inline constexpr std::size_t token_length_min = 16;  // Characters.
+// `now` is in seconds since 1970. The result has no Identity::source.
+[[nodiscard]] Authorization authorize(const WebAccess& access, const WebRequest& request,
+                                      std::int64_t now);
 
 }  // namespace cierzo::api

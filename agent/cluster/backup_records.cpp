@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/cluster/catalog_view.hpp"
+#include "resources/desired/bounds.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/schema/type_parser.hpp"
 
@@ -62,8 +63,15 @@ std::optional<DesiredResource> from_declaration(const backup::Declaration& decla
   for (const std::string& bytes : declaration.outputs()) {
     if (auto one = decode_outputs(bytes, error)) outputs[one->key] = std::move(one->outputs);
   }
-  return make_desired(std::make_shared<const Resource>(std::move(*resource)),
-                      std::make_shared<const Type>(std::move(*read.type)), std::move(outputs));
+  // Whoever can write to the repository has chosen all of this.
+  ExpansionSize size;
+  size.add(*resource);
+  if (error = size.problem(); !error.empty()) return std::nullopt;
+  DesiredResource desired =
+      make_desired(std::make_shared<const Resource>(std::move(*resource)),
+                   std::make_shared<const Type>(std::move(*read.type)), std::move(outputs));
+  if (error = find_unsafe_name(desired); !error.empty()) return std::nullopt;
+  return desired;
 }
 
 const Instance* find_instance(const DesiredResource& desired, const std::string& name) {

@@ -20,13 +20,14 @@ void keep_newest(std::vector<Event>& events) {
 
 EventReplication::EventReplication(Executor& executor, EventLog& events, HostId self,
                                    const MemberSource& cluster, PeerSender& peers,
-                                   EventArchive* archive)
+                                   EventArchive* archive, bool is_audit_log)
     : executor_(executor),
       events_(events),
       self_(self),
       cluster_(cluster),
       peers_(peers),
-      archive_(archive) {
+      archive_(archive),
+      is_audit_log_(is_audit_log) {
   if (archive_ != nullptr) {
     for (Event& event : archive_->loaded()) events_.take(std::move(event));
   }
@@ -47,7 +48,7 @@ void EventReplication::flush() {
   std::vector<Event> own = events_.replicable(from, true);
   keep_newest(own);
   if (!own.empty()) {
-    const PeerMessage message = ReplicatedEvents{std::move(own), {}, false};
+    const PeerMessage message = ReplicatedEvents{std::move(own), {}, false, is_audit_log_};
     for (const HostId host : cluster_.members().voters()) {
       if (host != self_) peers_.send(host, message);
     }
@@ -76,11 +77,13 @@ void EventReplication::receive(HostId from, const ReplicatedEvents& message) {
 
 void EventReplication::leader_changed(HostId leader) {
   if (cluster_.members().is_voter(self_) && is_other_voter(leader)) request_missing(leader, true);
+  // A non-voter cannot ask what the voters have, and may have acted while it was cut off.
+  if (is_audit_log_ && !cluster_.members().is_voter(self_)) send_missing(leader, {});
 }
 
 // With `ask_back` the other host makes the same request once, since it may have missed events too.
 void EventReplication::request_missing(HostId from, bool ask_back) {
-  peers_.send(from, ReplicatedEvents{{}, events_.known(), ask_back});
+  peers_.send(from, ReplicatedEvents{{}, events_.known(), ask_back, is_audit_log_});
 }
 
 void EventReplication::send_missing(HostId to, const std::vector<EventsKnown>& known) {
@@ -92,7 +95,8 @@ void EventReplication::send_missing(HostId to, const std::vector<EventsKnown>& k
     return found != up_to.end() && event.number <= found->second;
   });
   keep_newest(missing);
-  if (!missing.empty()) peers_.send(to, ReplicatedEvents{std::move(missing), {}, false});
+  if (!missing.empty())
+    peers_.send(to, ReplicatedEvents{std::move(missing), {}, false, is_audit_log_});
 }
 
 }  // namespace cierzo

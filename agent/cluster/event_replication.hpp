@@ -23,7 +23,7 @@ class EventReplication {
  public:
   // Loads the archived events into `events`. `archive` may be null.
   EventReplication(Executor& executor, EventLog& events, HostId self, const MemberSource& cluster,
-                   PeerSender& peers, EventArchive* archive);
+                   PeerSender& peers, EventArchive* archive, bool is_audit_log = false);
 
   void receive(HostId from, const ReplicatedEvents& message);
   // Asks the new leader for the events that this host has missed.
@@ -42,6 +42,7 @@ class EventReplication {
   const MemberSource& cluster_;
   PeerSender& peers_;
   EventArchive* const archive_;
+  const bool is_audit_log_;
   std::uint64_t flushed_ = 0;  // EventLog::last() at the last flush.
 };
 

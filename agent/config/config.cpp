@@ -71,6 +71,9 @@ class TreeReader {
       const bool plain = entry.key.find_first_of(".[") == std::string::npos;
       if (const Key* key = plain ? find_key(table + entry.key) : nullptr) {
         key->read(draft_, Field(path, entry.value, errors_));
+      } else if (path == "http.tokens") {
+        errors_.push_back(manifests::error_at(
+            entry.at, path, "is no longer read; remove it, and run: agentctl token create"));
       } else if (plain && !names_in(table + entry.key + ".").empty()) {
         section(entry.value, table + entry.key + ".", path + ".");
       } else if (plain && !names_in(table + entry.key + "[].").empty()) {
@@ -329,11 +332,14 @@ class Checks {
     const bool loopback = http.address.starts_with("127.") || http.address == "::1";
     if (http.certificate.empty() != http.key.empty()) {
       refuse("http", "certificate and key must be set together");
-    } else if (!loopback && (http.certificate.empty() || http.tokens.empty())) {
+    } else if (!loopback && http.certificate.empty()) {
       refuse("http.listen",
-             http.address + " is reachable from other hosts: set http.certificate, http.key and " +
-                 "http.tokens (docs/guides/security.md), or listen on 127.0.0.1");
+             http.address + " is reachable from other hosts: set http.certificate and http.key " +
+                 "(docs/guides/security.md), or listen on 127.0.0.1");
+    } else if (!loopback && http.anonymous && given("http.anonymous")) {
+      refuse("http.anonymous", "can be true only while http.listen is a loopback address");
     }
+    http.anonymous = http.anonymous && loopback;
   }
 
   void ceph() {

@@ -43,7 +43,7 @@ struct HttpConfig {
   std::uint16_t port = 0;
   // PEM files. Both are set or neither; without them only loopback is allowed.
   std::string certificate, key;
-  std::string tokens;  // The token file. Without one, access is read-only and anonymous.
+  bool anonymous = true;           // Reads need no token. It is false unless `address` is loopback.
   std::vector<std::string> names;  // The DNS names that browsers may use for this host.
 };
 
@@ -63,8 +63,9 @@ struct Config {
   std::vector<std::string> shared_storage;  // Sources that are the same storage on every host.
   std::string state;                        // A directory.
   std::string socket;                       // Path of the control socket.
-  // The groups with full and with read-only access to the control socket (authorization.hpp).
-  std::vector<std::string> operators, readers;
+  // The groups that have each role on the control socket (authorization.hpp).
+  std::vector<std::string> admins, operators, readers;
+  std::vector<std::string> operator_directories;  // OperatorAllowances::directories
   bool operators_given = false;  // False for the default group, which need not exist.
   election::Timing timing;
   double mass_failure_share = 0.5;  // recovery.mass_failure_threshold (rule 19)

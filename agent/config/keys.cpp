@@ -181,9 +181,18 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.state); }},
       {"socket", default_socket, "The path of the control socket that `agentctl` connects to.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.socket); }},
+      {"control.admins", "none",
+       "The group, or list of groups, with full access to the control socket. Members can become "
+       "root on every host of the cluster.",
+       [](Draft& d, const Field& f) { d.config.admins = f.texts(); }},
+      {"control.operator_directories", "none",
+       "The directory, or list of directories, from which operators may take images and shared "
+       "disks, besides the images in `images`. Only root may be able to write to them. Set the "
+       "same list on every voter.",
+       [](Draft& d, const Field& f) { d.config.operator_directories = f.texts(); }},
       {"control.operators", "cierzo, if that group exists",
-       "The group, or list of groups, with full access to the control socket. Members can control "
-       "every host of the cluster, as root can.",
+       "The group, or list of groups, whose members run resources and enter guests on every host "
+       "of the cluster, but cannot become root on a host.",
        [](Draft& d, const Field& f) {
          d.config.operators = f.texts();
          d.config.operators_given = true;
@@ -194,17 +203,18 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { d.config.readers = f.texts(); }},
       {"http.listen", default_http,
        "The address and port of the web page, the metrics and the HTTP API, or `off`. Any address "
-       "other than loopback requires `http.certificate`, `http.key` and `http.tokens`.",
+       "other than loopback requires `http.certificate` and `http.key`, and clients there need a "
+       "token.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.http.listen); }},
       {"http.certificate", "none", "The PEM file with the TLS certificate and its chain.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.http.certificate); }},
       {"http.key", "none",
        "The PEM file with the certificate's private key, which must have mode 0600.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.http.key); }},
-      {"http.tokens", "none",
-       "The file of access tokens, with mode 0600 and one `reader SECRET` or `operator SECRET` per "
-       "line. Without it, HTTP access is read-only and needs no token.",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.http.tokens); }},
+      {"http.anonymous", "true on loopback, otherwise false",
+       "Whether local clients may read the status and the metrics without a token. `agentctl token "
+       "create` makes tokens.",
+       [](Draft& d, const Field& f) { keep(f.boolean(), d.config.http.anonymous); }},
       {"http.names", "none",
        "The DNS name, or list of names, under which browsers may reach the web page. `localhost` "
        "and IP addresses are always accepted.",

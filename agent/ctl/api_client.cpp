@@ -52,6 +52,7 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
   if (response.status == 200) return std::move(response.body);
   auto view = api::from_json<api::ErrorView>(response.body);
   if (auto* error = std::get_if<api::ErrorView>(&view)) {
+    api::strip_texts(*error);
     Refusal refusal = to_refusal(exit_code_for(response.status), *error);
     refusal.is_busy = response.status == 429;
     return refusal;

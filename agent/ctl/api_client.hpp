@@ -47,7 +47,12 @@ template <class View>
   auto text = ask_text(context, method, target, body, deadline);
   if (auto* refusal = std::get_if<Refusal>(&text)) return std::move(*refusal);
   auto view = api::from_json<View>(std::get<std::string>(text));
-  if (auto* parsed = std::get_if<View>(&view)) return std::move(*parsed);
+  if (auto* parsed = std::get_if<View>(&view)) {
+    // Declarations must stay as they were applied, and hold nothing from a guest.
+    if (!std::is_same_v<View, api::ApplyRequest> && !std::is_same_v<View, api::CatalogExport>)
+      api::strip_texts(*parsed);
+    return std::move(*parsed);
+  }
   return Refusal{exit_failed,
                  "cannot parse the agent's response: " + std::get<api::JsonError>(view).text,
                  "compare the versions with: agentctl version"};

@@ -41,6 +41,7 @@ struct Terminal {
   std::chrono::milliseconds poll{500};   // The pause between two polls while waiting.
   std::size_t columns = 0, rows = 0;     // The size of stdout, or 0 if it is not a terminal.
   void (*measure)(Terminal&) = nullptr;  // Updates `columns` and `rows`. May be null.
+  bool err_is_terminal = false;
 };
 
 struct Context : Terminal {

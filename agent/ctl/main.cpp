@@ -35,6 +35,7 @@ int main(int argc, char** argv) {
   cierzo::ctl::Terminal terminal{std::cin, std::cout, std::cerr};
   terminal.interactive = ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
   terminal.live = out_is_terminal;
+  terminal.err_is_terminal = ::isatty(STDERR_FILENO) == 1;
   terminal.color = out_is_terminal && !plain;
   if (out_is_terminal) {
     terminal.measure = measure;

@@ -88,6 +88,7 @@ class Leader {
   bool probe_storage(const std::vector<std::string>& sources);
 
   [[nodiscard]] const Desired& desired() const { return desired_; }
+  [[nodiscard]] const std::vector<ApiToken>& tokens() const { return shared_.tokens; }
   // Returns the host's last report of this term, or null.
   [[nodiscard]] const Report* report_of(HostId host) const { return inventory_.of(host); }
   [[nodiscard]] PollError poll_error(HostId host) const { return inventory_.poll_error(host); }

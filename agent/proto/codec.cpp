@@ -85,6 +85,8 @@ void put(const Forward& from, wire::Envelope& to) {
   forward.set_heartbeat_at(from.heartbeat_at.count());
   forward.set_valid(from.valid.count());
   forward.set_user(from.user);
+  forward.set_role(from.role);
+  forward.set_token(from.token);
 }
 void put(const ForwardAnswer& from, wire::Envelope& to) {
   to.mutable_forward_answer()->set_id(from.id);
@@ -112,6 +114,7 @@ void put(const ReplicatedEvents& from, wire::Envelope& to) {
     made.set_up_to(known.up_to);
   }
   message.set_asks(from.asks);
+  message.set_audit(from.audit);
 }
 
 ReplicatedEvents get(const wire::ReplicatedEvents& from, Checker& check) {
@@ -128,6 +131,7 @@ ReplicatedEvents get(const wire::ReplicatedEvents& from, Checker& check) {
     to.known.push_back({check.name(known.process(), "events: process too long"), known.up_to()});
   }
   to.asks = from.asks();
+  to.audit = from.audit();
   return to;
 }
 
@@ -156,7 +160,9 @@ Forward get(const wire::Forward& from, Checker& check) {
           codec::get(from.term()),
           Time(from.heartbeat_at()),
           Duration(from.valid()),
-          check.name(from.user(), "forward: name of a user too long")};
+          check.name(from.user(), "forward: name of a user too long"),
+          check.name(from.role(), "forward: role too long"),
+          check.name(from.token(), "forward: token too long")};
 }
 
 ForwardAnswer get(const wire::ForwardAnswer& from, Checker& check) {

@@ -1,15 +1,20 @@
 #include "agent/proto/json.hpp"
 
+#include <fmt/core.h>
 #include <google/protobuf/message.h>
+#include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
 #include <cmath>
 #include <memory>
+#include <set>
 
+#include "manifests/join.hpp"
 #include "manifests/print.hpp"
 #include "manifests/utf8.hpp"
 #include "manifests/value.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -42,28 +47,28 @@ bool has_invalid_text(const pb::Message& message) {
   return false;
 }
 
-// Makes every text field valid UTF-8, at any depth. Fields of type `bytes` stay as they are.
-void repair_texts(pb::Message& message) {
+// Changes every text field, at any depth. Fields of type `bytes` stay as they are.
+void repair_texts(pb::Message& message, std::string (*repair)(std::string_view),
+                  std::string_view except = {}) {
   const pb::Reflection& r = *message.GetReflection();
   std::vector<const pb::FieldDescriptor*> fields;
   r.ListFields(message, &fields);
   for (const pb::FieldDescriptor* field : fields) {
     const bool text = field->type() == pb::FieldDescriptor::TYPE_STRING;
     if (!text && field->type() != pb::FieldDescriptor::TYPE_MESSAGE) continue;
+    if (field->name() == except) continue;
     if (field->is_repeated()) {
       for (int i = 0; i < r.FieldSize(message, field); ++i) {
         if (text) {
-          r.SetRepeatedString(
-              &message, field, i,
-              manifests::replace_invalid_utf8(r.GetRepeatedString(message, field, i)));
+          r.SetRepeatedString(&message, field, i, repair(r.GetRepeatedString(message, field, i)));
         } else {
-          repair_texts(*r.MutableRepeatedMessage(&message, field, i));
+          repair_texts(*r.MutableRepeatedMessage(&message, field, i), repair, except);
         }
       }
     } else if (text) {
-      r.SetString(&message, field, manifests::replace_invalid_utf8(r.GetString(message, field)));
+      r.SetString(&message, field, repair(r.GetString(message, field)));
     } else {
-      repair_texts(*r.MutableMessage(&message, field));
+      repair_texts(*r.MutableMessage(&message, field), repair, except);
     }
   }
 }
@@ -71,7 +76,7 @@ void repair_texts(pb::Message& message) {
 std::unique_ptr<pb::Message> repaired_copy(const pb::Message& message) {
   std::unique_ptr<pb::Message> copy(message.New());
   copy->CopyFrom(message);
-  repair_texts(*copy);
+  repair_texts(*copy, manifests::replace_invalid_utf8);
   return copy;
 }
 
@@ -132,7 +137,41 @@ manifests::Value value_of(const pb::Message& message) {
   return {std::move(hash), {}};
 }
 
+std::string plain_text(const pb::Value& value) {
+  if (value.has_list_value()) return manifests::join(value.list_value().values(), ",", plain_text);
+  if (value.has_struct_value()) {
+    std::set<std::string> members;
+    for (const auto& [name, member] : value.struct_value().fields())
+      members.insert(name + ":" + plain_text(member));
+    return manifests::join(members, ",");
+  }
+  if (value.kind_case() == pb::Value::kNumberValue) return fmt::format("{}", value.number_value());
+  return value.bool_value() ? "true" : value.string_value();
+}
+
 }  // namespace
+
+void strip_texts(pb::Message& message) {
+  repair_texts(message, strip_control_characters, "password");
+}
+
+std::string select_fields(std::string_view json, const std::vector<std::string>& names) {
+  constexpr std::size_t value_max = 200;  // A long value must not push the others out of a record.
+  pb::Struct object;
+  std::string text;
+  if (parse_json(json, object)) return text;
+  for (const std::string& name : names) {
+    // Protobuf accepts both spellings.
+    auto found = object.fields().find(name);
+    if (found == object.fields().end() && name == "dry_run") found = object.fields().find("dryRun");
+    if (found == object.fields().end()) continue;
+    const pb::ListValue& list = found->second.list_value();
+    const std::string value =
+        plain_text(name == "command" && list.values_size() > 0 ? list.values(0) : found->second);
+    if (!value.empty()) text += " " + name + "=" + value.substr(0, value_max);
+  }
+  return text;
+}
 
 std::string to_json(const pb::Message& message) {
   pb::util::JsonPrintOptions options;

@@ -30,6 +30,15 @@ namespace cierzo::api {
 // Returns a YAML document with the same fields in the same order.
 [[nodiscard]] std::string to_yaml(const google::protobuf::Message& message);
 
+// Removes the control characters from every text field but `password`, at any depth. Texts can come
+// from a guest, and would otherwise command the terminal that shows them.
+void strip_texts(google::protobuf::Message& message);
+
+// Returns " NAME=VALUE" for each of these members of a JSON object that is set. Only the first
+// element of `command` is included. Returns an empty string for any other text.
+[[nodiscard]] std::string select_fields(std::string_view json,
+                                        const std::vector<std::string>& names);
+
 // Why a text is not the expected JSON.
 struct JsonError {
   std::string text;

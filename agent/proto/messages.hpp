@@ -88,6 +88,7 @@ struct Forward {
   Time heartbeat_at{};  // Heartbeat::at of the sender's newest heartbeat from the leader.
   Duration valid{};
   std::string user{};  // api::ApiRequest::user
+  std::string role = "admin", token{};  // Those of api::Identity.
 };
 struct ForwardAnswer {
   std::string id;
@@ -140,6 +141,7 @@ struct ReplicatedEvents {
   std::vector<Event> events;
   std::vector<EventsKnown> known;
   bool asks = false;
+  bool audit = false;  // They belong to the audit log.
 };
 
 // A segment of the migration tunnel (socket_tunnel.hpp): data from one end of a stream, and an

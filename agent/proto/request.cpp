@@ -7,6 +7,18 @@
 
 namespace cierzo::api {
 
+std::string role_name(Role role) {
+  constexpr const char* names[] = {"none", "reader", "operator", "admin"};
+  return names[static_cast<int>(role)];
+}
+
+Role role_named(const std::string& name) {
+  for (const Role role : {Role::reader, Role::operating, Role::admin}) {
+    if (role_name(role) == name) return role;
+  }
+  return Role::none;
+}
+
 ApiResponse failure(int status, const std::string& error, const std::string& hint,
                     const std::vector<std::string>& errors) {
   ErrorView view;

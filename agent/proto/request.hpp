@@ -11,12 +11,28 @@
 
 namespace cierzo::api {
 
+// Each role may do what the earlier ones may. An admin can become root on every host.
+enum class Role { none, reader, operating, admin };
+// Converts between a role and "none", "reader", "operator" or "admin". An unknown word is `none`.
+[[nodiscard]] std::string role_name(Role role);
+[[nodiscard]] Role role_named(const std::string& name);
+
+// Who has sent a request. The defaults are those of a request that the agent makes itself.
+struct Identity {
+  Role role = Role::admin;
+  std::string user{};    // "alice" or "token NAME". It is empty where no record needs it.
+  std::string source{};  // "socket", or an IP address.
+  std::string token{};   // The SHA-256 of its token, if it has one.
+  std::vector<std::string> resources{};  // Those that the token is limited to; empty means all.
+};
+
 struct ApiRequest {
   std::string method;  // GET POST DELETE
   std::string target;  // "/v1/events?after=3&wait=10"
   std::string body;
   std::uint32_t uid = 0, gid = 0;  // The client's credentials from the kernel.
-  std::string user{};              // The client's name. The Router adds the host: "alice on node2".
+  std::string user{};  // Identity::user and the host, "alice on node2". The Router sets it.
+  Identity identity{};
 };
 
 // docs/reference/http-api.md lists the statuses. Each one except 200 has an ErrorView as its body.

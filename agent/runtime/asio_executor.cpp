@@ -44,6 +44,8 @@ struct AsioExecutor::State {
     if (strand.starts_with("images ")) return images;
     if (strand.starts_with("hook ")) return hooks;
     // Most clusters have no cloud, and need not pay for its threads.
+    if (strand.starts_with("planning "))
+      return planning ? *planning : planning.emplace(planning_threads);
     if (strand.starts_with("cloud ")) return clouds ? *clouds : clouds.emplace(cloud_threads);
     return strand.starts_with("guest ") ? guests : pool;
   }
@@ -81,7 +83,7 @@ struct AsioExecutor::State {
   std::map<std::string, Strand> strands;
   asio::thread_pool polls{1}, unresponsive{1}, storage{storage_threads}, fences{fence_threads},
       hooks{hook_threads}, guests{guest_threads}, images{image_threads}, pool{pool_threads};
-  std::optional<asio::thread_pool> clouds;
+  std::optional<asio::thread_pool> clouds, planning;
 };
 
 AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State>(io)) {}
@@ -96,6 +98,7 @@ AsioExecutor::~AsioExecutor() {
   state_->hooks.join();
   state_->polls.join();
   if (state_->clouds) state_->clouds->join();
+  if (state_->planning) state_->planning->join();
 }
 
 Time AsioExecutor::now() const { return state_->clock.now(); }

@@ -18,7 +18,8 @@ namespace cierzo {
 // libvirtd's max_workers (20), or hanging guests could make it look dead. Images have one thread
 // each for hashing, writing and reading.
 inline constexpr unsigned pool_threads = 8, guest_threads = 8, fence_threads = 2, hook_threads = 2,
-                          image_threads = 3, storage_threads = 4, cloud_threads = 8;
+                          image_threads = 3, storage_threads = 4, cloud_threads = 8,
+                          planning_threads = 3;
 
 class AsioExecutor : public Executor {
  public:

@@ -76,12 +76,13 @@ void write(SQLite::Database& database, const std::vector<Event>& events, std::si
 }  // namespace
 
 EventStore::EventStore(const std::string& directory, std::size_t rows_max,
-                       std::function<void(const std::string&)> warn)
-    : path_(directory + "/events.db"), rows_max_(rows_max), warn_(std::move(warn)) {
+                       std::function<void(const std::string&)> warn, const std::string& name)
+    : path_(directory + "/" + name + ".db"), rows_max_(rows_max), warn_(std::move(warn)) {
   try {
     begin();
   } catch (const std::exception& error) {
-    warn_("the stored events are unreadable and were discarded: " + std::string(error.what()));
+    warn_("the stored events in " + path_ +
+          " are unreadable and were discarded: " + std::string(error.what()));
     database_.reset();
     for (const char* more : {"", "-wal", "-shm"}) ::unlink((path_ + more).c_str());
     try {

@@ -25,8 +25,9 @@ class EventStore final : public EventArchive {
  public:
   // Opens the file, and recreates it if it is missing or unreadable. Keeps the newest `rows_max`
   // events. `warn` reports an error, from any thread. After a write error nothing more is stored.
+  // The file is NAME.db.
   EventStore(const std::string& directory, std::size_t rows_max,
-             std::function<void(const std::string&)> warn);
+             std::function<void(const std::string&)> warn, const std::string& name = "events");
   ~EventStore() override;  // Writes the queued events.
   EventStore(const EventStore&) = delete;
   EventStore& operator=(const EventStore&) = delete;

@@ -8,6 +8,7 @@
 #include "agent/worker/worker.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/exec.hpp"
+#include "resources/guest/qemu_agent_protocol.hpp"
 
 namespace cierzo {
 namespace {
@@ -189,7 +190,7 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
                  add_missing_scripts(view, progress.outcome.text);
                }
                for (GuestLog& log : read_logs(progress.output, token)) {
-                 add_log(view, log.file, strip_control_characters(log.text), log.next);
+                 add_log(view, readable(log.file), strip_control_characters(log.text), log.next);
                }
                answer(ok(api::to_json(view)));
              });

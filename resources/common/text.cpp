@@ -1,6 +1,10 @@
 #include "resources/common/text.hpp"
 
+#include <algorithm>
 #include <vector>
+
+#include "manifests/ascii.hpp"
+#include "manifests/utf8.hpp"
 
 namespace cierzo {
 namespace {
@@ -13,7 +17,49 @@ std::string cut(std::string_view line) {
   return std::string(line.substr(0, end)) + "...";
 }
 
+// Returns the end of the escape sequence that starts at `at`.
+std::size_t sequence_end(std::string_view text, std::size_t at) {
+  constexpr char bell = '\a', escape = '\x1b';
+  std::size_t end = at + 1;
+  if (end >= text.size()) return end;
+  if (text[end] == ']') {  // An OSC sequence, such as a title, ends with BEL or ESC \.
+    while (end < text.size() && text[end] != bell && text[end] != escape) ++end;
+    return std::min(text.size(), end + (end < text.size() && text[end] == escape ? 2 : 1));
+  }
+  if (text[end] != '[') return end + 1;
+  for (++end; end < text.size(); ++end) {
+    if (text[end] >= '@' && text[end] <= '~') return end + 1;
+  }
+  return end;
+}
+
+// `character` is one valid UTF-8 character.
+bool controls_terminal(std::string_view character) {
+  return (manifests::is_control(character[0]) && character != "\n" && character != "\t") ||
+         (character >= "\xc2\x80" && character <= "\xc2\x9f") ||
+         (character >= "\xe2\x80\xaa" && character <= "\xe2\x80\xae") ||
+         (character >= "\xe2\x81\xa6" && character <= "\xe2\x81\xa9");
+}
+
 }  // namespace
+
+std::string strip_control_characters(std::string_view bytes) {
+  std::string out;
+  for (std::size_t at = 0; at < bytes.size();) {
+    if (bytes[at] == '\x1b') {
+      at = sequence_end(bytes, at);
+      continue;
+    }
+    const std::string_view character = bytes.substr(at, manifests::utf8_length(bytes.substr(at)));
+    if (character.empty()) {
+      out += '?';
+    } else if (!controls_terminal(character)) {
+      out += character;
+    }
+    at += std::max<std::size_t>(character.size(), 1);
+  }
+  return out;
+}
 
 std::string brief(std::string_view text) {
   std::vector<std::string_view> lines;  // In reverse order.

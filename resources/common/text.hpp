@@ -13,6 +13,11 @@ inline constexpr std::size_t brief_lines = 3, brief_line_bytes = 160;
 // much of a script's output leaves its host.
 [[nodiscard]] std::string brief(std::string_view text);
 
+// Makes any bytes safe for a terminal. It removes escape sequences, the control characters of C0
+// and C1 except newline and tab, and those that reverse the direction of text. A byte that is not
+// valid UTF-8 becomes '?'.
+[[nodiscard]] std::string strip_control_characters(std::string_view bytes);
+
 // Returns "12 s", "3 min" or "2 h". It rounds up, so that a wait is never understated.
 [[nodiscard]] std::string format_duration(Duration duration);
 

@@ -17,6 +17,9 @@ namespace {
 
 std::map<InstanceName, Instance> surplus_instances(Resource resource, const Type& type,
                                                    const std::vector<Instance>& wanted) {
+  if (resource.count.empty() && resource.scaled.empty() && resource.spared.empty() &&
+      resource.leaving.empty())
+    return {};
   resource.count.clear();
   resource.scaled.clear();
   resource.spared.clear();

@@ -67,22 +67,6 @@ std::string set(const char* name, std::string_view value) {
   return std::string(name) + "=" + shell_quote(value) + "\n";
 }
 
-// Returns the end of the escape sequence that starts at `at`.
-std::size_t sequence_end(std::string_view text, std::size_t at) {
-  constexpr char bell = '\a', escape = '\x1b';
-  std::size_t end = at + 1;
-  if (end >= text.size()) return end;
-  if (text[end] == ']') {  // An OSC sequence, such as a title, ends with BEL or ESC \.
-    while (end < text.size() && text[end] != bell && text[end] != escape) ++end;
-    return std::min(text.size(), end + (end < text.size() && text[end] == escape ? 2 : 1));
-  }
-  if (text[end] != '[') return end + 1;
-  for (++end; end < text.size(); ++end) {
-    if (text[end] >= '@' && text[end] <= '~') return end + 1;
-  }
-  return end;
-}
-
 }  // namespace
 
 std::string exec_script(const std::vector<std::string>& command, Duration limit) {
@@ -148,21 +132,6 @@ std::string_view tail_of(std::string_view text, int lines) {
     if (text[at - 1] == '\n' && --lines <= 0) return text.substr(at);
   }
   return text;
-}
-
-std::string strip_control_characters(std::string_view bytes) {
-  std::string out;
-  for (std::size_t at = 0; at < bytes.size();) {
-    const auto byte = static_cast<unsigned char>(bytes[at]);
-    if (byte == 0x1b) {
-      at = sequence_end(bytes, at);
-      continue;
-    }
-    const bool shown = byte == '\n' || byte == '\t' || (byte >= 0x20 && byte != 0x7f);
-    if (shown) out += bytes[at];
-    ++at;
-  }
-  return out;
 }
 
 }  // namespace cierzo

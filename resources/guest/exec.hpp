@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo {
 
@@ -44,8 +45,5 @@ struct GuestLog {
 
 // The last `lines` lines.
 [[nodiscard]] std::string_view tail_of(std::string_view text, int lines);
-
-// Removes escape sequences and all control characters except newline and tab.
-[[nodiscard]] std::string strip_control_characters(std::string_view bytes);
 
 }  // namespace cierzo

@@ -8,6 +8,7 @@
 #include "manifests/value.hpp"
 #include "resources/common/base64.hpp"
 #include "resources/common/shell.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo {
 namespace {
@@ -115,7 +116,7 @@ std::string readable(std::string_view bytes) {
   };
   std::string text = manifests::replace_invalid_utf8(bytes);
   std::replace_if(text.begin(), text.end(), is_control, '?');
-  return text;
+  return strip_control_characters(text);
 }
 
 std::string last_lines(std::string_view output, bool whole) {

@@ -321,6 +321,12 @@ std::vector<std::string> storage_to_probe(const Declarations& request, const Des
   return sources_to_identify(all, true);
 }
 
+OperatorAllowances operator_allowances(const Config& config) {
+  OperatorAllowances allowed{config.images, config.operator_directories};
+  for (const NetworkConfig& network : config.networks) allowed.bridges.insert(network.bridge);
+  return allowed;
+}
+
 Declared declared(const Declarations& request, const Desired& desired,
                   const ClusterAddresses& cluster_addresses, const ClusterState& cluster,
                   const std::function<std::string()>& generate_secret) {

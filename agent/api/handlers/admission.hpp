@@ -7,8 +7,10 @@
 #include <vector>
 
 #include "agent/cluster/catalog_view.hpp"
+#include "agent/config/config.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/declarations.hpp"
+#include "resources/desired/host_access.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/network.hpp"
 
@@ -35,5 +37,7 @@ struct Declared {
 // declared() can find every disk that two VMs would share.
 [[nodiscard]] std::vector<std::string> storage_to_probe(const Declarations& request,
                                                         const Desired& desired);
+
+[[nodiscard]] OperatorAllowances operator_allowances(const Config& config);
 
 }  // namespace cierzo

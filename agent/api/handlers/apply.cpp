@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "agent/api/access/scope.hpp"
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/labs.hpp"
@@ -17,6 +18,7 @@
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
+#include "resources/desired/bounds.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/reconciler/rebalance.hpp"
@@ -93,67 +95,22 @@ std::string revision_change(const Declarations& request, const ChangeRow& row) {
   return "rolled back to " + std::to_string(back->second);
 }
 
-// Warns of placement rules and failover capacity in the cluster as it will be after the change.
-void add_cluster_warnings(const Leader& leader, Declared& made) {
-  ClusterState cluster = leader.cluster(made.resources);
-  for (const std::string& broken : affinity_violations(cluster)) {
-    made.warnings.push_back(broken + "; to fix it, run: agentctl rebalance");
-  }
-  for (const DesiredResource& desired : made.resources) {
-    std::string missing = missing_repository(leader, *desired.resource);
-    if (!missing.empty()) made.warnings.push_back(std::move(missing));
-  }
-  add_seat_warnings(cluster, made.resources, made.warnings);
-  std::string lacking = missing_failover_capacity(std::move(cluster)).text;
-  if (!lacking.empty()) made.warnings.push_back(std::move(lacking));
-}
-
-// Adds the rollbacks to `requested`, and checks the whole against the cluster.
-Declared admit(const Call& call, const Leader& leader, Declarations& requested) {
-  auto errors = add_rollbacks(requested, call.cluster.committed(), leader.desired());
+// Returns the warnings about placement rules and failover capacity. `cluster` includes the request.
+std::vector<std::string> cluster_warnings(ClusterState cluster,
+                                          const std::vector<DesiredResource>& requested,
+                                          const std::vector<std::string>& about_backups) {
   std::vector<std::string> warnings;
-  admit_labs(requested, leader.desired(), leader.wall_seconds(), errors, warnings);
-  Declared made = declared(requested, leader.desired(), call.cluster.addresses(), leader.cluster(),
-                           [&call] { return call.host.random_secret(); });
-  made.errors.insert(made.errors.begin(), errors.begin(), errors.end());
-  made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
-  return made;
+  for (const std::string& broken : affinity_violations(cluster))
+    warnings.push_back(broken + "; to fix it, run: agentctl rebalance");
+  warnings.insert(warnings.end(), about_backups.begin(), about_backups.end());
+  add_seat_warnings(cluster, requested, warnings);
+  std::string lacking = missing_failover_capacity(std::move(cluster)).text;
+  if (!lacking.empty()) warnings.push_back(std::move(lacking));
+  return warnings;
 }
 
-}  // namespace
-
-// Only the hosts' reports reveal that two names denote one disk, so plan and apply wait for them.
-bool probe_external_disks(const Call& call, Leader& leader) {
-  if (call.request.body.empty()) return false;
-  const auto parsed = read_declarations(call.request.body);
-  const auto* request = std::get_if<Declarations>(&parsed);
-  return request != nullptr && leader.probe_storage(storage_to_probe(*request, leader.desired()));
-}
-
-void plan_changes(const Call& call, Leader& leader, const Declarations& declarations) {
-  Declared request;
-  if (!call.request.body.empty()) {
-    Declarations requested = declarations;
-    request = admit(call, leader, requested);
-  }
-  if (!request.errors.empty()) {
-    return call.answer(refused("the manifest was rejected", std::move(request.errors)));
-  }
-  const ClusterState cluster = leader.cluster(request.resources);
-  PlanView view = plan_view(cierzo::plan(cluster), call.cluster.hosts());
-  add_lab_capacity(cluster, request.resources, view);
-  add_cluster_warnings(leader, request);
-  append(*view.mutable_warnings(), request.warnings);
-  append(*view.mutable_changes(), request.changes);
-  call.reply(view);
-}
-
-void apply_changes(const Call& call, Leader& leader, const Declarations& declarations) {
-  Declarations requested = declarations;
-  Declared made = admit(call, leader, requested);
-  if (!made.errors.empty()) {
-    return call.answer(refused("nothing was changed", std::move(made.errors)));
-  }
+void store_declared(const Call& call, Leader& leader, const Declarations& requested,
+                    const Declared& made, const ApplyAnswer& accepted) {
   std::map<std::string, std::optional<std::string>> values;
   std::vector<Revision> changed;
   for (std::size_t i = 0; i < made.resources.size(); ++i) {
@@ -187,11 +144,227 @@ void apply_changes(const Call& call, Leader& leader, const Declarations& declara
   }
   std::vector<election::CatalogChange> changes;
   for (auto& [key, value] : values) changes.push_back({key, std::move(value)});
-  add_cluster_warnings(leader, made);
-  ApplyAnswer accepted = accepted_answer();
-  append(*accepted.mutable_warnings(), made.warnings);
-  append(*accepted.mutable_changes(), made.changes);
   write_changes(call, std::move(changes), accepted);
+}
+
+// One attempt to admit a request. It owns copies of all that it reads, so any thread may run it.
+struct Admission {
+  Declarations requested;
+  Identity identity;
+  OperatorAllowances allowed;
+  Desired desired;
+  election::Catalog catalog;  // It is empty unless a rollback needs it.
+  ClusterState cluster;
+  ClusterAddresses addresses;
+  std::int64_t now = 0;
+  std::function<std::string()> generate_secret;
+
+  // The results.
+  Declared made{};
+  std::vector<std::string> forbidden{};  // Why the client's role does not suffice.
+  std::vector<std::string> sources{};    // The external disks that the hosts must identify.
+
+  void run() {
+    auto errors = add_rollbacks(requested, catalog, desired);
+    for (const Resource& resource : requested.resources) {
+      if (!is_in_scope(identity, resource.name.value))
+        forbidden.push_back(resource.name.value + ": the token is limited to other resources");
+    }
+    if (const std::string problem = size_after(requested, desired).problem(); !problem.empty())
+      made.errors.push_back(problem);
+    if (!forbidden.empty() || !made.errors.empty()) return;
+    std::vector<std::string> warnings;
+    admit_labs(requested, desired, now, errors, warnings);
+    made = declared(requested, desired, addresses, cluster, generate_secret);
+    made.errors.insert(made.errors.begin(), errors.begin(), errors.end());
+    made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
+    for (const DesiredResource& resource : made.resources) check_privileges(resource);
+    if (forbidden.empty()) sources = storage_to_probe(requested, desired);
+  }
+
+  void check_privileges(const DesiredResource& resource) {
+    if (const std::string error = find_unsafe_name(resource); !error.empty())
+      return made.errors.push_back(error);
+    if (identity.role == Role::admin) return;
+    const ResourceName& name = resource.resource->name;
+    const auto stored = desired.resources().find(name);
+    for (const auto& [key, text] : find_host_access(
+             resource, stored == desired.resources().end() ? nullptr : &stored->second, allowed)) {
+      forbidden.push_back(name.value + ": only an admin may use " + text);
+    }
+  }
+
+  static ExpansionSize size_after(const Declarations& requested, const Desired& desired) {
+    ExpansionSize size;
+    std::set<ResourceName> replaced;
+    for (const Resource& resource : requested.resources) {
+      size.add(resource);
+      replaced.insert(resource.name);
+    }
+    for (const auto& [name, stored] : desired.resources()) {
+      if (!replaced.contains(name)) size.add(*stored.resource);
+    }
+    return size;
+  }
+};
+
+// A plan or an apply, from its declarations to its answer. Its pending callbacks keep it alive.
+class Submission : public std::enable_shared_from_this<Submission> {
+ public:
+  Submission(Call call, bool dry_run)
+      : call_(std::move(call)),
+        dry_run_(dry_run),
+        term_(call_.cluster.leader_term()),
+        give_up_(call_.executor.now() + planning_limit) {}
+
+  void parse(Leader& leader) {
+    constexpr std::size_t large_body = 128 * 1024;
+    if (dry_run_ && call_.request.body.empty()) return begin(leader, {});
+    const auto parsed = std::make_shared<std::variant<Declarations, JsonError>>();
+    is_large_ = call_.request.body.size() > large_body;
+    compute_aside(
+        call_, leader, strand(), give_up_,
+        [parsed, body = std::move(call_.request.body)] { *parsed = read_declarations(body); },
+        [self = shared_from_this(), parsed](Leader& still) {
+          if (const auto* error = std::get_if<JsonError>(parsed.get()))
+            return self->call_.answer(usage("invalid request body: " + error->text));
+          self->begin(still, std::get<Declarations>(std::move(*parsed)));
+        });
+  }
+
+  void begin(Leader& leader, Declarations declarations) {
+    constexpr std::size_t large_history = 256 * 1024;
+    declarations_ = std::move(declarations);
+    is_large_ = is_large_ || Admission::size_after(declarations_, leader.desired()).is_large() ||
+                Admission::size_after({}, leader.desired()).is_large() ||
+                (!declarations_.rollback.empty() && call_.cluster.catalog_bytes() > large_history);
+    admit(leader);
+  }
+
+ private:
+  using Step = void (Submission::*)(Leader&);
+
+  [[nodiscard]] const char* strand() const {
+    return !is_large_ ? nullptr : dry_run_ ? plan_strand : change_strand;
+  }
+  std::function<void(Leader&)> then(Step step) {
+    return [self = shared_from_this(), step](Leader& leader) { ((*self).*step)(leader); };
+  }
+  void later(Step step) {
+    call_.executor.after(std::chrono::milliseconds(50), [self = shared_from_this(), step] {
+      const Call& call = self->call_;
+      Leader* leader = call.cluster.active_leader();
+      if (leader == nullptr || call.cluster.leader_term() != self->term_)
+        return call.answer(no_leader("the leader has changed; nothing was changed"));
+      if (call.executor.now() < self->give_up_) return ((*self).*step)(*leader);
+      call.answer(
+          failure(429, "the leader is busy with other changes; nothing was changed", "try again"));
+    });
+  }
+
+  void admit(Leader& leader) {
+    std::function<std::string()> generate = [&host = call_.host] { return host.random_secret(); };
+    if (is_large_) generate = [] { return random_id() + random_id(); };
+    admission_ = std::make_shared<Admission>(Admission{
+        declarations_, call_.request.identity, operator_allowances(call_.host.config()),
+        leader.desired(),
+        declarations_.rollback.empty() ? election::Catalog{} : call_.cluster.committed(),
+        leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(), std::move(generate)});
+    compute_aside(
+        call_, leader, strand(), give_up_, [admission = admission_] { admission->run(); },
+        then(&Submission::judge));
+  }
+
+  // Only the hosts' reports reveal that two names denote one disk, so the verdict waits for them.
+  void await_reports(Leader& leader) {
+    has_probed_ = true;
+    leader.probe_storage(admission_->sources) ? later(&Submission::await_reports) : admit(leader);
+  }
+
+  void judge(Leader& leader) {
+    if (!admission_->forbidden.empty()) {
+      return call_.answer(
+          failure(403,
+                  "the manifest needs more than the role " +
+                      role_name(call_.request.identity.role) + " allows; nothing was changed",
+                  "ask an admin to apply it, or see the allowlist in docs/guides/security.md",
+                  admission_->forbidden));
+    }
+    if (!has_probed_ && !admission_->sources.empty() && leader.probe_storage(admission_->sources))
+      return later(&Submission::await_reports);
+    Declared& made = admission_->made;
+    if (!made.errors.empty()) {
+      return call_.answer(refused(dry_run_ ? "the manifest was rejected" : "nothing was changed",
+                                  std::move(made.errors)));
+    }
+    std::vector<std::string> about_backups;
+    for (const DesiredResource& desired : made.resources) {
+      std::string missing = missing_repository(leader, *desired.resource);
+      if (!missing.empty()) about_backups.push_back(std::move(missing));
+    }
+    const auto preview = [admission = admission_, view = view_, about_backups, dry_run = dry_run_,
+                          after = std::make_shared<ClusterState>(leader.cluster(made.resources)),
+                          hosts = call_.cluster.hosts()] {
+      const Declared& admitted = admission->made;
+      view->Clear();
+      if (dry_run) {
+        *view = plan_view(cierzo::plan(*after), hosts);
+        add_lab_capacity(*after, admitted.resources, *view);
+      }
+      append(*view->mutable_warnings(), admitted.warnings);
+      append(*view->mutable_warnings(),
+             cluster_warnings(std::move(*after), admitted.resources, about_backups));
+      append(*view->mutable_changes(), admitted.changes);
+    };
+    compute_aside(call_, leader, strand(), give_up_, preview,
+                  then(dry_run_ ? &Submission::reply : &Submission::store));
+  }
+
+  void reply(Leader& leader) {
+    const auto json = std::make_shared<std::string>();
+    compute_aside(
+        call_, leader, strand(), give_up_, [view = view_, json] { *json = to_json(*view); },
+        [answer = call_.answer, json](Leader&) {
+          answer({200, std::move(*json)});
+        });
+  }
+
+  // The admission is valid only while the stored resources are the ones that it has seen.
+  void store(Leader& leader) {
+    if (call_.catalog.is_writing()) return later(&Submission::store);
+    const auto is_same = [](const auto& a, const auto& b) {
+      return a.second.resource == b.second.resource || *a.second.resource == *b.second.resource;
+    };
+    if (!std::ranges::equal(leader.desired().resources(), admission_->desired.resources(), is_same))
+      return later(&Submission::admit);
+    ApplyAnswer accepted = accepted_answer();
+    *accepted.mutable_warnings() = view_->warnings();
+    *accepted.mutable_changes() = view_->changes();
+    store_declared(call_, leader, admission_->requested, admission_->made, accepted);
+  }
+
+  Call call_;
+  const bool dry_run_;
+  const std::optional<Term> term_;
+  const Time give_up_;
+  Declarations declarations_;
+  bool is_large_ = false, has_probed_ = false;
+  std::shared_ptr<Admission> admission_;
+  const std::shared_ptr<PlanView> view_ = std::make_shared<PlanView>();
+};
+
+}  // namespace
+
+void plan_manifests(const Call& call, Leader* leader) {
+  std::make_shared<Submission>(call, true)->parse(*leader);
+}
+
+void apply_manifests(const Call& call, Leader* leader) {
+  std::make_shared<Submission>(call, false)->parse(*leader);
+}
+
+void admit_declarations(const Call& call, Leader& leader, Declarations declarations, bool dry_run) {
+  std::make_shared<Submission>(call, dry_run)->begin(leader, std::move(declarations));
 }
 
 // The export is complete or refused, because an unreadable entry could not be imported again.

@@ -2,6 +2,7 @@
 // until its query has ended, so that no change begins long after its request. (rule 10)
 #include <algorithm>
 
+#include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/leader/backup/assignment.hpp"
@@ -340,7 +341,31 @@ void declare_restored(const Call& call, Leader& leader, const DesiredResource& s
     if (response.status != 200) return call.answer(response);
     dry_run ? call.reply(answer) : answer_pending(call);
   };
-  dry_run ? plan_changes(inner, leader, declarations) : apply_changes(inner, leader, declarations);
+  admit_declarations(inner, leader, std::move(declarations), dry_run);
+}
+
+// Whoever can write to the repository has chosen the declaration, so even an admin must accept what
+// it takes from the hosts. The digest ties the consent to what was listed.
+std::optional<ApiResponse> refuse_host_access(const Call& call, const BackupRequest& request,
+                                              const DesiredResource& source,
+                                              const std::string& id) {
+  const HostAccess access =
+      find_host_access(source, nullptr, operator_allowances(call.host.config()));
+  std::string keys;
+  std::vector<std::string> uses;
+  for (const auto& [key, text] : access) {
+    append_part(keys, key);
+    uses.push_back("the backup uses " + text);
+  }
+  const std::string digest = sha256(keys).substr(0, 16);
+  const bool is_admin = call.request.identity.role == Role::admin;
+  if (access.empty() || (is_admin && request.accept() == digest)) return std::nullopt;
+  return failure(
+      is_admin ? 409 : 403,
+      "backup " + id + " uses files, devices or programs of the hosts; nothing was changed",
+      is_admin ? "if you trust all of that as you trust root, add: --accept " + digest
+               : "ask an admin to restore it",
+      uses);
 }
 
 void restore_into(const Call& call, Leader& leader, const BackupRequest& request,
@@ -534,6 +559,8 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
     return call.answer(refused("the address " + user->address + " is used by " + user->name.value,
                                {}, "give the restored VMs free addresses with --first-address IP"));
   }
+  if (auto refusal = refuse_host_access(call, request, source, listed.id()))
+    return call.answer(*refusal);
   const std::string expired = describe_expiry(resource, leader.wall_seconds());
   if (!expired.empty())
     answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");

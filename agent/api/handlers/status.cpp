@@ -1,6 +1,7 @@
 // The status of the cluster and of its hosts.
 #include <utility>
 
+#include "agent/api/access/scope.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/autoscale_view.hpp"
 #include "agent/api/views/backups_view.hpp"
@@ -8,6 +9,7 @@
 #include "agent/api/views/status_view.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "monitor/status/status.hpp"
+#include "resources/desired/bounds.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -39,6 +41,19 @@ StatusView status_without_resources(const Call& call, const Leader* leader) {
   return view;
 }
 
+// Removes what concerns other resources than those of a limited token.
+void keep_scope(const Identity& identity, StatusView& view) {
+  if (identity.resources.empty()) return;
+  auto& rows = *view.mutable_resources();
+  rows.erase(
+      std::remove_if(rows.begin(), rows.end(),
+                     [&](const ResourceRow& row) { return !is_in_scope(identity, row.name()); }),
+      rows.end());
+  view.clear_clouds();
+  view.clear_failover_capacity();
+  for (HostRow& host : *view.mutable_hosts()) host.clear_reason();
+}
+
 }  // namespace
 
 void get_hosts(const Call& call) {
@@ -46,24 +61,38 @@ void get_hosts(const Call& call) {
 }
 
 void get_status(const Call& call) {
-  const Leader* leader = call.cluster.active_leader();
-  StatusView view = status_without_resources(call, leader);
+  Leader* leader = call.cluster.active_leader();
+  const auto view = std::make_shared<StatusView>(status_without_resources(call, leader));
   if (leader == nullptr) {
-    append(*view.mutable_resources(),
+    append(*view->mutable_resources(),
            resource_rows(call.cluster.local_status(), call.cluster.hosts()));
-    return call.reply(view);
+    keep_scope(call.request.identity, *view);
+    return call.reply(*view);
   }
-  ClusterState now = leader->cluster();
-  const Plan planned = cierzo::plan(now);
-  append(*view.mutable_resources(),
-         resource_rows(cierzo::status(now, planned), call.cluster.hosts()));
-  append(*view.mutable_clouds(), cloud_rows(now, planned));
-  add_autoscale_rows(leader->autoscaling(), WithHistory::no, *view.mutable_resources());
-  add_backup_summaries(*leader, leader->wall_seconds(), *view.mutable_resources());
-  const Reason reserve = missing_failover_capacity(std::move(now));
-  view.set_failover_capacity(reserve.text);
-  view.set_failover_capacity_code(to_string(reserve.code));
-  call.reply(view);
+  const auto now = std::make_shared<ClusterState>(leader->cluster());
+  ExpansionSize size;
+  for (const DesiredResource& desired : now->desired) size.add(*desired.resource);
+  const char* strand = size.is_large() ? status_strand : nullptr;
+  const Time give_up = call.executor.now() + planning_limit;
+  const auto add_plan = [view, now, hosts = call.cluster.hosts()] {
+    const Plan planned = cierzo::plan(*now);
+    append(*view->mutable_resources(), resource_rows(cierzo::status(*now, planned), hosts));
+    append(*view->mutable_clouds(), cloud_rows(*now, planned));
+    const Reason reserve = missing_failover_capacity(std::move(*now));
+    view->set_failover_capacity(reserve.text);
+    view->set_failover_capacity_code(to_string(reserve.code));
+  };
+  compute_aside(call, *leader, strand, give_up, add_plan, [=](Leader& still) {
+    add_autoscale_rows(still.autoscaling(), WithHistory::no, *view->mutable_resources());
+    add_backup_summaries(still, still.wall_seconds(), *view->mutable_resources());
+    keep_scope(call.request.identity, *view);
+    const auto json = std::make_shared<std::string>();
+    compute_aside(
+        call, still, strand, give_up, [view, json] { *json = to_json(*view); },
+        [call, json](Leader&) {
+          call.answer({200, std::move(*json)});
+        });
+  });
 }
 
 }  // namespace cierzo::api

@@ -74,7 +74,11 @@ void Connection::on_header(error_code error) {
   if (error) return on_request(error);
   const std::shared_ptr<const Service> service = service_.lock();
   if (!service) return close();
-  if (auto refusal = service->refusal(caller_, web_request())) return refuse(std::move(*refusal));
+  Authorization authorized = service->authorize(caller_, web_request());
+  if (auto* refusal = std::get_if<ApiResponse>(&authorized)) return refuse(std::move(*refusal));
+  identity_ = std::get<Identity>(std::move(authorized));
+  if (identity_.source.empty()) identity_.source = client_;
+  active_at_ = std::chrono::steady_clock::now();
   if (parser_->is_done()) return dispatch();
   on_stream([&](auto& stream) {
     http::async_read(
@@ -136,12 +140,24 @@ void Connection::dispatch() {
   if (known != nullptr && known->route->path == live_path && service->feed)
     return live(*service->feed);
   waiting_ = true;
+  is_long_poll_ = header.method == "GET" && known != nullptr && known->wait > Duration::zero();
   // The pointer is weak, so that a late or missing response does not keep the connection alive.
-  service->handler({header.method, header.target, std::move(request.body()), caller_.uid,
-                    caller_.gid, header.method == "GET" ? "" : user_name(caller_.uid)},
+  service->handler({header.method,
+                    header.target,
+                    std::move(request.body()),
+                    caller_.uid,
+                    caller_.gid,
+                    {},
+                    identity_},
                    [weak = weak_from_this(), number = ++requests_](ApiResponse response) {
                      if (const auto self = weak.lock()) self->answer(number, std::move(response));
                    });
+}
+
+std::optional<std::chrono::steady_clock::time_point> Connection::idle_since() {
+  error_code ignored;
+  const bool is_busy = waiting_ ? !is_long_poll_ : stream_.socket().available(ignored) > 0;
+  return is_busy ? std::nullopt : std::optional(active_at_);
 }
 
 bool Connection::client_disconnected() {
@@ -156,6 +172,7 @@ void Connection::answer(std::uint64_t request, ApiResponse response) {
 }
 
 void Connection::write(ApiResponse response, bool keep_alive) {
+  active_at_ = std::chrono::steady_clock::now();
   response_ = {};
   response_.version(11);
   response_.result(static_cast<unsigned>(response.status));
@@ -193,6 +210,10 @@ void Connection::live(EventStream& feed) {
 // Queues text for the client. A client that reads too slowly is disconnected, and gets the current
 // state when it reconnects.
 void Connection::push(const EventStream::Text& text) {
+  // The token may have expired or been revoked since the view began.
+  const auto service = subscription_ ? service_.lock() : nullptr;
+  if (service && std::holds_alternative<ApiResponse>(service->authorize(caller_, web_request())))
+    return close();
   unsent_bytes_ += text->size();
   unsent_.push_back(text);
   if (unsent_.size() > 1 && unsent_bytes_ > unsent_max) return close();

@@ -24,8 +24,7 @@ using Stream = asio::generic::stream_protocol;  // A Unix or TCP socket.
 // The state that all connections of a server share. A connection may outlive it.
 struct Service {
   Handler handler;
-  // Returns the response that refuses a request, or nothing if the request is authorized.
-  std::function<std::optional<ApiResponse>(const Caller&, const WebRequest&)> refusal;
+  std::function<Authorization(const Caller&, const WebRequest&)> authorize;
   std::shared_ptr<EventStream> feed;          // Null if there is no live view.
   std::shared_ptr<asio::ssl::context> tls{};  // Null without TLS.
 };
@@ -41,6 +40,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void start(std::optional<ApiResponse> refusal);
   void close();
   [[nodiscard]] const std::string& client() const { return client_; }
+  // Returns since when it has waited for its client or for news, so that closing it interrupts no
+  // work. Returns none while a request is arriving or being served.
+  [[nodiscard]] std::optional<std::chrono::steady_clock::time_point> idle_since();
 
  private:
   using Socket = boost::beast::basic_stream<Stream>;
@@ -73,6 +75,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const std::string client_;
   std::function<void(const std::shared_ptr<Connection>&)> closed_;
   const Caller caller_;
+  Identity identity_;  // That of the current request.
+  std::chrono::steady_clock::time_point active_at_ = std::chrono::steady_clock::now();
+  bool is_long_poll_ = false;
   boost::beast::flat_buffer buffer_;
   std::optional<boost::beast::http::request_parser<boost::beast::http::string_body>> parser_;
   boost::beast::http::response<boost::beast::http::string_body> response_;

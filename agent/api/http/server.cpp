@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "agent/api/http/connection.hpp"
+#include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
 
 namespace cierzo::api {
@@ -121,12 +122,12 @@ ApiResponse too_many_connections(bool by_one_client) {
 }
 
 // An unknown path requires the reader role, so that users without a role cannot probe for paths.
-std::optional<ApiResponse> check_access(const Access& access, const Caller& caller,
-                                        const WebRequest& request) {
+Authorization check_access(const Access& access, const Caller& caller, const WebRequest& request) {
   const auto target = parse_target(request.method, request.target);
   const auto* known = std::get_if<Target>(&target);
   const Role needed = known != nullptr ? known->route->role : Role::reader;
-  if (role_of(caller, access) >= needed) return std::nullopt;
+  if (const Role role = role_of(caller, access); role >= needed)
+    return Identity{role, needed > Role::reader ? user_name(caller.uid) : "", "socket"};
   return forbidden(caller, access, request.method + " " + request.target, needed);
 }
 
@@ -141,6 +142,7 @@ struct Server::State : std::enable_shared_from_this<Server::State> {
 
   void accept();
   void take(Stream::socket socket);
+  void evict_idle(const std::string& only);
   void forget(const std::shared_ptr<Connection>& connection);
   void close();
 
@@ -185,6 +187,10 @@ void Server::State::take(Stream::socket socket) {
   std::string client = identify(socket.native_handle());
   std::optional<ApiResponse> refusal;
   if (!client.empty()) {
+    const auto own_count = by_client.find(client);
+    if (own_count != by_client.end() && own_count->second >= client_connections_max)
+      evict_idle(client);
+    if (limited >= non_root_connections_max) evict_idle({});
     const bool by_one_client = ++by_client[client] > client_connections_max;
     if (++limited > non_root_connections_max || by_one_client)
       refusal = too_many_connections(by_one_client);
@@ -196,6 +202,25 @@ void Server::State::take(Stream::socket socket) {
       });
   connections.insert(connection);
   connection->start(std::move(refusal));
+}
+
+// Closes the connection that has been idle for longest, of one client or of the one that has most.
+// Idle connections thus never keep a new one out.
+void Server::State::evict_idle(const std::string& only) {
+  std::shared_ptr<Connection> victim;
+  std::pair<std::size_t, std::chrono::steady_clock::duration> worst{};
+  for (const auto& connection : connections) {
+    const std::string& client = connection->client();
+    const auto since = client.empty() || (!only.empty() && client != only)
+                           ? std::nullopt
+                           : connection->idle_since();
+    if (!since) continue;
+    const std::pair rank{by_client.at(client), -since->time_since_epoch()};
+    if (victim && rank <= worst) continue;
+    victim = connection;
+    worst = rank;
+  }
+  if (victim) victim->close();
 }
 
 void Server::State::forget(const std::shared_ptr<Connection>& connection) {
@@ -237,7 +262,7 @@ Server::Server(asio::io_context& io, std::string path, Access access, Handler ha
 Server::Server(asio::io_context& io, const TcpEndpoint& place, WebAccess access, Handler handler,
                std::shared_ptr<EventStream> feed) {
   const auto refused = [access = std::move(access)](const Caller&, const WebRequest& request) {
-    return refusal(access, request);
+    return authorize(access, request, wall_seconds());
   };
   state_ = std::make_shared<State>(
       io, Service{std::move(handler), refused, std::move(feed), make_tls(place)}, address_of);

@@ -24,8 +24,8 @@ inline constexpr std::size_t body_max = 4 * 1024 * 1024;
 inline constexpr std::size_t header_max = 16 * 1024;  // A larger header ends the connection.
 // Further connections wait in the kernel's queue.
 inline constexpr std::size_t connections_max = 64;
-// The limit for TCP clients and for users other than root and the agent's own. Further ones get
-// status 429, so root can always connect.
+// The limit for TCP clients and for users other than root and the agent's own. A further one
+// replaces an idle one, or else gets status 429. Root can therefore always connect.
 inline constexpr std::size_t non_root_connections_max = 48;
 // The limit for each such user or address, so that one client cannot lock out the others.
 inline constexpr std::size_t client_connections_max = 16;

@@ -31,8 +31,10 @@ struct TcpListener::State {
     api::Answer answer;
   };
 
-  State(asio::io_context& loop, HttpConfig wanted, api::Handler handler)
+  State(asio::io_context& loop, HttpConfig wanted, const api::TokenTable& known,
+        api::Handler handler)
       : config(std::move(wanted)),
+        tokens(known),
         main_loop(loop),
         main_handler(std::move(handler)),
         io(std::make_shared<asio::io_context>(1)),
@@ -115,10 +117,7 @@ struct TcpListener::State {
   void serve() {
     const std::string where = config.address + ":" + std::to_string(config.port);
     try {
-      api::WebAccess access;
-      access.open = config.tokens.empty();
-      access.names = config.names;
-      if (!config.tokens.empty()) access.tokens = api::read_tokens(config.tokens);
+      api::WebAccess access{config.anonymous, &tokens, config.names};
       const api::TcpEndpoint place{config.address, config.port, config.certificate, config.key};
       server =
           std::make_unique<api::Server>(*io, place, std::move(access), queueing_handler(), feed);
@@ -138,6 +137,7 @@ struct TcpListener::State {
   }
 
   const HttpConfig config;
+  const api::TokenTable& tokens;
   asio::io_context& main_loop;
   const api::Handler main_handler;  // Runs on the main loop.
   const std::shared_ptr<asio::io_context> io;
@@ -151,8 +151,9 @@ struct TcpListener::State {
   std::thread thread;
 };
 
-TcpListener::TcpListener(asio::io_context& loop, const HttpConfig& config, api::Handler handler)
-    : state_(std::make_unique<State>(loop, config, std::move(handler))) {}
+TcpListener::TcpListener(asio::io_context& loop, const HttpConfig& config,
+                         const api::TokenTable& tokens, api::Handler handler)
+    : state_(std::make_unique<State>(loop, config, tokens, std::move(handler))) {}
 
 TcpListener::~TcpListener() = default;
 

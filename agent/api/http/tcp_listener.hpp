@@ -3,6 +3,7 @@
 #pragma once
 #include <memory>
 
+#include "agent/api/token_auth.hpp"
 #include "agent/config/config.hpp"
 #include "agent/proto/request.hpp"
 
@@ -16,7 +17,8 @@ class TcpListener {
  public:
   // `handler` is called on `loop`. If the address or a file is unusable, the listener logs that and
   // retries, so that the agent keeps running.
-  TcpListener(boost::asio::io_context& loop, const HttpConfig& config, api::Handler handler);
+  TcpListener(boost::asio::io_context& loop, const HttpConfig& config,
+              const api::TokenTable& tokens, api::Handler handler);
   ~TcpListener();  // Must run before `loop` and the handler's dependencies are destroyed.
   TcpListener(const TcpListener&) = delete;
   TcpListener& operator=(const TcpListener&) = delete;

@@ -23,7 +23,7 @@ constexpr auto backup_progress_interval = std::chrono::seconds(10);  // Without 
 
 struct BackupOptions : WaitOptions {
   BackupOptions() { timeout = {}; }
-  std::string resource, repository, id, name, first_address, url, password_file, rate;
+  std::string resource, repository, id, name, first_address, url, password_file, rate, accept;
   std::vector<std::string> addresses;
   bool yes = false, dry_run = false, all_clusters = false;
 };
@@ -50,6 +50,7 @@ api::BackupRequest backup_request(const BackupOptions& options) {
   request.set_request_id(random_id());
   request.set_dry_run(options.dry_run);
   request.set_name(options.name);
+  request.set_accept(options.accept);
   request.set_first_address(options.first_address);
   request.set_all_clusters(options.all_clusters);
   for (const std::string& pair : options.addresses) {
@@ -420,6 +421,8 @@ std::vector<Option> declare_backup_restore(BackupOptions& options) {
                       Option("--address OLD=NEW", &options.addresses, "Give a VM another address"),
                       Option("--first-address IP", &options.first_address,
                              "Number the other addresses from this one"),
+                      Option("--accept DIGEST", &options.accept,
+                             "Let the backup use the host's files and devices that it has listed"),
                       yes_option(options.yes), dry_run_option(options.dry_run)});
 }
 

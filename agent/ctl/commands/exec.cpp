@@ -59,7 +59,11 @@ api::ExecText exec_in(const Context& context, const ExecOptions& options, const 
 int exec_in_one(Context& context, const ExecOptions& options, GuestTarget target,
                 const std::string& input) {
   target.on_wait = [&](const std::string& why) { report_wait(context, why); };
-  const api::ExecText result = exec_in(context, options, target, input);
+  api::ExecText result = exec_in(context, options, target, input);
+  // A pipe or a file gets the bytes as they are.
+  if (context.live) result.set_output(strip_control_characters(result.output()));
+  if (context.live || context.err_is_terminal)
+    result.set_errors(strip_control_characters(result.errors()));
   print(context, result, result.output());
   context.out.flush();
   if (context.output == Output::table) context.err << result.errors();

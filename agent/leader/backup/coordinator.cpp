@@ -336,8 +336,7 @@ backup::Task BackupCoordinator::task_of(Round& round, const backup::Job& job, in
   task.set_part_count(static_cast<std::uint32_t>(job.parts_size()));
   if (const DesiredResource* desired = find_declared(round.cluster(), job.resource())) {
     task.set_policy(desired->resource->backup);
-    if (job.kind() == backup::BACKUP || job.kind() == backup::RESTORE)
-      *task.mutable_declaration() = to_declaration(*desired);
+    if (job.kind() != backup::PRUNE) *task.mutable_declaration() = to_declaration(*desired);
   }
   return task;
 }

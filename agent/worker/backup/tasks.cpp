@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include "manifests/ascii.hpp"
 
 #include "agent/proto/json.hpp"
 #include "agent/worker/storage_monitor.hpp"
@@ -202,6 +203,8 @@ FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::str
   const unsigned part = part_of(instance);
   const backup::Manifest& found = manifest(part);
   FetchedDisks disks{{}, {}, found.disk_id(), found.shared_format()};
+  // The ID is written to files that root parses.
+  if (!manifests::consists_of(disks.disk_id, "0123456789abcdef")) disks.disk_id.clear();
   for (const backup::Manifest::Disk& disk : found.disks()) {
     if (volumes_only && disk.volume().empty()) continue;
     const std::string what = describe_disk(instance, disk.volume());

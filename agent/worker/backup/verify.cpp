@@ -10,6 +10,7 @@
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/domain_xml/templates/allowlist.hpp"
 #include "resources/guest/exec.hpp"
 #include "resources/guest/scripts.hpp"
 #include "resources/os/files.hpp"
@@ -188,6 +189,21 @@ void require_memory(const DesiredResource& desired, const TaskContext& context,
                                        print_memory(free_kib) + " free");
 }
 
+// Whoever can write to the repository has chosen the template, and nobody is asked to accept it.
+Instance with_safe_template(Instance instance, const TaskContext& context) {
+  if (find_unlisted_elements(instance, {}).empty()) return instance;
+  std::string error;
+  const auto current = from_declaration(context.task.declaration(), error);
+  const Instance* declared = current ? find_instance(*current, instance.name.value) : nullptr;
+  const std::string trusted = declared != nullptr ? declared->domain_template : "";
+  if (std::exchange(instance.domain_template, trusted) != trusted) {
+    context.control.warn("the backup's template for " + instance.name.value +
+                         " uses the host's files or devices, so its test VM has the " +
+                         (trusted.empty() ? "built-in" : "current") + " one");
+  }
+  return instance;
+}
+
 // `has_booted` is set once the hypervisor runs all test VMs of the group. The groups share
 // `images`.
 int check_group(const TaskContext& context, OpenBackup& opened, const DesiredResource& desired,
@@ -214,7 +230,8 @@ int check_group(const TaskContext& context, OpenBackup& opened, const DesiredRes
   const auto sandbox = context.driver.make_sandbox(directory.path, context.control);
   for (const Instance& instance : desired.instances) {
     context.control.begin_step("booting the test VM of " + instance.name.value);
-    sandbox->start(instance, images.at(instance.image), disks[instance.name]);
+    sandbox->start(with_safe_template(instance, context), images.at(instance.image),
+                   disks[instance.name]);
   }
   has_booted = true;
   return Verifier(desired, *sandbox, context.control).run();

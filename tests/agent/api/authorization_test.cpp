@@ -33,8 +33,8 @@ void echo(const ApiRequest& request, const Answer& answer) {
 }
 
 TEST(Access, groups_give_roles_and_root_needs_none) {
-  EXPECT_EQ(role_of({0, 0, {}}, {}), Role::owner);
-  EXPECT_EQ(role_of({::geteuid(), others, {}}, {}), Role::owner);
+  EXPECT_EQ(role_of({0, 0, {}}, {}), Role::admin);
+  EXPECT_EQ(role_of({::geteuid(), others, {}}, {}), Role::admin);
   EXPECT_EQ(role_of({some_user, others, {}}, cluster()), Role::none);
   EXPECT_EQ(role_of({some_user, others, {readers}}, cluster()), Role::reader);
   EXPECT_EQ(role_of({some_user, readers, {others, operators}}, cluster()), Role::operating);
@@ -54,8 +54,8 @@ TEST(Access, changes_require_an_operator) {
     EXPECT_EQ(role("POST", path), Role::operating);
   }
   EXPECT_EQ(role("DELETE", "/v1/resources/a"), Role::operating);
-  EXPECT_EQ(role("GET", "/v1/catalog"), Role::owner);
-  EXPECT_EQ(role("POST", "/v1/cluster/recover"), Role::owner);
+  EXPECT_EQ(role("GET", "/v1/catalog"), Role::admin);
+  EXPECT_EQ(role("POST", "/v1/cluster/recover"), Role::admin);
 }
 
 // File permissions can restrict the socket to one group. With more groups only the roles do.

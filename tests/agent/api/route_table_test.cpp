@@ -60,7 +60,7 @@ TEST(RouteTable, MatchesTheReferencePage) {
   std::ostringstream table, file;
   table << "| request | role | purpose |\n|---|---|---|\n";
   for (const Route& route : route_table) {
-    const char* role = route.role == Role::owner       ? "root"
+    const char* role = route.role == Role::admin       ? "root"
                        : route.role == Role::operating ? "operator"
                                                        : "reader";
     table << "| `" << route.method << " " << route.path << "` | " << role << " | " << route.summary

@@ -191,7 +191,7 @@ inline constexpr int count<CommandResult> = 4;
 template <>
 inline constexpr int count<ReportRequest> = 5;
 template <>
-inline constexpr int count<Forward> = 8;
+inline constexpr int count<Forward> = 10;
 template <>
 inline constexpr int count<ForwardAnswer> = 5;
 template <>
@@ -199,7 +199,7 @@ inline constexpr int count<Event> = 7;
 template <>
 inline constexpr int count<EventsKnown> = 2;
 template <>
-inline constexpr int count<ReplicatedEvents> = 3;
+inline constexpr int count<ReplicatedEvents> = 4;
 template <>
 inline constexpr int count<Slot> = 4;
 template <>

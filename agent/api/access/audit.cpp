@@ -1,0 +1,116 @@
+#include "agent/api/access/audit.hpp"
+
+#include <algorithm>
+#include <memory>
+
+#include "agent/api/route_table.hpp"
+#include "agent/runtime/clock.hpp"
+#include "manifests/join.hpp"
+#include "resources/common/text.hpp"
+
+namespace cierzo::api {
+namespace {
+
+constexpr Duration audit_result_wait = std::chrono::milliseconds(500);
+constexpr Duration audit_repeat_window = std::chrono::minutes(1);
+constexpr std::size_t audited_body_max = 256 * 1024, audited_text_max = 900;  // Bytes.
+
+constexpr std::string_view revealing_routes[] = {
+    "/v1/catalog", "/v1/cloud-check", "/v1/instances/{instance}/logs",
+    "/v1/resources/{resource}/outputs", "/v1/resources/{resource}/seats"};
+
+// No secret has one of these names. Of a command, only the program is recorded.
+const std::vector<std::string> audited_fields = {
+    "action",     "name",   "host",     "hosts",  "instance", "resource", "resources",
+    "repository", "image",  "id",       "role",   "roles",    "seats",    "seconds",
+    "address",    "voter",  "undo",     "cancel", "on",       "revoke",   "force",
+    "dry_run",    "accept", "settings", "lost",   "command"};
+
+std::string audited_text(const std::string& text) {
+  std::string line = strip_control_characters(text.substr(0, audited_text_max));
+  std::ranges::replace(line, '\n', ' ');
+  return line;
+}
+
+// A manifest is too large to be parsed here, so the response of an apply names its resources.
+std::string describe_result(const Route& route, const ApiResponse& response) {
+  if (response.status == status_outcome_unknown) return "outcome unknown";
+  if (response.status != 200) return "refused with status " + std::to_string(response.status);
+  ApplyAnswer answer;
+  if (route.path != "/v1/apply" || parse_json(response.body, answer)) return "done";
+  return manifests::join(answer.changes(), ", ", [](const ChangeRow& row) {
+    const bool is_deleted = row.ensure() == DesiredState::absent;
+    return row.name() + " " + (is_deleted ? "deleted" : word(row.change()));
+  });
+}
+
+}  // namespace
+
+bool is_audited(const Route& route) {
+  return route.mutates == Mutates::yes || std::ranges::count(revealing_routes, route.path) > 0;
+}
+
+Answer Auditor::record(const Call& call) {
+  const Route& route = *call.target.route;
+  if (log_ == nullptr || !is_audited(route)) return call.answer;
+  const ApiRequest& request = call.request;
+  std::string action = request.method + " " + request.target.substr(0, request.target.find('?'));
+  if (route.path != "/v1/apply")
+    action += request.body.size() > audited_body_max ? " with an oversized body"
+                                                     : select_fields(request.body, audited_fields);
+  action = audited_text(action);
+  const Client client{request.identity.user, request.identity.source};
+  const auto is_answered = std::make_shared<bool>(false);
+  // A console's requests wait for output, and its first one, which opens it, does not.
+  if (!route.path.ends_with("/console")) {
+    executor_.after(audit_result_wait, [this, client, action, is_answered] {
+      if (!*is_answered) add(client, action + ": in progress");
+    });
+  }
+  return [this, &route, client, action, is_answered, answer = call.answer](ApiResponse response) {
+    if (!std::exchange(*is_answered, true))
+      add(client, action + ": " + audited_text(describe_result(route, response)));
+    answer(std::move(response));
+  };
+}
+
+void Auditor::add(const Client& client, const std::string& action) {
+  if (const auto known = latest_.find(client);
+      known != latest_.end() && known->second.action == action) {
+    ++known->second.repeats;
+    return;
+  }
+  end_repeats(client);
+  log_->add(client.first, client.second, action);
+  latest_[client] = {action, 0, ++entries_};
+  executor_.after(audit_repeat_window, [this, client, number = entries_] {
+    const auto known = latest_.find(client);
+    if (known != latest_.end() && known->second.number == number) end_repeats(client);
+  });
+}
+
+void Auditor::end_repeats(const Client& client) {
+  const auto ended = latest_.extract(client);
+  if (!ended || ended.mapped().repeats == 0) return;
+  log_->add(client.first, client.second,
+            ended.mapped().action + " (repeated " +
+                times(static_cast<int>(ended.mapped().repeats)) + ")");
+}
+
+void list_audit_entries(const Call& call) {
+  AuditView view;
+  view.set_local_view(call.cluster.active_leader() == nullptr);
+  for (const LoggedEvent& entry : call.audit ? call.audit->list({}) : std::vector<LoggedEvent>{}) {
+    using Clock = std::chrono::system_clock;
+    AuditRow& row = *view.add_entries();
+    row.set_time(
+        wall_clock(Clock::time_point(std::chrono::duration_cast<Clock::duration>(entry.at))));
+    row.set_user(entry.kind);
+    row.set_source(entry.subject);
+    row.set_host(entry.host);
+    row.set_action(entry.message);
+  }
+  call.reply(view);
+}
+
+}  // namespace cierzo::api

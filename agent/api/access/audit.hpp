@@ -1,0 +1,43 @@
+// The audit log: who has changed what, entered a guest or read a secret, and from where. The host
+// that receives a request records it. The log is an EventLog of its own, so it is bounded, the
+// voters have copies, and nothing waits for it. In its events, `kind` is the user, `subject` the
+// source and `message` the action. Main loop only.
+#pragma once
+#include <map>
+#include <string>
+
+#include "agent/api/call.hpp"
+
+namespace cierzo::api {
+
+// True for the routes that change something, enter a guest or return a secret.
+[[nodiscard]] bool is_audited(const Route& route);
+
+class Auditor {
+ public:
+  // `log` may be null. Both must outlive this object, which the executor's timers refer to.
+  Auditor(Executor& executor, EventLog* log) : executor_(executor), log_(log) {}
+
+  // Returns the call's `answer`, changed so that it records the request and its result. A request
+  // that has no result within a moment is also recorded then, because it may take its host down.
+  [[nodiscard]] Answer record(const Call& call);
+
+ private:
+  // The latest entry of one client. Polling would otherwise push all else out of the log.
+  struct Latest {
+    std::string action;
+    unsigned repeats = 0;
+    std::uint64_t number = 0;  // Tells its timer from that of a later entry.
+  };
+  using Client = std::pair<std::string, std::string>;  // The user and the source.
+
+  void add(const Client& client, const std::string& action);
+  void end_repeats(const Client& client);
+
+  Executor& executor_;
+  EventLog* const log_;
+  std::map<Client, Latest> latest_;
+  std::uint64_t entries_ = 0;
+};
+
+}  // namespace cierzo::api

@@ -1,0 +1,53 @@
+#include "agent/api/access/scope.hpp"
+
+#include <algorithm>
+
+#include "manifests/join.hpp"
+
+namespace cierzo::api {
+namespace {
+
+constexpr std::string_view routes_for_any_scope[] = {
+    "/v1/status", "/v1/apply", "/v1/version", "/v1/health", "/health", "/v1/types", page_path};
+
+bool has_instance_in_scope(const Call& call, const Leader& leader) {
+  const InstanceName name{call.target.name};
+  return std::ranges::any_of(leader.desired().resources(), [&](const auto& entry) {
+    const DesiredResource& desired = entry.second;
+    return is_in_scope(call.request.identity, entry.first.value) &&
+           (desired.surplus.contains(name) ||
+            std::ranges::count(desired.instances, name, &Instance::name) > 0);
+  });
+}
+
+}  // namespace
+
+bool is_in_scope(const Identity& identity, const std::string& resource) {
+  return identity.resources.empty() || std::ranges::count(identity.resources, resource) > 0;
+}
+
+std::optional<ApiResponse> refuse_outside_scope(const Call& call, const Leader* leader) {
+  const Identity& identity = call.request.identity;
+  const std::string_view path = call.target.route->path;
+  if (identity.resources.empty() || std::ranges::count(routes_for_any_scope, path) > 0 ||
+      (path.find("{resource}") != path.npos && is_in_scope(identity, call.target.name)) ||
+      (path.find("{instance}") != path.npos && leader && has_instance_in_scope(call, *leader))) {
+    return std::nullopt;
+  }
+  return failure(403,
+                 "this token may not " + call.request.method + " " + call.request.target +
+                     ": it is limited to " + manifests::join(identity.resources, ", "),
+                 "use another token");
+}
+
+std::optional<ApiResponse> confirm_token(Call& call, const Leader& leader) {
+  Identity& identity = call.request.identity;
+  if (identity.token.empty()) return std::nullopt;
+  const auto token = std::ranges::find(leader.tokens(), identity.token, &ApiToken::sha256);
+  if (token == leader.tokens().end() || token->has_expired(leader.wall_seconds()))
+    return failure(401, "the token has expired or was revoked", "see: agentctl token list");
+  identity.resources = token->resources;
+  return std::nullopt;
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,102 @@
+// agentctl token create|list|revoke: manages the tokens of the HTTP API.
+#include "agent/ctl/api_client.hpp"
+#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/output/table.hpp"
+#include "agent/ctl/subcommand.hpp"
+#include "manifests/join.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+struct TokenOptions {
+  std::string name, role = "reader";
+  std::uint64_t seconds = 0;
+  std::vector<std::string> resources;
+};
+
+int run_token_create(Context& context, const TokenOptions& options) {
+  api::ApiTokenRequest request;
+  request.set_name(options.name);
+  request.set_role(options.role);
+  request.set_seconds(api::to_number(options.seconds));
+  api::append(*request.mutable_resources(), options.resources);
+  const auto token = api_post<api::ApiTokenRow>(context, "/v1/tokens", request);
+  print(context, token, token.secret() + "\n");
+  context.err << "Token " << token.name() << " has the role " << token.role()
+              << prefixed(" until ", token.expires())
+              << ". Keep it secret. It cannot be shown again.\n";
+  return exit_done;
+}
+
+int run_token_list(Context& context) {
+  const auto view = api_get<api::ApiTokensView>(context, "/v1/tokens");
+  std::vector<Row> rows;
+  for (const api::ApiTokenRow& token : view.tokens()) {
+    rows.push_back({{token.name()},
+                    {token.role()},
+                    {token.resources().empty() ? "all" : manifests::join(token.resources(), ",")},
+                    {token.expired()           ? "expired"
+                     : token.expires().empty() ? "never"
+                                               : token.expires()},
+                    {token.created_by()}});
+  }
+  print(context, view,
+        rows.empty() ? "there are no tokens; create one with: agentctl token create NAME\n"
+                     : table({{"NAME"}, {"ROLE"}, {"RESOURCES"}, {"EXPIRES"}, {"CREATED BY"}}, rows,
+                             context.color));
+  return exit_done;
+}
+
+int run_token_revoke(Context& context, const TokenOptions& options) {
+  const auto answer = value_or_throw(ask_view<api::ApplyAnswer>(
+      context, "DELETE", "/v1/tokens/" + encode_path_segment(options.name)));
+  print(context, answer, "token " + options.name + " is revoked\n");
+  return exit_done;
+}
+
+std::vector<Option> declare_token_name(TokenOptions& options) {
+  return {Option("NAME", &options.name, "Name of the token, which the audit log shows").require()};
+}
+
+std::vector<Option> declare_token_create(TokenOptions& options) {
+  return {declare_token_name(options).front(),
+          Option("--role ROLE", &options.role, "reader, operator or admin")
+              .accept({"reader", "operator", "admin"})
+              .show_default("reader"),
+          Option("--ttl TIME", &options.seconds, "Lifetime of the token")
+              .accept_time("smhd")
+              .show_default("no limit"),
+          Option("--resource NAME", &options.resources, "Limit the token to this resource")};
+}
+
+const Registration token_group({.name = "token", .summary = "Create, list or revoke API tokens"});
+
+const Registration token_create_subcommand(
+    {.name = "token create",
+     .category = Category::cluster,
+     .position = 100,
+     .summary = "Create a token for the HTTP API",
+     .description = R"(
+Prints the secret once. The cluster stores only its hash. The token is valid on
+every host. An admin's token is equivalent to root on all of them.
+)",
+     .examples = {"agentctl token create prometheus",
+                  "agentctl token create ci --role operator --ttl 90d --resource myweb"}},
+    declare_token_create, run_token_create);
+
+const Registration token_list_subcommand({.name = "token list",
+                                          .category = Category::cluster,
+                                          .position = 110,
+                                          .summary = "List the tokens of the HTTP API",
+                                          .examples = {"agentctl token list"}},
+                                         run_token_list);
+
+const Registration token_revoke_subcommand({.name = "token revoke",
+                                            .category = Category::cluster,
+                                            .position = 120,
+                                            .summary = "Revoke a token of the HTTP API",
+                                            .examples = {"agentctl token revoke ci"}},
+                                           declare_token_name, run_token_revoke);
+
+}  // namespace
+}  // namespace cierzo::ctl

@@ -1,0 +1,71 @@
+#include "resources/desired/bounds.hpp"
+
+#include <algorithm>
+
+#include "manifests/ascii.hpp"
+#include "resources/common/json.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::uint64_t cluster_addresses_max = 10'000, expanded_mib_max = 64;
+
+bool is_plain_name(const std::string& name) {
+  return !name.empty() && name.front() != '-' && std::ranges::all_of(name, [](char c) {
+    return manifests::is_alnum(c) || c == '-' || c == '_';
+  });
+}
+
+}  // namespace
+
+void ExpansionSize::add(const Resource& resource) {
+  std::uint64_t common = resource.domain_template.size() + resource.cloud_init.user_data.size() +
+                         resource.ssh.key.size();
+  // An element of a list costs its string as well.
+  for (const auto* list :
+       {&resource.cloud_init.ssh_keys, &resource.pool, &resource.allowed_addresses}) {
+    for (const std::string& element : *list) common += element.size() + sizeof(std::string);
+  }
+  common += resource.volumes.size() * 256;
+  for (const auto* roles : {&resource.slots, &resource.leaving}) {
+    for (const auto& [role, slots] : *roles) {
+      std::uint64_t each = common;
+      for (const auto* texts : {&resource.attributes, &resource.secrets}) {
+        for (auto at = texts->lower_bound(role.value + ".");
+             at != texts->end() && at->first.starts_with(role.value + "."); ++at) {
+          each += at->second.size();
+        }
+      }
+      addresses += slots.size();
+      bytes += each * slots.size();
+    }
+  }
+}
+
+std::string ExpansionSize::problem() const {
+  if (addresses > cluster_addresses_max) {
+    return "the resources would have " + std::to_string(addresses) + " addresses, and at most " +
+           std::to_string(cluster_addresses_max) + " are supported; use shorter ranges";
+  }
+  if (bytes <= expanded_mib_max << 20) return {};
+  return "the templates and settings of all instances would take " + std::to_string(bytes >> 20) +
+         " MiB, and at most " + std::to_string(expanded_mib_max) +
+         " MiB are supported; use fewer addresses, or a shorter vm_domain or user_data";
+}
+
+std::string find_unsafe_name(const DesiredResource& desired) {
+  std::string found;
+  const auto check = [&](const std::string& name) {
+    if (!is_plain_name(name)) found = json_string(name.substr(0, 80)) + " is not a valid name";
+  };
+  const auto check_instance = [&](const Instance& instance) {
+    check(instance.name.value);
+    for (const auto& [name, volume] : instance.volumes) check(name);
+  };
+  check(desired.resource->name.value);
+  std::ranges::for_each(desired.instances, check_instance);
+  for (const auto& [name, instance] : desired.surplus) check_instance(instance);
+  return found;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,81 @@
+#include "resources/desired/host_access.hpp"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "resources/common/digest.hpp"
+#include "resources/domain_xml/templates/allowlist.hpp"
+
+namespace cierzo {
+namespace {
+
+// The files beside an image, such as its sidecar, must not be named as images.
+bool has_image_suffix(const std::string& path) {
+  return path.ends_with(".qcow2") || path.ends_with(".raw") || path.ends_with(".img");
+}
+
+bool is_below(const std::string& path, std::string directory) {
+  if (!directory.ends_with('/')) directory += '/';
+  return directory != "/" && path.starts_with(directory) && path.find('\0') == path.npos &&
+         std::filesystem::path(path).lexically_normal().string() == path;
+}
+
+bool is_in_allowed_directory(const std::string& path, const OperatorAllowances& allowed,
+                             bool is_written) {
+  return (!is_written && is_below(path, allowed.images)) ||
+         std::ranges::any_of(allowed.directories,
+                             [&](const std::string& one) { return is_below(path, one); });
+}
+
+void add_image_access(const Instance& instance, const OperatorAllowances& allowed,
+                      HostAccess& found) {
+  const std::string& image = instance.image;
+  const bool is_written = !storage_traits(instance.disk).managed;
+  const std::string path = image.starts_with('/') ? image : allowed.images + "/" + image;
+  const bool is_name = image.find_first_of(std::string("/\0", 2)) == image.npos;
+  if (image.empty() ||
+      (has_image_suffix(image) &&
+       ((is_name && !is_written) || is_in_allowed_directory(path, allowed, is_written)))) {
+    return;
+  }
+  const std::string text = (is_written ? "the shared disk " : "the image ") + image;
+  found.emplace(text + " " + (is_written ? instance.disk_format : ""), text);
+}
+
+HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowances& allowed) {
+  HostAccess found;
+  const TemplateAllowances for_templates{
+      [&](const std::string& path) {
+        return (path.ends_with(".iso") || has_image_suffix(path)) &&
+               is_in_allowed_directory(path, allowed, false);
+      },
+      allowed.bridges};
+  std::set<std::string_view> checked;  // Templates without placeholders.
+  const auto add = [&](const Instance& instance) {
+    add_image_access(instance, allowed, found);
+    const std::string& text = instance.domain_template;
+    if (text.empty() || (text.find("<%") == text.npos && !checked.insert(text).second)) return;
+    const std::vector<std::string> elements = find_unlisted_elements(instance, for_templates);
+    const std::string digest = elements.empty() ? "" : sha256(text);
+    for (std::size_t i = 0; i < elements.size(); ++i)
+      found.emplace("template " + digest + " " + std::to_string(i),
+                    elements[i] + " of its template");
+  };
+  std::ranges::for_each(desired.instances, add);
+  for (const auto& [name, instance] : desired.surplus) add(instance);
+  if (const std::string& original = desired.resource->imported_from; !original.empty())
+    found.emplace("original " + original, "the libvirt VM " + original);
+  return found;
+}
+
+}  // namespace
+
+HostAccess find_host_access(const DesiredResource& desired, const DesiredResource* stored,
+                            const OperatorAllowances& allowed) {
+  HostAccess found = all_host_access(desired, allowed);
+  if (found.empty() || stored == nullptr) return found;
+  for (const auto& [key, text] : all_host_access(*stored, allowed)) found.erase(key);
+  return found;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,201 @@
+#include "resources/domain_xml/templates/allowlist.hpp"
+
+#include <algorithm>
+#include <map>
+#include <pugixml.hpp>
+#include <string_view>
+
+#include "resources/domain_xml/domain.hpp"
+#include "resources/domain_xml/nodes.hpp"
+#include "resources/domain_xml/sanitize.hpp"
+
+namespace cierzo {
+namespace {
+
+using pugi::xml_node;
+
+// The attributes of each element, by its path below <domain>. NAME=A|B also limits the values, *
+// allows any attribute, and ** any attributes and descendants. The path devices/*/ is that of every
+// listed device. https://libvirt.org/formatdomain.html describes the elements.
+// clang-format off
+const std::map<std::string, std::string_view, std::less<>> allowlist = {
+    {"name", ""}, {"uuid", ""}, {"description", ""}, {"metadata", "**"},
+    {"memory", "unit"}, {"currentMemory", "unit"}, {"vcpu", "placement"},
+    {"cpu", "**"}, {"features", "**"}, {"clock", "**"}, {"pm", "**"}, {"iothreads", ""},
+    {"on_poweroff", ""}, {"on_reboot", ""}, {"on_crash", ""},
+    {"memoryBacking", ""}, {"memoryBacking/hugepages", "**"},
+    {"sysinfo", "type=smbios"},
+    {"sysinfo/bios", ""}, {"sysinfo/bios/entry", "name"},
+    {"sysinfo/system", ""}, {"sysinfo/system/entry", "name"},
+    {"os", "firmware"}, {"os/type", "arch machine"}, {"os/boot", "dev"}, {"os/bootmenu", "*"},
+    {"os/bios", "*"}, {"os/smbios", "mode=sysinfo|emulate"}, {"os/firmware", "**"},
+    {"os/loader", "readonly=yes secure stateless type"}, {"os/nvram", "template"},
+    {"devices", ""}, {"devices/emulator", ""},
+    {"devices/*/address", "*"}, {"devices/*/alias", "name"}, {"devices/*/boot", "order"},
+    {"devices/disk", "type=file device=disk|cdrom|floppy model"},
+    {"devices/disk/driver", "name=qemu type=raw|qcow2 cache io discard detect_zeroes queues "
+                            "error_policy iothread"},
+    {"devices/disk/source", "file startupPolicy"}, {"devices/disk/target", "*"},
+    {"devices/disk/readonly", ""}, {"devices/disk/serial", ""}, {"devices/disk/iotune", "**"},
+    {"devices/controller", "type index model ports"}, {"devices/controller/model", "name"},
+    {"devices/controller/target", "chassis chassisNr port hotplug"},
+    {"devices/controller/master", "startport"}, {"devices/controller/driver", "queues iothread"},
+    {"devices/interface", "type=bridge|network"}, {"devices/interface/mac", "address type"},
+    {"devices/interface/source", "bridge network"}, {"devices/interface/model", "type"},
+    {"devices/interface/target", "dev"}, {"devices/interface/mtu", "size"},
+    {"devices/interface/link", "state"}, {"devices/interface/rom", "enabled bar"},
+    {"devices/interface/driver", "name queues rx_queue_size tx_queue_size"},
+    {"devices/interface/bandwidth", "**"},
+    {"devices/serial", "type=pty"}, {"devices/serial/target", "**"},
+    {"devices/console", "type=pty"}, {"devices/console/target", "**"},
+    {"devices/channel", "type=unix|spicevmc"}, {"devices/channel/target", "type=virtio name state"},
+    {"devices/input", "type=tablet|mouse|keyboard bus"},
+    {"devices/graphics", "type=vnc|spice autoport keymap listen=127.0.0.1|::1"},
+    {"devices/graphics/listen", "type=address|none address=127.0.0.1|::1"},
+    {"devices/graphics/image", "compression"},
+    {"devices/video", ""}, {"devices/video/model", "type vram ram vgamem heads primary"},
+    {"devices/sound", "model"}, {"devices/audio", "id type=none|spice"},
+    {"devices/redirdev", "bus type=spicevmc"}, {"devices/hub", "type"},
+    {"devices/memballoon", "model autodeflate freePageReporting"},
+    {"devices/memballoon/stats", "period"},
+    {"devices/rng", "model"}, {"devices/rng/rate", "*"},
+    {"devices/rng/backend", "model=random|builtin"},
+    {"devices/watchdog", "model action=reset|poweroff|shutdown|pause|none"},
+    {"devices/panic", "model"},
+    {"devices/tpm", "model"}, {"devices/tpm/backend", "type=emulator version"},
+};
+// clang-format on
+
+// Cierzo changes only the first of each of these, and libvirt might use another.
+constexpr std::string_view single_elements[] = {"name",
+                                                "uuid",
+                                                "metadata",
+                                                "memory",
+                                                "currentMemory",
+                                                "vcpu",
+                                                "on_poweroff",
+                                                "on_crash",
+                                                "os",
+                                                "os/nvram",
+                                                "os/loader",
+                                                "devices",
+                                                "devices/disk/driver",
+                                                "devices/disk/source",
+                                                "devices/interface/source"};
+
+bool has_word(std::string_view words, std::string_view word, char separator) {
+  const std::string around(1, separator);
+  return (around + std::string(words) + around).find(around + std::string(word) + around) !=
+             std::string::npos &&
+         word.find(separator) == word.npos;
+}
+
+bool is_listed_attribute(std::string_view listed, pugi::xml_attribute attribute) {
+  const std::string name = attribute.name();
+  if (has_word(listed, name, ' ')) return true;
+  const std::size_t at = (" " + std::string(listed)).find(" " + name + "=");
+  if (at == std::string::npos) return false;
+  const std::string_view values = listed.substr(at + name.size() + 1);
+  return has_word(values.substr(0, values.find(' ')), attribute.value(), '|');
+}
+
+bool is_firmware(std::string_view path) {
+  return path.find("..") == path.npos &&
+         (path.starts_with("/usr/share/OVMF/") || path.starts_with("/usr/share/ovmf/") ||
+          path.starts_with("/usr/share/AAVMF/") || path.starts_with("/usr/share/edk2/"));
+}
+
+class AllowlistCheck {
+ public:
+  AllowlistCheck(xml_node domain, const TemplateAllowances& allowed)
+      : allowed_(allowed), boot_disk_(own_disk(domain.child("devices"))) {
+    // Cierzo replaces these. Without a network in agentd.yaml, the interface stays where it is.
+    for (const char* name : {"source", "auth", "encryption"}) remove_all(boot_disk_, name);
+    for (const char* name : {"type", "device"}) boot_disk_.remove_attribute(name);
+    const xml_node first = domain.child("devices").child("interface");
+    if (!first.next_sibling("interface") && !allowed.bridges.empty()) moved_interface_ = first;
+    check_children(domain, "");
+  }
+
+  std::vector<std::string> found;
+
+ private:
+  void check_children(xml_node parent, const std::string& prefix) {
+    for (const xml_node node : parent.children()) {
+      if (node.type() != pugi::node_element) continue;
+      const std::string path = prefix + node.name();
+      auto row = allowlist.find(path);
+      if (row == allowlist.end() && std::string_view(parent.parent().name()) == "devices")
+        row = allowlist.find(std::string("devices/*/") + node.name());
+      if (row == allowlist.end() || !is_allowed(node, path, row->second)) {
+        report(node);
+      } else if (row->second != "**") {
+        check_children(node, path + "/");
+      }
+    }
+  }
+
+  [[nodiscard]] bool is_allowed(xml_node node, const std::string& path,
+                                std::string_view attributes) const {
+    if (node.previous_sibling(node.name()) && std::ranges::count(single_elements, path) > 0)
+      return false;
+    for (const pugi::xml_attribute attribute : node.attributes()) {
+      if (!attributes.starts_with('*') && !is_listed_attribute(attributes, attribute)) return false;
+    }
+    return has_allowed_values(node, path);
+  }
+
+  // Checks what the table cannot express.
+  [[nodiscard]] bool has_allowed_values(xml_node node, const std::string& path) const {
+    // libvirt joins the pieces of a text that a comment or CDATA has split.
+    std::string text;
+    for (const xml_node part : node.children()) text += part.value();
+    if (path == "metadata") return printed(node.parent()).find(metadata_uri) == std::string::npos;
+    if (path == "os/loader")
+      return text.empty() || (is_firmware(text) && node.attribute("readonly"));
+    if (path == "os/nvram")
+      return !node.attribute("template") || is_firmware(node.attribute("template").value());
+    if (path == "devices/emulator")
+      return text == "/usr/bin/qemu-system-x86_64" || text == "/usr/bin/qemu-system-aarch64";
+    if (path == "devices/rng/backend")
+      return text.empty() || text == "/dev/urandom" || text == "/dev/random";
+    if (path == "devices/tpm/backend" || path == "devices/channel/target")
+      return node.attribute("type");
+    if (path == "devices/interface/source") {
+      return node.parent() == moved_interface_ ||
+             (has_value(node.parent(), "type", "bridge") &&
+              allowed_.bridges.contains(node.attribute("bridge").value()));
+    }
+    if (path != "devices/disk/source" || !node.attribute("file")) return true;
+    const xml_node disk = node.parent();
+    return disk.child("readonly") && !has_value(disk.child("driver"), "type", "qcow2") &&
+           allowed_.is_image && allowed_.is_image(node.attribute("file").value());
+  }
+
+  void report(xml_node node) {
+    constexpr std::size_t shown_max = 200;
+    pugi::xml_document copy;
+    std::string text = printed(copy.append_copy(node));
+    std::erase(text, '\n');
+    if (text.size() > shown_max) text = text.substr(0, shown_max) + " ...";
+    found.push_back(text + " in <" + node.parent().name() + ">");
+  }
+
+  const TemplateAllowances& allowed_;
+  xml_node boot_disk_, moved_interface_;
+};
+
+}  // namespace
+
+std::vector<std::string> find_unlisted_elements(const Instance& instance,
+                                                const TemplateAllowances& allowed) {
+  if (instance.domain_template.empty()) return {};
+  pugi::xml_document document;
+  if (!load_template(instance, document)) return {"a template that cannot be parsed"};
+  const xml_node domain = document.document_element();
+  remove_original_settings(domain);
+  set_size(domain, instance);
+  return AllowlistCheck(domain, allowed).found;
+}
+
+}  // namespace cierzo
