@@ -32,6 +32,13 @@ if(CIERZO_SANITIZE)
   target_link_options(cierzo_options INTERFACE -fsanitize=${CIERZO_SANITIZE})
 endif()
 
+# The programs run as root and read what guests and strangers send. The flags are those of the
+# OpenSSF's Compiler Options Hardening Guide that GCC 12 and Clang 14 have.
+set(cierzo_hardening -fstack-protector-strong -fstack-clash-protection -D_GLIBCXX_ASSERTIONS
+  "$<$<NOT:$<CONFIG:Debug>>:-U_FORTIFY_SOURCE;-D_FORTIFY_SOURCE=2>"
+  $<$<STREQUAL:${CMAKE_SYSTEM_PROCESSOR},x86_64>:-fcf-protection>
+  $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)  # The assertions make GCC 12 warn wrongly (its bug 105329).
+
 # Most of the code waits for the network or the hypervisor, and -O1 compiles in two thirds of the time.
 set(cierzo_light_optimization $<$<CONFIG:RelWithDebInfo>:-O1>)
 
@@ -63,6 +70,7 @@ function(cierzo_library NAME)
   if(ARG_SEPARATE)
     set_source_files_properties(${ARG_SEPARATE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   endif()
+  target_compile_options(cierzo_${NAME} PRIVATE ${cierzo_hardening})
   if(NOT ARG_HOT)
     target_compile_options(cierzo_${NAME} PRIVATE ${cierzo_light_optimization})
   endif()

@@ -21,6 +21,7 @@ find_package(spdlog REQUIRED)
 # The guard links only the clock, so that few things can delay or crash it.
 add_library(cierzo_clock STATIC runtime/clock.cpp)
 target_link_libraries(cierzo_clock PUBLIC cierzo_options)
+target_compile_options(cierzo_clock PRIVATE ${cierzo_hardening})
 cierzo_library(guard guard DEPENDS clock EXCEPT guard/main.cpp)
 add_executable(cierzo-guard guard/main.cpp)
 target_link_libraries(cierzo-guard PRIVATE cierzo_guard)
@@ -62,9 +63,9 @@ target_link_libraries(agentctl PRIVATE cierzo_ctl_commands)
 target_link_options(agentctl PRIVATE -Wl,--as-needed)
 
 foreach(program agentd agentctl cierzo-guard)
-  target_compile_options(${program} PRIVATE ${cierzo_light_optimization})
+  target_compile_options(${program} PRIVATE ${cierzo_light_optimization} ${cierzo_hardening})
   # The programs run as root and agentd listens on the network, so resolve all symbols at startup.
-  target_link_options(${program} PRIVATE -Wl,-z,relro,-z,now)
+  target_link_options(${program} PRIVATE -Wl,-z,relro,-z,now,-z,noexecstack)
 endforeach()
 
 add_subdirectory(package)
