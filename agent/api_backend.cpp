@@ -5,6 +5,7 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/config/address.hpp"
+#include "agent/config/host_keys.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
@@ -152,12 +153,8 @@ ClusterAddresses ApiBackend::addresses() const {
 }
 
 std::string ApiBackend::explain_removal() const {
-  std::string key;
-  for (const HostConfig& host : config_.hosts)
-    if (host.id == config_.self) key = host.key;
-
   const bool replaced = members().is_member(config_.self);
-  if (replaced && members().key(config_.self) == key) return {};
+  if (replaced && members().has_key(config_.self, node_.key())) return {};
   return std::string(replaced ? "another host has taken over this host's ID"
                               : "this host was removed from the cluster") +
          ". To add it again, stop its agent, delete " + config_.state +
@@ -196,6 +193,19 @@ api::HostProblem ApiBackend::problem() const {
   if (own.hypervisor_answers) return {};
   return {"the hypervisor is not responding: " + own.hypervisor_error,
           "check libvirt: systemctl status libvirtd"};
+}
+
+std::string ApiBackend::reload_key() {
+  try {
+    const std::string secret = read_secret_key(config_.secret_key_file);
+    const std::string before = node_.key(), key = public_key_of(secret);
+    if (!parts_.election.use_key(key))
+      return "the cluster does not know the key in " + config_.secret_key_file + " for this host";
+    if (key != before) parts_.dependencies.network.use_secret_key(secret);
+    return {};
+  } catch (const KeyError& error) {
+    return error.what();
+  }
 }
 
 bool ApiBackend::is_in_time(const Forward& forward) const {

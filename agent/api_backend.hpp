@@ -93,6 +93,8 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
                const api::Answer& answer) override {
     parts_.guests.console(instance, request, answer);
   }
+  std::string reload_key() override;
+  std::string key() const override { return node_.key(); }
   void cancel_migrations() override { parts_.worker.migrator().cancel_for_shutdown(); }
   void purge_disk(const InstanceName& instance, const std::string& id,
                   std::function<void(const Outcome&)> done) override {

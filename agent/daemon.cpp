@@ -114,7 +114,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
         executor_(io),
         hooks_(executor_, hook_directory(config.hooks)),
         agent_(config, boot_, dependencies()),
-        transport_(io, transport_config(config), transport_events()),
+        transport_config_(transport_config(config)),
+        transport_(std::in_place, io, transport_config_, transport_events()),
         tunnel_(io, tunnel_config(config), *this, log_),
         backups_(executor_, *drivers_->backup, *this, config.state + "/backup"),
         server_(std::make_unique<api::Server>(
@@ -174,17 +175,29 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
     return made;
   }
 
-  bool send(HostId to, const PeerMessage& message) override { return transport_.send(to, message); }
-  void set_invited(const std::set<std::string>& keys) override { transport_.set_invited(keys); }
-  std::vector<PeerLinks> peer_links() const override { return transport_.links(); }
+  bool send(HostId to, const PeerMessage& message) override {
+    return transport_->send(to, message);
+  }
+  void set_invited(const std::set<std::string>& keys) override {
+    transport_->set_invited(invited_ = keys);
+  }
+  // A socket has its key from its creation. If the port is taken meanwhile, the agent ends, and
+  // systemd starts it again.
+  void use_secret_key(const std::string& key) override {
+    transport_config_.secret_key = key;
+    transport_config_.peers = peers_;
+    transport_.emplace(io_, transport_config_, transport_events());
+    transport_->set_invited(invited_);
+  }
+  std::vector<PeerLinks> peer_links() const override { return transport_->links(); }
   void test_address(HostId host, const std::string& address,
                     std::function<void(bool)> done) override {
-    if (!has_dns_name(address)) return transport_.test_address(host, address, std::move(done));
+    if (!has_dns_name(address)) return transport_->test_address(host, address, std::move(done));
     offload<std::string>(
         executor_, name_lookup_strand, name_lookup_timeout,
         [address] { return resolve_address(address); },
         [this, host, done](const std::optional<std::string>& resolved) {
-          transport_.test_address(host, resolved.value_or(""), done);
+          transport_->test_address(host, resolved.value_or(""), done);
         });
   }
 
@@ -192,13 +205,13 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   void set_members(const election::Members& members) override {
     std::vector<Peer> peers;
     for (const election::Member& member : members.all())
-      peers.push_back({member.id, member.name, member.addresses(), member.key});
+      peers.push_back({member.id, member.name, member.addresses(), member.key, member.next_key});
     std::vector<Peer> with_removed = peers;
     for (const Peer& peer : peers_)
       if (!members.is_member(peer.id)) with_removed.push_back(peer);
     peers_ = std::move(peers);
-    transport_.set_peers(std::move(with_removed));
-    executor_.after(removed_peer_linger, [this] { transport_.set_peers(peers_); });
+    transport_->set_peers(std::move(with_removed));
+    executor_.after(removed_peer_linger, [this] { transport_->set_peers(peers_); });
   }
 
   Transport::Events transport_events() {
@@ -230,9 +243,9 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
             [this](HostId peer, const std::string& reason) { agent_.peer_refused(peer, reason); }};
   }
 
-  bool send_part(HostId to, const TunnelPart& part) override { return transport_.send(to, part); }
+  bool send_part(HostId to, const TunnelPart& part) override { return transport_->send(to, part); }
   void set_tunnel_open(HostId other, bool is_open) override {
-    transport_.set_tunnel_open(other, is_open);
+    transport_->set_tunnel_open(other, is_open);
   }
 
   asio::io_context& io_;
@@ -247,7 +260,9 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   AsioExecutor executor_;  // Declared after the drivers, so its threads end first.
   EventHooks hooks_;
   Agent agent_;  // May precede the transport, since it sends nothing before start().
-  Transport transport_;
+  TransportConfig transport_config_;
+  std::optional<Transport> transport_;  // Never empty between calls.
+  std::set<std::string> invited_;
   LogSink log_;
   SocketTunnel tunnel_;
   BackupRunner backups_;

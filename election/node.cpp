@@ -290,6 +290,16 @@ Output Node::release(Time now) {
   return tick(now);
 }
 
+bool Node::use_key(const std::string& key) {
+  const Members& members = state_->members;
+  const bool is_own = members.has_key(state_->config.self, state_->config.key) &&
+                      members.has_key(state_->config.self, key);
+  if (is_own) state_->config.key = key;
+  return is_own;
+}
+
+const std::string& Node::key() const { return state_->config.key; }
+
 Output Node::hand_over(Time now, HostId successor) {
   state_->expire(now);
   if (state_->lead && state_->members.is_voter(successor)) state_->give_up(now, successor);

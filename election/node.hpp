@@ -258,6 +258,11 @@ class Node {
   // normal election, and stand themselves if it does not. (rule 8)
   [[nodiscard]] Output hand_over(Time now, HostId successor);
 
+  // Changes Config::key to this host's Member::next_key. Returns false, and changes nothing, if the
+  // members do not list the key for this host. (rule 23)
+  [[nodiscard]] bool use_key(const std::string& key);
+  const std::string& key() const;
+
   // Sets whether a live guard manages this host's VMs; initially true. An unguarded host sends no
   // stamps, so its host lease expires even if it is the leader. (rule 13)
   void set_guarded(bool guarded);

@@ -95,6 +95,11 @@ class LocalHost {
     done({});
   }
 
+  // Makes the agent use the key in its key file. Returns an error, or an empty string.
+  [[nodiscard]] virtual std::string reload_key() { return {}; }
+  // Returns the public key that the agent uses.
+  [[nodiscard]] virtual std::string key() const { return {}; }
+
   // See Migrator::cancel_for_shutdown().
   virtual void cancel_migrations() {}
 

@@ -28,6 +28,7 @@ void claim_image(const Call&, Leader&, const ImageClaim&);
 void list_types(const Call&);
 void get_version(const Call&);
 void get_local_host(const Call&);
+void reload_host_key(const Call&);
 void get_health(const Call&);
 void get_metrics(const Call&);
 void get_page(const Call&);
@@ -145,6 +146,8 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<claim_image>},
     {"GET", "/v1/host", "Show this host's name and directories.", Role::operating,
      ServedBy::any_host, Mutates::no, adapt<get_local_host>},
+    {"POST", "/v1/host/reload-key", "Use the key in this host's key file, for its rotation.",
+     Role::admin, ServedBy::any_host, Mutates::yes, adapt<reload_host_key>},
     {"GET", "/v1/types", "List this host's resource types.", Role::reader, ServedBy::any_host,
      Mutates::no, adapt<list_types>},
     {"GET", "/v1/version", "Show this agent's version.", Role::reader, ServedBy::any_host,

@@ -57,8 +57,7 @@ void ReplicatedCatalogWriter::change_members(std::vector<election::Member> membe
   std::vector<std::string> keys;
   std::vector<HostId> added;
   for (const election::Member& member : members) {
-    if (node_.members().is_member(member.id) && node_.members().key(member.id) == member.key)
-      continue;
+    if (node_.members().has_computer(member)) continue;
     added.push_back(member.id);
     ++recording_loss_[member.id];
     keys.push_back(election::lost_key(member.id));

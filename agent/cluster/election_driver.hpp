@@ -49,6 +49,7 @@ class ElectionDriver final : public MemberSource {
   void change_members(election::WriteId write, std::vector<election::Member> members);
   void hand_over(HostId successor);
   void recover(const election::Recovery& recovery);
+  [[nodiscard]] bool use_key(const std::string& key) { return node_.use_key(key); }
   void set_guarded(bool guarded) { node_.set_guarded(guarded); }
   void set_inventory_digest(const std::string& digest) { node_.set_inventory_digest(digest); }
 

@@ -209,10 +209,43 @@ void set(const api::HostChange& change, election::Member& member, const HostUsag
 void replace(const api::HostChange& change, election::Member& member, const HostUsage& usage,
              MemberChange& result) {
   check_key(change.key(), result);
-  if (change.key() == member.key) result.errors.emplace_back("key: the host already has this key");
+  if (member.has_key(change.key()))
+    result.errors.emplace_back("key: the host already has this key");
   check_no_vms(member, usage, change.force(), result);
   member.key = change.key();
+  member.next_key.clear();
+  member.retired_keys.clear();
   set_address(change, member, result);
+}
+
+// Each host must learn of the new key while it can still reach another one with a key it knows.
+void announce_key(const api::HostChange& change, election::Member& member,
+                  const std::function<HostUsage(HostId)>& usage, MemberChange& result) {
+  check_key(change.key(), result);
+  for (const election::Member& other : result.members) {
+    if (!usage(other.id).reachable) {
+      result.errors.push_back(other.name + " is not online, and would not learn of the new key");
+      result.next = "bring it back, or remove it; see: agentctl hosts";
+    } else if (&other != &member && !other.next_key.empty()) {
+      result.errors.push_back("the rotation of the key of " + other.name + " is not finished");
+      result.next = "run this on that host: agentctl host rotate-key";
+    }
+  }
+  if (change.key() == member.key || std::ranges::count(member.retired_keys, change.key()) > 0)
+    result.errors.emplace_back("key: the host has had this key already");
+  result.unchanged = std::exchange(member.next_key, change.key()) == change.key();
+}
+
+void retire_key(const api::HostChange& change, election::Member& member, MemberChange& result) {
+  constexpr std::size_t retired_keys_max = 16;
+  result.unchanged = change.key() == member.key;
+  if (result.unchanged) return;
+  if (change.key().empty() || change.key() != member.next_key)
+    return result.errors.push_back("key: it was not announced for " + member.name);
+  // The first key stays, because agentd.yaml is most likely to have that one.
+  auto& retired = member.retired_keys;
+  if (retired.size() == retired_keys_max) retired.erase(retired.begin() + 1);
+  retired.push_back(std::exchange(member.key, std::exchange(member.next_key, {})));
 }
 
 void add_voter_warnings(MemberChange& result) {
@@ -298,6 +331,10 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
       result.members.erase(found);
     } else if (change.action() == "replace") {
       replace(change, *found, usage(found->id), result);
+    } else if (change.action() == "announce-key") {
+      announce_key(change, *found, usage, result);
+    } else if (change.action() == "retire-key") {
+      retire_key(change, *found, result);
     } else if (change.action() == "set") {
       if (change.witness() && !found->witness) {
         check_witness(*found, usage(found->id), change.force(), result);
@@ -305,7 +342,7 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
       set(change, *found, usage(found->id), result);
     } else {
       result.errors.push_back("action: unknown value '" + change.action() + "'");
-      result.next = "accepted: add, remove, set, replace";
+      result.next = "accepted: add, remove, set, replace, announce-key, retire-key";
     }
   }
   if (!change.address().empty() && result.errors.empty()) check_dns_names(result);

@@ -119,7 +119,7 @@ class Checks {
   Checks(Draft& draft, std::string file, std::vector<Diagnostic>& errors)
       : draft_(draft), file_(std::move(file)), errors_(errors) {}
 
-  void all(const SecretReader& secret_reader) {
+  void all(const SecretReader& secret_reader, const TextReader& text_reader) {
     if (!draft_.at.contains("host"))
       refuse("host", "required, for example host: {id: 1, name: node1}");
     if (draft_.hosts.empty())
@@ -128,7 +128,7 @@ class Checks {
     voters();
     for (const std::string& one : draft_.config.listen) address("listen", one, true);
     secret(secret_reader);
-    this_host();
+    this_host(text_reader);
     for (std::size_t i = 0; i < draft_.config.networks.size(); ++i) network(i);
     timing();
     http();
@@ -257,7 +257,7 @@ class Checks {
     }
   }
 
-  void this_host() {
+  void this_host(const TextReader& text_reader) {
     const HostId self = draft_.config.self;
     if (self.value == 0) return;  // The error is already reported.
     const auto own = std::find_if(draft_.hosts.begin(), draft_.hosts.end(),
@@ -274,6 +274,12 @@ class Checks {
     if (draft_.config.secret_key.empty() || key_error(host.key)) return;
     if (const std::string public_key = public_key_of(draft_.config.secret_key);
         public_key != host.key) {
+      // `hosts` only seeds the first start, and need not follow a rotation.
+      const std::string retired = retired_keys_file(draft_.config.secret_key_file);
+      if (text_reader && text_reader(retired).find(host.key) != std::string::npos) {
+        own->host.key = public_key;
+        return;
+      }
       const std::string index = std::to_string(own - draft_.hosts.begin());
       refuse(
           "hosts[" + index + "].key",
@@ -388,13 +394,13 @@ class Checks {
 }  // namespace
 
 ConfigRead read_config(std::string_view text, const std::string& file_name,
-                       const SecretReader& secret_reader) {
+                       const SecretReader& secret_reader, const TextReader& text_reader) {
   manifests::YamlTree tree = manifests::parse_yaml_tree(text, file_name);
   ConfigRead read{std::nullopt, std::move(tree.diagnostics)};
   Draft draft = config::empty_draft();
   if (!manifests::has_errors(read.diagnostics)) {
     TreeReader(draft, read.diagnostics).section(tree.root, "", "");
-    Checks(draft, file_name, read.diagnostics).all(secret_reader);
+    Checks(draft, file_name, read.diagnostics).all(secret_reader, text_reader);
   }
   manifests::sort_and_truncate(read.diagnostics);
   if (manifests::has_errors(read.diagnostics)) return read;
@@ -417,7 +423,11 @@ ConfigRead load_config(const std::string& path) {
     const std::string why = errno != 0 ? std::strerror(errno) : "the file is empty";
     return {std::nullopt, {manifests::error_at({path, 0, 0}, "cannot be read", why)}};
   }
-  return read_config(text.str(), path, read_secret_key);
+  return read_config(text.str(), path, read_secret_key, [](const std::string& other) {
+    std::ostringstream content;
+    content << std::ifstream(other).rdbuf();
+    return content.str();
+  });
 }
 
 std::string config_help() {

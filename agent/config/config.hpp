@@ -104,9 +104,13 @@ struct ConfigRead {
 // Returns the secret key in a file, or throws; see read_secret_key().
 using SecretReader = std::function<std::string(const std::string& path)>;
 
-// Parses the text. Only `secret_reader` does I/O. `file_name` appears in the diagnostics.
+// Returns the text of a file, which is empty if it cannot be read.
+using TextReader = std::function<std::string(const std::string& path)>;
+
+// Parses the text. Only the readers do I/O. `file_name` appears in the diagnostics.
 [[nodiscard]] ConfigRead read_config(std::string_view text, const std::string& file_name,
-                                     const SecretReader& secret_reader);
+                                     const SecretReader& secret_reader,
+                                     const TextReader& text_reader = {});
 
 // Reads and parses the file. A read error becomes a diagnostic.
 [[nodiscard]] ConfigRead load_config(const std::string& path);

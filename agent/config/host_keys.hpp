@@ -32,6 +32,11 @@ struct KeyError : std::runtime_error {
 // for other content, and if anyone but the owner can access the file.
 [[nodiscard]] std::string read_secret_key(const std::string& path);
 
+// The file beside a key file that lists the public keys which rotations have replaced.
+[[nodiscard]] inline std::string retired_keys_file(const std::string& key_file) {
+  return key_file + ".retired";
+}
+
 // Creates a key file with mode 0600 and the public key in a comment. Never overwrites a file,
 // because the host would lose its identity.
 void write_secret_key(const std::string& path, const KeyPair& keys);

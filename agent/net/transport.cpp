@@ -120,6 +120,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   std::uint64_t dropped_ = 0;
   std::map<HostId, PeerConnection> peers_;
   std::map<std::string, HostId> by_key_;
+  std::map<HostId, std::string> next_keys_;
   std::set<std::string> invited_;
   JoinListener joiners_;
   AddressProbes probes_{shared_};
@@ -253,6 +254,14 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   const HostId from = known->second;
   const Instant now = instant_now();
   drop(limiter_.authenticated(connection, from, now));
+  if (const auto next = next_keys_.find(from);
+      next != next_keys_.end() && next->second == key && peers_.at(from).peer().public_key != key) {
+    Peer peer = peers_.at(from).peer();
+    peer.public_key = key;
+    peers_.erase(from);
+    peers_.try_emplace(from, shared_, peer, now);
+    schedule_tick();
+  }
   PeerConnection& link = peers_.at(from);
   std::size_t bytes = 0;
   for (const zmq::message_t& frame : frames) bytes += frame.size();
@@ -376,13 +385,17 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
   }
   std::erase_if(peers_, [&](const auto& entry) {
     const auto still = wanted.find(entry.first);
-    return still == wanted.end() || still->second.public_key != entry.second.peer().public_key ||
+    const std::string& key = entry.second.peer().public_key;
+    return still == wanted.end() ||
+           (still->second.public_key != key && still->second.next_key != key) ||
            still->second.name != entry.second.peer().name;
   });
   by_key_.clear();
+  next_keys_.clear();
   unknown_key_logged_ = false;
   for (auto& [id, peer] : wanted) {
     by_key_.emplace(peer.public_key, id);
+    if (!peer.next_key.empty()) next_keys_[id] = by_key_.emplace(peer.next_key, id).first->first;
     peer.addresses.resize(std::min(peer.addresses.size(), links));
     links_used = std::max(links_used, peer.addresses.size());
     PeerConnection& connection = peers_.try_emplace(id, shared_, peer, instant_now()).first->second;

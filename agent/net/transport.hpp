@@ -52,6 +52,8 @@ struct Peer {
   std::string name;                    // For log messages.
   std::vector<std::string> addresses;  // By link, in a form that endpoint_of() accepts. Not empty.
   std::string public_key;              // Z85
+  // During a rotation both keys are accepted. The peer listens with the one that it sends with.
+  std::string next_key{};
   bool operator==(const Peer&) const = default;
 };
 

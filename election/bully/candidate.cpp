@@ -73,7 +73,7 @@ Accept Node::State::own_accept(const Stamp& peer_version) const {
 // computer with the same ID does not count. (rules 5, 22)
 bool Node::State::is_accepted_by(HostId from) const {
   const auto accept = candidacy->accepts.find(from);
-  return accept != candidacy->accepts.end() && accept->second.key == members.key(from);
+  return accept != candidacy->accepts.end() && members.has_key(from, accept->second.key);
 }
 
 void Node::State::on(Time now, HostId from, const Accept& message) {
@@ -85,7 +85,7 @@ void Node::State::on(Time now, HostId from, const Accept& message) {
     candidacy->refused.erase(from);
     check_elected(now);
   } else if (lead && message.term == lead->term && members.is_voter(from) &&
-             message.key == members.key(from)) {
+             members.has_key(from, message.key)) {
     // A late Accept, or the reply to a repeated Coordinator, counts as a grant of seq 0. (rule 9)
     lead->accepted.insert(from);
     lead->leader_lease.granted(from, 0);
@@ -133,7 +133,7 @@ void Node::State::elected(Time now) {
   // The leader lease runs from the first sending of Coordinator, which is seq 0. (rules 5, 9)
   next_lead.leader_lease.sent(0, won.sent, won.timing);
   for (const auto& [voter_id, accept] : won.accepts)
-    if (accept.key == members.key(voter_id)) next_lead.leader_lease.granted(voter_id, 0);
+    if (members.has_key(voter_id, accept.key)) next_lead.leader_lease.granted(voter_id, 0);
   if (now >= next_lead.leader_lease.until()) return end_candidacy(now);
 
   candidacy.reset();

@@ -24,7 +24,18 @@ struct Member {
   std::string address{}, key{};
   bool leaving = false;                       // The unfinished change removes this member.
   std::vector<std::string> more_addresses{};  // For the redundant links 1, 2, ... Opaque too.
+  // A rotation first adds `next_key`, and then makes it `key`. Both name the same computer.
+  std::string next_key{};
+  std::vector<std::string>
+      retired_keys{};  // They identify nothing, but a file may still have them.
   bool operator==(const Member&) const = default;
+
+  bool has_key(const std::string& one) const {
+    return one == key || (one == next_key && !one.empty());
+  }
+  bool is_same_computer(const Member& other) const {
+    return has_key(other.key) || other.has_key(key);
+  }
 
   // The address of each link, beginning with link 0. A list to set must not be empty.
   std::vector<std::string> addresses() const;
@@ -50,6 +61,9 @@ class Members {
   bool stays_voter(HostId id) const;  // In the present set, so it may lead.
   std::string name(HostId id) const;  // "host 7" for an unknown ID.
   std::string key(HostId id) const;   // Empty for an unknown ID.
+  // True if the ID is that of a member with this key, or of this computer.
+  bool has_key(HostId id, const std::string& key) const;
+  bool has_computer(const Member& member) const;
 
   const std::vector<HostId>& present() const { return present_; }
   // Empty unless voters are changing.

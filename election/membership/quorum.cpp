@@ -27,6 +27,10 @@ bool read_member(std::istream& line, Member& member) {
   member.name = unword(member.name);
   member.address = unword(member.address);
   member.key = unword(member.key);
+  for (std::string mark, key; !(line >> std::ws).eof();) {
+    if (!(line >> mark >> key) || (mark != "next" && mark != "retired")) return false;
+    (mark == "next" ? member.next_key : member.retired_keys.emplace_back()) = key;
+  }
   member.leaving = kind == "leaving";
   member.voter = kind == "voter" || kind == "witness";
   member.witness = kind == "witness" || kind == "silent-witness";
@@ -54,7 +58,7 @@ std::vector<HostId> voters_missing(const std::vector<Member>& all,
   std::vector<HostId> missing;
   for (const Member& member : all) {
     const Member* same = find_in(other, member.id);
-    const bool there = same != nullptr && same->voter && same->key == member.key;
+    const bool there = same != nullptr && same->voter && same->is_same_computer(member);
     if (member.voter && !there) missing.push_back(member.id);
   }
   return missing;
@@ -107,6 +111,16 @@ std::string Members::key(HostId id) const {
   return member != nullptr ? member->key : std::string();
 }
 
+bool Members::has_key(HostId id, const std::string& key) const {
+  const Member* member = find(id);
+  return member != nullptr ? member->has_key(key) : key.empty();
+}
+
+bool Members::has_computer(const Member& member) const {
+  const Member* known = find(member.id);
+  return known != nullptr && known->is_same_computer(member);
+}
+
 bool Members::has_quorum(const std::function<bool(HostId)>& has) const {
   for (const std::vector<HostId>* voters : {&present_, &before_}) {
     if (voters->empty()) continue;
@@ -139,9 +153,13 @@ std::string encode(const Members& members) {
     for (const HostId id : members.before()) out << ' ' << id.value;
     out << '\n';
   }
-  for (const Member& member : members.all())
+  for (const Member& member : members.all()) {
     out << "host " << member.id.value << ' ' << kind_of(member) << ' ' << word(member.name) << ' '
-        << word(member.address) << ' ' << word(member.key) << '\n';
+        << word(member.address) << ' ' << word(member.key);
+    if (!member.next_key.empty()) out << " next " << member.next_key;
+    for (const std::string& key : member.retired_keys) out << " retired " << key;
+    out << '\n';
+  }
   return out.str();
 }
 
@@ -216,7 +234,9 @@ std::vector<std::string> validate(const std::vector<Member>& members) {
       if (other.id == member.id) report_duplicate("id " + std::to_string(member.id.value));
       if (!member.address.empty() && other.address == member.address)
         report_duplicate("address " + member.address);
-      if (!member.key.empty() && other.key == member.key) report_duplicate("key " + member.key);
+      if (!member.key.empty() && other.has_key(member.key)) report_duplicate("key " + member.key);
+      if (!member.next_key.empty() && other.has_key(member.next_key))
+        report_duplicate("key " + member.next_key);
     }
   }
   if (voters_of(members).empty()) found.push_back("the cluster needs at least one voter");
@@ -244,7 +264,7 @@ Members joint(const Members& from, std::vector<Member> to, Stamp version) {
   for (const HostId id : from.present()) {
     // A new computer with the same ID must not vote in place of the old one.
     const Member* same = find_in(to, id);
-    const bool replaced = same != nullptr && same->key != from.key(id);
+    const bool replaced = same != nullptr && !from.has_computer(*same);
     before.push_back(replaced ? HostId{} : id);
   }
   for (const Member& member : from.all()) {

@@ -42,7 +42,7 @@ void Node::State::write_members(CatalogDelta& delta, const Members& written) con
 
 // Loads the newest membership at startup: from the record, the catalog or the configuration file.
 void Node::State::load_members() {
-  voter = members.is_voter(config.self) && members.key(config.self) == config.key;
+  voter = members.is_voter(config.self) && members.has_key(config.self, config.key);
   if (auto known = members_of(configuration_in(catalog)))
     use_members(catalog.stamp, std::move(*known));
   if (record.members.as_of > members_as_of) {
@@ -84,7 +84,7 @@ void Node::State::use_members(Stamp as_of, Members in_force) {
   if (in_force.version() == members.version() && in_force.version() != Stamp{}) return;
   const Members former = std::exchange(members, std::move(in_force));
   // A different key means that another computer has replaced this one. (rule 22)
-  voter = members.is_voter(config.self) && members.key(config.self) == config.key;
+  voter = members.is_voter(config.self) && members.has_key(config.self, config.key);
   if (former.all() != members.all() || former.before() != members.before())
     emit(MembersChanged{members});  // A new version alone is not a change.
   if (!voter) stop_suspecting();
@@ -99,7 +99,7 @@ void Node::State::use_members(Stamp as_of, Members in_force) {
 void Node::State::apply_members_to_leadership(const Members& former) {
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
-    const bool replaced = former.is_member(member.id) && former.key(member.id) != member.key;
+    const bool replaced = former.is_member(member.id) && !former.has_computer(member);
     if (replaced) {  // The old computer's grants and stores do not count for the new one.
       lead->leader_lease.forget(member.id);
       lead->accepted.erase(member.id);
@@ -156,7 +156,7 @@ void Node::State::propose_members(Time now, WriteId write, std::vector<Member> t
   if (lead->change || (members.changing() && !is_disabled(Mutation::rule_23_one_at_a_time)))
     return refuse_write(RefusalReason::changing);
   const bool this_one_replaced = std::any_of(to.begin(), to.end(), [this](const Member& member) {
-    return member.id == config.self && member.key != config.key;
+    return member.id == config.self && !member.has_key(config.key);
   });
   if (this_one_replaced || !errors_of_change(members, to).empty())
     return refuse_write(RefusalReason::invalid);
@@ -198,7 +198,7 @@ void Node::State::begin_change(Time now) {
   ++lead->sequence;
   write_members(delta, then);
   for (const Member& member : then.all()) {
-    if (members.is_member(member.id) && members.key(member.id) == member.key) continue;
+    if (members.has_computer(member)) continue;
     delta.changes.push_back({stopped_key(member.id), std::nullopt});
     // The host may have joined the former cluster by a change that this catalog lacks. (rule 22)
     const std::vector<std::string> former = former_clusters(lead->committed);

@@ -27,9 +27,19 @@ void get_local_host(const Call& call) {
   for (const NetworkConfig& network : config.networks)
     (*view.mutable_bridges())[network.cidr] = network.bridge;
   for (const election::Member& member : call.cluster.members().all()) {
-    if (member.id == config.self) view.set_witness(member.witness);
+    if (member.id != config.self) continue;
+    view.set_witness(member.witness);
+    view.set_next_key(member.next_key);
   }
+  view.set_key(call.host.key());
+  view.set_key_file(config.secret_key_file);
   call.reply(view);
+}
+
+void reload_host_key(const Call& call) {
+  const std::string error = call.host.reload_key();
+  error.empty() ? get_local_host(call)
+                : call.answer(refused(error, {}, "run: agentctl host rotate-key"));
 }
 
 void get_health(const Call& call) {

@@ -20,7 +20,9 @@ void FencingController::after_plan(const ClusterState& /*cluster*/, const Plan& 
 const FenceDevice* FencingController::device_of(HostId host) const {
   const election::Member* member = context_.node.members().find(host);
   for (const HostConfig& configured : context_.config.hosts) {
-    const bool same = member != nullptr && configured.id == host && configured.key == member->key;
+    const bool same = member != nullptr && configured.id == host &&
+                      (member->has_key(configured.key) ||
+                       std::ranges::count(member->retired_keys, configured.key) > 0);
     if (same && configured.fence) return &*configured.fence;
   }
   return nullptr;
