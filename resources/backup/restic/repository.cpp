@@ -295,8 +295,9 @@ Restic::Stored Restic::store_files(const Words& paths, const Words& tags) {
   return stored;
 }
 
+// The repository's writer has chosen both names, and an option of restic can run a command.
 std::string Restic::read(const std::string& snapshot, const std::string& path) {
-  return run({"dump", "--no-lock", snapshot, path}, stream_limit);
+  return run({"dump", "--no-lock", "--", snapshot, path}, stream_limit);
 }
 
 std::uint64_t Restic::fetch(const std::string& snapshot, const std::string& path,
@@ -319,8 +320,8 @@ std::uint64_t Restic::fetch(const std::string& snapshot, const std::string& path
     control_.set_done(size);
   };
   const std::string kib = std::to_string(access_.limits_fetch ? access_.rate / 1024 : 0);
-  finish(*start({"dump", "--no-lock", "--limit-download=" + kib, snapshot, path}), stream_limit,
-         append);
+  finish(*start({"dump", "--no-lock", "--limit-download=" + kib, "--", snapshot, path}),
+         stream_limit, append);
   if (::ftruncate(file.get(), static_cast<off_t>(size)) != 0) refuse_errno(to);
   return size;
 }
@@ -329,7 +330,7 @@ void Restic::remove(const Words& snapshots) {
   for (std::size_t at = 0; at < snapshots.size(); at += forget_ids_max) {
     const auto part =
         std::span(snapshots).subspan(at, std::min(forget_ids_max, snapshots.size() - at));
-    Words arguments{"forget", "--quiet"};
+    Words arguments{"forget", "--quiet", "--"};
     arguments.insert(arguments.end(), part.begin(), part.end());
     retry_after_unlock([&] { run(arguments, bulk_limit); });
   }

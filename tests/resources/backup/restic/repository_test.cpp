@@ -55,6 +55,15 @@ TEST_F(ResticRepository, ReturnsADiskAsASparseFileAndStoresNoTruncatedOne) {
   EXPECT_NE(wrong.text.find("does not accept the password"), std::string::npos) << wrong.text;
 }
 
+TEST_F(ResticRepository, TakesNoOptionFromABackup) {
+  ASSERT_TRUE(open().open_or_create());
+  const std::string option = "--password-command=touch " + (root_ / "was-root").string();
+  EXPECT_FALSE(guarded([&] { (void)open().read(option, "/a"); }).ok());
+  const Outcome fetched = guarded([&] { open().fetch("latest", "--help", root_ / "a"); });
+  EXPECT_FALSE(fetched.ok());
+  EXPECT_FALSE(fs::exists(root_ / "was-root"));
+}
+
 // An empty mount point must not silently become a new repository.
 TEST_F(ResticRepository, IsNeverCreatedByABackup) {
   const Outcome missing = guarded([&] { store("head -c 9000000 /dev/zero", 9000000); });
