@@ -3,7 +3,10 @@
 #include <algorithm>
 
 #include "manifests/ascii.hpp"
+#include "resources/common/ipv4.hpp"
 #include "resources/common/json.hpp"
+#include "resources/lab/seats.hpp"
+#include "resources/model/attribute_table.hpp"
 
 namespace cierzo {
 namespace {
@@ -27,6 +30,13 @@ void ExpansionSize::add(const Resource& resource) {
     for (const std::string& element : *list) common += element.size() + sizeof(std::string);
   }
   common += resource.volumes.size() * 256;
+  // A lab claims each of its addresses, and each of its seats blocks all of their ranges.
+  for (const std::string& text :
+       list_elements(is_lab(resource) ? lab_attribute(resource, "ips") : "")) {
+    if (bytes > expanded_mib_max << 20) return;
+    if (const auto range = parse_range(text)) bytes += range->size() * 1024;
+    common += text.size() + sizeof(std::string);
+  }
   for (const auto* roles : {&resource.slots, &resource.leaving}) {
     for (const auto& [role, slots] : *roles) {
       std::uint64_t each = common;
@@ -53,6 +63,12 @@ std::string ExpansionSize::problem() const {
          " MiB are supported; use fewer addresses, or a shorter vm_domain or user_data";
 }
 
+bool is_large_cluster(const ClusterState& cluster) {
+  ExpansionSize size;
+  for (const DesiredResource& desired : cluster.desired) size.add(*desired.resource);
+  return size.is_large();
+}
+
 std::string find_unsafe_name(const DesiredResource& desired) {
   std::string found;
   const auto check = [&](const std::string& name) {
@@ -63,6 +79,14 @@ std::string find_unsafe_name(const DesiredResource& desired) {
     for (const auto& [name, volume] : instance.volumes) check(name);
   };
   check(desired.resource->name.value);
+  // A VM is named after one of its slots, which must not differ from those checked for conflicts.
+  std::map<std::string, std::string> seats;
+  for (const auto& [role, slots] : desired.resource->slots) {
+    for (const Slot& slot : slots) {
+      if (seats.try_emplace(slot.address, slot.seat).first->second != slot.seat)
+        found = "two seats have the address " + json_string(slot.address.substr(0, 80));
+    }
+  }
   std::ranges::for_each(desired.instances, check_instance);
   for (const auto& [name, instance] : desired.surplus) check_instance(instance);
   return found;

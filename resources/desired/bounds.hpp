@@ -19,6 +19,8 @@ struct ExpansionSize {
   [[nodiscard]] bool is_large() const { return addresses > 200 || bytes > 512 * 1024; }
 };
 
+[[nodiscard]] bool is_large_cluster(const ClusterState& cluster);
+
 // Returns an error if a name of the resource, of an instance or of a volume could lead out of the
 // directory of a host's disks; otherwise an empty string.
 [[nodiscard]] std::string find_unsafe_name(const DesiredResource& desired);

@@ -342,6 +342,8 @@ std::string domain_xml(const DomainInput& input) {
                         placeholder_values(input.instance, uuid, input.disk_path));
   const pugi::xml_parse_result parsed = document.load_buffer(xml.data(), xml.size());
   if (!parsed) throw std::invalid_argument(parsed.description());
+  if (is_nested_too_deeply(document))
+    throw std::invalid_argument("the elements of the template are nested too deeply");
   xml_node domain = document.document_element();
   if (std::string_view(domain.name()) != "domain")
     throw std::invalid_argument("the root element of the template is not <domain>");

@@ -64,6 +64,13 @@ xml_node find_interface(xml_node devices, const std::string& mac) {
   return {};
 }
 
+bool is_nested_too_deeply(xml_node root) {
+  struct Walker : pugi::xml_tree_walker {
+    bool for_each(xml_node& /*node*/) override { return depth() < 32; }
+  } walker;
+  return !root.traverse(walker);
+}
+
 bool load_template(const Instance& instance, pugi::xml_document& document) {
   if (instance.domain_template.empty()) return false;
   // The UUID and the path of a local disk differ for each VM.
@@ -73,7 +80,7 @@ bool load_template(const Instance& instance, pugi::xml_document& document) {
       storage_traits(instance.disk).managed ? "disks/" + name + ".qcow2" : instance.image);
   try {
     const std::string xml = fill_placeholders(instance.domain_template, values);
-    return document.load_buffer(xml.data(), xml.size());
+    return document.load_buffer(xml.data(), xml.size()) && !is_nested_too_deeply(document);
   } catch (const std::invalid_argument&) {
     return false;
   }

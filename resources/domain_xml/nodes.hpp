@@ -31,6 +31,9 @@ pugi::xml_node own_disk(pugi::xml_node devices);
 // Returns the first interface with that MAC address, or a null node.
 pugi::xml_node find_interface(pugi::xml_node devices, const std::string& mac);
 
+// Printing indents each element by its depth, so a deep template would fill the memory.
+[[nodiscard]] bool is_nested_too_deeply(pugi::xml_node root);
+
 // Parses the instance's template, with placeholders for the values that only its host knows.
 // Returns false if there is none or it is invalid.
 bool load_template(const Instance& instance, pugi::xml_document& document);

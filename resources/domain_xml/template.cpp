@@ -36,9 +36,12 @@ std::vector<Placeholder> placeholders_of(std::string_view text) {
   return found;
 }
 
+// The last three could end a comment, CDATA or a processing instruction. A template must have the
+// same elements whatever the values are, because the allowlist is checked with other ones.
 std::string escaped(std::string_view text) {
   static const std::map<char, std::string> entities = {
-      {'<', "&lt;"}, {'>', "&gt;"}, {'&', "&amp;"}, {'"', "&quot;"}, {'\'', "&apos;"}};
+      {'<', "&lt;"},    {'>', "&gt;"},  {'&', "&amp;"}, {'"', "&quot;"},
+      {'\'', "&apos;"}, {'-', "&#45;"}, {']', "&#93;"}, {'?', "&#63;"}};
   std::string out;
   for (const char c : text) out += entities.contains(c) ? entities.at(c) : std::string(1, c);
   return out;

@@ -99,11 +99,19 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& candida
     for (const std::string& address : lab_addresses(resource)) {
       if (!vms.contains(address)) uses.claim(address, owner);
     }
+    // The name of a seat can contain hyphens, and thus the name of another resource's role.
+    for (const auto* roles : {&resource.slots, &resource.leaving}) {
+      for (const auto& [role, slots] : *roles) {
+        for (const Slot& one : slots) {
+          if (has_own_names)
+            uses.claim("the VM name " + instance_name(resource.name, role, one).value, owner,
+                       rename);
+        }
+      }
+    }
     const auto first_mac = parse_mac(resource.first_mac);
     std::uint64_t slot = 0;
     for (const auto& [address, vm] : vms) {
-      // The name of a seat can contain hyphens, and thus the name of another resource's role.
-      if (has_own_names) uses.claim("the VM name " + vm.name, owner, rename);
       const User user{vm.name, vm.place, places != nullptr, being_deleted};
       // A duplicate address implies a duplicate derived MAC, which is not reported again.
       if (!uses.claim(address, user) && !first_mac) continue;

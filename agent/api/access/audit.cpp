@@ -15,9 +15,15 @@ constexpr Duration audit_result_wait = std::chrono::milliseconds(500);
 constexpr Duration audit_repeat_window = std::chrono::minutes(1);
 constexpr std::size_t audited_body_max = 256 * 1024, audited_text_max = 900;  // Bytes.
 
-constexpr std::string_view revealing_routes[] = {
-    "/v1/catalog", "/v1/cloud-check", "/v1/instances/{instance}/logs",
-    "/v1/resources/{resource}/outputs", "/v1/resources/{resource}/seats"};
+constexpr unsigned audited_refusals_max = 10;  // Per client and audit_repeat_window.
+
+// These leave the catalog as it is.
+constexpr std::string_view other_audited_routes[] = {"/v1/host/cancel-migrations",
+                                                     "/v1/catalog",
+                                                     "/v1/cloud-check",
+                                                     "/v1/instances/{instance}/logs",
+                                                     "/v1/resources/{resource}/outputs",
+                                                     "/v1/resources/{resource}/seats"};
 
 // No secret has one of these names. Of a command, only the program is recorded.
 const std::vector<std::string> audited_fields = {
@@ -47,7 +53,7 @@ std::string describe_result(const Route& route, const ApiResponse& response) {
 }  // namespace
 
 bool is_audited(const Route& route) {
-  return route.mutates == Mutates::yes || std::ranges::count(revealing_routes, route.path) > 0;
+  return route.mutates == Mutates::yes || std::ranges::count(other_audited_routes, route.path) > 0;
 }
 
 Answer Auditor::record(const Call& call) {
@@ -55,9 +61,10 @@ Answer Auditor::record(const Call& call) {
   if (log_ == nullptr || !is_audited(route)) return call.answer;
   const ApiRequest& request = call.request;
   std::string action = request.method + " " + request.target.substr(0, request.target.find('?'));
-  if (route.path != "/v1/apply")
-    action += request.body.size() > audited_body_max ? " with an oversized body"
-                                                     : select_fields(request.body, audited_fields);
+  // The path of a request to a guest names its target, and its input can be a file.
+  const bool is_upload = route.path.ends_with("/exec") && request.body.size() > audited_body_max;
+  if (route.path != "/v1/apply" && !is_upload)
+    action += select_fields(request.body, audited_fields);
   action = audited_text(action);
   const Client client{request.identity.user, request.identity.source};
   const auto is_answered = std::make_shared<bool>(false);
@@ -68,10 +75,20 @@ Answer Auditor::record(const Call& call) {
     });
   }
   return [this, &route, client, action, is_answered, answer = call.answer](ApiResponse response) {
-    if (!std::exchange(*is_answered, true))
+    const bool is_refused = response.status != 200 && response.status != status_outcome_unknown;
+    if (!std::exchange(*is_answered, true) && (!is_refused || count_refusal(client)))
       add(client, action + ": " + audited_text(describe_result(route, response)));
     answer(std::move(response));
   };
+}
+
+bool Auditor::count_refusal(const Client& client) {
+  if (++refusals_[client] > 1) return refusals_[client] <= audited_refusals_max;
+  executor_.after(audit_repeat_window, [this, client] {
+    if (const unsigned all = refusals_.extract(client).mapped(); all > audited_refusals_max)
+      add(client, std::to_string(all - audited_refusals_max) + " further requests: refused");
+  });
+  return true;
 }
 
 void Auditor::add(const Client& client, const std::string& action) {

@@ -31,12 +31,15 @@ class Auditor {
   };
   using Client = std::pair<std::string, std::string>;  // The user and the source.
 
+  // Returns false once the client has had so many refusals that they are only counted.
+  [[nodiscard]] bool count_refusal(const Client& client);
   void add(const Client& client, const std::string& action);
   void end_repeats(const Client& client);
 
   Executor& executor_;
   EventLog* const log_;
   std::map<Client, Latest> latest_;
+  std::map<Client, unsigned> refusals_;
   std::uint64_t entries_ = 0;
 };
 

@@ -5,6 +5,7 @@
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "monitor/status/failover_capacity.hpp"
+#include "resources/desired/bounds.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 
 namespace cierzo::api {
@@ -54,6 +55,23 @@ void add_failover_obstacles(const Call& call, const ClusterState& cluster,
   }
 }
 
+LossView with_loss_effects(LossView view, const ClusterState& cluster,
+                           const std::set<HostId>& lost) {
+  view.set_survives(view.warnings().empty());
+  for (const cierzo::LossEffect& effect : assume_lost(cluster, lost)) {
+    LossRow& row = *view.add_instances();
+    row.set_instance(effect.instance.value);
+    row.set_host(effect.host);
+    row.set_effect(loss_effect_of(effect.kind));
+    row.set_to(effect.to);
+    row.set_reason(effect.reason);
+    if (row.effect() == LossEffect::no_host || row.effect() == LossEffect::unavailable) {
+      view.set_survives(false);
+    }
+  }
+  return view;
+}
+
 }  // namespace
 
 void preview_host_loss(const Call& call, Leader& leader, const LossRequest& request) {
@@ -74,21 +92,16 @@ void preview_host_loss(const Call& call, Leader& leader, const LossRequest& requ
   if (request.hosts().empty()) errors.emplace_back("no host was given");
   if (!errors.empty())
     return call.answer(refused("the loss cannot be simulated", std::move(errors)));
-  const ClusterState cluster = leader.cluster();
-  add_failover_obstacles(call, cluster, lost, view);
-  view.set_survives(view.warnings().empty());
-  for (const cierzo::LossEffect& effect : assume_lost(cluster, lost)) {
-    LossRow& row = *view.add_instances();
-    row.set_instance(effect.instance.value);
-    row.set_host(effect.host);
-    row.set_effect(loss_effect_of(effect.kind));
-    row.set_to(effect.to);
-    row.set_reason(effect.reason);
-    if (row.effect() == LossEffect::no_host || row.effect() == LossEffect::unavailable) {
-      view.set_survives(false);
-    }
-  }
-  call.reply(view);
+  const auto cluster = std::make_shared<const ClusterState>(leader.cluster());
+  add_failover_obstacles(call, *cluster, lost, view);
+  const auto json = std::make_shared<std::string>();
+  compute_aside(
+      call, leader, is_large_cluster(*cluster) ? plan_strand : nullptr,
+      call.executor.now() + planning_limit,
+      [=] { *json = to_json(with_loss_effects(view, *cluster, lost)); },
+      [answer = call.answer, json](Leader&) {
+        answer({200, std::move(*json)});
+      });
 }
 
 }  // namespace cierzo::api

@@ -70,9 +70,7 @@ void get_status(const Call& call) {
     return call.reply(*view);
   }
   const auto now = std::make_shared<ClusterState>(leader->cluster());
-  ExpansionSize size;
-  for (const DesiredResource& desired : now->desired) size.add(*desired.resource);
-  const char* strand = size.is_large() ? status_strand : nullptr;
+  const char* strand = is_large_cluster(*now) ? status_strand : nullptr;
   const Time give_up = call.executor.now() + planning_limit;
   const auto add_plan = [view, now, hosts = call.cluster.hosts()] {
     const Plan planned = cierzo::plan(*now);

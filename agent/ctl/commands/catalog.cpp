@@ -164,7 +164,7 @@ const Registration catalog_export_subcommand(
      .summary = "Export resources, types and the host list",
      .description = R"(
 The file contains all secrets in plain text. It does not contain VM disks. Needs
-root.
+the role admin.
 )",
      .examples = {"agentctl catalog export /root/catalog.json"}},
     declare_catalog_export, run_catalog_export);

@@ -100,7 +100,7 @@ const Registration cluster_recover_subcommand(
      .description = R"(
 Makes this host the only voter. Changes that only other hosts had stored are
 lost. Run it with `--dry-run` on each remaining voter, and recover on the one
-with the newest catalog. Needs root and confirmation.
+with the newest catalog. Needs the role admin and confirmation.
 
 Never recover on two hosts, while a leader exists, while the lost hosts may
 return, or on a host that does not know all current hosts: VMs would run twice.

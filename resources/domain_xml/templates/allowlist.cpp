@@ -1,6 +1,7 @@
 #include "resources/domain_xml/templates/allowlist.hpp"
 
 #include <algorithm>
+#include <cstring>
 #include <map>
 #include <pugixml.hpp>
 #include <string_view>
@@ -155,12 +156,17 @@ class AllowlistCheck {
       return text.empty() || (is_firmware(text) && node.attribute("readonly"));
     if (path == "os/nvram")
       return !node.attribute("template") || is_firmware(node.attribute("template").value());
-    if (path == "devices/emulator")
-      return text == "/usr/bin/qemu-system-x86_64" || text == "/usr/bin/qemu-system-aarch64";
+    if (path == "devices/emulator") {
+      return node.first_child() == node.last_child() &&
+             (text == "/usr/bin/qemu-system-x86_64" || text == "/usr/bin/qemu-system-aarch64");
+    }
     if (path == "devices/rng/backend")
       return text.empty() || text == "/dev/urandom" || text == "/dev/random";
-    if (path == "devices/tpm/backend" || path == "devices/channel/target")
-      return node.attribute("type");
+    // The default types use the host's network stack and the host's TPM.
+    if (path == "devices/interface" || path == "devices/tpm/backend") return node.attribute("type");
+    // The name becomes that of a socket.
+    if (path == "devices/channel/target")
+      return node.attribute("type") && !std::strchr(node.attribute("name").value(), '/');
     if (path == "devices/interface/source") {
       return node.parent() == moved_interface_ ||
              (has_value(node.parent(), "type", "bridge") &&
