@@ -53,6 +53,23 @@ TEST(Lint, third_party_headers_are_confined) { expect_no_violations(gates); }
 TEST(Lint, pure_libraries_are_pure) { expect_no_violations(purity); }
 TEST(Lint, known_traps_are_avoided) { expect_no_violations(traps); }
 TEST(Lint, no_disk_format_is_probed) { expect_no_violations(format_probes); }
+TEST(Lint, the_threat_model_names_tests_that_exist) {
+  std::ifstream page(root + "/docs/guides/security.md");
+  std::size_t checked = 0;
+  std::string line;
+  while (std::getline(page, line) && line != "## Threat model") {
+  }
+  while (std::getline(page, line)) {
+    if (!line.ends_with("` |")) continue;
+    line.resize(line.size() - 3);
+    const std::string name = line.substr(line.rfind('`') + 1);
+    const auto has_test = [&](const File& file) { return file.text.find(name) != file.text.npos; };
+    EXPECT_TRUE(std::ranges::any_of(files(), has_test)) << name;
+    ++checked;
+  }
+  EXPECT_GT(checked, 20U);
+}
+
 TEST(Lint, form) { expect_no_violations(form); }
 
 TEST(Lint, a_class_is_defined_in_one_source_file) {

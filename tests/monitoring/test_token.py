@@ -10,7 +10,6 @@ from harness.waiting import wait_until
 from browser import open_browser
 
 PORT = 7482
-SECRET = "reads-and-changes-nothing"
 CONFIGURATION = """\
 host: {{id: 1, name: node1}}
 listen: 127.0.0.1:7455
@@ -22,39 +21,37 @@ state: {directory}
 socket: {directory}/agent.sock
 guard: {{require: false, shared_memory: {directory}/guard.shm}}
 hooks: {directory}/hooks.d
-http: {{listen: "0.0.0.0:{port}", certificate: {directory}/certificate.pem, key: {directory}/key.pem{more}}}
+http: {{listen: "0.0.0.0:{port}", {tls}}}
 """
 
 
 @pytest.fixture(name="files")
 def agent_files(tmp_path):
-    """Creates a key, a certificate and tokens. Returns a function that writes agentd.yaml."""
+    """Creates a key and a certificate. Returns a function that writes agentd.yaml."""
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
                     "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=node1", "-keyout",
                     tmp_path / "key.pem", "-out", tmp_path / "certificate.pem"],
                    check=True, capture_output=True)
-    (tmp_path / "tokens").write_text(f"reader {SECRET}\n", encoding="utf-8")
-    (tmp_path / "tokens").chmod(0o600)
     key = subprocess.run([BUILD / "bin" / "agentctl", "keygen", tmp_path / "secret.key"],
                          check=True, capture_output=True, text=True).stdout.strip()
 
-    def write(more):
+    def write(tls):
         file = tmp_path / "agentd.yaml"
-        file.write_text(CONFIGURATION.format(key=key, directory=tmp_path, port=PORT, more=more),
+        file.write_text(CONFIGURATION.format(key=key, directory=tmp_path, port=PORT, tls=tls),
                         encoding="utf-8")
         return file
     return write
 
 
-def test_an_agent_refuses_to_serve_remote_clients_without_tokens(files):
+def test_an_agent_refuses_to_serve_remote_clients_without_tls(files):
     done = subprocess.run([BUILD / "bin" / "agentd", "--config", files("")], timeout=30,
                           capture_output=True, text=True, check=False)
     assert done.returncode != 0
-    assert "set http.certificate, http.key and http.tokens" in done.stderr
+    assert "set http.certificate and http.key" in done.stderr
 
 
 def test_the_page_asks_for_a_token_and_then_shows_the_cluster(files, tmp_path):
-    file = files(f", tokens: {tmp_path}/tokens")
+    file = files(f"certificate: {tmp_path}/certificate.pem, key: {tmp_path}/key.pem")
     with open(tmp_path / "log", "wb") as log:
         agent = subprocess.Popen([BUILD / "bin" / "agentd", "--config", file], stdout=log,
                                  stderr=log)
@@ -62,6 +59,9 @@ def test_the_page_asks_for_a_token_and_then_shows_the_cluster(files, tmp_path):
     try:
         wait_until(lambda: b"metrics at https://" in (tmp_path / "log").read_bytes(), 30,
                    "the agent serves the page")
+        secret = subprocess.run(
+            [BUILD / "bin" / "agentctl", "--socket", tmp_path / "agent.sock", "token", "create", "a"],
+            check=True, capture_output=True, text=True).stdout.strip()
         browser.get(f"https://127.0.0.1:{PORT}/")
         headline, token = (browser.find_element(By.ID, name) for name in ("headline", "token"))
         wait_until(lambda: headline.text == "Token required", 20, "the page asks for a token")
@@ -69,11 +69,11 @@ def test_the_page_asks_for_a_token_and_then_shows_the_cluster(files, tmp_path):
         wait_until(lambda: headline.text == "Invalid token", 20,
                    "the page rejects the wrong token")
         token.clear()
-        token.send_keys(SECRET + "\n")
+        token.send_keys(secret + "\n")
         wait_until(lambda: headline.text.startswith("Cluster healthy"), 30,
                    "the page shows the cluster")
         assert not token.is_displayed()
-        assert SECRET not in (tmp_path / "log").read_text(encoding="utf-8")
+        assert secret not in (tmp_path / "log").read_text(encoding="utf-8")
     finally:
         browser.quit()
         agent.terminate()

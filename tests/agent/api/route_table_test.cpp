@@ -60,11 +60,8 @@ TEST(RouteTable, MatchesTheReferencePage) {
   std::ostringstream table, file;
   table << "| request | role | purpose |\n|---|---|---|\n";
   for (const Route& route : route_table) {
-    const char* role = route.role == Role::admin       ? "root"
-                       : route.role == Role::operating ? "operator"
-                                                       : "reader";
-    table << "| `" << route.method << " " << route.path << "` | " << role << " | " << route.summary
-          << " |\n";
+    table << "| `" << route.method << " " << route.path << "` | " << role_name(route.role) << " | "
+          << route.summary << " |\n";
   }
   file << std::ifstream(path).rdbuf();
   const std::string page = file.str();

@@ -222,7 +222,7 @@ TEST_F(RouterTest, ShowsOutputsExceptSecrets) {
   EXPECT_TRUE(rows[2].secret());
 }
 
-// Unless tokens are configured, every local user can read these paths on port 7480.
+// By default every local user can read these paths on port 7480.
 TEST_F(RouterTest, ReaderRoutesRevealNoSecrets) {
   Declarations request = with_outputs("10.0.0.11");
   for (const char* secret : {"hush-before", "hush"}) {

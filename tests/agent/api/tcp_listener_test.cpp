@@ -137,14 +137,16 @@ TEST(TcpListener, StopsPollingAfterADisconnect) {
   EXPECT_EQ(server.run_timers(), 0U);
 }
 
-TEST(TcpListener, LimitsConnectionsPerAddress) {
+TEST(TcpListener, ReplacesTheLongestIdleConnectionOfAnAddress) {
   const WebServer server;
   std::vector<std::unique_ptr<Client>> clients;
   for (std::size_t i = 0; i < client_connections_max; ++i) {
     clients.push_back(std::make_unique<Client>(server.port));
     EXPECT_TRUE(clients.back()->ask("GET /v1/status").starts_with("HTTP/1.1 200 "));
   }
-  EXPECT_TRUE(Client(server.port).ask("GET /v1/status").starts_with("HTTP/1.1 429 "));
+  EXPECT_TRUE(Client(server.port).ask("GET /v1/status").starts_with("HTTP/1.1 200 "));
+  EXPECT_EQ(clients.front()->ask("GET /v1/status"), "");
+  EXPECT_TRUE(clients.back()->ask("GET /v1/status").starts_with("HTTP/1.1 200 "));
 }
 
 // TCP clients must not starve the main loop.

@@ -2,19 +2,17 @@
 #include "agent/api/token_auth.hpp"
 
 #include <gtest/gtest.h>
-#include <sys/stat.h>
 
-#include <fstream>
-
-#include "tests/agent/api/api_server.hpp"
+#include "resources/common/digest.hpp"
 
 namespace cierzo::api {
 namespace {
 
-const std::string reader = "reads-and-changes-nothing", admin = "operates-the-whole-cluster";
+constexpr std::int64_t now = 1'800'000'000;
 
 int status(const WebAccess& access, const WebRequest& request) {
-  const auto refused = refusal(access, request);
+  const Authorization result = authorize(access, request, now);
+  const auto* refused = std::get_if<ApiResponse>(&result);
   return refused ? refused->status : 200;
 }
 
@@ -23,7 +21,6 @@ WebRequest get(const std::string& host, const std::string& target = "/v1/status"
 }
 
 const WebAccess here{true, {}, {"cierzo.example"}};
-const WebAccess closed{false, {{Role::reader, reader}, {Role::operating, admin}}, {}};
 
 TEST(WebAccess, AcceptsOnlyItsOwnHostNames) {
   for (const char* host : {"127.0.0.1:7480", "localhost:7480", "localhost", "[::1]:7480",
@@ -64,7 +61,13 @@ TEST(WebAccess, ChangesNothingWithoutAToken) {
 }
 
 TEST(WebAccess, GivesEachTokenItsRole) {
-  const auto with = [](WebRequest request, const std::string& token) {
+  TokenTable tokens;
+  tokens.replace({{"a", "reader", sha256("reads")},
+                  {"b", "operator", sha256("operates")},
+                  {"c", "admin", sha256("is root"), {}, now + 1},
+                  {"d", "admin", sha256("was root"), {}, now}});
+  const WebAccess closed{false, &tokens, {}};
+  const auto with = [&](WebRequest request, const std::string& token) {
     request.authorization = "Bearer " + token;
     return status(closed, request);
   };
@@ -73,36 +76,14 @@ TEST(WebAccess, GivesEachTokenItsRole) {
   EXPECT_EQ(status(closed, get("10.0.0.1")), 401);
   EXPECT_EQ(status(closed, get("10.0.0.1", "/metrics")), 401);
   EXPECT_EQ(status(closed, get("10.0.0.1", "/")), 200) << "the page itself asks for the token";
-  EXPECT_EQ(with(get("10.0.0.1"), "something-else-altogether"), 401);
-  EXPECT_EQ(with(get("10.0.0.1"), ""), 401);
-  EXPECT_EQ(with(get("10.0.0.1"), reader), 200);
-  EXPECT_EQ(with(change, reader), 403);
-  EXPECT_EQ(with(change, admin), 200);
+  for (const std::string& invalid : {std::string(), std::string("was root"), sha256("reads")})
+    EXPECT_EQ(with(get("10.0.0.1"), invalid), 401);
+  EXPECT_EQ(with(get("10.0.0.1"), "reads"), 200);
+  EXPECT_EQ(with(change, "reads"), 403);
+  EXPECT_EQ(with(change, "operates"), 200);
   change.target = "/v1/cluster/recover";
-  EXPECT_EQ(with(change, admin), 403) << "only root may recover, on the control socket";
-}
-
-TEST(WebAccess, ReadsOnlyValidPrivateTokenFiles) {
-  const test::ScratchDirectory directory;
-  const std::string path = directory.path + "/tokens";
-  const auto load_result = [&](const std::string& text, mode_t mode) -> std::string {
-    std::ofstream(path) << text;
-    ::chmod(path.c_str(), mode);
-    try {
-      return std::to_string(read_tokens(path).size()) + " tokens";
-    } catch (const std::runtime_error& error) {
-      return error.what();
-    }
-  };
-  const std::string good = "# Prometheus\nreader " + reader + "\n\noperator " + admin + " # Ana\n";
-  EXPECT_EQ(load_result(good, 0600), "2 tokens");
-  EXPECT_EQ(load_result(good, 0640),
-            path + " is accessible to other users; run: chmod 600 " + path);
-  EXPECT_EQ(load_result("root " + admin, 0600),
-            path + ":1: must be 'reader SECRET' or 'operator SECRET'");
-  EXPECT_EQ(load_result("\nreader short", 0600),
-            path + ":2: the secret is too short; generate one with: openssl rand -hex 32");
-  EXPECT_EQ(load_result("", 0600), path + " contains no tokens");
+  EXPECT_EQ(with(change, "operates"), 403);
+  EXPECT_EQ(with(change, "is root"), 200);
 }
 
 }  // namespace

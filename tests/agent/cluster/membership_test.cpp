@@ -60,6 +60,24 @@ TEST_F(MembershipTest, AHostIsAddedWithoutAVote) {
   EXPECT_TRUE(result.warnings.empty());
 }
 
+TEST_F(MembershipTest, AKeyIsAnnouncedToAllHostsBeforeTheOldOneIsRetired) {
+  const std::string old_key = members_.key(HostId{2}), new_key = generate_keys().public_key;
+  api::HostChange announce = on("announce-key", "node2"), retire = on("retire-key", "node2");
+  announce.set_key(new_key);
+  retire.set_key(new_key);
+  EXPECT_FALSE(validate(retire).errors.empty());
+  usage_[HostId{3}] = {};
+  EXPECT_FALSE(validate(announce).errors.empty()) << "node3 is offline";
+  usage_.clear();
+  members_ = Members(validate(announce).members, {}, Stamp{});
+  EXPECT_TRUE(members_.find(HostId{2})->has_key(old_key));
+  EXPECT_TRUE(members_.find(HostId{2})->has_key(new_key));
+  members_ = Members(validate(retire).members, {}, Stamp{});
+  EXPECT_FALSE(members_.find(HostId{2})->has_key(old_key));
+  announce.set_key(old_key);
+  EXPECT_FALSE(validate(announce).errors.empty());
+}
+
 // A new voter must be reachable, and a host is not reachable before it is a member.
 TEST_F(MembershipTest, AHostIsNotAddedWithAVote) {
   api::HostChange change = add("node4", 4);

@@ -238,7 +238,7 @@ TEST(Config, every_key_is_read) {
   EXPECT_EQ(config.log_level, LogLevel::debug);
 }
 
-TEST(Config, http_beyond_loopback_needs_tls_and_tokens) {
+TEST(Config, http_beyond_loopback_needs_tls_and_a_token) {
   const auto http = [](const std::string& keys) {
     return read(cluster() + "http: {" + keys + "}\n");
   };
@@ -251,18 +251,18 @@ TEST(Config, http_beyond_loopback_needs_tls_and_tokens) {
   EXPECT_EQ(http("listen: 127.0.0.2").config->http.port, 7480);
   EXPECT_TRUE(http("listen: 'off'").config->http.address.empty());
 
-  const std::string tls = "certificate: /c.pem, key: /k.pem, tokens: /t";
+  const std::string tls = "certificate: /c.pem, key: /k.pem";
   for (const std::string address : {"0.0.0.0", "'*:80'", "10.77.0.11:7480", "'[fd00::1]:7480'"}) {
-    EXPECT_TRUE(http("listen: " + address + ", " + tls).config) << address;
+    EXPECT_FALSE(http("listen: " + address + ", " + tls).config.value().http.anonymous) << address;
     const std::string why = errors_of(http("listen: " + address));
     EXPECT_NE(why.find("agentd.yaml:7:8: http.listen: "), std::string::npos) << why;
-    EXPECT_NE(why.find("is reachable from other hosts: set http.certificate, http.key and "
-                       "http.tokens"),
+    EXPECT_NE(why.find("is reachable from other hosts: set http.certificate and http.key"),
               std::string::npos)
         << why;
-    EXPECT_FALSE(http("listen: " + address + ", certificate: /c.pem, key: /k.pem").config);
-    EXPECT_FALSE(http("listen: " + address + ", tokens: /t").config);
+    EXPECT_FALSE(http("listen: " + address + ", anonymous: true, " + tls).config);
   }
+  EXPECT_TRUE(least.config->http.anonymous);
+  EXPECT_NE(errors_of(http("tokens: /t")).find("agentctl token create"), std::string::npos);
   EXPECT_FALSE(http("certificate: /c.pem").config) << "without its key";
   EXPECT_FALSE(http("listen: node1:7480").config) << "a name may come to mean another address";
 }

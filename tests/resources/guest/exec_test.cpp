@@ -139,6 +139,7 @@ TEST(GuestToolsText, TailAndControls) {
   EXPECT_EQ(tail_of("a\nb", 1), "b");
   EXPECT_EQ(tail_of("a\nb\n", 9), "a\nb\n");
   EXPECT_EQ(tail_of("a\n", 0), "");
+  EXPECT_EQ(strip_control_characters("a\xc2\x9b b\x9b \xe2\x80\xae\xc3\xb1"), "a b? \xc3\xb1");
   EXPECT_EQ(strip_control_characters("\x1b[1;31mred\x1b[0m\r\n\x1b]0;title\x07 t\x01\x1b(B.\x1b["),
             "red\n tB.");
 }

@@ -49,7 +49,8 @@ TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {
   config.state_directory = config.images_directory = testing::TempDir() + "cierzo-replica-sync";
   const Disks disks(config.images_directory, config.state_directory);
   Hypervisor hypervisor(config);
-  LibvirtReplication replication(config, hypervisor, disks);
+  Firewall firewall(config);
+  LibvirtReplication replication(config, hypervisor, disks, firewall);
   const auto is_connected = [&] { return guarded([&] { (void)hypervisor.link.get(); }).ok(); };
   ASSERT_TRUE(host->wait(is_connected, 10));
   TaskControl backup;

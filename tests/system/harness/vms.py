@@ -188,7 +188,7 @@ def leaks(cluster, prefix, disks):
         domains = set(host.virsh("list", "--all", "--name").split())
         found += [f"{host.name}: domain {name} has no QEMU process"
                   for name in domains - set(live)]
-        taps = [line for line in host.run("ip", "-o", "link").splitlines() if ": vnet" in line]
+        taps = [line for line in host.run("ip", "-o", "link").splitlines() if ": cz" in line]
         if len(taps) != len(live):
             found.append(f"{host.name}: {len(taps)} taps for {len(live)} QEMU processes")
         for file in state_files(host):

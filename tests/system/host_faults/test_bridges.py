@@ -13,7 +13,7 @@ RECREATE_BRIDGE = """\
 set -e
 mac=$(cat /sys/class/net/br0/address)
 address=$(ip -o -4 address show dev br0 | awk '{print $4}')
-up=$(ls /sys/class/net/br0/brif | grep -v vnet)
+up=$(ls /sys/class/net/br0/brif | grep -v ^czv)
 ip link del br0
 ip link add br0 type bridge stp_state 0 forward_delay 0 mcast_snooping 0
 ip link set br0 address "$mac" up
@@ -42,7 +42,7 @@ def cluster():
 def on_bridge(host, bridge):
     """Returns the VM interfaces that are attached to a bridge."""
     return [name for name in host.run("ls", f"/sys/class/net/{bridge}/brif").split()
-            if "vnet" in name]
+            if name.startswith("czv")]
 
 
 def test_a_vm_is_reattached_to_a_recreated_bridge(cluster):

@@ -21,6 +21,6 @@ timing: {profile: fast, heartbeat: 20ms, leader_lease: 0.1s, host_lease: 400 ms,
   guard_delay: 50ms, destroy_after: 2s, resync_interval: 1m}
 types: [/etc/types, /srv/types]
 virtualization: kvm
-http: {listen: 0.0.0.0:443, certificate: /c.pem, key: /k.pem, tokens: /t, names: [a.b, c]}
+http: {listen: 0.0.0.0:443, certificate: /c.pem, key: /k.pem, anonymous: false, names: [a.b, c]}
 hooks: /etc/hooks
 log: {level: debug}

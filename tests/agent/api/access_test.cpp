@@ -1,0 +1,110 @@
+// What the Router does with the identity of a client: its role, its token and the audit log.
+#include "agent/api/access/audit.hpp"
+#include "agent/api/route_table.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/common/ipv4.hpp"
+#include "tests/agent/api/router_fixture.hpp"
+
+namespace cierzo {
+namespace {
+
+class AccessTest : public test::RouterTest {
+ protected:
+  // Sends a request, and commits its writes to the catalog.
+  api::ApiResponse ask_as(const api::Identity& identity, const std::string& method,
+                          const std::string& target, const std::string& body = "") {
+    std::optional<api::ApiResponse> answer;
+    audited_.handle({method, target, body, 0, 0, {}, identity},
+                    [&answer](const api::ApiResponse& response) { answer = response; });
+    executor_.run_until([&answer] { return answer.has_value(); }, std::chrono::seconds(20));
+    for (const auto& changes : std::exchange(written_, {}))
+      apply(catalog_, {false, {}, {}, changes});
+    leader_->catalog_changed(catalog_);
+    return answer.value_or(api::ApiResponse{0, "no answer"});
+  }
+  int apply_as(const api::Identity& identity, const Declarations& request) {
+    return ask_as(identity, "POST", "/v1/apply", test::json(request)).status;
+  }
+  static Declarations with_image(const std::string& image, std::uint32_t count = 1) {
+    Declarations request = plain("shop", "10.0.0.11");
+    auto& slots = request.resources[0].slots.begin()->second;
+    slots.clear();
+    for (std::uint32_t i = 0; i < count; ++i)
+      slots.push_back({print_ipv4(0x0a010001 + i), image, static_cast<int>(i + 1)});
+    return request;
+  }
+  test::Texts actions() const {
+    test::Texts found;
+    for (const LoggedEvent& entry : audit_.list({})) found.push_back(entry.message);
+    return found;
+  }
+
+  const api::Identity root_{api::Role::admin, "root", "socket"},
+      ana_{api::Role::operating, "ana", "socket"};
+  EventLog audit_{"run", "node1", [this] { return executor_.now(); }};
+  api::Router audited_{{executor_, *this, *this, *this, events_, &audit_}, *this};
+};
+
+TEST_F(AccessTest, AnOperatorScalesWhatAnAdminHasStored) {
+  EXPECT_EQ(apply_as(ana_, with_image("/srv/a.qcow2")), 403);
+  EXPECT_EQ(apply_as(root_, with_image("/srv/a.qcow2")), 200);
+  EXPECT_EQ(apply_as(ana_, with_image("/srv/a.qcow2", 2)), 200);
+  EXPECT_EQ(apply_as(ana_, with_image("/srv/b.qcow2")), 403);
+}
+
+TEST_F(AccessTest, ALargeManifestIsPlannedOnAnotherThreadAndAHugeOneIsRefused) {
+  executor_.hanging = {api::change_strand};
+  EXPECT_EQ(apply_as(root_, with_image("a.qcow2", 300)), 429);
+  EXPECT_TRUE(leader_->desired().resources().empty());
+  executor_.hanging.clear();
+  EXPECT_EQ(apply_as(root_, with_image("a.qcow2", 10'001)), 409);
+  EXPECT_EQ(apply_as(root_, with_image("a.qcow2", 300)), 200);
+}
+
+TEST_F(AccessTest, TheLeaderDecidesWhatATokenMayDo) {
+  store(plain("shop", "10.0.0.11"));
+  store(plain("bank", "10.0.0.12"));
+  const auto created = ask_as(root_, "POST", "/v1/tokens",
+                              R"({"name": "ci", "role": "operator", "resources": ["shop"]})");
+  const std::string secret =
+      std::get<api::ApiTokenRow>(api::from_json<api::ApiTokenRow>(created.body)).secret();
+  EXPECT_EQ(catalog_.entries.at("token/ci").find(secret), std::string::npos);
+  const api::Identity token{api::Role::operating, "token ci", "10.0.0.1", sha256(secret)};
+  EXPECT_EQ(ask_as(token, "POST", "/v1/resources/shop/stop").status, 200);
+  EXPECT_EQ(ask_as(token, "POST", "/v1/resources/bank/stop").status, 403);
+  EXPECT_EQ(apply_as(token, plain("bank", "10.0.0.13")), 403);
+  EXPECT_EQ(ask_as(token, "GET", "/v1/status").body.find("bank"), std::string::npos);
+  EXPECT_EQ(ask_as(root_, "DELETE", "/v1/tokens/ci").status, 200);
+  EXPECT_EQ(ask_as(token, "POST", "/v1/resources/shop/start").status, 401);
+}
+
+TEST_F(AccessTest, RepeatedRequestsCannotPushOthersOutOfTheAuditLog) {
+  store(plain("shop", "10.0.0.11"));
+  for (int i = 0; i < 50; ++i) ask_as(ana_, "POST", "/v1/resources/shop/stop");
+  ask_as(ana_, "GET", "/v1/status");
+  ask_as(ana_, "DELETE", "/v1/resources/bank");
+  EXPECT_EQ(actions(), (test::Texts{"POST /v1/resources/shop/stop: done",
+                                    "POST /v1/resources/shop/stop: done (repeated 49 times)",
+                                    "DELETE /v1/resources/bank: refused with status 404"}));
+}
+
+TEST_F(AccessTest, AFloodOfRefusedRequestsIsOnlyCounted) {
+  for (int i = 0; i < 100; ++i) ask_as(ana_, "DELETE", "/v1/resources/r" + std::to_string(i));
+  executor_.run_for(std::chrono::minutes(1));
+  EXPECT_EQ(actions().size(), 11U);
+  EXPECT_EQ(actions().back(), "90 further requests: refused");
+}
+
+TEST_F(AccessTest, ARecoveryIsAuditedWithoutQuorum) {
+  leads_ = false;
+  ask_as(root_, "POST", "/v1/cluster/recover", "{}");
+  EXPECT_NE(ask_as(root_, "GET", "/v1/audit").body.find("/v1/cluster/recover"), std::string::npos);
+}
+
+TEST(Audit, CoversEveryRouteThatEntersAGuest) {
+  for (const api::Route& route : api::route_table)
+    EXPECT_TRUE(!route.path.starts_with("/v1/instances/") || api::is_audited(route)) << route.path;
+}
+
+}  // namespace
+}  // namespace cierzo
