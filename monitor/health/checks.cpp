@@ -174,7 +174,8 @@ void Checks::describe(std::map<RoleName, RoleObserved>& roles) const {
 bool Checks::all_settled(Time now) const {
   return std::ranges::all_of(roles_, [now](const auto& entry) {
     const Monitored& monitored = entry.second;
-    return monitored.health == Health::passing &&
+    // A role that has failed less often than its threshold still counts as passing.
+    return monitored.health == Health::passing && monitored.passing_since &&
            now - *monitored.passing_since >= settled_after(monitored.restarts);
   });
 }
