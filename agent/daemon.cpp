@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <functional>
 #include <set>
+#include <thread>
 #include <utility>
 
 #include "agent/agent.hpp"
@@ -54,6 +55,8 @@ TransportConfig transport_config(const Config& config) {
   made.data_link = config.migration_link;
   return made;
 }
+
+constexpr Duration port_release_limit = std::chrono::milliseconds(500);
 
 LibvirtConfig provider_config(const Config& config) {
   LibvirtConfig made;
@@ -176,17 +179,25 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   }
 
   bool send(HostId to, const PeerMessage& message) override {
-    return transport_->send(to, message);
+    return transport_ && transport_->send(to, message);
   }
   void set_invited(const std::set<std::string>& keys) override {
     transport_->set_invited(invited_ = keys);
   }
-  // A socket has its key from its creation. If the port is taken meanwhile, the agent ends, and
-  // systemd starts it again.
+  // A socket has its key from its creation, and libzmq closes the old one on a thread of its own.
+  // If another program takes the port meanwhile, the agent ends, and systemd starts it again.
   void use_secret_key(const std::string& key) override {
     transport_config_.secret_key = key;
     transport_config_.peers = peers_;
-    transport_.emplace(io_, transport_config_, transport_events());
+    transport_.reset();
+    for (const Time give_up = executor_.now() + port_release_limit; !transport_;) {
+      try {
+        transport_.emplace(io_, transport_config_, transport_events());
+      } catch (const std::runtime_error&) {
+        if (executor_.now() > give_up) throw;
+        std::this_thread::sleep_for(std::chrono::milliseconds(2));
+      }
+    }
     transport_->set_invited(invited_);
   }
   std::vector<PeerLinks> peer_links() const override { return transport_->links(); }
@@ -243,9 +254,11 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
             [this](HostId peer, const std::string& reason) { agent_.peer_refused(peer, reason); }};
   }
 
-  bool send_part(HostId to, const TunnelPart& part) override { return transport_->send(to, part); }
+  bool send_part(HostId to, const TunnelPart& part) override {
+    return transport_ && transport_->send(to, part);
+  }
   void set_tunnel_open(HostId other, bool is_open) override {
-    transport_->set_tunnel_open(other, is_open);
+    if (transport_) transport_->set_tunnel_open(other, is_open);
   }
 
   asio::io_context& io_;
@@ -261,7 +274,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   EventHooks hooks_;
   Agent agent_;  // May precede the transport, since it sends nothing before start().
   TransportConfig transport_config_;
-  std::optional<Transport> transport_;  // Never empty between calls.
+  std::optional<Transport> transport_;  // Empty only after use_secret_key() has thrown.
   std::set<std::string> invited_;
   LogSink log_;
   SocketTunnel tunnel_;

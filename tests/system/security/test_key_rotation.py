@@ -10,7 +10,7 @@ from harness import samples
 from harness.attackers import attack
 from harness.host import children_of
 from harness.security import fencings
-from harness.vms import qemu_pids
+from harness.vms import arguments, domain_of, processes, qemu_pids
 from harness.waiting import Timeout
 
 HOSTS = 3
@@ -37,12 +37,23 @@ def keys_in(file):
 
 
 def test_every_host_gets_a_new_key_and_no_vm_is_paused(cluster, vms):
-    for host in cluster.hosts:
+    for host in cluster.hosts * 4:
         cluster.make_leader(cluster.host(1))
         (host.directory / "old.key").write_bytes(key_file(host).read_bytes())
         assert cluster.agentctl(host, "host", "rotate-key").strip() != cluster.key(host)
         cluster.wait_until_online()
     assert (qemu_pids(), fencings(cluster)) == (vms, 0)
+
+
+def test_a_rotation_during_a_live_migration_loses_no_vm(cluster, vms):
+    source = cluster.host(1)
+    with subprocess.Popen(cluster.agentctl_command(source, "drain", source.name, "--yes")) as drain:
+        cluster.wait_until(lambda: any("-incoming" in arguments(pid) for pid in processes()
+                                       if domain_of(pid)), 60, "the migration has begun", poll=0.01)
+        cluster.agentctl(source, "host", "rotate-key")
+    assert drain.returncode == 0 and fencings(cluster) == 0
+    assert all("-incoming" in arguments(pid) or vms[name] == pid for name, pid in qemu_pids().items())
+    vms.update(qemu_pids())
 
 
 def test_an_agent_starts_with_the_old_keys_in_its_configuration(cluster, vms):
