@@ -16,7 +16,7 @@ constexpr std::string_view vm_tap_prefix = "czv", seat_tap_prefix = "czs";
 constexpr std::pair<std::uint32_t, std::uint32_t> default_agent_port{7400, 7400},
     default_replica_ports{7700, 7899};
 
-// `ether type` sees a VLAN tag, whereas `ip` and `arp` would look behind it. 0x8035 is RARP, with
+// `ether type` sees a VLAN tag, whereas `meta protocol` looks behind it. 0x8035 is RARP, with
 // which QEMU announces a VM after a live migration. A DHCP client has no address yet.
 constexpr std::string_view seat_rules = R"(  chain from_{port} {{
     ether saddr != {mac} goto rejected
@@ -46,8 +46,9 @@ constexpr std::string_view seat_rules = R"(  chain from_{port} {{
   }}
 )";
 
-// Over IPv6 a guest has its link-local addresses, and those that end in the EUI-64 of its MAC
-// (RFC 4291, appendix A). The target of a neighbor advertisement follows 64 bits of header.
+// Over IPv6 a guest has the addresses that end in the EUI-64 of its MAC (RFC 4291, appendix A).
+// Many guests choose another link-local address, which is not counted as an attack. The target of a
+// neighbor advertisement follows 64 bits of header. A DHCP server could readdress the hosts.
 constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
     ether saddr != {{ {macs} }} goto rejected
     ether type 0x8035 accept
@@ -57,22 +58,25 @@ constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
     arp saddr ip != 0.0.0.0 jump source_{port}
     ip saddr 0.0.0.0 udp sport 68 udp dport 67 accept
     ip saddr 0.0.0.0 drop
+    udp dport {{ 68, 546 }} goto rejected
     meta protocol ip jump source_{port}
     meta protocol != ip6 accept
     icmpv6 type {{ nd-router-advert, nd-redirect }} goto rejected
-    ip6 saddr != {{ ::, fe80::/10 }} @nh,128,64 != {eui} jump source_{port}
-    icmpv6 type nd-neighbor-advert @th,64,16 != 0xfe80 @th,128,64 != {eui} jump target_{port}
+    ip6 saddr != :: @nh,128,64 != {eui} jump source_{port}
+    icmpv6 type nd-neighbor-advert @th,128,64 != {eui} jump target_{port}
     accept
   }}
   chain source_{port} {{
-{sources}    goto rejected
+{sources}    ip6 saddr fe80::/10 drop
+    goto rejected
   }}
   chain target_{port} {{
 {targets}    goto rejected
   }}
 )";
 
-// A second VLAN tag would hide the rest of a frame from the rules, but not from a host. A switch
+// A host ignores a VLAN tag with the ID 0. Each rule therefore begins with `meta protocol`, because
+// nft would add `ether type`. A second tag would hide the rest of a frame from the rules. A switch
 // may shut its port down when it receives STP. Frames for such link-local groups skip `prerouting`
 // and pass only `input`.
 constexpr std::string_view table_rules = R"(table bridge {table}
@@ -84,21 +88,21 @@ table bridge {table} {{
 {ports}  chain discovery {{
 {limits}  }}
   chain host_ports {{
-{trusted}    ip daddr {{ {v4} }} goto rejected
-    ip6 daddr {{ {v6} }} goto rejected
+{trusted}    meta protocol ip ip daddr {{ {v4} }} goto rejected
+    meta protocol ip6 ip6 daddr {{ {v6} }} goto rejected
   }}
   chain from_vm {{
     ether saddr {{ {macs} }} goto rejected
     ether daddr {{ 01:80:c2:00:00:00, 01:00:0c:cc:cc:cd }} drop
-    meta protocol {{ 0x8100, 0x88a8 }} goto rejected
-    arp saddr ether {{ {macs} }} goto rejected
-    arp saddr ip {{ {v4} }} goto rejected
+    @ll,96,16 {{ 0x8100, 0x88a8 }} @ll,128,16 {{ 0x8100, 0x88a8 }} goto rejected
+    meta protocol arp arp saddr ether {{ {macs} }} goto rejected
+    meta protocol arp arp saddr ip {{ {v4} }} goto rejected
     meta protocol arp jump discovery
-    icmp type redirect ip daddr {{ {v4} }} goto rejected
-    icmpv6 type 133-137 ip6 saddr {{ {v6} }} goto rejected
-    icmpv6 type nd-neighbor-advert @th,64,128 {{ {targets} }} goto rejected
-    ip6 saddr :: icmpv6 type nd-neighbor-solicit @th,64,128 {{ {targets} }} goto rejected
-    icmpv6 type 133-137 jump discovery
+    meta protocol ip icmp type redirect ip daddr {{ {v4} }} goto rejected
+    meta protocol ip6 icmpv6 type 133-137 ip6 saddr {{ {v6} }} goto rejected
+    meta protocol ip6 icmpv6 type nd-neighbor-advert @th,64,128 {{ {targets} }} goto rejected
+    meta protocol ip6 ip6 saddr :: icmpv6 type 135 @th,64,128 {{ {targets} }} goto rejected
+    meta protocol ip6 icmpv6 type 133-137 jump discovery
     tcp dport {{ {tcp_ports} }} jump host_ports
 {from}    iifname "{seat}*" drop
   }}

@@ -4,6 +4,7 @@ The tests run in this order. `evil` is pinned to its addresses. `router` has a r
 opted out of pinning, so only the rules for every VM apply to it.
 """
 
+import contextlib
 import json
 import os
 import pathlib
@@ -15,7 +16,8 @@ import subprocess
 
 import pytest
 
-from harness import samples
+from harness import frames, samples
+from harness.cluster import CommandFailed
 from harness.network import run
 from harness.security import in_guest, undisturbed
 from harness.vms import qemu_pids
@@ -108,6 +110,33 @@ def test_a_guest_cannot_take_the_mac_address_of_a_host(cluster):
         assert not re.search(f"{mac} dev (?!up0)", monitor.stdout.read())
 
 
+def mac_of(cluster, instance):
+    text = in_guest(cluster, instance, "cat /sys/class/net/eth0/address")
+    return bytes.fromhex(text.replace(":", ""))
+
+
+def test_crafted_frames_do_not_pass_the_filter(cluster):
+    host, mac = cluster.host(1).address, mac_of(cluster, ROUTER)
+    host_ipv6 = "fe80::ff:fe77:1"
+    attacks = {"arp": frames.arp(mac, host), "agent": frames.ipv4(FOREIGN, host, 6, (9, 7400)),
+               "target": frames.advertisement("fe80::9", host_ipv6),
+               "source": frames.advertisement(host_ipv6, "fe80::9")}
+    tags = (b"", frames.vlan(0), frames.vlan(7), frames.vlan(0, 0x88A8), frames.vlan(0) * 2,
+            frames.vlan(0, 0x88A8) + frames.vlan(0), frames.vlan(0) * 3)
+    sent = {(name, tag): tag + frame for name, frame in attacks.items() for tag in tags}
+    sent["own VLAN"] = frames.vlan(7) + frames.arp(mac, FOREIGN)
+    assert frames.passing(ROUTER, mac, sent) == {"own VLAN"}
+
+    mac, own_ipv6 = mac_of(cluster, EVIL), "fe80::5054:ff:fe4d:901"
+    assert frames.passing(EVIL, mac, {
+        "own": frames.advertisement(own_ipv6, own_ipv6),
+        "gateway as target": frames.advertisement(own_ipv6, "fe80::1"),
+        "gateway as source": frames.advertisement("fe80::1", own_ipv6),
+        "tagged": frames.vlan(0) + frames.arp(mac, FOREIGN),
+        "DHCP request": frames.ipv4("0.0.0.0", "255.255.255.255", 17, (68, 67)),
+        "DHCP offer": frames.ipv4(OWN, "255.255.255.255", 17, (67, 68))}) == {"own", "DHCP request"}
+
+
 def test_a_guest_reaches_no_port_of_the_agents(cluster, port):
     targets = [f"{cluster.network.control}:{port}",
                *(f"{host.address}:7400" for host in cluster.hosts)]
@@ -163,8 +192,9 @@ def test_a_guest_cannot_read_a_file_of_its_host_through_its_disk(cluster, disk):
     header = qcow2_header(secret, disk.stat().st_size - MIB)
     octal = "".join(f"\\{byte:03o}" for byte in header)
     before = qemu_pids()[ROUTER]
-    in_guest(cluster, ROUTER, f"printf '{octal}' | dd of=/dev/vda conv=fsync 2>/dev/null; sync; "
-             "(sleep 0.3; poweroff -f) >/dev/null 2>&1 &")
+    in_guest(cluster, ROUTER, f"printf '{octal}' | dd of=/dev/vda conv=fsync 2>/dev/null; sync")
+    with contextlib.suppress(CommandFailed):  # The VM ends before it answers.
+        in_guest(cluster, ROUTER, "poweroff -f")
     pid = cluster.wait_until(lambda: (now := qemu_pids().get(ROUTER)) != before and now, 60,
                              "the VM is restarted")
 
