@@ -108,6 +108,11 @@ std::vector<BackingFile> backing_chain(const std::string& path, const std::strin
   std::vector<BackingFile> chain;
   for (BackingFile at{path, format}; at.format == "qcow2"; at = chain.back()) {
     const Qcow2Header header(at.path);
+    if (!header.is_valid()) {
+      refuse(at.path +
+             " is not a qcow2 file. If you have converted it, correct disk_format, or delete " +
+             format_record_of(at.path));
+    }
     if (header.has_data_file()) refuse_other_file(at.path, "an external data file");
     if (!header.has_backing_file()) break;
     const std::string name = header.backing_file();
