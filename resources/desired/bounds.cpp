@@ -7,6 +7,7 @@
 #include "resources/common/json.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
+#include "resources/model/ip_prefix.hpp"
 
 namespace cierzo {
 namespace {
@@ -77,6 +78,10 @@ std::string find_unsafe_name(const DesiredResource& desired) {
   const auto check_instance = [&](const Instance& instance) {
     check(instance.name.value);
     for (const auto& [name, volume] : instance.volumes) check(name);
+    for (const std::string& one : instance.allowed_addresses) {
+      if (one != any_address && !parse_mac(one) && !parse_prefix(one))
+        found = json_string(one.substr(0, 80)) + " is not valid in allowed_addresses";
+    }
   };
   check(desired.resource->name.value);
   // A VM is named after one of its slots, which must not differ from those checked for conflicts.

@@ -178,7 +178,7 @@ ValueError parse_allowed_addresses(VmSettings& to, const std::string& text) {
   if (text != any_address &&
       (entries.size() > allowed_addresses_max || !std::ranges::all_of(entries, is_valid))) {
     return "must be `any`, or up to 64 IP addresses, networks and MAC addresses, such as "
-           "[10.0.0.5, 10.1.0.0/24]";
+           "[10.0.0.5, 10.1.0.0/24]; a network begins with its first address";
   }
   to.allowed_addresses = std::move(entries);
   return {};
