@@ -34,8 +34,12 @@ def delete(cluster, name):
 def test_an_old_template_on_the_default_network_is_reachable(cluster):
     old = template("<emulator>/usr/libexec/qemu-kvm</emulator>" + NIC.format("network", "default"),
                    machine="pc-0.14")
-    answer = cluster.apply("old", {"ip": "10.88.0.10"}, old)
-    assert any("pc-0.14 and uses pc" in warning for warning in answer["warnings"])
+    warnings = cluster.apply("old", {"ip": "10.88.0.10"}, old)["warnings"]
+    # libvirt's first probe of QEMU can outlast the request, which then refers the user to `plan`.
+    if any("has not yet checked" in warning for warning in warnings):
+        warnings = json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "plan",
+                                               cluster.directory / "manifest.yaml"))["warnings"]
+    assert any("pc-0.14 and uses pc" in warning for warning in warnings), warnings
     assert is_reachable("10.88.0.10")
     delete(cluster, "old")
 
