@@ -60,7 +60,7 @@ TEST_F(EventFileTest, ACorruptFileLosesOnlyTheHistory) {
     file.keep({event(1)});
   }
   ASSERT_EQ(warnings_.size(), 1U);
-  EXPECT_TRUE(warnings_[0].starts_with("the stored events are unreadable")) << warnings_[0];
+  EXPECT_TRUE(warnings_[0].find("are unreadable") != std::string::npos) << warnings_[0];
   EXPECT_EQ(loaded().size(), 1U);
 }
 

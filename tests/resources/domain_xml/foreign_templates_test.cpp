@@ -331,7 +331,7 @@ TEST(ForeignTemplates, VolumesAndTheSeedGetFreeSlots) {
     DomainInput input = with_template(disks);
     input.volumes = {{"data", "/data.qcow2", "qcow2"}};
     input.seed_path = "/seed.img";
-    const Texts all = found_in(input, "target dev=\"(\\w+)");
+    const Texts all = found_in(input, "target dev=\"(\\w+)\" bus");
     return all.at(all.size() - 2) + " " + all.back();
   };
   const std::string ends = disk("hda", "ide") + disk("hdd", "ide");

@@ -18,6 +18,7 @@
     <disk type="file" device="disk">
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2" />
       <driver name="qemu" type="qcow2" />
+      <backingStore />
       <target dev="vda" bus="virtio" />
     </disk>
     <interface type="bridge">
@@ -25,6 +26,7 @@
       <model type="virtio" />
       <rom enabled="no" />
       <mac address="52:54:00:4d:01:0b" />
+      <target dev="czv69b3e1645b00" />
     </interface>
     <channel type="unix">
       <target type="virtio" name="org.qemu.guest_agent.0" />
@@ -42,7 +44,7 @@
   <vcpu>2</vcpu>
   <cpu mode="maximum" />
   <metadata>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b" filter_address="10.77.1.11">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>

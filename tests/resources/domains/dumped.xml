@@ -3,7 +3,7 @@
   <uuid>e625a4ac-8f46-593e-a9f1-6c1a811d8a41</uuid>
   <metadata>
     <other:tool xmlns:other="https://example.org/other" />
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b" filter_address="10.77.1.11">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>
@@ -34,6 +34,7 @@
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2" />
       <driver name="qemu" type="qcow2" cache="none" />
       <target dev="vda" bus="virtio" />
+      <backingStore />
     </disk>
     <disk type="file" device="disk">
       <source file="/data/second.qcow2" />
@@ -43,10 +44,12 @@
       <source bridge="br0" />
       <model type="e1000" />
       <mac address="52:54:00:4d:01:0b" />
+      <target dev="czv69b3e1645b00" />
     </interface>
     <interface type="bridge">
       <source bridge="br1" />
       <mac address="52:b1:c6:b7:0e:56" />
+      <target dev="czv69b3e1645b01" />
     </interface>
     <channel type="unix">
       <target type="virtio" name="org.qemu.guest_agent.0" />

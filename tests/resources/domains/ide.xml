@@ -31,6 +31,7 @@
       <driver name="qemu" type="qcow2" cache="none" io="native" />
       <target dev="hda" bus="ide" />
       <address type="drive" controller="0" bus="0" target="0" unit="0" />
+      <backingStore />
     </disk>
     <disk type="file" device="cdrom">
       <driver name="qemu" type="raw" />
@@ -50,6 +51,7 @@
       <model type="e1000" />
       <address type="pci" domain="0x0000" bus="0x00" slot="0x03" function="0x0" />
       <mac address="52:54:00:4d:01:0b" />
+      <target dev="czv69b3e1645b00" />
     </interface>
     <graphics type="vnc" autoport="yes">
       <listen type="socket" />
@@ -75,7 +77,7 @@
   <on_poweroff>destroy</on_poweroff>
   <on_crash>destroy</on_crash>
   <metadata>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b" filter_address="10.77.1.11">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>

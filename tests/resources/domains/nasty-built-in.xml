@@ -21,6 +21,7 @@
     <disk type="file" device="disk">
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2&lt;&amp;&quot;'>]]>" />
       <driver name="qemu" type="qcow2&lt;&amp;&quot;'>]]>" />
+      <backingStore />
       <target dev="vda" bus="virtio" />
     </disk>
     <interface type="bridge">
@@ -28,6 +29,7 @@
       <model type="virtio" />
       <rom enabled="no" />
       <mac address="52:54:00:4d:01:0b&lt;&amp;&quot;'>]]>" />
+      <target dev="czv19e052fbd000" />
     </interface>
     <channel type="unix">
       <target type="virtio" name="org.qemu.guest_agent.0" />
@@ -45,7 +47,7 @@
   <vcpu>2</vcpu>
   <cpu mode="maximum" />
   <metadata>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1&lt;&amp;&quot;'>]]>" resource="myweb&lt;&amp;&quot;'>]]>" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2&lt;&amp;&quot;'>]]>" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1&lt;&amp;&quot;'>]]>" resource="myweb&lt;&amp;&quot;'>]]>" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2&lt;&amp;&quot;'>]]>" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b&lt;&amp;&quot;'>]]>" filter_address="10.77.1.11">
       <cierzo:role>server&lt;&amp;"'&gt;]]&gt;</cierzo:role>
     </cierzo:instance>
   </metadata>

@@ -3,7 +3,7 @@
   <uuid>08bf9b19-e940-5213-a967-7f2674706437</uuid>
   <metadata>
     <other:tool xmlns:other="https://example.org/other" />
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1&lt;&amp;&quot;'>]]>" resource="myweb&lt;&amp;&quot;'>]]>" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2&lt;&amp;&quot;'>]]>" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1&lt;&amp;&quot;'>]]>" resource="myweb&lt;&amp;&quot;'>]]>" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2&lt;&amp;&quot;'>]]>" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b&lt;&amp;&quot;'>]]>" filter_address="10.77.1.11">
       <cierzo:role>server&lt;&amp;"'&gt;]]&gt;</cierzo:role>
     </cierzo:instance>
   </metadata>
@@ -32,6 +32,7 @@
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2&lt;&amp;&quot;'>]]>" />
       <driver name="qemu" type="qcow2&lt;&amp;&quot;'>]]>" cache="none" />
       <target dev="vda" bus="virtio" />
+      <backingStore />
     </disk>
     <disk type="file" device="disk">
       <source file="/data/second.qcow2" />
@@ -41,10 +42,12 @@
       <source bridge="br0&lt;&amp;&quot;'>]]>" />
       <model type="e1000" />
       <mac address="52:54:00:4d:01:0b&lt;&amp;&quot;'>]]>" />
+      <target dev="czv19e052fbd000" />
     </interface>
     <interface type="bridge">
       <source bridge="br1" />
       <mac address="52:31:94:2d:18:c4" />
+      <target dev="czv19e052fbd001" />
     </interface>
     <channel type="unix">
       <target type="virtio" name="org.qemu.guest_agent.0" />

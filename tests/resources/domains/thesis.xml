@@ -22,11 +22,13 @@
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2" />
       <driver name="qemu" type="qcow2" />
       <target dev="vda" bus="virtio" />
+      <backingStore />
     </disk>
     <interface type="bridge">
       <source bridge="br0" />
       <model type="virtio" />
       <mac address="52:54:00:4d:01:0b" />
+      <target dev="czv69b3e1645b00" />
     </interface>
     <graphics type="vnc" autoport="yes" listen="127.0.0.1" />
     <channel type="unix">
@@ -40,7 +42,7 @@
   </devices>
   <cpu mode="maximum" />
   <metadata>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b" filter_address="10.77.1.11">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>

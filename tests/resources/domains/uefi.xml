@@ -5,7 +5,7 @@
     <libosinfo:libosinfo xmlns:libosinfo="http://libosinfo.org/xmlns/libvirt/domain/1.0">
       <libosinfo:os id="http://debian.org/debian/12" />
     </libosinfo:libosinfo>
-    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11">
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" resource="myweb" term="7" owner="2" sequence="31" spec="memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2" on_isolation="pause" disk="local" new_disk="no" address="10.77.1.11" filter_mac="52:54:00:4d:01:0b" filter_address="10.77.1.11">
       <cierzo:role>server</cierzo:role>
     </cierzo:instance>
   </metadata>
@@ -69,6 +69,7 @@
       <boot order="1" />
       <serial>ROOT0001</serial>
       <address type="pci" domain="0x0000" bus="0x06" slot="0x00" function="0x0" />
+      <backingStore />
     </disk>
     <controller type="usb" index="0" model="qemu-xhci" ports="15">
       <address type="pci" domain="0x0000" bus="0x02" slot="0x00" function="0x0" />
@@ -122,6 +123,7 @@
       <model type="virtio" />
       <address type="pci" domain="0x0000" bus="0x01" slot="0x00" function="0x0" />
       <mac address="52:54:00:4d:01:0b" />
+      <target dev="czv69b3e1645b00" />
     </interface>
     <interface type="direct">
       <source dev="br0" mode="bridge" />

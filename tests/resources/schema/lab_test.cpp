@@ -238,7 +238,8 @@ TEST(Lab, FilterIsStoredInTheMetadata) {
   ASSERT_TRUE(metadata.port_filter);
   EXPECT_EQ(read_metadata(metadata_xml(metadata))->port_filter, metadata.port_filter);
   EXPECT_FALSE(
-      port_filter_of(admitted(read_class("a\n", "    isolate_seats: false\n")).instances[0]));
+      port_filter_of(admitted(read_class("a\n", "    isolate_seats: false\n")).instances[0])
+          ->isolates());
 }
 
 TEST(RosterHeader, IsSkippedOrReported) {
