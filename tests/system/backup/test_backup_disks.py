@@ -36,7 +36,10 @@ def test_a_disk_is_restored_in_place_and_as_a_copy(cluster, disk):
 
     refusal = backups.failure(cluster, "restore", disk, "--as", "copy", "--yes")
     assert "10.77.7.1" in refusal and "--first-address" in refusal
-    backup(cluster, "restore", disk, "--as", "copy", "--first-address", "10.77.7.2", "--yes")
+    as_copy = ["restore", disk, "--as", "copy", "--first-address", "10.77.7.2", "--yes"]
+    if disk == "shared":  # The copy is a file outside the image directory.
+        as_copy += backups.failure(cluster, *as_copy).split()[-2:]
+    backup(cluster, *as_copy)
     copy = Store(cluster, "copy", table)
     assert (copy.read(), store.read()) == ("saved", "newer")
     assert "10.77.7.2/" in copy.shell("ip -4 addr")
