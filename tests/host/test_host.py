@@ -246,7 +246,7 @@ def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
                "the host has rebooted", poll=5)
     host.up()
     journal = host.type("journalctl --no-pager -b -1 -o cat | tail -n 600")
-    order = ["node1 is shutting down", f"stop {VM} on this host",
+    order = ["\nnode1 is shutting down", f"stop {VM} on this host",
              f"{VM}: its guest did not shut down", "node1 runs no VMs, and can be powered off",
              "Stopping agentd.service", "Stopping cierzo-guard.service", "Stopping libvirtd.service"]
     assert not [text for text in order if text not in journal], journal
