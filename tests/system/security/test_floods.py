@@ -124,7 +124,7 @@ def test_a_reader_cannot_stall_the_leader_with_plans(cluster):
             assert "huge2-node-4000" in agentctl_as(cluster, "reader", "--output", "json", "plan",
                                                    huge(cluster, 2, 4000))
         with pytest.raises(CommandFailed, match="at most"):
-            agentctl_as(cluster, "reader", "plan", huge(cluster, 12, 4000))
+            agentctl_as(cluster, "reader", "plan", huge(cluster, 3, 4000))
 
 
 def test_an_apply_of_5000_instances_causes_no_election(cluster):

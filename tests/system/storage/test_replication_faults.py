@@ -185,7 +185,9 @@ def test_the_server_refuses_a_client_without_the_key(cluster, safe, replica, tmp
         words = [options] if keys is None else [
             f"{options},tls-creds=tls",
             "--object", f"tls-creds-psk,id=tls,endpoint=client,username=cierzo,dir={keys}"]
-        return run("qemu-img", "info", "--image-opts", *words)
+        # The packet filter admits only the primary's host.
+        return run("nsenter", f"--target={primary.pid}", "--net", "qemu-img", "info",
+                   "--image-opts", *words)
     (tmp_path / "keys.psk").write_text(f"cierzo:{'0' * 64}\n", encoding="utf-8")
     with pytest.raises(RuntimeError, match="TLS negotiation required"):
         connect()
