@@ -57,6 +57,8 @@ void HangDetector::take(const std::optional<GuestActivity>& activity, Time now) 
                       : earlier_boot_answered_ ? Phase::reboot
                                                : Phase::first_boot;
   if (phase == silence_.phase) return;
+  // A guest agent that has connected again is a sign of life, although it has yet to answer.
+  if (silence_.phase == Phase::shutdown && phase == Phase::running) last_activity_ = now;
   silence_ = {phase, ++silences_, last_activity_,
               std::max(agent_answered_at_.value_or(boot_began_), excuse_ended_)};
 }

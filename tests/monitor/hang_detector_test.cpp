@@ -86,6 +86,18 @@ TEST_F(HangDetectorTest, AShutdownAndTheNextBootGetTheirOwnTimes) {
   EXPECT_TRUE(hangs());
 }
 
+TEST_F(HangDetectorTest, AnAgentThatConnectsAgainRestartsTheTimer) {
+  boot_and_serve();
+  fall_silent();
+  activity_->agent_connected = false;
+  run(100s);
+  activity_->agent_connected = true;
+  run(28s);
+  EXPECT_FALSE(hangs());
+  run(4s);
+  EXPECT_TRUE(hangs());
+}
+
 TEST_F(HangDetectorTest, ABootGetsItsWholeTimeAgainAfterAPause) {
   detector_.note_boot(now_);
   run(1min);
