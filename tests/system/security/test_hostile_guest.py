@@ -118,6 +118,9 @@ def mac_of(cluster, instance):
 def test_crafted_frames_do_not_pass_the_filter(cluster):
     host, mac = cluster.host(1).address, mac_of(cluster, ROUTER)
     host_ipv6 = "fe80::ff:fe77:1"
+    # The kernel may add it after the agent has started, and the agent looks every 10 s.
+    cluster.wait_until(lambda: host_ipv6 in host_of(cluster, ROUTER).run("nft", "list", "ruleset"),
+                       40, "the filter knows the host's IPv6 address", poll=0.5)
     attacks = {"arp": frames.arp(mac, host), "agent": frames.ipv4(FOREIGN, host, 6, (9, 7400)),
                "target": frames.advertisement("fe80::9", host_ipv6),
                "source": frames.advertisement(host_ipv6, "fe80::9")}
