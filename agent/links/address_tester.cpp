@@ -53,12 +53,6 @@ void AddressTester::test(const election::Members& members, const std::set<HostId
                          std::function<void(AddressVerdict)> done) {
   const std::vector<std::string> before = members.find(changed.id)->addresses();
   const std::vector<std::string> after = changed.addresses();
-  for (const PeerLinks& peer : network_.peer_links()) {
-    if (!peer.too_old || after.size() <= before.size()) continue;
-    return done({{"the agent of " + members.name(peer.host) + " does not support redundant links"},
-                 {},
-                 "upgrade all hosts first"});
-  }
   const auto made = std::make_shared<Test>(Test{members, changed, std::move(done)});
   for (std::size_t link = 0; link < after.size(); ++link) {
     // When a link is removed, the host depends on the remaining ones, so all are tested.

@@ -69,8 +69,7 @@ HostLinks LinkMonitor::host_links() const {
     observed.insert(self_);
     for (const PeerLinks& peer : network_.peer_links()) {
       const election::HostStatus status = node_.host(peer.host, now);
-      if (!peer.too_old && status.seen && status.liveness == election::Liveness::online)
-        observed.insert(peer.host);
+      if (status.seen && status.liveness == election::Liveness::online) observed.insert(peer.host);
     }
   }
   std::map<HostId, LinkReport> failures;

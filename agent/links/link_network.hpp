@@ -13,7 +13,6 @@ namespace cierzo {
 struct PeerLinks {
   HostId host;
   std::vector<bool> up{};  // By link.
-  bool too_old = false;    // Its agent does not support redundant links, so only link 0 is listed.
 };
 
 // Returns `preferred` if that link is up, or else the first link that is up, or else 0.

@@ -49,7 +49,7 @@ bool LinkConnection::send(const std::string& bytes, Instant now) {
 
 bool LinkConnection::send_hello(bool answer, std::uint32_t link) {
   return socket_ && try_send(*socket_, encode(Hello{wire_version, shared_.config.software,
-                                                    shared_.process, answer, true, link}));
+                                                    shared_.process, answer, link}));
 }
 
 void LinkConnection::tick(Instant now) {

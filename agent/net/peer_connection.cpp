@@ -27,11 +27,6 @@ constexpr milliseconds tunnel_link_timeout{10'000};
 constexpr milliseconds replaced_link_linger{1000};
 constexpr milliseconds bulk_idle_timeout{10'000};
 
-bool is_about_links(const PeerMessage& message) {
-  return std::holds_alternative<LinkReport>(message) ||
-         std::holds_alternative<AddressTest>(message);
-}
-
 }  // namespace
 
 PeerConnection::PeerConnection(TransportContext& shared, Peer peer, Instant now)
@@ -52,7 +47,7 @@ void PeerConnection::set_addresses(std::vector<std::string> addresses, Instant n
 }
 
 void PeerConnection::update_links(Instant now) {
-  links_.resize(too_old_ ? 1 : peer_.addresses.size());
+  links_.resize(peer_.addresses.size());
   for (std::uint32_t number = 0; number < links_.size(); ++number) {
     std::unique_ptr<LinkConnection>& link = links_[number];
     if (link && endpoint_of(link->address()) == endpoint_of(peer_.addresses[number])) continue;
@@ -74,7 +69,7 @@ void PeerConnection::update_status() {
 }
 
 PeerLinks PeerConnection::links() const {
-  PeerLinks made{peer_.id, {}, too_old_};
+  PeerLinks made{peer_.id};
   for (const auto& link : links_) made.up.push_back(link->is_up());
   return made;
 }
@@ -85,14 +80,13 @@ bool PeerConnection::is_idle() const {
 }
 
 bool PeerConnection::send(const PeerMessage& message, Instant now) {
-  if (too_old_ && is_about_links(message)) return false;
   const std::uint64_t copy_id = links_.size() > 1 ? redundancy_.on_send(message) : 0;
   const std::string bytes = encode(message, copy_id);
   if (bytes.size() > message_bytes_max) {
     refuse_oversized(bytes.size());
     return false;
   }
-  // Copies go only to a peer that has said in its Hello that it discards them.
+  // Copies wait for the handshake.
   const bool copies = copy_id != 0 && !status_.process.empty();
   bool sent = false;
   for (const auto& link : links_) {
@@ -214,8 +208,6 @@ void PeerConnection::on_hello(const Hello& hello, Instant now) {
   const bool restarted = !status_.process.empty() && status_.process != hello.process;
   status_.software = hello.software;
   status_.process = hello.process;
-  too_old_ = !hello.knows_links;
-  update_links(now);
   // A link that this host does not know of protects only one direction. It is not answered, so that
   // the peer shows it as down. That is brief while a change of addresses spreads.
   if (hello.link < links_.size()) {

@@ -19,7 +19,6 @@ void put(const Hello& from, wire::Envelope& to) {
   to.mutable_hello()->set_software(from.software);
   to.mutable_hello()->set_process(from.process);
   to.mutable_hello()->set_answer(from.answer);
-  to.mutable_hello()->set_knows_links(from.knows_links);
   to.mutable_hello()->set_link(from.link);
 }
 void put(const LinkReport& from, wire::Envelope& to) {
@@ -136,12 +135,8 @@ ReplicatedEvents get(const wire::ReplicatedEvents& from, Checker& check) {
 }
 
 Hello get(const wire::Hello& from, Checker& check) {
-  return {from.version(),
-          check.name(from.software(), "hello: version too long"),
-          check.name(from.process(), "hello: process too long"),
-          from.answer(),
-          from.knows_links(),
-          from.link()};
+  return {from.version(), check.name(from.software(), "hello: version too long"),
+          check.name(from.process(), "hello: process too long"), from.answer(), from.link()};
 }
 
 CommandResult get(const wire::CommandResult& from, Checker& check) {

@@ -391,7 +391,6 @@ void put(const Report& report, wire::Envelope& envelope) {
   put_pairs(report.storage, *to.mutable_storage());
   for (const RetainedDisk& disk : report.retained) *to.add_retained() = put(disk);
   to.set_replicates(report.replicates);
-  to.set_isolates_seats(report.isolates_seats);
   to.set_filter_error(report.filter.error);
   for (const InstanceName& name : report.filter.dropping) to.add_filter_dropping(name.value);
   for (const InstanceName& name : report.filter.unfiltered) to.add_filter_unfiltered(name.value);
@@ -419,7 +418,6 @@ void put(const Report& report, wire::Envelope& envelope) {
     made.set_running(vm.running);
     made.set_autostart(vm.autostart);
   }
-  if (!report.gateway.supported) return;
   to.mutable_gateway()->set_open(report.gateway.open);
   for (const Observed& guest : report.gateway.guests)
     *to.mutable_gateway()->add_guests() = put(guest);
@@ -441,7 +439,7 @@ Report get(const wire::Report& from, Checker& check) {
                   "report: a part of a command is missing");
     to.unfinished.push_back({get(unfinished.id(), check), get(unfinished.action(), check)});
   }
-  to.gateway = {from.has_gateway(), from.gateway().open()};
+  to.gateway = {from.gateway().open()};
   for (const wire::Observed& guest : from.gateway().guests()) {
     to.gateway.guests.push_back(get(guest, check));
   }
@@ -484,7 +482,6 @@ Report get(const wire::Report& from, Checker& check) {
   to.storage = get_pairs(from.storage(), check);
   for (const wire::RetainedDisk& disk : from.retained()) to.retained.push_back(get(disk, check));
   to.replicates = from.replicates();
-  to.isolates_seats = from.isolates_seats();
   to.filter.error = from.filter_error();
   for (const std::string& name : from.filter_dropping()) to.filter.dropping.push_back({name});
   for (const std::string& name : from.filter_unfiltered()) to.filter.unfiltered.push_back({name});

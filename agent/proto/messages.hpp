@@ -20,8 +20,6 @@ struct Hello {
   std::string software;       // "0.1.0"
   std::string process;        // Random for each start of the process.
   bool answer = false;        // This is the answer to a Hello.
-  // The sender supports redundant links. Other agents ignore this field and the next.
-  bool knows_links = false;
   std::uint32_t link = 0;  // The link that carried the Hello. An answer repeats the number.
 };
 

@@ -124,7 +124,7 @@ void CloudGateway::note_health() {
 }
 
 GatewayReport CloudGateway::report(HostId self) const {
-  GatewayReport made{driver_ != nullptr, open_};
+  GatewayReport made{open_};
   for (const auto& [name, guest] : guests_) {
     Observed& seen = made.guests.emplace_back(guest.observe(nullptr, executor_.now()));
     seen.name = name;

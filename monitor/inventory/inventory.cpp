@@ -138,7 +138,6 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
       view.contents = report->contents;
       view.copies = report->copies;
       view.networks = report->networks;
-      view.isolates_seats = report->isolates_seats;
       view.migrates = report->migrates;
       view.migration_problem = report->migration_problem;
       view.storage = report->storage;

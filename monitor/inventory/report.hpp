@@ -75,7 +75,6 @@ struct Report {
   PoolContents pool{};
   GatewayReport gateway{};
   std::vector<NetworkState> network_states{};  // Empty if the host cannot probe its networks.
-  bool isolates_seats = true;           // False only from an older agent. The digest omits this.
   std::vector<OriginalVm> originals{};  // Those that a leader has asked about, by UUID.
   FilterReport filter{};
   std::string shared_digest{};  // That of the last ReportRequest::shared; empty if that was empty.

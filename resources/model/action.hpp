@@ -44,8 +44,7 @@ struct RemoveDisk {
   bool switched = false;  // Becomes RetainedDisk::switched.
   // It removes the disk in the Ceph pool instead. No host may have a VM on it.
   bool pooled = false;
-  Incarnation
-      incarnation{};  // With `pooled`, a newer VM keeps its disk. Zero from an older leader.
+  Incarnation incarnation{};  // With `pooled`, a newer VM keeps its disk.
 };
 
 // Makes a retained disk the instance's disk on that host, and retains the one that it replaces.

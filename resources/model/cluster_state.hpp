@@ -154,7 +154,6 @@ struct ImageCopy {
 
 // A host's part as the cloud gateway. (rule 27)
 struct GatewayReport {
-  bool supported = false;  // Its agent knows of clouds. The report's digest omits this.
   bool open = false;
   // The connected cloud instances, by name. `spec_digest` is the endpoint that the gateway dials.
   std::vector<Observed> guests{};
@@ -234,7 +233,6 @@ struct HostView : HostFacts {
   GatewayReport gateway{};
   // As reported, except that a silent gateway is a fault if it answers another host.
   std::vector<NetworkState> network_states{};
-  bool isolates_seats = true;           // An older agent would ignore Instance::isolation.
   std::vector<OriginalVm> originals{};  // Those that the leader has asked about.
   Time maintenance_ended{};             // When it last left maintenance in this term, or 0.
   // Set while the host is about to be powered off, and `drain` is then set too. Its VMs are

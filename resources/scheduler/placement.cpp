@@ -65,9 +65,6 @@ Reason image_problem(const HostView& host, const std::string& image) {
 }
 
 std::string network_problem(const HostView& host, const Instance& instance) {
-  if (!host.isolates_seats && !instance.isolation.allowed.empty()) {
-    return "has an agent that is too old to isolate seats";
-  }
   const auto holds = [&](const std::string& cidr) { return in_network(instance.address, cidr); };
   if (host.networks.empty() || std::ranges::any_of(host.networks, holds)) {
     return {};

@@ -98,11 +98,6 @@ std::set<std::string> users_of(const ClusterState& cluster, const std::string& c
 
 std::vector<std::string> find_change_errors(const ClusterState& cluster, const Cloud& cloud) {
   std::vector<std::string> errors;
-  // Such a host could become the leader, and would start a second VM for each cloud instance.
-  for (const HostView& host : cluster.hosts) {
-    if (!host.inventory_known || host.gateway.supported) continue;
-    errors.push_back(host.name + " runs a version without cloud support; upgrade it first");
-  }
   const auto stored = cluster.cloud.clouds.find(cloud.name);
   const bool has_instances = std::ranges::any_of(
       cluster.cloud.launches, [&](const auto& entry) { return entry.second.cloud == cloud.name; });

@@ -176,8 +176,11 @@ const backup::Manifest& OpenBackup::manifest(unsigned part) {
       api::parse_json(context_.repository.read(snapshot.id, *path), read)) {
     refuse("backup " + stored_.id + " is damaged: its manifest cannot be read");
   }
-  if (read.format() != backup_format)
-    refuse("backup " + stored_.id + " was made by a later version; upgrade the agents");
+  if (read.format() != backup_format) {
+    refuse("backup " + stored_.id + " has format version " + std::to_string(read.format()) +
+           ", but this agent supports version " + std::to_string(backup_format) +
+           "; use the version of Cierzo that made it, or restore its disks with restic");
+  }
   return manifests_[part] = std::move(read);
 }
 

@@ -16,7 +16,7 @@ void perform_backup_task(const backup::Task& task, BackupDriver& driver,
                          const std::string& directory, TaskControl& control,
                          const std::atomic<std::uint64_t>& free_memory_kib, backup::Status& result);
 
-inline constexpr std::uint32_t backup_format = 1;  // backup::Manifest::format
+inline constexpr std::uint32_t backup_format = 2;  // backup::Manifest::format
 inline constexpr const char* backup_manifest_name = "manifest.json";
 
 struct TaskContext {

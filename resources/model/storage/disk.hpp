@@ -48,7 +48,7 @@ struct CephLogin {
 
 // The result of a host's last check of the Ceph pool. The values are sent between agents.
 enum class PoolAccess {
-  none,  // The host has no Ceph, or an older agent.
+  none,  // The host has no Ceph.
   usable,
   unusable,   // It is not checked yet, or a setting is wrong. Running VMs may be unaffected.
   timed_out,  // Ceph does not answer, so the disk I/O of the host's VMs hangs.

@@ -91,7 +91,6 @@ class GatewayPlanner {
   // Returns why the host cannot be the gateway, as a phrase that follows its name.
   [[nodiscard]] std::string obstacle(const HostView& host) const {
     if (host.state != HostState::online || !host.inventory_known) return "is not online";
-    if (!host.gateway.supported) return "has an agent without cloud support";
     if (!host.guard_error.empty()) return "has no guard";
     // A resource that no host can serve together with the others must not disconnect those.
     if (const auto reasons = unserved(host, launched_); !reasons.empty()) return reasons.front();

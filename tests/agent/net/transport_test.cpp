@@ -505,20 +505,6 @@ TEST_F(TransportTest, no_message_is_lost_when_an_address_changes) {
   EXPECT_TRUE(eventually(io_, [&] { return second.has("moved") && first.up(); }));
 }
 
-// Such an agent would deliver each copy, and would log the messages about links as malformed.
-TEST_F(TransportTest, an_agent_without_redundant_links_gets_one_link) {
-  Host host(io_, one, keys_one_, {peer(two, keys_two_, "127.0.0.1:1,127.0.0.1:2")});
-  zmq::socket_t old = stranger(host, &keys_two_);
-  send_raw(old, encode(Hello{wire_version, "0.1.0", "process", false}));
-  ASSERT_TRUE(eventually(io_, [&] { return host.transport->links().at(0).too_old; }));
-  EXPECT_EQ(host.links_up().size(), 1U);
-  EXPECT_FALSE(host.transport->send(two, LinkReport{}));
-  EXPECT_EQ(host.link().unsent, 0U) << "it was not even tried";
-
-  send_raw(old, encode(Hello{wire_version, "0.2.0", "upgraded", false, true}));
-  EXPECT_TRUE(eventually(io_, [&] { return host.links_up().size() == 2; }));
-}
-
 TEST_F(TransportTest, an_address_passes_its_test_only_if_the_right_agent_listens_there) {
   const Peer tester = peer(one, keys_one_);
   Host right(io_, two, keys_two_, {tester}, "127.0.0.1:0,127.0.0.2:0");

@@ -175,7 +175,7 @@ inline constexpr int count<FilterReport> = 4;
 template <>
 inline constexpr int count<OriginalVm> = 4;
 template <>
-inline constexpr int count<Hello> = 6;
+inline constexpr int count<Hello> = 5;
 template <>
 inline constexpr int count<FailedLink> = 2;
 template <>

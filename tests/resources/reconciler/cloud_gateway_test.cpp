@@ -16,7 +16,6 @@ class GatewayUplink : public testing::Test {
     for (const char* name : {"node1", "node2"}) {
       HostView& host = fake.add_host(name, 4096, 4);
       host.networks.emplace_back("10.0.0.0/8");
-      host.gateway.supported = true;
     }
     Resource resource;
     resource.name = ResourceName{"farm"};

@@ -208,18 +208,6 @@ TEST(Lab, MalformedFilterGetsNoRules) {
   EXPECT_NE(rules().find(tap_name({"a"}, 0, true) + "\" : drop"), std::string::npos);
 }
 
-TEST(Lab, OlderAgentGetsNoIsolatedSeat) {
-  const Instance seat = admitted(read_class("a\n")).instances.front();
-  HostView host;
-  host.state = HostState::online;
-  host.inventory_known = true;
-  const FreeCapacity capacity{&host, seat.memory_kib, seat.vcpus};
-  EXPECT_EQ(cannot_take_with_image(capacity, seat).text, "");
-  host.isolates_seats = false;
-  EXPECT_EQ(cannot_take_with_image(capacity, seat).text,
-            "has an agent that is too old to isolate seats");
-}
-
 TEST(Lab, TemplateCannotBypassTheFilter) {
   DomainInput input;
   input.instance = admitted(read_class("a\n")).instances.front();

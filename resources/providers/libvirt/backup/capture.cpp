@@ -68,14 +68,14 @@ GuestProgress run_in_guest(GuestChannel& guests, const InstanceName& name,
 // What is left to undo in the VM with this UUID and ID. The job is always ended.
 struct Capturer::Marker {
   std::string uuid;
-  int id = 0;  // ProcessName::id; 0 in the file of an earlier version, whose UUIDs were unique.
+  int id = 0;  // ProcessName::id
   bool thaw = false;
   std::vector<GuestCommand> scripts{};
 
   // The file has the scripts' secrets, and only root can read it.
   void write(const std::string& path) const {
     std::ostringstream out;
-    out << uuid << '/' << id << ' ' << thaw;
+    out << uuid << ' ' << id << ' ' << thaw;
     for (const GuestCommand& one : scripts) {
       out << '\n' << one.log << ' ' << one.timeout.count() << ' ' << std::quoted(one.script);
       out << ' ' << one.environment.size();
@@ -87,11 +87,7 @@ struct Capturer::Marker {
   static Marker read(const std::string& path) {
     std::istringstream in(file_text(path));
     Marker marker;
-    in >> marker.uuid >> marker.thaw;
-    if (const std::size_t slash = marker.uuid.find('/'); slash != std::string::npos) {
-      marker.id = std::atoi(marker.uuid.c_str() + slash + 1);
-      marker.uuid.erase(slash);
-    }
+    in >> marker.uuid >> marker.id >> marker.thaw;
     Duration::rep timeout = 0;
     std::size_t count = 0;
     for (GuestCommand one; in >> one.log >> timeout >> std::quoted(one.script) >> count; one = {}) {
@@ -321,8 +317,7 @@ void Capturer::undo(const InstanceName& name) {
   const Marker marker = Marker::read(path);
   const auto connection = hypervisor_.link.get();
   const auto domain = hypervisor_.find(connection, name);
-  if (domain && domain->name.uuid == marker.uuid &&
-      (marker.id == 0 || domain->name.id == marker.id)) {
+  if (domain && domain->name.uuid == marker.uuid && domain->name.id == marker.id) {
     // A thaw writes to the disks, which may need the space of the job, so neither waits for the
     // other.
     const bool thawed = !marker.thaw || thaw_guest(*domain);
