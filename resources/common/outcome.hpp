@@ -11,8 +11,9 @@ enum class FailureKind {
   no_capacity,
   timeout,
   unreachable,
-  frozen,  // The guest's file systems are frozen, so it runs no command.
-  unfit,   // The disk is damaged or outdated.
+  frozen,   // The guest's file systems are frozen, so it runs no command.
+  unfit,    // The disk is damaged or outdated.
+  damaged,  // A backup or its repository is damaged.
   other
 };
 

@@ -174,7 +174,8 @@ const backup::Manifest& OpenBackup::manifest(unsigned part) {
   backup::Manifest read;
   if (path == snapshot.paths.end() ||
       api::parse_json(context_.repository.read(snapshot.id, *path), read)) {
-    refuse("backup " + stored_.id + " is damaged: its manifest cannot be read");
+    refuse(FailureKind::damaged,
+           "backup " + stored_.id + " is damaged: its manifest cannot be read");
   }
   if (read.format() != backup_format) {
     refuse("backup " + stored_.id + " has format version " + std::to_string(read.format()) +
@@ -215,7 +216,8 @@ FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::str
     context_.control.begin_step("fetching " + what, disk.bytes());
     if (disk.volume().find('/') != std::string::npos ||
         context_.repository.fetch(disk.snapshot(), disk.path(), file) != disk.bytes()) {
-      refuse("backup " + stored_.id + " is damaged: " + what + " is incomplete");
+      refuse(FailureKind::damaged,
+             "backup " + stored_.id + " is damaged: " + what + " is incomplete");
     }
     disks.files[disk.volume()] = file;
   }
@@ -224,7 +226,7 @@ FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::str
     return disks;
   }
   if (!disks.files.contains(""))
-    refuse("backup " + stored_.id + " is damaged: it has no root disk");
+    refuse(FailureKind::damaged, "backup " + stored_.id + " is damaged: it has no root disk");
   if (!found.nvram().empty()) {
     disks.nvram = prefix + "nvram.fd";
     context_.repository.fetch(stored_.parts.at(part).snapshot.id, found.nvram(), disks.nvram);
@@ -246,7 +248,8 @@ Image OpenBackup::fetch_image(const std::string& name, const std::string& prefix
       Image image{fetch(stored.path(), "image.img"), {}, {}};
       if (!image.path.empty()) image.format = format_of(image.path);
       require_standalone(image.path, image.format,
-                         "backup " + stored_.id + " is damaged: its image " + name);
+                         "backup " + stored_.id + " is damaged: its image " + name,
+                         FailureKind::damaged);
       if (!stored.kernel().empty()) {
         image.kernel = DirectKernel{fetch(stored.kernel(), "kernel"),
                                     fetch(stored.initrd(), "initrd"), stored.cmdline()};

@@ -278,7 +278,7 @@ void verify_backup(const TaskContext& context) {
       guarded([&] { checks = boot_and_check(context, opened, directory.path, has_booted); });
   context.control.check();
   // A failure of the host or of the repository's server says nothing about the backup.
-  const bool is_damaged = outcome.text.find(" is damaged") != std::string::npos;
+  const bool is_damaged = outcome.kind == FailureKind::damaged;
   if (outcome.kind == FailureKind::no_capacity || !(has_booted || is_damaged))
     throw Refused{outcome};
   context.result.mutable_backups(0)->set_verification_failed(!outcome.ok());

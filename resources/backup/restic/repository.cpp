@@ -72,7 +72,7 @@ const Symptom* find_symptom(const std::string& errors) {
        "check its address, and that a directory is mounted on every host"},
       {{"decrypting blob", "ciphertext verification", "invalid data", "not found in",
         "does not exist", "no such file", "no matching ID", "wrong hash", "unexpected EOF"},
-       FailureKind::other,
+       FailureKind::damaged,
        "is damaged",
        "use another backup, and examine the repository with: restic check --read-data"}};
   for (const Symptom& symptom : table) {

@@ -137,11 +137,11 @@ std::vector<BackingFile> backing_chain(const std::string& path, const std::strin
   return chain;
 }
 
-void require_standalone(const std::string& path, const std::string& format,
-                        const std::string& what) {
+void require_standalone(const std::string& path, const std::string& format, const std::string& what,
+                        FailureKind kind) {
   const Qcow2Header header(path);
   if (format == "qcow2" && (header.has_backing_file() || header.has_data_file()))
-    refuse(what + " names other files, and only standalone images are accepted");
+    refuse(kind, what + " names other files, and only standalone images are accepted");
 }
 
 std::string backing_file(const std::string& path) { return Qcow2Header(path).backing_file(); }

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "resources/common/outcome.hpp"
 #include "resources/model/image.hpp"
 
 namespace cierzo {
@@ -26,8 +27,8 @@ void record_format(const std::string& path, const std::string& format);
                                                      const std::string& images_directory);
 
 // Refuses unless QEMU opens no other file for this one. `what` names it in the error.
-void require_standalone(const std::string& path, const std::string& format,
-                        const std::string& what);
+void require_standalone(const std::string& path, const std::string& format, const std::string& what,
+                        FailureKind kind = FailureKind::other);
 
 // Returns the backing file that the header of a qcow2 file names; empty if it names none. The file
 // must be known to be qcow2, as our overlays are.
