@@ -2,6 +2,7 @@
 
 #include <cstdlib>
 
+#include "agent/proto/codec.hpp"
 #include "monitor/inventory/cluster_clock.hpp"
 
 namespace cierzo {
@@ -25,23 +26,24 @@ void ReportPublisher::update(bool even_if_unchanged) {
   const election::Node& node = election_.node();
   lease_term_ = node.host_lease_term();
   lease_epoch_ = node.lease_epoch(executor_.now());
-  const Report& report = worker_.report();
-  const std::string current = report_digest(report);
-  // The digest leaves the disk space out, because a leader of an older version must get the same.
-  const bool same = current == digest_ && report.capacity.disk_free_bytes == disk_free_bytes_;
-  if (same && !even_if_unchanged) return;
-  disk_free_bytes_ = report.capacity.disk_free_bytes;
-  digest_ = current;
-  election_.set_inventory_digest(current);
-  if (const auto leader = node.leader()) send_to(leader->owner);
+  Report report = current_report();
+  if (report.digest == digest_ && !even_if_unchanged) return;
+  digest_ = report.digest;
+  election_.set_inventory_digest(digest_);
+  if (const auto leader = node.leader()) send(leader->owner, std::move(report));
 }
 
-void ReportPublisher::send_to(HostId leader) {
+Report ReportPublisher::current_report() const {
   Report report = worker_.report();
+  report.digest = report_digest(report);
+  return report;
+}
+
+void ReportPublisher::send(HostId leader, Report report) {
   report.number = ++sent_;
   report.wall_seconds = sent_wall_seconds_ = wall_seconds_();
   sent_at_ = executor_.now();
-  peers_.send(leader, report);
+  peers_.send(leader, std::move(report));
 }
 
 }  // namespace cierzo

@@ -31,11 +31,13 @@ class ReportPublisher {
   // Keeps the leader's copy of this host's wall clock current. Call it about twice a second.
   void publish_if_clock_changed();
 
-  void send_to(HostId leader);
+  void send_to(HostId leader) { send(leader, current_report()); }
   [[nodiscard]] const std::string& digest() const { return digest_; }
 
  private:
   void update(bool even_if_unchanged);
+  [[nodiscard]] Report current_report() const;
+  void send(HostId leader, Report report);
 
   const Executor& executor_;
   ElectionDriver& election_;
@@ -47,7 +49,6 @@ class ReportPublisher {
   std::int64_t sent_wall_seconds_ = 0;
   // These are as of the last update.
   std::string digest_;
-  std::uint64_t disk_free_bytes_ = 0;
   Term lease_term_;
   std::uint64_t lease_epoch_ = 0;
 };

@@ -1,4 +1,4 @@
-// The envelope of the messages between agents.
+// The envelope of the messages between agents, and the field tables of the small ones.
 #include "agent/proto/codec.hpp"
 
 #include <google/protobuf/io/coded_stream.h>
@@ -8,216 +8,146 @@
 
 #include "agent/proto/codec_parts.hpp"
 
+namespace cierzo::codec {
+
+static_assert(has_same_order(TunnelEndpoint::disks, wire::TunnelEndpoint_MAX, 0));
+
+void describe(Table<Hello>& table) {
+  table.add("version", &Hello::version);
+  table.add("software", &Hello::software);
+  table.add("process", &Hello::process);
+  table.add("answer", &Hello::answer);
+  table.add("link", &Hello::link);
+}
+
+void describe(Table<FailedLink>& table) {
+  table.add("host", &FailedLink::host);
+  table.add("link", &FailedLink::link);
+}
+
+void describe(Table<LinkReport>& table) { table.add("failed", &LinkReport::failed); }
+
+void describe(Table<AddressTest>& table) {
+  table.add("id", &AddressTest::id);
+  table.add("host", &AddressTest::host);
+  table.add("address", &AddressTest::address);
+}
+
+void describe(Table<AddressTested>& table) {
+  table.add("id", &AddressTested::id);
+  table.add("reached", &AddressTested::reached);
+}
+
+void describe(Table<CommandResult>& table) {
+  table.add("id", &CommandResult::id, required);
+  table.add("refused", &CommandResult::refused);
+  table.add("ok", &CommandResult::ok);
+  table.add("error", &CommandResult::error);
+  table.require("both refused and done",
+                [](const CommandResult& it) { return !it.refused || !it.ok; });
+}
+
+void describe(Table<ReportRequest>& table) {
+  table.add("images", &ReportRequest::images);
+  table.add("storage", &ReportRequest::storage);
+  table.add("marked", &ReportRequest::marked);
+  table.add("originals", &ReportRequest::originals);
+  table.add("shared", &ReportRequest::shared);
+}
+
+void describe(Table<Forward>& table) {
+  table.add("id", &Forward::id, required);
+  table.add("method", &Forward::method, required);
+  table.add("target", &Forward::target, required);
+  table.add("body", &Forward::body);
+  table.add("term", &Forward::term);
+  table.add("heartbeat_at", &Forward::heartbeat_at);
+  table.add("valid", &Forward::valid);
+  table.add("user", &Forward::user, short_text);
+  table.add("role", &Forward::role, short_text);
+  table.add("token", &Forward::token, short_text);
+}
+
+void describe(Table<ForwardAnswer>& table) {
+  table.add("id", &ForwardAnswer::id, required);
+  table.add("status", &ForwardAnswer::status, at_least(100) | at_most(599));
+  table.add("body", &ForwardAnswer::body);
+  table.add("part", &ForwardAnswer::part);
+  table.add("more", &ForwardAnswer::more);
+}
+
+void describe(Table<ImageRequest>& table) {
+  table.add("image", &ImageRequest::image, short_text);
+  table.add("digest", &ImageRequest::digest);
+  table.add("offset", &ImageRequest::offset);
+}
+
+void describe(Table<ImageBytes>& table) {
+  table.add("image", &ImageBytes::image, short_text);
+  table.add("digest", &ImageBytes::digest);
+  table.add("offset", &ImageBytes::offset);
+  table.add("bytes", &ImageBytes::bytes, at_most(image_bytes_max));
+  table.add("error", &ImageBytes::error);
+}
+
+void describe(Table<ExpectVm>& table) {
+  table.add("id", &ExpectVm::id, required);
+  table.add("like", &ExpectVm::like, required);
+  table.add("disk_bytes", &ExpectVm::disk_bytes);
+}
+
+void describe(Table<VmExpected>& table) {
+  table.add("id", &VmExpected::id, required);
+  table.add("instance", &VmExpected::instance, required);
+  table.add("error", &VmExpected::error);
+  table.add("there", &VmExpected::there);
+}
+
+void describe(Table<Event>& table) {
+  table.add("process", &Event::process, required);
+  table.add("number", &Event::number, required);
+  table.add("host", &Event::host);
+  table.add("at", &Event::at);
+  table.add("kind", &Event::kind);
+  table.add("subject", &Event::subject);
+  table.add("message", &Event::message);
+}
+
+void describe(Table<EventsKnown>& table) {
+  table.add("process", &EventsKnown::process);
+  table.add("up_to", &EventsKnown::up_to);
+}
+
+void describe(Table<ReplicatedEvents>& table) {
+  table.add("events", &ReplicatedEvents::events);
+  table.add("known", &ReplicatedEvents::known);
+  table.add("asks", &ReplicatedEvents::asks);
+  table.add("audit", &ReplicatedEvents::audit);
+}
+
+void describe(Table<TunnelPart>& table) {
+  table.add("stream", &TunnelPart::stream);
+  table.add("instance", &TunnelPart::instance);
+  table.add("endpoint", &TunnelPart::endpoint);
+  table.add("offset", &TunnelPart::offset);
+  table.add("bytes", &TunnelPart::bytes, at_most(tunnel_bytes_max));
+  table.add("taken", &TunnelPart::taken);
+  table.add("end", &TunnelPart::end);
+  table.add("broken", &TunnelPart::broken);
+}
+
+void describe(Table<BackupMessage>& table) { table.add("bytes", &BackupMessage::bytes); }
+
+}  // namespace cierzo::codec
+
 namespace cierzo {
 namespace {
-
-using codec::Checker;
-using codec::put;
-
-void put(const Hello& from, wire::Envelope& to) {
-  to.mutable_hello()->set_version(from.version);
-  to.mutable_hello()->set_software(from.software);
-  to.mutable_hello()->set_process(from.process);
-  to.mutable_hello()->set_answer(from.answer);
-  to.mutable_hello()->set_link(from.link);
-}
-void put(const LinkReport& from, wire::Envelope& to) {
-  wire::LinkReport& report = *to.mutable_link_report();
-  for (const FailedLink& failed : from.failed) {
-    wire::FailedLink& made = *report.add_failed();
-    made.set_host(failed.host.value);
-    made.set_link(failed.link);
-  }
-}
-LinkReport get(const wire::LinkReport& from) {
-  LinkReport to;
-  for (const auto& failed : from.failed())
-    to.failed.push_back({HostId{failed.host()}, failed.link()});
-  return to;
-}
-void put(const AddressTest& from, wire::Envelope& to) {
-  to.mutable_address_test()->set_id(from.id);
-  to.mutable_address_test()->set_host(from.host.value);
-  to.mutable_address_test()->set_address(from.address);
-}
-AddressTest get(const wire::AddressTest& from, Checker& check) {
-  return {check.name(from.id(), "address test: id too long"), HostId{from.host()},
-          check.name(from.address(), "address test: address too long")};
-}
-void put(const AddressTested& from, wire::Envelope& to) {
-  to.mutable_address_tested()->set_id(from.id);
-  to.mutable_address_tested()->set_reached(from.reached);
-}
-AddressTested get(const wire::AddressTested& from, Checker& check) {
-  return {check.name(from.id(), "address test: id too long"), from.reached()};
-}
-void put(const ReportRequest& from, wire::Envelope& to) {
-  for (const std::string& image : from.images) to.mutable_report_request()->add_images(image);
-  to.mutable_report_request()->mutable_storage()->Add(from.storage.begin(), from.storage.end());
-  to.mutable_report_request()->mutable_marked()->Add(from.marked.begin(), from.marked.end());
-  for (const std::string& uuid : from.originals) to.mutable_report_request()->add_originals(uuid);
-  to.mutable_report_request()->set_shared(from.shared);
-}
-ReportRequest get(const wire::ReportRequest& from, Checker& check) {
-  return {codec::get_names(from.images(), check, "report request: path of an image too long"),
-          {from.storage().begin(), from.storage().end()},
-          {from.marked().begin(), from.marked().end()},
-          codec::get_names(from.originals(), check, "report request: UUID too long"),
-          from.shared()};
-}
-void put(const BackupMessage& from, wire::Envelope& to) { to.set_backup(from.bytes); }
-void put(const Command& from, wire::Envelope& to) { *to.mutable_command() = codec::put(from); }
-void put(const CommandResult& from, wire::Envelope& to) {
-  wire::CommandResult& result = *to.mutable_command_result();
-  *result.mutable_id() = codec::put(from.id);
-  result.set_refused(from.refused);
-  result.set_ok(from.ok);
-  result.set_error(from.error);
-}
-void put(const Forward& from, wire::Envelope& to) {
-  wire::Forward& forward = *to.mutable_forward();
-  forward.set_id(from.id);
-  forward.set_method(from.method);
-  forward.set_target(from.target);
-  forward.set_body(from.body);
-  *forward.mutable_term() = codec::put(from.term);
-  forward.set_heartbeat_at(from.heartbeat_at.count());
-  forward.set_valid(from.valid.count());
-  forward.set_user(from.user);
-  forward.set_role(from.role);
-  forward.set_token(from.token);
-}
-void put(const ForwardAnswer& from, wire::Envelope& to) {
-  to.mutable_forward_answer()->set_id(from.id);
-  to.mutable_forward_answer()->set_status(from.status);
-  to.mutable_forward_answer()->set_body(from.body);
-  to.mutable_forward_answer()->set_part(from.part);
-  to.mutable_forward_answer()->set_more(from.more);
-}
-
-void put(const ReplicatedEvents& from, wire::Envelope& to) {
-  wire::ReplicatedEvents& message = *to.mutable_replicated_events();
-  for (const Event& event : from.events) {
-    wire::Event& made = *message.add_events();
-    made.set_process(event.process);
-    made.set_number(event.number);
-    made.set_host(event.host);
-    made.set_at(event.at.count());
-    made.set_kind(event.kind);
-    made.set_subject(event.subject);
-    made.set_message(event.message);
-  }
-  for (const EventsKnown& known : from.known) {
-    wire::EventsKnown& made = *message.add_known();
-    made.set_process(known.process);
-    made.set_up_to(known.up_to);
-  }
-  message.set_asks(from.asks);
-  message.set_audit(from.audit);
-}
-
-ReplicatedEvents get(const wire::ReplicatedEvents& from, Checker& check) {
-  ReplicatedEvents to;
-  for (const wire::Event& event : from.events()) {
-    check.require(!event.process().empty() && event.number() != 0,
-                  "events: an event without a name");
-    to.events.push_back({check.name(event.process(), "events: process too long"), event.number(),
-                         check.name(event.host(), "events: host too long"), Duration(event.at()),
-                         check.name(event.kind(), "events: kind too long"),
-                         check.name(event.subject(), "events: subject too long"), event.message()});
-  }
-  for (const wire::EventsKnown& known : from.known()) {
-    to.known.push_back({check.name(known.process(), "events: process too long"), known.up_to()});
-  }
-  to.asks = from.asks();
-  to.audit = from.audit();
-  return to;
-}
-
-Hello get(const wire::Hello& from, Checker& check) {
-  return {from.version(), check.name(from.software(), "hello: version too long"),
-          check.name(from.process(), "hello: process too long"), from.answer(), from.link()};
-}
-
-CommandResult get(const wire::CommandResult& from, Checker& check) {
-  check.require(from.has_id(), "command result: no id");
-  check.require(!from.refused() || !from.ok(), "command result: both refused and done");
-  return {codec::get(from.id(), check), from.refused(), from.ok(), from.error()};
-}
-
-Forward get(const wire::Forward& from, Checker& check) {
-  check.require(!from.id().empty() && !from.method().empty() && !from.target().empty(),
-                "forward: a part is missing");
-  return {check.name(from.id(), "forward: id too long"),
-          check.name(from.method(), "forward: method too long"),
-          from.target(),
-          from.body(),
-          codec::get(from.term()),
-          Time(from.heartbeat_at()),
-          Duration(from.valid()),
-          check.name(from.user(), "forward: name of a user too long"),
-          check.name(from.role(), "forward: role too long"),
-          check.name(from.token(), "forward: token too long")};
-}
-
-ForwardAnswer get(const wire::ForwardAnswer& from, Checker& check) {
-  check.require(!from.id().empty(), "forward answer: no id");
-  check.require(from.status() >= 100 && from.status() <= 599, "forward answer: impossible status");
-  return {check.name(from.id(), "forward answer: id too long"), from.status(), from.body(),
-          from.part(), from.more()};
-}
-
-PeerMessage message_of(const wire::Envelope& from, Checker& check) {
-  using Case = wire::Envelope::KindCase;
-  switch (from.kind_case()) {
-    case Case::kHello:
-      return get(from.hello(), check);
-    case Case::kElection:
-      return codec::get(from.election(), check);
-    case Case::kReport:
-      return codec::get(from.report(), check);
-    case Case::kReportRequest:
-      return get(from.report_request(), check);
-    case Case::kCommand:
-      return codec::get(from.command(), check);
-    case Case::kCommandResult:
-      return get(from.command_result(), check);
-    case Case::kForward:
-      return get(from.forward(), check);
-    case Case::kForwardAnswer:
-      return get(from.forward_answer(), check);
-    case Case::kReplicatedEvents:
-      return get(from.replicated_events(), check);
-    case Case::kImageRequest:
-      return codec::get(from.image_request(), check);
-    case Case::kImageBytes:
-      return codec::get(from.image_bytes(), check);
-    case Case::kExpectVm:
-      return codec::get(from.expect_vm(), check);
-    case Case::kVmExpected:
-      return codec::get(from.vm_expected(), check);
-    case Case::kTunnelPart:
-      return codec::get(from.tunnel_part(), check);
-    case Case::kBackup:
-      return BackupMessage{from.backup()};
-    case Case::kLinkReport:
-      return get(from.link_report());
-    case Case::kAddressTest:
-      return get(from.address_test(), check);
-    case Case::kAddressTested:
-      return get(from.address_tested(), check);
-    case Case::KIND_NOT_SET:
-      break;
-  }
-  check.require(false, "unknown kind of message");
-  return {};
-}
 
 namespace pb = google::protobuf;
 
 constexpr std::size_t uncounted_bytes_max =
     64 * 1024;                 // A smaller message cannot exceed the limit.
-constexpr int depth_max = 32;  // Valid messages are nested at most 6 deep.
+constexpr int depth_max = 32;  // Valid messages are nested at most 10 deep.
 
 // Subtracts the number of fields, including nested ones, from `left`. Returns false if there are
 // too many. Malformed data is left for the parser to reject.
@@ -254,13 +184,15 @@ bool within_field_limit(std::string_view bytes) {
          count_fields(bytes, wire::Envelope::descriptor(), 0, left);
 }
 
+const pb::OneofDescriptor& kinds() { return *wire::Envelope::descriptor()->oneof_decl(0); }
+
 }  // namespace
 
 std::string encode(const PeerMessage& message, std::uint64_t copy_id) {
   wire::Envelope envelope;
   envelope.set_version(wire_version);
   envelope.set_copy_id(copy_id);
-  std::visit([&envelope](const auto& kind) { put(kind, envelope); }, message);
+  codec::write_oneof(message, envelope, kinds(), codec::Purpose::message);
   return envelope.SerializeAsString();
 }
 
@@ -273,13 +205,17 @@ std::optional<PeerMessage> decode(std::string_view bytes, std::string& error,
     error = "too many fields";
     return std::nullopt;
   }
-  return codec::decode_as<wire::Envelope>(bytes, error, [&](const auto& envelope, Checker& check) {
-    if (copy_id != nullptr) *copy_id = envelope.copy_id();
-    // A Hello is read in any version, so that the transport can say why it refuses the peer.
-    check.require(envelope.version() == wire_version || envelope.has_hello(),
-                  "incompatible protocol version");
-    return check.ok() ? message_of(envelope, check) : PeerMessage();
-  });
+  codec::Checker check(error);
+  wire::Envelope envelope;
+  if (!codec::parse_message(bytes, envelope, check)) return std::nullopt;
+  if (copy_id != nullptr) *copy_id = envelope.copy_id();
+  // A Hello is read in any version, so that the transport can say why it refuses the peer.
+  check.require(envelope.version() == wire_version || envelope.has_hello(),
+                "incompatible protocol version");
+  PeerMessage message;
+  check.require(check.ok() && codec::read_oneof(envelope, kinds(), message, check),
+                "unknown kind of message");
+  return check.ok() ? std::optional(std::move(message)) : std::nullopt;
 }
 
 }  // namespace cierzo

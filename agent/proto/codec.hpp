@@ -13,7 +13,7 @@
 
 #include "agent/proto/messages.hpp"
 #include "election/durable.hpp"
-#include "resources/model/resource.hpp"
+#include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
 
@@ -30,6 +30,10 @@ inline constexpr std::size_t message_parts_max = 500'000;
 // On failure every decoder returns nothing and sets `error`, such as "unknown kind of message".
 [[nodiscard]] std::optional<PeerMessage> decode(std::string_view bytes, std::string& error,
                                                 std::uint64_t* copy_id = nullptr);
+
+// Returns the SHA-256 of the report's encoding without its ages, number and wall clock, so that
+// time alone never changes it. Only the reporting host computes it (Report::digest).
+[[nodiscard]] std::string report_digest(const Report& report);
 
 // ---- Catalog entries. The catalog itself treats them as opaque bytes.
 [[nodiscard]] std::string encode_resource(const Resource& resource);

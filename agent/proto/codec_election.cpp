@@ -289,16 +289,19 @@ election::Body body_of(const wire::ElectionMessage& from, Checker& check) {
   return {};
 }
 
-}  // namespace
-
-void put(const election::Message& message, wire::Envelope& envelope) {
-  wire::ElectionMessage& to = *envelope.mutable_election();
+wire::ElectionMessage put_message(const election::Message& message) {
+  wire::ElectionMessage to;
   to.set_cluster(message.cluster);
   std::visit([&to](const auto& body) { put(body, to); }, message.body);
+  return to;
 }
 
-election::Message get(const wire::ElectionMessage& from, Checker& check) {
+election::Message get_message(const wire::ElectionMessage& from, Checker& check) {
   return {check.name(from.cluster(), "election: cluster id too long"), body_of(from, check)};
 }
+
+}  // namespace
+
+void describe(Table<election::Message>& table) { table.delegate(put_message, get_message); }
 
 }  // namespace cierzo::codec

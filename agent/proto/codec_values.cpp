@@ -36,6 +36,12 @@ Stamp get(const wire::Stamp& from, Checker& check) {
   return {get(from.term()), from.sequence()};
 }
 
+void describe(Table<Term>& table) {
+  table.delegate<wire::Term>(put, [](const wire::Term& from, Checker&) { return get(from); });
+}
+
+void describe(Table<Stamp>& table) { table.delegate<wire::Stamp>(put, get); }
+
 wire::BootTime put(const BootTime& at) {
   wire::BootTime to;
   to.set_boot(at.boot);

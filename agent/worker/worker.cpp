@@ -45,7 +45,7 @@ Action without_secrets(Action action) {
 
 HostCapacity reported_capacity(const HostPoll& poll) {
   const auto rounded = [](std::uint64_t kib) { return kib - kib % free_memory_step_kib; };
-  HostCapacity capacity = poll.capacity;
+  HostCapacity capacity = poll.host.capacity;
   const std::uint64_t used = std::min(poll.memory_used_kib, capacity.memory_total_kib);
   capacity.memory_free_kib = rounded(capacity.memory_total_kib - used);
   capacity.memory_returning_kib = rounded(capacity.memory_returning_kib);
@@ -349,7 +349,7 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   // The VM's resources are freed now, so that the next plan can restart it on this host.
   HostPoll& poll = last_poll_;
   poll.memory_used_kib -= std::min(poll.memory_used_kib, local.vm->memory_kib);
-  poll.capacity.memory_returning_kib += local.vm->memory_kib;
+  poll.host.capacity.memory_returning_kib += local.vm->memory_kib;
   poll.cpus_used -= std::min(poll.cpus_used, local.vm->vcpus);
   local.note_end(deps_.executor.now());
   local.vm.reset();
@@ -374,7 +374,7 @@ void Worker::poll() {
         const std::uint64_t mapping_id = guard.mapping_id();
         HostPoll poll = drivers.compute.poll();
         if (poll.outcome.ok() && register_with_guard(poll, guard)) guard.set_complete(mapping_id);
-        if (poll.outcome.ok()) poll.originals = drivers.compute.hold_originals(originals);
+        if (poll.outcome.ok()) poll.host.originals = drivers.compute.hold_originals(originals);
         for (const std::string& path : asked) {
           if (poll.images.digests.contains(path)) continue;
           if (drivers.images.has_path(path)) {
@@ -608,7 +608,9 @@ bool Worker::awaits_volumes(const InstanceName& name) const {
 Report Worker::report() const {
   const Time now = deps_.executor.now();
   const election::CommandContext host_lease = deps_.owner.host_lease();
+  const HostPoll& poll = last_poll_;
   Report report;
+  static_cast<HostInventory&>(report) = poll.host;
   report.host = config_.self;
   report.boot = config_.boot;
   report.state_id = config_.state_id;
@@ -623,12 +625,10 @@ Report Worker::report() const {
   if (!hypervisor_answers_) report.hypervisor_error = hypervisor_error_;
   report.disks_unreadable = disks_unreadable_;
   report.guard_error = deps_.guard.error(now);
-  const HostPoll& poll = last_poll_;
   report.capacity = reported_capacity(poll);
   report.images = poll.images.digests;
   report.images_asked = images_looked_for_;
   report.contents = poll.images.contents;
-  report.originals = poll.originals;
   report.copies = copier_.copies();
   for (const NetworkConfig& network : config_.networks) {
     if (!poll.bridges_missing.contains(network.bridge)) report.networks.push_back(network.cidr);
@@ -637,11 +637,8 @@ Report Worker::report() const {
     report.networks.emplace_back("none");  // An empty list would accept every address.
   }
   report.network_states = network_.health().networks(now);
-  report.migrates = migrator_.able() && poll.migrates;
-  report.migration_problem = poll.migration_problem;
-  report.replicates = poll.replicates;
-  report.replication_problem = poll.replication_problem;
-  report.replicas = poll.replicas;
+  if (!migrator_.able() && report.supports(Capability::live_migration))
+    report.capabilities.erase(Capability::live_migration);
   for (const auto& [name, local] : locals_) {
     const Leave* leave = migrator_.leave(name);
     if (local.is_obsolete(leave, now)) continue;
@@ -656,7 +653,6 @@ Report Worker::report() const {
   report.retained = storage_.retained();
   report.pool = poll.disks.pool;
   report.gateway = gateway_.report(config_.self);
-  report.filter = poll.filter;
   report.shared_digest = shared_digest_;
   report.software = CIERZO_VERSION;
   return report;

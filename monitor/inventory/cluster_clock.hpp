@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "resources/model/cluster_state.hpp"
+#include "resources/model/host.hpp"
 
 namespace cierzo {
 

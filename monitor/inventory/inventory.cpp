@@ -38,14 +38,13 @@ void Inventory::take(const Report& report, Time now) {
     return;
   }
   poll_errors_.erase(report.host);
-  Known known{report, report_digest(report)};
-  for (ImageCopy& copy : known.report.copies) age_to_time(copy.failure, now);
-  for (Observed& seen : known.report.instances) {
+  Report& known = known_[report.host] = report;
+  for (ImageCopy& copy : known.copies) age_to_time(copy.failure, now);
+  for (Observed& seen : known.instances) {
     seen.host = report.host;  // A host can report only on itself.
     ages_to_times(seen, now);
   }
-  for (Observed& seen : known.report.gateway.guests) ages_to_times(seen, now);
-  known_[report.host] = std::move(known);
+  for (Observed& seen : known.gateway.guests) ages_to_times(seen, now);
 }
 
 void Inventory::forget(HostId host) {
@@ -61,7 +60,7 @@ PollError Inventory::poll_error(HostId host) const {
 
 const Report* Inventory::of(HostId host) const {
   const auto found = known_.find(host);
-  return found == known_.end() ? nullptr : &found->second.report;
+  return found == known_.end() ? nullptr : &found->second;
 }
 
 std::string Inventory::digest(HostId host) const {
@@ -127,27 +126,11 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
   for (const HostFacts& host : hosts) {
     HostView& view = views.emplace_back();
     static_cast<HostFacts&>(view) = host;
-    view.hypervisor_error = poll_error(host.id).text;
-    if (const Report* report = of(host.id); report != nullptr) {
+    if (const Report* report = of(host.id); report == nullptr) {
+      view.hypervisor_error = poll_error(host.id).text;
+    } else {
+      static_cast<HostInventory&>(view) = *report;
       view.inventory_known = true;
-      view.hypervisor_answers = report->hypervisor_answers;
-      view.guard_error = report->guard_error;
-      view.capacity = report->capacity;
-      view.images = report->images;
-      view.images_asked = report->images_asked;
-      view.contents = report->contents;
-      view.copies = report->copies;
-      view.networks = report->networks;
-      view.migrates = report->migrates;
-      view.migration_problem = report->migration_problem;
-      view.storage = report->storage;
-      view.retained = report->retained;
-      view.replicates = report->replicates;
-      view.replication_problem = report->replication_problem;
-      view.originals = report->originals;
-      view.replicas = report->replicas;
-      view.pool = report->pool;
-      view.gateway = report->gateway;
       view.network_states = network_states(host.id, hosts);
       // The other hosts have a current view of the pool.
       if (view.state != HostState::online)

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "monitor/inventory/report.hpp"
-#include "resources/model/cluster_state.hpp"
+#include "resources/model/host.hpp"
 
 namespace cierzo {
 
@@ -42,11 +42,7 @@ class Inventory {
                                                          const std::vector<HostFacts>& hosts) const;
 
  private:
-  struct Known {
-    Report report;  // Its ages are converted to the leader's clock.
-    std::string digest;
-  };
-  std::map<HostId, Known> known_;
+  std::map<HostId, Report> known_;           // Their ages are converted to the leader's clock.
   std::map<HostId, PollError> poll_errors_;  // The errors of hosts without an inventory.
 };
 

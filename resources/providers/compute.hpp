@@ -11,8 +11,7 @@
 
 #include "resources/common/outcome.hpp"
 #include "resources/model/action.hpp"
-#include "resources/model/capacity.hpp"
-#include "resources/model/cluster_state.hpp"
+#include "resources/model/host.hpp"
 #include "resources/model/vm_metadata.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/image_store.hpp"
@@ -54,21 +53,16 @@ struct HostPoll {
   // The instances that Migration::expect() prepared for, and whose VM is not here and never ran
   // here. Their disks may be incomplete, so `disks` omits them. remove_disk() deletes them.
   std::vector<InstanceName> unarrived;
-  bool migrates = false;            // VMs can be live-migrated to and from this host.
-  std::string migration_problem;    // Otherwise the reason, for an administrator.
-  bool replicates = false;          // The host can be a primary, and can keep replicas.
-  std::string replication_problem;  // Otherwise the reason, for an administrator.
-  std::vector<Replica> replicas;    // By instance and generation.
-  HostCapacity capacity;  // Without the free figures, which the worker derives from the next two.
+  // The worker reports this with the members that it produces itself. The capacity lacks the free
+  // figures, which the worker derives from the next two.
+  HostInventory host;
   // These count every VM, also foreign ones, and leave no more than is really free. They can exceed
   // the totals.
   std::uint64_t memory_used_kib = 0;
   int cpus_used = 0;
   std::set<std::string> bridges_missing;  // Bridges of configured networks that do not exist.
   std::map<std::string, long> bridge_mtus;  // Of the others, in bytes.
-  std::vector<std::string> repairs;       // One sentence for each problem that the poll fixed.
-  std::vector<OriginalVm> originals{};    // The worker adds them from hold_originals().
-  FilterReport filter{};
+  std::vector<std::string> repairs;         // One sentence for each problem that the poll fixed.
 };
 
 // What the hypervisor sees of a guest, without the guest's help.

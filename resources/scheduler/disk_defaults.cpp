@@ -24,9 +24,11 @@ struct ReplicationPool {
 // A host whose abilities are unknown counts, unless all hosts that have reported cannot replicate.
 ReplicationPool find_replication_pool(const Instance& instance, const ClusterState& cluster) {
   const auto is_unable = [](const HostView& host) {
-    return host.inventory_known && host.hypervisor_answers && !host.replicates;
+    return host.inventory_known && host.hypervisor_answers &&
+           !host.supports(Capability::replication);
   };
-  const bool any_able = std::ranges::any_of(cluster.hosts, &HostView::replicates);
+  const bool any_able = std::ranges::any_of(
+      cluster.hosts, [](const HostView& host) { return host.supports(Capability::replication); });
   const bool unknown_count = any_able || std::ranges::none_of(cluster.hosts, is_unable);
   ReplicationPool pool;
   const HostView* unable = nullptr;
@@ -34,9 +36,9 @@ ReplicationPool find_replication_pool(const Instance& instance, const ClusterSta
   for (const HostView& host : cluster.hosts) {
     if (!pool_rank(instance, host)) continue;
     ++members;
-    if (host.replicates || (!is_unable(host) && unknown_count)) {
+    if (host.supports(Capability::replication) || (!is_unable(host) && unknown_count)) {
       pool.hosts.push_back(&host);
-    } else if (!unable || unable->replication_problem.empty()) {
+    } else if (!unable || unable->problem_with(Capability::replication).empty()) {
       unable = &host;
     }
   }
@@ -44,8 +46,8 @@ ReplicationPool find_replication_pool(const Instance& instance, const ClusterSta
     pool.shortage = members == 0 ? "its pool has no host" : "its pool has only one host";
   } else if (pool.hosts.size() < 2) {
     pool.shortage = "its pool lacks two hosts that can replicate";
-    if (!unable->replication_problem.empty()) {
-      pool.shortage += "; " + unable->name + ": " + unable->replication_problem;
+    if (!unable->problem_with(Capability::replication).empty()) {
+      pool.shortage += "; " + unable->name + ": " + unable->problem_with(Capability::replication);
     }
   }
   return pool;

@@ -132,8 +132,8 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
 
 // Returns why the host cannot be the destination of a live migration, regardless of its image.
 std::string live_problem(const PlacementRequest& request, const HostView& host) {
-  if (!request.live_from || host.migrates) return {};
-  const std::string& why = host.migration_problem;
+  if (!request.live_from || host.supports(Capability::live_migration)) return {};
+  const std::string why = host.problem_with(Capability::live_migration);
   return "does not accept live migrations" + (why.empty() ? "" : ": " + why);
 }
 

@@ -23,8 +23,8 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
   if (Reason why = cannot_take_with_image(capacity, instance); !why.empty()) return why.text;
   if (host.drain != HostDrain::no) return describe_drain(host);
   if (host.maintenance) return "is in maintenance";
-  if (!host.replicates) {
-    const std::string& why = host.replication_problem;
+  if (!host.supports(Capability::replication)) {
+    const std::string why = host.problem_with(Capability::replication);
     return "cannot keep replicas" + (why.empty() ? "" : ": " + why);
   }
   if (Reason why = ledger.storage_problem(instance, host); !why.empty()) return why.text;

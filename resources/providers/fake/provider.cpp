@@ -173,10 +173,10 @@ HostPoll FakeProvider::poll() {
   for (const InstanceName& name : disks_.expected) {
     if (!vms_.contains(name)) poll.unarrived.push_back(name);
   }
-  poll.migrates = static_cast<bool>(config_.reach);
+  if (config_.reach) poll.host.capabilities[Capability::live_migration] = "";
   poll.images = images_.list();
-  poll.capacity.memory_total_kib = config_.memory_total_kib;
-  poll.capacity.cpus_total = config_.cpus_total;
+  poll.host.capacity.memory_total_kib = config_.memory_total_kib;
+  poll.host.capacity.cpus_total = config_.cpus_total;
   poll.memory_used_kib = foreign_memory_kib_;
   poll.cpus_used = foreign_vcpus_;
   for (const auto& [name, vm] : vms_) {
@@ -191,9 +191,9 @@ HostPoll FakeProvider::poll() {
     poll.cpus_used += vm.vcpus;
   }
   replication_->fill(poll);
-  poll.capacity.memory_returning_kib =
-      poll.capacity.memory_total_kib -
-      std::min(poll.capacity.memory_total_kib, poll.memory_used_kib);
+  poll.host.capacity.memory_returning_kib =
+      poll.host.capacity.memory_total_kib -
+      std::min(poll.host.capacity.memory_total_kib, poll.memory_used_kib);
   return poll;
 }
 

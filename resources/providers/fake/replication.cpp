@@ -241,9 +241,9 @@ void FakeReplication::check_link(const InstanceName& name, Vm& vm, bool disk_err
 }
 
 void FakeReplication::fill(HostPoll& poll) {
-  poll.replicates = static_cast<bool>(host_.config_.reach_replica);
-  if (!poll.replicates) return;
-  poll.replicas = replicas();
+  if (!host_.config_.reach_replica) return;
+  poll.host.capabilities[Capability::replication] = "";
+  poll.host.replicas = replicas();
   for (PolledVm& polled : poll.vms) {
     if (!storage_traits(polled.metadata.disk).replicated) continue;
     Vm& vm = *host_.find(polled.metadata.instance);

@@ -17,24 +17,26 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     }
     const Share share =
         share_of_vms(capacity_, node_info_.memory, static_cast<int>(node_info_.cpus));
-    poll.capacity.memory_total_kib = share.memory_kib;
-    poll.capacity.memory_reserved_kib = share.memory_reserved_kib;
-    poll.capacity.cpus_total = share.cpus;
+    poll.host.capacity.memory_total_kib = share.memory_kib;
+    poll.host.capacity.memory_reserved_kib = share.memory_reserved_kib;
+    poll.host.capacity.cpus_total = share.cpus;
   }
   for (const auto& row : rows) {  // Foreign domains use capacity too.
     poll.memory_used_kib += row.memory_kib;
     poll.cpus_used += row.vcpus;
   }
   const std::uint64_t host_memory =
-      poll.capacity.memory_total_kib + poll.capacity.memory_reserved_kib;
-  poll.capacity.memory_returning_kib = host_memory - std::min(host_memory, poll.memory_used_kib);
+      poll.host.capacity.memory_total_kib + poll.host.capacity.memory_reserved_kib;
+  poll.host.capacity.memory_returning_kib =
+      host_memory - std::min(host_memory, poll.memory_used_kib);
   if (invented_) return;
   // Report no more than is really free, because other programs use memory too.
   const auto available = memory_available_kib();
-  poll.capacity.memory_returning_kib = std::min(poll.capacity.memory_returning_kib, available);
-  if (poll.capacity.memory_total_kib > available) {
+  poll.host.capacity.memory_returning_kib =
+      std::min(poll.host.capacity.memory_returning_kib, available);
+  if (poll.host.capacity.memory_total_kib > available) {
     poll.memory_used_kib =
-        std::max(poll.memory_used_kib, poll.capacity.memory_total_kib - available);
+        std::max(poll.memory_used_kib, poll.host.capacity.memory_total_kib - available);
   }
 }
 

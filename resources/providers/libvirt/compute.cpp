@@ -77,13 +77,13 @@ void LibvirtCompute::maintain_ports(const std::vector<DomainRow>& rows, HostPoll
       if (filter && plug.interface == tap_name(name, 0, false)) filter->mac = plug.mac;
     }
     vms[name] = {row.metadata->incarnation, std::move(filter)};
-    if (row.bypasses_filter) poll.filter.unfiltered.push_back(name);
+    if (row.bypasses_filter) poll.host.filter.unfiltered.push_back(name);
   }
-  std::ranges::sort(poll.filter.unfiltered);
+  std::ranges::sort(poll.host.filter.unfiltered);
   const Firewall::State firewall = test_driver_ ? Firewall::State{} : firewall_.maintain(vms);
-  poll.filter.error = firewall.error;
-  poll.filter.dropping.assign(firewall.dropping.begin(), firewall.dropping.end());
-  poll.filter.addresses = firewall.addresses;
+  poll.host.filter.error = firewall.error;
+  poll.host.filter.dropping.assign(firewall.dropping.begin(), firewall.dropping.end());
+  poll.host.filter.addresses = firewall.addresses;
   if (firewall.restored && firewall.error.empty())
     poll.repairs.push_back("another program had deleted Cierzo's nftables rules: reloaded them");
   for (const DomainRow& row : rows) {
@@ -148,12 +148,12 @@ HostPoll LibvirtCompute::poll() {
       }
     }
     hypervisor_.processes.forget_dead_except(shown);
+    std::string& no_migration = poll.host.capabilities[Capability::live_migration];
     if (const unsigned opened = hypervisor_.link.opened(); migration_checked_at_ != opened) {
-      poll.migration_problem = test_driver_ ? "libvirt's test driver does not support it"
-                                            : migration_problem(connection);
-      if (poll.migration_problem.empty()) migration_checked_at_ = opened;
+      no_migration = test_driver_ ? "libvirt's test driver does not support it"
+                                  : migration_problem(connection);
+      if (no_migration.empty()) migration_checked_at_ = opened;
     }
-    poll.migrates = poll.migration_problem.empty();
     for (const auto& domain : poll.vms) {
       // The VM may run although its use of the disk was not recorded, for example because someone
       // resumed it with virsh. If the file system is full, the next poll tries again.

@@ -348,9 +348,9 @@ Decision Redundancy::rebuild(const Subject& s) {
   }
   const Observed& vm = *s.vm;
   const HostView& primary = *ctx_.index.host(vm.host);
-  if (!primary.replicates) {
-    return pause(ReasonCode::replica_missing,
-                 primary.name + " cannot replicate disks: " + primary.replication_problem);
+  if (!primary.supports(Capability::replication)) {
+    return pause(ReasonCode::replica_missing, primary.name + " cannot replicate disks: " +
+                                                  primary.problem_with(Capability::replication));
   }
   const bool is_recorded = record.host == vm.host && record.next_host == HostId{};
   if (vm.link.state != Link::none || !is_recorded || !record.restore.empty() || record.abandoned) {

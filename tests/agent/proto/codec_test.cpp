@@ -74,22 +74,80 @@ TEST(Codec, stored_records_survive_a_round_trip) {
   fields::Filler().fill(breaker);
   EXPECT_EQ(decode_breaker(encode_breaker(breaker), error), breaker);
   EXPECT_FALSE(decode_breaker(encode_breaker({}), error));
-  EXPECT_EQ(error, "circuit breaker: a part is missing");
+  EXPECT_EQ(error, "BreakerRecord.instance: is missing");
   DiskRecord disk;
   fields::Filler().fill(disk);
   EXPECT_EQ(decode_disk_record(encode_disk_record(disk), error), disk);
   EXPECT_FALSE(decode_disk_record(encode_disk_record({}), error));
-  EXPECT_EQ(error, "disk record: a part is missing");
+  EXPECT_EQ(error, "DiskRecord.instance: is missing");
   Move move;
   fields::Filler().fill(move);
   EXPECT_EQ(decode_move(encode_move(move), error), move);
   EXPECT_FALSE(decode_move(encode_move({}), error));
-  EXPECT_EQ(error, "move: a part is missing");
+  EXPECT_EQ(error, "MoveRecord.instance: is missing");
   const BootRecord boots{
       {{HostId{1}, "a"}, {HostId{2}, "b"}}, {HostId{2}}, {ResourceName{"web"}}, Duration{9}};
   EXPECT_EQ(decode_boots(encode_boots(boots), error), boots);
   EXPECT_FALSE(decode_boots(encode_boots({{{HostId{0}, "a"}}, {}, {}, {}}), error));
-  EXPECT_EQ(error, "boots: a host without its id");
+  EXPECT_EQ(error, "BootRecord: a host without its ID");
+}
+
+template <class Record>
+void expect_round_trip(std::string (*encode_it)(const Record&),
+                       std::optional<Record> (*decode_it)(std::string_view, std::string&)) {
+  Record record;
+  Filler().fill(record);
+  std::string error;
+  const auto again = decode_it(encode_it(record), error);
+  ASSERT_TRUE(again) << error;
+  EXPECT_EQ(Dump::of(*again), Dump::of(record));
+}
+
+TEST(Codec, every_field_of_the_other_records_is_stored) {
+  expect_round_trip(encode_revision, decode_revision);
+  expect_round_trip(encode_stopped_host, decode_stopped_host);
+  expect_round_trip(encode_host_shutdown, decode_host_shutdown);
+  expect_round_trip(encode_cluster_shutdown, decode_cluster_shutdown);
+  expect_round_trip(encode_maintenance, decode_maintenance);
+  expect_round_trip(encode_boots, decode_boots);
+  expect_round_trip(encode_outputs, decode_outputs);
+  expect_round_trip(encode_cloud, decode_cloud);
+  expect_round_trip(encode_cloud_identity, decode_cloud_identity);
+  expect_round_trip(encode_launch, decode_launch);
+  std::string error;
+  for (const HostDrain drain : {HostDrain::keep_disks, HostDrain::all})
+    EXPECT_EQ(decode_drain(encode_drain(drain), error), drain);
+}
+
+TEST(Codec, the_rules_of_the_rows_are_enforced) {
+  Report report;
+  Filler().fill(report);
+  make_consistent(report);
+  const auto after = [&](auto change) {
+    wire::Envelope sent;
+    sent.ParseFromString(encode(report));
+    change(*sent.mutable_report()->mutable_inventory(),
+           *sent.mutable_report()->mutable_instances(0));
+    std::string error;
+    const auto got = decode(sent.SerializeAsString(), error);
+    return got ? std::to_string(std::get<Report>(*got).instances[0].since.count()) : error;
+  };
+  EXPECT_EQ(after([](auto&, auto& vm) { vm.set_since(-5); }), "0") << "an age is clamped";
+  EXPECT_EQ(after([](auto&, auto& vm) { vm.set_resets(-1); }), "Observed.resets: is out of range");
+  EXPECT_EQ(after([](auto&, auto& vm) { vm.clear_start(); }), "Observed.start: is missing");
+  EXPECT_EQ(after([](auto&, auto& vm) { vm.set_run(wire::RUN_UNSPECIFIED); }),
+            "Observed.run: is unknown");
+  EXPECT_EQ(after([](auto&, auto& vm) { *vm.add_roles() = vm.roles(0); }),
+            "Observed.roles: has a duplicate");
+  EXPECT_EQ(after([](auto&, auto& vm) {
+              vm.mutable_roles(0)->mutable_observed()->mutable_metrics(0)->set_value(std::nan(""));
+            }),
+            "MetricValue.value: is out of range");
+  EXPECT_EQ(after([](auto& host, auto&) { host.mutable_replicas(0)->set_port(65536); }),
+            "Replica.port: is out of range");
+  EXPECT_EQ(
+      after([](auto& host, auto&) { host.mutable_copies(0)->set_image(std::string(256, 'x')); }),
+      "ImageCopy.image: is too long");
 }
 
 TEST(Codec, output_of_programs_need_not_be_text) {
@@ -143,13 +201,13 @@ TEST(Codec, invalid_messages_are_rejected_with_a_reason) {
 
   bad = envelope(Hello{});
   bad.mutable_hello()->set_process(std::string(256, 'x'));
-  EXPECT_EQ(refusal(bad), "hello: process too long");
+  EXPECT_EQ(refusal(bad), "Hello.process: is too long");
 
   Report report;
   Filler().fill(report);
   make_consistent(report);
   report.instances[0].host = HostId{report.host.value + 1};
-  EXPECT_EQ(refusal(envelope(report)), "report: an instance of another host");
+  EXPECT_EQ(refusal(envelope(report)), "Report: an instance of another host");
 }
 
 // An empty field has two bytes on the wire and hundreds in memory, so 8 MiB would take gigabytes.
@@ -160,9 +218,9 @@ TEST(Codec, too_many_fields_are_rejected_before_parsing) {
   for (std::size_t i = 0; i <= message_parts_max; ++i) report.add_instances();
   EXPECT_EQ(refusal(many), "too many fields");
   report.clear_instances();
-  for (std::size_t i = 0; i <= message_parts_max; ++i) report.add_networks();
+  for (std::size_t i = 0; i <= message_parts_max; ++i) report.mutable_inventory()->add_networks();
   EXPECT_EQ(refusal(many), "too many fields");
-  report.mutable_networks()->DeleteSubrange(0, 1000);
+  report.mutable_inventory()->mutable_networks()->DeleteSubrange(0, 1000);
   EXPECT_NE(refusal(many), "too many fields");
 }
 
@@ -179,9 +237,9 @@ TEST(Codec, an_unknown_drain_state_is_refused) {
   Filler().fill(report);
   make_consistent(report);
   wire::Envelope bad = envelope(report);
-  bad.mutable_report()->mutable_instances(0)->mutable_roles(0)->set_draining(
+  bad.mutable_report()->mutable_instances(0)->mutable_roles(0)->mutable_observed()->set_draining(
       static_cast<wire::Draining>(99));
-  EXPECT_EQ(refusal(bad), "report: unknown drain state");
+  EXPECT_EQ(refusal(bad), "RoleObserved.draining: is unknown");
 }
 
 // The decoder never crashes, and everything that it accepts can be encoded again.

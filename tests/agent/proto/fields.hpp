@@ -1,5 +1,5 @@
 // Visits every field of the encoded structures, so that the codec test cannot miss one. A new field
-// fails to compile here until its count is corrected, and then the test fails until it is encoded.
+// fails the test until it is encoded.
 #pragma once
 #include <sstream>
 #include <tuple>
@@ -9,350 +9,98 @@
 
 namespace cierzo::fields {
 
-template <class T>
-inline constexpr int count = 0;
-
-template <>
-inline constexpr int count<Term> = 2;
-template <>
-inline constexpr int count<Stamp> = 2;
-template <>
-inline constexpr int count<BootTime> = 2;
-template <>
-inline constexpr int count<election::Timing> = 7;
-template <>
-inline constexpr int count<election::LongestLeases> = 3;
-template <>
-inline constexpr int count<election::CatalogChange> = 2;
-template <>
-inline constexpr int count<election::Catalog> = 2;
-template <>
-inline constexpr int count<election::CatalogDelta> = 4;
-template <>
-inline constexpr int count<election::Configuration> = 4;
-template <>
-inline constexpr int count<election::Election> = 3;
-template <>
-inline constexpr int count<election::Answer> = 3;
-template <>
-inline constexpr int count<election::Coordinator> = 3;
-template <>
-inline constexpr int count<election::Accept> = 7;
-template <>
-inline constexpr int count<election::Refuse> = 4;
-template <>
-inline constexpr int count<election::Heartbeat> = 6;
-template <>
-inline constexpr int count<election::HeartbeatAck> = 13;
-template <>
-inline constexpr int count<election::Store> = 3;
-template <>
-inline constexpr int count<election::Stored> = 3;
-template <>
-inline constexpr int count<election::Release> = 2;
-template <>
-inline constexpr int count<election::Fetch> = 1;
-template <>
-inline constexpr int count<election::FetchReply> = 2;
-template <>
-inline constexpr int count<election::StateQuery> = 3;
-template <>
-inline constexpr int count<election::StateAnswer> = 5;
-template <>
-inline constexpr int count<election::Found> = 1;
-template <>
-inline constexpr int count<election::MembersNews> = 3;
-template <>
-inline constexpr int count<election::Message> = 2;
-template <>
-inline constexpr int count<election::Record> = 12;
-template <>
-inline constexpr int count<VmSettings> = 15;
-template <>
-inline constexpr int count<GuestTimeouts> = 3;
-template <>
-inline constexpr int count<Volume> = 2;
-template <>
-inline constexpr int count<Instance> = 14;  // The base class counts as one field.
-template <>
-inline constexpr int count<SeatIsolation> = 2;
-template <>
-inline constexpr int count<ExternalDisk> = 2;
-template <>
-inline constexpr int count<PoolContents> = 3;
-template <>
-inline constexpr int count<RetainedDisk> = 13;
-template <>
-inline constexpr int count<DiskRecord> = 14;
-template <>
-inline constexpr int count<ReplicationRecord> = 5;
-template <>
-inline constexpr int count<DiskLayout> = 4;
-template <>
-inline constexpr int count<DiskSample> = 2;
-template <>
-inline constexpr int count<ReplicaLink> = 7;
-template <>
-inline constexpr int count<Replica> = 9;
-template <>
-inline constexpr int count<Replicate> = 12;
-template <>
-inline constexpr int count<RemoveDisk> = 4;
-template <>
-inline constexpr int count<RestoreDisk> = 2;
-template <>
-inline constexpr int count<ScriptInput> = 3;
-template <>
-inline constexpr int count<StartVm> = 5;
-template <>
-inline constexpr int count<StopVm> = 5;
-template <>
-inline constexpr int count<ResetVm> = 2;
-template <>
-inline constexpr int count<Resume> = 3;
-template <>
-inline constexpr int count<Configure> = 7;
-template <>
-inline constexpr int count<Member> = 4;
-template <>
-inline constexpr int count<RunScript> = 7;
-template <>
-inline constexpr int count<RoleCheck> = 8;
-template <>
-inline constexpr int count<SetHealthChecks> = 4;
-template <>
-inline constexpr int count<ForgetFailures> = 2;
-template <>
-inline constexpr int count<ImageFile> = 3;
-template <>
-inline constexpr int count<ImageContent> = 4;
-template <>
-inline constexpr int count<CopyImage> = 4;
-template <>
-inline constexpr int count<ImageCopy> = 6;
-template <>
-inline constexpr int count<MigrateVm> = 4;
-template <>
-inline constexpr int count<Leave> = 6;
-template <>
-inline constexpr int count<ExpectVm> = 3;
-template <>
-inline constexpr int count<VmExpected> = 4;
-template <>
-inline constexpr int count<ImageRequest> = 3;
-template <>
-inline constexpr int count<ImageBytes> = 5;
-template <>
-inline constexpr int count<TunnelPart> = 8;
-template <>
-inline constexpr int count<BackupMessage> = 1;
-template <>
-inline constexpr int count<CircuitBreaker> = 6;
-template <>
-inline constexpr int count<Action> = 4;
-template <>
-inline constexpr int count<Failure> = 3;
-template <>
-inline constexpr int count<RoleObserved> = 16;
-template <>
-inline constexpr int count<Joined> = 4;
-template <>
-inline constexpr int count<Observed> = 36;
-template <>
-inline constexpr int count<Silence> = 4;
-template <>
-inline constexpr int count<Reachability> = 4;
-template <>
-inline constexpr int count<NetworkState> = 4;
-template <>
-inline constexpr int count<Unfinished> = 2;
-template <>
-inline constexpr int count<HostCapacity> = 8;
-template <>
-inline constexpr int count<Report> = 37;
-template <>
-inline constexpr int count<FilterReport> = 4;
-template <>
-inline constexpr int count<OriginalVm> = 4;
-template <>
-inline constexpr int count<Hello> = 5;
-template <>
-inline constexpr int count<FailedLink> = 2;
-template <>
-inline constexpr int count<LinkReport> = 1;
-template <>
-inline constexpr int count<AddressTest> = 3;
-template <>
-inline constexpr int count<AddressTested> = 2;
-template <>
-inline constexpr int count<Command> = 5;
-template <>
-inline constexpr int count<CommandResult> = 4;
-template <>
-inline constexpr int count<ReportRequest> = 5;
-template <>
-inline constexpr int count<Forward> = 10;
-template <>
-inline constexpr int count<ForwardAnswer> = 5;
-template <>
-inline constexpr int count<Event> = 7;
-template <>
-inline constexpr int count<EventsKnown> = 2;
-template <>
-inline constexpr int count<ReplicatedEvents> = 4;
-template <>
-inline constexpr int count<Slot> = 4;
-template <>
-inline constexpr int count<CloudInit> = 2;
-template <>
-inline constexpr int count<Ssh> = 2;
-template <>
-inline constexpr int count<Resource> = 24;  // The base class counts as one field.
-template <>
-inline constexpr int count<RoleRules> = 3;
-template <>
-inline constexpr int count<MetricRef> = 2;
-template <>
-inline constexpr int count<TimeWindow> = 5;
-template <>
-inline constexpr int count<AutoscalePolicy> = 13;
-template <>
-inline constexpr int count<PauseVm> = 1;
-template <>
-inline constexpr int count<Overflow> = 6;
-template <>
-inline constexpr int count<GatewayPeer> = 8;
-template <>
-inline constexpr int count<SetGateway> = 3;
-template <>
-inline constexpr int count<GatewayReport> = 3;
-template <>
-inline constexpr int count<Move> = 4;
-template <>
-inline constexpr int count<StoppedHostRecord> = 2;
-
-// A structured binding cannot take apart a class that has both a base class and fields. all() lists
-// the fields of Resource and Instance by name, and these assertions notice a new one.
 struct AnyField {
   template <class T>
   operator T() const;
 };
-template <class T, std::size_t... I>
-constexpr bool takes_initializers(std::index_sequence<I...>) {
-  return requires { T{(void(I), AnyField{})...}; };
+
+// The number of initializers that an aggregate takes. A base class counts as one.
+template <class T, class... Fields>
+constexpr int count_initializers() {
+  if constexpr (requires { T{Fields{}..., AnyField{}}; }) {
+    return count_initializers<T, Fields..., AnyField>();
+  } else {
+    return sizeof...(Fields);
+  }
 }
-static_assert(takes_initializers<Resource>(std::make_index_sequence<count<Resource>>()));
-static_assert(!takes_initializers<Resource>(std::make_index_sequence<count<Resource> + 1>()));
-static_assert(takes_initializers<Instance>(std::make_index_sequence<count<Instance>>()));
-static_assert(!takes_initializers<Instance>(std::make_index_sequence<count<Instance> + 1>()));
 
 template <class T>
-auto& settings_of(T& x) {
-  return static_cast<std::conditional_t<std::is_const_v<T>, const VmSettings, VmSettings>&>(x);
+concept Struct = std::is_aggregate_v<T> && !requires(T x) {
+  x.begin();
+};
+
+template <class Base, class T>
+auto& base_of(T& x) {
+  return static_cast<std::conditional_t<std::is_const_v<T>, const Base, Base>&>(x);
 }
 
-// The fields as a tuple of references.
+// clang-format off
+#define CIERZO_BIND(number, ...) \
+  if constexpr (n == number) { auto& [__VA_ARGS__] = x; return std::tie(__VA_ARGS__); } else
+
+// The fields as a tuple of references. A structured binding cannot take apart a class that has both
+// a base class and fields, so those list their fields by name, and assertions notice a new one.
 template <class T>
 auto all(T& x) {
-  constexpr int n = count<std::remove_const_t<T>>;
-  // clang-format off
-  if constexpr (std::is_same_v<std::remove_const_t<T>, StartVm>) {
-    return std::tie(x.instance, x.incarnation, x.new_disk,
-                    x.existing_disk, x.replica);  // `replaces` is not sent.
-  } else if constexpr (std::is_same_v<std::remove_const_t<T>, Instance>) {
-    return std::tie(settings_of(x), x.name, x.resource, x.roles, x.positions, x.address, x.mac,
-                    x.image, x.spec_digest, x.stateful, x.external_disks, x.requirements,
-                    x.seat, x.isolation);
-  } else if constexpr (std::is_same_v<std::remove_const_t<T>, Resource>) {
-    return std::tie(settings_of(x), x.name, x.type, x.type_digest, x.ensure, x.slots, x.count,
-                    x.scaled, x.spared, x.leaving, x.first_mac, x.update, x.rules, x.priority,
-                    x.revision, x.attributes, x.secrets, x.default_disk, x.autoscale, x.overflow,
-                    x.in_cloud, x.backup, x.temporary, x.imported_from);
-  // `repairs` is not sent.
-  } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {
+  using Plain = std::remove_const_t<T>;
+  constexpr int n = count_initializers<Plain>();
+  if constexpr (std::is_same_v<Plain, StartVm>) {  // `replaces` is not sent.
+    static_assert(n == 6);
+    return std::tie(x.instance, x.incarnation, x.new_disk, x.existing_disk, x.replica);
+  } else if constexpr (std::is_same_v<Plain, RunScript>) {  // `repairs` is not sent.
+    static_assert(n == 8);
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
-  } else if constexpr (n == 1) { auto& [a] = x; return std::tie(a); }
-  else if constexpr (n == 2) { auto& [a, b] = x; return std::tie(a, b); }
-  else if constexpr (n == 3) { auto& [a, b, c] = x; return std::tie(a, b, c); }
-  else if constexpr (n == 4) { auto& [a, b, c, d] = x; return std::tie(a, b, c, d); }
-  else if constexpr (n == 5) { auto& [a, b, c, d, e] = x; return std::tie(a, b, c, d, e); }
-  else if constexpr (n == 6) { auto& [a, b, c, d, e, f] = x; return std::tie(a, b, c, d, e, f); }
-  else if constexpr (n == 7) {
-    auto& [a, b, c, d, e, f, g] = x;
-    return std::tie(a, b, c, d, e, f, g);
-  } else if constexpr (n == 8) {
-    auto& [a, b, c, d, e, f, g, h] = x;
-    return std::tie(a, b, c, d, e, f, g, h);
-  } else if constexpr (n == 9) {
-    auto& [a, b, c, d, e, f, g, h, i] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i);
-  } else if constexpr (n == 10) {
-    auto& [a, b, c, d, e, f, g, h, i, j] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j);
-  } else if constexpr (n == 11) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k);
-  } else if constexpr (n == 12) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l);
-  } else if constexpr (n == 13) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m);
-  } else if constexpr (n == 14) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o);
-  } else if constexpr (n == 15) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p);
-  } else if constexpr (n == 16) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q);
-  } else if constexpr (n == 19) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t);
-  } else if constexpr (n == 20) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u);
-  } else if constexpr (n == 22) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w);
-  } else if constexpr (n == 26) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3);
-  } else if constexpr (n == 28) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4,
-           z5] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5);
-  } else if constexpr (n == 29) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6);
-  } else if constexpr (n == 31) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6, z7, z8] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6, z7, z8);
-  } else if constexpr (n == 32) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6, z7, z8, z9] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6, z7, z8, z9);
-  } else if constexpr (n == 36) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6, z7, z8, z9, z10, z11, z12, z13] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6, z7, z8, z9, z10, z11, z12, z13);
-  } else {
-    static_assert(n == 37);
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6, z7, z8, z9, z10, z11, z12, z13, z14] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6, z7, z8, z9, z10, z11, z12, z13, z14);
-  }
-  // clang-format on
+  } else if constexpr (std::is_same_v<Plain, Instance>) {
+    static_assert(n == 14);
+    return std::tie(base_of<VmSettings>(x), x.name, x.resource, x.roles, x.positions, x.address,
+                    x.mac, x.image, x.spec_digest, x.stateful, x.external_disks, x.requirements,
+                    x.seat, x.isolation);
+  } else if constexpr (std::is_same_v<Plain, Resource>) {
+    static_assert(n == 24);
+    return std::tie(base_of<VmSettings>(x), x.name, x.type, x.type_digest, x.ensure, x.leaving,
+                    x.slots, x.count, x.scaled, x.spared, x.rules, x.autoscale, x.overflow,
+                    x.first_mac, x.update, x.priority, x.revision, x.attributes, x.secrets,
+                    x.default_disk, x.in_cloud, x.backup, x.temporary, x.imported_from);
+  } else if constexpr (std::is_same_v<Plain, Report>) {
+    static_assert(n == 17);
+    return std::tie(base_of<HostInventory>(x), x.host, x.boot, x.state_id, x.process, x.number,
+                    x.term, x.lease_epoch, x.executed, x.unfinished, x.polled, x.disks_unreadable,
+                    x.instances, x.software, x.wall_seconds, x.shared_digest, x.digest);
+  } else
+  CIERZO_BIND(1, a)
+  CIERZO_BIND(2, a, b)
+  CIERZO_BIND(3, a, b, c)
+  CIERZO_BIND(4, a, b, c, d)
+  CIERZO_BIND(5, a, b, c, d, e)
+  CIERZO_BIND(6, a, b, c, d, e, f)
+  CIERZO_BIND(7, a, b, c, d, e, f, g)
+  CIERZO_BIND(8, a, b, c, d, e, f, g, h)
+  CIERZO_BIND(9, a, b, c, d, e, f, g, h, i)
+  CIERZO_BIND(10, a, b, c, d, e, f, g, h, i, j)
+  CIERZO_BIND(11, a, b, c, d, e, f, g, h, i, j, k)
+  CIERZO_BIND(12, a, b, c, d, e, f, g, h, i, j, k, l)
+  CIERZO_BIND(13, a, b, c, d, e, f, g, h, i, j, k, l, m)
+  CIERZO_BIND(14, a, b, c, d, e, f, g, h, i, j, k, l, m, o)
+  CIERZO_BIND(15, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p)
+  CIERZO_BIND(16, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q)
+  CIERZO_BIND(17, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r)
+  CIERZO_BIND(18, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s)
+  CIERZO_BIND(19, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t)
+  CIERZO_BIND(20, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u)
+  CIERZO_BIND(21, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v)
+  CIERZO_BIND(22, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w)
+  CIERZO_BIND(35, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K)
+  CIERZO_BIND(36, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L)
+  CIERZO_BIND(37, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M)
+  CIERZO_BIND(38, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N)
+  static_assert(n < 0, "add a line for this number of fields");
 }
+#undef CIERZO_BIND
+// clang-format on
 
 // Gives every field a unique value that is not its default.
 class Filler {
@@ -405,12 +153,21 @@ class Filler {
       fill(x[key]);
     }
   }
+  template <class T, std::size_t N>
+  void fill(std::array<T, N>& x) {
+    for (T& one : x) fill(one);
+  }
+  template <class A, class B>
+  void fill(std::pair<A, B>& x) {
+    fill(x.first);
+    fill(x.second);
+  }
   template <class... T>
   void fill(std::variant<T...>& x) {
     std::visit([&](auto& one) { fill(one); }, x);
   }
-  template <class T>
-  requires(count<T> > 0) void fill(T& x) {
+  template <Struct T>
+  void fill(T& x) {
     std::apply([&](auto&... field) { (fill(field), ...); }, all(x));
   }
 
@@ -463,8 +220,8 @@ class Dump {
     out_ << '#' << x.index() << ' ';
     std::visit([&](const auto& one) { add(one); }, x);
   }
-  template <class T>
-  requires(count<T> > 0) void add(const T& x) {
+  template <Struct T>
+  void add(const T& x) {
     out_ << "{ ";
     std::apply([&](const auto&... field) { (add(field), ...); }, all(x));
     out_ << "} ";

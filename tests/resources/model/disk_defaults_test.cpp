@@ -21,7 +21,8 @@ class DiskDefaults : public ::testing::Test {
       host.id = HostId{i + 1};
       host.name = "node" + std::to_string(i + 1);
       host.state = HostState::online;
-      host.inventory_known = host.replicates = true;
+      host.inventory_known = true;
+      host.capabilities[Capability::replication] = "";
     }
   }
 
@@ -80,8 +81,7 @@ TEST_F(DiskDefaults, TheManifestOptsOut) {
 
 TEST_F(DiskDefaults, AnOfflineHostCountsButOneThatCannotReplicateDoesNot) {
   set_hosts(2);
-  cluster_.hosts[1].replicates = false;
-  cluster_.hosts[1].replication_problem = "qemu-nbd is missing";
+  cluster_.hosts[1].capabilities[Capability::replication] = "qemu-nbd is missing";
   apply();
   EXPECT_EQ(disk_of("database"), Disk::local);
   EXPECT_EQ(disks_.at(0).reason,

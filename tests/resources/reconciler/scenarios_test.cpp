@@ -145,8 +145,10 @@ class Scenario {
                                        std::stoi(c.option("cpus", "8")));
     if (!c.option("images").empty()) host.images.clear();
     for (const std::string& image : split(c.option("images"))) host.images[image] = "1";
-    host.replicates = c.option("replicates") == "yes";
-    if (host.replicates) set_image(host, "content", "vm.qcow2:same");
+    if (c.option("replicates") == "yes") {
+      host.capabilities[Capability::replication] = "";
+      set_image(host, "content", "vm.qcow2:same");
+    }
     host.networks = split(c.option("networks"));
     return {};
   }
@@ -436,7 +438,7 @@ class Scenario {
       else if (name == "shutdown")
         host.shutdown_at = cluster_.now + std::chrono::seconds(std::stoi(value));
       else if (name == "migrates")
-        host.migrates = (host.migration_problem = value == "yes" ? "" : value).empty();
+        host.capabilities[Capability::live_migration] = value == "yes" ? "" : value;
       else if (name == "memory")
         host.capacity.memory_total_kib = host.capacity.memory_free_kib = std::stoull(value) * 1024;
       else if (name == "disk")

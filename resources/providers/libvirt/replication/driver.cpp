@@ -230,13 +230,12 @@ void LibvirtReplication::check_link(const PolledVm& vm, Known& known) {
 }
 
 void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
-  poll.replicas = replicas_.list(poll.disks.promised_bytes);
+  poll.host.replicas = replicas_.list(poll.disks.promised_bytes);
   std::set<std::uint16_t> ports;
-  for (const Replica& replica : poll.replicas) ports.insert(replica.port);
+  for (const Replica& replica : poll.host.replicas) ports.insert(replica.port);
   firewall_.keep_replicas(ports);
-  poll.replication_problem =
+  poll.host.capabilities[Capability::replication] =
       poll.has_processes ? nbd_server_problem() : "libvirt's test driver does not support it";
-  poll.replicates = poll.replication_problem.empty();
   const std::lock_guard lock(mutex_);
   // A VM that has started since the poll began is only asked about again.
   std::erase_if(known_, [&](const auto& entry) {

@@ -23,8 +23,11 @@ constexpr int migrations_max = 3;
 std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   const HostView& home = *ctx.index.host(vm.host);
-  if (!home.migrates && home.migration_problem.empty()) return "";
-  if (!home.migrates) return home.name + " does not support it: " + home.migration_problem;
+  if (!home.supports(Capability::live_migration) &&
+      home.problem_with(Capability::live_migration).empty())
+    return "";
+  if (!home.supports(Capability::live_migration))
+    return home.name + " does not support it: " + home.problem_with(Capability::live_migration);
   if (is_taken_down(vm)) return "its services are being stopped";
   const std::string differs = outdated_settings(home, s.instance, vm);
   if (!differs.empty()) return "the VM is outdated: " + differs;
@@ -45,7 +48,8 @@ std::string pending_report(const Context& ctx, const Subject& s, const HostView&
   std::string unread;
   bool has_target = false;
   for (const HostView& host : ctx.cluster.hosts) {
-    const bool counts = host.id == home.id || (host.migrates && host.drain == HostDrain::no);
+    const bool counts = host.id == home.id ||
+                        (host.supports(Capability::live_migration) && host.drain == HostDrain::no);
     if (!counts || !StateIndex::answers(host)) continue;
     if (const ExternalDisk* disk = find_unreported(s.instance, host)) {
       return host.name + " has not reported on " + disk->source + " yet";
@@ -79,7 +83,7 @@ Decision await_arrival(Context& ctx, const Subject& s) {
 }  // namespace
 
 bool can_migrate(const HostView& home, const Instance& instance, const Observed& vm) {
-  return home.migrates && !is_taken_down(vm) && instance.ssh == Ssh{} &&
+  return home.supports(Capability::live_migration) && !is_taken_down(vm) && instance.ssh == Ssh{} &&
          vm.leave.failure.count < migrations_max && outdated_settings(home, instance, vm).empty();
 }
 

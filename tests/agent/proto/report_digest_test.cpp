@@ -1,9 +1,9 @@
-#include "monitor/inventory/report.hpp"
-
 #include <gtest/gtest.h>
 
 #include <functional>
 #include <vector>
+
+#include "agent/proto/codec.hpp"
 
 namespace cierzo {
 namespace {
@@ -29,6 +29,10 @@ TEST(ReportDigest, LeavesAgesOut) {
   Report older = sample();
   older.instances[0].since = 5s;
   older.instances[0].start.last = 5s;
+  older.instances[0].silence.since = 5s;
+  older.number = 2;
+  older.wall_seconds = 3;
+  older.digest = "d";
   EXPECT_EQ(report_digest(sample()), report_digest(older));
 }
 
@@ -48,7 +52,7 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
         r.unfinished.push_back({{{3, HostId{2}}, 7}, {}});
       },
       [](Report& r) { r.polled = false; },
-      [](Report& r) { r.hypervisor_answers = true; },
+      [](Report& r) { r.hypervisor_answers = false; },
       [](Report& r) { r.hypervisor_error = "hangs"; },
       [](Report& r) { r.guard_error = "hangs"; },
       [](Report& r) { r.capacity.memory_total_kib = 1; },
@@ -59,6 +63,8 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
       [](Report& r) { r.networks.push_back("192.168.0.0/16"); },
       [](Report& r) { r.contents["web.qcow2"].mode = 1; },
       [](Report& r) { r.copies.emplace_back().image = "web.qcow2"; },
+      [](Report& r) { r.capacity.disk_free_bytes = 1; },
+      [](Report& r) { r.capabilities[Capability::replication] = ""; },
       [](Report& r) { r.software = "2"; },
       [](Report& r) { r.instances[0].guest_error = "x"; },
       [](Report& r) { r.instances[0].presence = Presence::unknown; },

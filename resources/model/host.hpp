@@ -1,0 +1,152 @@
+// A host: what it reports of itself, and what the election and the catalog know of it. Pure.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "resources/model/capacity.hpp"
+#include "resources/model/image.hpp"
+#include "resources/model/observed.hpp"
+#include "resources/model/storage/original_vm.hpp"
+
+namespace cierzo {
+
+// An image transfer to the reporting host, which is in progress or has failed.
+struct ImageCopy {
+  std::string image;
+  HostId from;
+  std::uint64_t bytes = 0, done = 0;
+  bool in_progress = false;
+  Failure failure;
+  bool operator==(const ImageCopy&) const = default;
+};
+
+// A host's part as the cloud gateway. (rule 27)
+struct GatewayReport {
+  bool open = false;
+  // The connected cloud instances, by name. `spec_digest` is the endpoint that the gateway dials.
+  std::vector<Observed> guests{};
+};
+
+enum class Capability {
+  live_migration,  // VMs can be live-migrated to and from the host.
+  replication,     // It can be a primary, and can keep replicas.
+};
+
+// The facts that a host reports of itself. A poll, a report and the planner's view contain this one
+// struct, so a new fact needs a member here, a field in peer.proto, a row in codec_report.cpp, and
+// the code that produces it. Any change of a member sends a report, so values are sorted, and
+// figures that drift are rounded.
+struct HostInventory {
+  // If this is false, the host's instances and the other members are the last known state.
+  bool hypervisor_answers = true;
+  std::string hypervisor_error{};  // For messages. It is empty while the hypervisor answers.
+  // Why the host has no working guard, without which it gets no host lease; usually empty.
+  std::string guard_error{};
+  HostCapacity capacity{};
+  // The problem that keeps the host from each capability; empty if it has the capability. One that
+  // is not listed is missing for no reason that an administrator could act on.
+  std::map<Capability, std::string> capabilities{};
+  // The digests of the image directory by name and by path, and of the requested paths that exist.
+  std::map<std::string, std::string> images{};
+  // The sorted absolute paths that the host was asked about. It has those that `images` lists.
+  std::vector<std::string> images_asked{};
+  // The contents of the images in the image directory, as far as the host has read them. An entry
+  // that `images` lacks is a file that no VM can use, and has only a `problem`.
+  std::map<std::string, ImageContent> contents{};
+  std::vector<ImageCopy> copies{};      // By image.
+  std::vector<std::string> networks{};  // CIDRs such as "10.77.0.0/16". Empty allows any address.
+  // Empty if the host cannot probe its networks. In a HostView, a silent gateway is a fault if it
+  // answers another host.
+  std::vector<NetworkState> network_states{};
+  // For the external disks and the requirements (instance.hpp) that the leader has asked about.
+  StorageIdentities storage{};
+  std::vector<RetainedDisk> retained{};  // Its retention area, the oldest first.
+  std::vector<Replica> replicas{};       // By instance and generation.
+  PoolContents pool{};
+  GatewayReport gateway{};
+  std::vector<OriginalVm> originals{};  // Those that the leader has asked about, by UUID.
+  FilterReport filter{};
+
+  [[nodiscard]] bool supports(Capability capability) const {
+    const auto found = capabilities.find(capability);
+    return found != capabilities.end() && found->second.empty();
+  }
+  // Returns why the host lacks the capability. It is empty if it has it, or gives no reason.
+  [[nodiscard]] std::string problem_with(Capability capability) const {
+    const auto found = capabilities.find(capability);
+    return found == capabilities.end() ? "" : found->second;
+  }
+};
+
+enum class HostState { online, unreachable, lost, stopped };
+
+// Which VMs of a lost host have certainly stopped. (rule 14)
+enum class FencingStatus {
+  lease_expired,   // VMs with local disks, which the guard has paused.
+  disks_released,  // Also VMs with shared disks, which the guard has killed.
+  // All VMs, even with `on_isolation: ignore`. A fence program, a new boot ID or `agentctl
+  // confirm-lost` has established that.
+  proven,
+};
+
+// A drained host gets no new VMs, and its VMs are evacuated (evacuation.cpp). `keep_disks`
+// evacuates only those that keep their disk.
+enum class HostDrain { no, keep_disks, all };
+
+// A host as the election and the catalog see it.
+struct HostFacts {
+  HostId id;
+  std::string name, address;
+  HostState state = HostState::unreachable;
+  // The instances that had a VM or disk on the host when its agent stopped. For a host that was
+  // lost in maintenance, those that it had when the maintenance began.
+  std::set<InstanceName> instances_at_stop;
+  FencingStatus fencing_status = FencingStatus::lease_expired;  // Only for a lost host.
+  // When the status becomes `disks_released` by timeout; 0 means never.
+  Time disks_released_at{};
+  // When an unreachable host must be fenced, because its guard was down at its last heartbeat and
+  // it cannot become lost by timeout. It is 0 for other hosts. (rules 13, 14)
+  Time fencing_due{};
+  // An administrator confirmed the loss, so mass-failure protection allows the failover.
+  bool confirmed_lost = false;
+  // The loss was confirmed during a mass failure. It counts until no other host is away.
+  bool in_mass_failure = false;
+  bool returning = false;  // It responds, but its fencing record is not deleted yet.
+  bool added = false;      // It has not been seen since it became a member, so it has no VMs.
+  bool unjoined = false;   // Not seen since the cluster's recovery. It stays unreachable.
+  // Its agent stopped while it had no VM and no command, so `instances_at_stop` are only disks. The
+  // planner gets such a host as lost and fenced, without a confirmation. (rule 28)
+  bool vacated = false;
+};
+
+// A host together with its last report. Without a report, the inventory has its defaults.
+struct HostView : HostFacts, HostInventory {
+  // The host has reported to this leader, so it has no VM or disk that is not listed.
+  bool inventory_known = false;
+  HostDrain drain = HostDrain::no;
+  bool maintenance = false;  // The host is monitored, but gets no actions.
+  Time maintenance_ended{};  // When it last left maintenance in this term, or 0.
+  // Set while the host is about to be powered off, and `drain` is then set too. Its VMs are
+  // live-migrated until this time, and shut down afterward. (rule 28)
+  std::optional<Time> shutdown_at{};
+  // These two are only for a vacated host. Its stateless VMs wait for their disks until the end of
+  // the boot grace period. Its replicas are still served if nothing but its agent was stopped.
+  Time boot_grace_end{};
+  bool serves_replicas = false;
+};
+
+// Says why a host with a `drain` gets no VMs, as a phrase that follows its name.
+[[nodiscard]] inline std::string describe_drain(const HostView& host) {
+  return host.shutdown_at ? "is shutting down" : "is drained";
+}
+
+// Says why a lost host runs no VMs, as a word that follows "is".
+[[nodiscard]] inline std::string describe_loss(const HostView& host) {
+  return host.vacated ? "stopped" : "lost";
+}
+
+}  // namespace cierzo

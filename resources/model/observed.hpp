@@ -1,0 +1,139 @@
+// What a host reports of one instance: its VM, its disk and its guest. Pure.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "resources/autoscale/metric_values.hpp"
+#include "resources/common/ids.hpp"
+#include "resources/model/instance.hpp"
+#include "resources/model/network.hpp"
+#include "resources/model/silence.hpp"
+
+namespace cierzo {
+
+// Unknown is not absent: nothing is started or destroyed because a VM is unknown. (rule 18)
+enum class Presence { absent, present, unknown };
+enum class RunState { running, paused, stopping, shut_off, crashed };
+// `flapping` means that the health check alternates, so that single results are ignored.
+enum class Health { unknown, passing, failing, flapping };
+
+// The state of a live migration's destination VM (rule 24). `coming`: it is incomplete, and stays
+// so if the VM is gone. `whole`: it is complete and paused, and has never run here.
+enum class Arrival { no, coming, whole };
+
+// The consecutive failures of one operation on a host.
+struct Failure {
+  int count = 0;
+  Time last{};  // Hosts send an age, which the leader converts to its own clock.
+  std::string error;
+  bool operator==(const Failure&) const = default;
+};
+
+// The progress of a role's drain since its last `start`, in this boot of the guest.
+enum class Draining { no, asked, done };
+
+struct RoleObserved {
+  // The inputs of the last successful `start` in this boot of the guest; empty if there was none.
+  std::string configured_digest;
+  Health health = Health::unknown;
+  int failures = 0;  // Consecutive failed checks.
+  // Restarts since the role was last healthy for long enough (restart_policy.hpp).
+  int restarts = 0;
+  Time last_restart{};  // On the leader's clock; 0 before the first restart.
+  std::string error;    // The last lines of the failed health check.
+  Failure start;
+  Failure stop;
+  Draining draining = Draining::no;
+  Time drain_since{};          // When the drain began, on the leader's clock.
+  Failure drain;               // Counts the `drain` runs that found unfinished work.
+  std::string stopped_digest;  // Set if `stop` has succeeded since the last `start`.
+  Outputs outputs;             // From the last successful `start` in this boot.
+  // The start of the current run of passing health checks, on the leader's clock.
+  Time passing_since{};
+  // The load that `metrics` last printed in this boot; none if it is unknown.
+  std::optional<int> load;
+  MetricValues metrics{};  // The recent output of `metrics`, with the rates of its counters.
+};
+
+// A member that a role of this guest has added with `join` and not yet removed with `leave`. The
+// guest stores the list on its disk.
+struct Joined {
+  RoleName on;  // The role of this guest.
+  Member member;
+  std::string digest;  // The inputs of the last successful `join` in this boot, or empty.
+  Failure failure;     // Failures of `join` or `leave`.
+  bool operator==(const Joined&) const = default;
+};
+
+// An outgoing live migration, as its source host reports it. (rule 24)
+struct Leave {
+  // `in_progress`: the VM still runs here. `left`: the VM has certainly arrived complete, and at
+  // most its old disk remains here.
+  enum class State { none, in_progress, left };
+  State state = State::none;
+  HostId to;         // The destination of the last attempt.
+  Incarnation copy;  // The VM that has left.
+  std::uint64_t bytes = 0, done = 0;
+  Failure failure;  // Failed attempts since the VM was started here.
+  bool operator==(const Leave&) const = default;
+};
+
+// Identifies the last VM that used a disk, which shows the newer of two disks. It is stored beside
+// the disk before that VM can write.
+struct DiskUse {
+  Incarnation last;     // Zero if it is unknown or the disk is unused.
+  bool unused = false;  // No VM has run on the disk.
+  bool operator==(const DiskUse&) const = default;
+};
+
+// One host's report on one instance. Several hosts can report the same instance, such as a returned
+// host with an old VM.
+struct Observed {
+  InstanceName name;
+  HostId host;  // Zero for an entry of CloudState::vms.
+  ResourceName resource;
+  Presence presence = Presence::unknown;
+  RunState run = RunState::running;
+  std::uint64_t paused_under = 0;  // The number of the self-fencing pause, or 0.
+  bool overlay = false;        // The host has a local disk of the instance, with or without a VM.
+  bool new_disk = false;       // It was started on a new disk.
+  bool guest_answers = false;  // The guest agent or sshd has responded recently.
+  bool disk_unused = false;    // DiskUse::unused, if there is no VM.
+  std::string guest_error;     // Why the guest refuses commands; usually empty.
+  Incarnation incarnation;     // DiskUse::last, if there is no VM.
+  std::string spec_digest;
+  // The Configure that was applied in this boot of the guest, or empty.
+  std::string network_digest;
+  std::string checks_digest;  // The current SetHealthChecks, or empty.
+  std::map<RoleName, RoleObserved> roles;
+  std::vector<Joined> joined;  // Sorted by `on` and member.
+  // The next four come from the VM's metadata. Fencing uses them, not what is declared now. (rule
+  // 14)
+  std::set<RoleName> role_names;
+  OnIsolation on_isolation = OnIsolation::pause;
+  Disk disk = Disk::local;
+  bool external_disks = false;  // fails_over_with_external_disks()
+  Failure start;                // Failures to start the VM on this host.
+  Failure configure;            // Failures of the guest's network setup.
+  Failure resume;               // Failed resumes, and disk errors that paused the VM again soon.
+  int resets = 0;               // VM resets since all roles were last healthy for long enough.
+  // Set if the VM is the destination of a live migration and has never run here. If the VM is
+  // absent, its remains must be removed and do not count as a disk. (rule 24)
+  Arrival arrival = Arrival::no;
+  Leave leave;
+  ReplicaLink link;
+  Failure replication;  // Failed links since the last one that lasted.
+  Time since{};         // When `run` or `guest_answers` last changed, on the leader's clock.
+  Reachability reachability{};
+  Silence silence{};
+  Failure hangs{};  // The resets of its hung guest since that last answered for long enough.
+  std::string started_with_address{};  // The VM is attached to the network of this address.
+  bool forced_off = false;  // The last VM was destroyed, because its guest did not shut down.
+  bool disk_unfit = false;  // The last start found the disk damaged or outdated. `start` says how.
+};
+
+}  // namespace cierzo
