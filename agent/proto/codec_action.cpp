@@ -18,6 +18,15 @@ static_assert(has_same_order(ScriptKind::leave, wire::ScriptKind_MAX));
 static_assert(has_same_order(ImagePart::initrd, wire::ImagePart_MAX));
 static_assert(has_same_order(Replicate::Step::inspect, wire::ReplicateStep_MAX));
 
+void describe(Table<VmSpec>& table) {
+  table.add("image", &VmSpec::image);
+  table.add("memory_kib", &VmSpec::memory_kib);
+  table.add("vcpus", &VmSpec::vcpus);
+  table.add("disk", &VmSpec::disk);
+  table.add("uses_ssh", &VmSpec::uses_ssh);
+  table.add("settings", &VmSpec::settings);
+}
+
 void describe(Table<ExternalDisk>& table) {
   table.add("source", &ExternalDisk::source);
   table.add("shareable", &ExternalDisk::shareable);
@@ -37,7 +46,7 @@ void describe(Table<Instance>& table) {
   table.add("mac", &Instance::mac);
   table.add("image", &Instance::image);
   table.add_base<VmSettings>("settings");
-  table.add("spec_digest", &Instance::spec_digest);
+  table.add("spec", &Instance::spec);
   table.add("stateful", &Instance::stateful);
   table.add("external_disks", &Instance::external_disks);
   table.add("requirements", &Instance::requirements);

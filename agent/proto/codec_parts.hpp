@@ -70,6 +70,7 @@ void describe(Table<VmSettings>& table);
 void describe(Table<Resource>& table);
 
 // codec_action.cpp
+void describe(Table<VmSpec>& table);
 void describe(Table<Member>& table);
 void describe(Table<ImageContent>& table);
 void describe(Table<DiskLayout>& table);

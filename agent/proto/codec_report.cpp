@@ -107,7 +107,7 @@ void describe(Table<Observed>& table) {
   table.add("guest_answers", &Observed::guest_answers);
   table.add("disk_unused", &Observed::disk_unused);
   table.add("guest_error", &Observed::guest_error);
-  table.add("spec_digest", &Observed::spec_digest);
+  table.add("spec", &Observed::spec);
   table.add("network_digest", &Observed::network_digest);
   table.add("checks_digest", &Observed::checks_digest);
   table.add("roles", &Observed::roles);
@@ -188,6 +188,7 @@ void describe(Table<PoolContents>& table) {
 void describe(Table<GatewayReport>& table) {
   table.add("open", &GatewayReport::open);
   table.add("guests", &GatewayReport::guests);
+  table.add("endpoints", &GatewayReport::endpoints);
 }
 
 void describe(Table<NetworkState>& table) {

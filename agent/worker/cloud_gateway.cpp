@@ -95,11 +95,12 @@ void CloudGateway::monitor(const std::vector<GatewayPeer>& peers) {
     if (is_gone) guest.watch->stop();
     return is_gone;
   });
+  endpoints_.clear();
   for (const GatewayPeer& peer : peers) {
     LocalInstance& guest = guests_[peer.instance];
     VmMetadata& metadata = guest.vm.emplace().metadata;
     metadata.incarnation = guest.watched = peer.incarnation;
-    metadata.spec_digest = peer.endpoint;
+    endpoints_[peer.instance] = peer.endpoint;
     if (guest.watch) continue;
     guest.since = executor_.now();
     guest.watch = std::make_shared<GuestMonitor>(executor_, driver_->guests(), peer.instance,
@@ -124,7 +125,7 @@ void CloudGateway::note_health() {
 }
 
 GatewayReport CloudGateway::report(HostId self) const {
-  GatewayReport made{open_};
+  GatewayReport made{open_, {}, endpoints_};
   for (const auto& [name, guest] : guests_) {
     Observed& seen = made.guests.emplace_back(guest.observe(nullptr, executor_.now()));
     seen.name = name;

@@ -45,6 +45,7 @@ class CloudGateway {
   Guard& guard_;
   ReportTrigger& reports_;
   std::map<InstanceName, LocalInstance> guests_;
+  std::map<InstanceName, std::string> endpoints_;  // GatewayReport::endpoints
   bool open_ = false, checking_ = false;
   unsigned closings_ = 0;
   std::uint64_t mapping_id_ = 0;  // The guard's, when it got the process.

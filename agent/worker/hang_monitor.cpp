@@ -19,7 +19,7 @@ void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess po
   if (!local.vm) return;
   const PolledVm& vm = *local.vm;
   HangDetector::Signs signs;
-  signs.uses_ssh = is_managed_by_ssh(vm.metadata.spec_digest);
+  signs.uses_ssh = vm.metadata.spec.uses_ssh;
   signs.address = network_.last_answer(vm.metadata.instance);
   signs.is_excused = !local.watch || waits_for_storage(vm, pool) ||
                      (leave != nullptr && leave->state == Leave::State::in_progress);

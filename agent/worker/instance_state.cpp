@@ -204,7 +204,7 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     if (replication.count > 0) seen.replication = aged(replication);
     seen.resource = metadata.resource;
     seen.incarnation = metadata.incarnation;
-    seen.spec_digest = metadata.spec_digest;
+    seen.spec = metadata.spec;
     seen.new_disk = metadata.new_disk;
     seen.role_names.insert(metadata.roles.begin(), metadata.roles.end());
     if (watch) watch->describe(seen);

@@ -20,7 +20,7 @@ std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time no
   local.watch->describe(seen);
   const Time since = std::max(local.since, local.watch->answers_since());
   const VmMetadata& metadata = local.vm->metadata;
-  const bool may_be_up = seen.guest_answers || is_managed_by_ssh(metadata.spec_digest);
+  const bool may_be_up = seen.guest_answers || metadata.spec.uses_ssh;
   const HangDetector& hang = local.hang;
   const bool is_due = (!seen.network_digest.empty() && may_be_up) ||
                       (hang.address_has_answered() && !hang.agent_has_answered());

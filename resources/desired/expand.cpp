@@ -161,7 +161,7 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     instance.mac = mac_of(resource, address, vm.slot);
     instance.image = vm.image;
     static_cast<VmSettings&>(instance) = vm_settings_of(vm.roles, resource, type);
-    instance.spec_digest = spec_digest(instance);
+    instance.spec = spec_of(instance);
     if (!resource.imported_from.empty() && instance.allowed_addresses.empty())
       instance.allowed_addresses = {any_address};
     instance.stateful =

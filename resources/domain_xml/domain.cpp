@@ -289,7 +289,10 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   set_attribute(node, "term", std::to_string(metadata.incarnation.term.counter));
   set_attribute(node, "owner", std::to_string(metadata.incarnation.term.owner.value));
   set_attribute(node, "sequence", std::to_string(metadata.incarnation.sequence));
-  set_attribute(node, "spec", metadata.spec_digest);
+  set_attribute(node, "image", metadata.spec.image);
+  set_attribute(node, "memory_kib", std::to_string(metadata.spec.memory_kib));
+  set_attribute(node, "vcpus", std::to_string(metadata.spec.vcpus));
+  if (metadata.spec.uses_ssh) set_attribute(node, "ssh", "yes");
   set_attribute(node, "on_isolation",
                 metadata.on_isolation == OnIsolation::pause ? "pause" : "ignore");
   set_attribute(node, "disk", std::string(storage_traits(metadata.disk).name));
@@ -305,6 +308,11 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
     set_attribute(entry, "bytes", std::to_string(volume.bytes));
     set_attribute(entry, "mount", volume.mount);
   }
+  for (const auto& [key, value] : metadata.spec.settings) {
+    xml_node entry = node.append_child((prefix + "setting").c_str());
+    set_attribute(entry, "key", key);
+    set_attribute(entry, "value", value);
+  }
   for (const RoleName& role : metadata.roles) {
     node.append_child((prefix + "role").c_str()).text().set(role.value.c_str());
   }
@@ -318,8 +326,8 @@ void set_metadata(xml_node domain, const DomainInput& input) {
   xml_node node = metadata.append_child((prefix + "instance").c_str());
   set_attribute(node, ("xmlns:" + std::string(metadata_prefix)).c_str(), metadata_uri);
   fill_metadata(node,
-                {instance.name, instance.resource, instance.roles, input.incarnation,
-                 instance.spec_digest, instance.on_isolation, instance.disk, input.new_disk,
+                {instance.name, instance.resource, instance.roles, input.incarnation, instance.spec,
+                 instance.on_isolation, instance.disk, input.new_disk,
                  fails_over_with_external_disks(instance), instance.disk_bytes, instance.volumes,
                  instance.address, port_filter_of(instance)},
                 prefix);
@@ -388,7 +396,6 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
   metadata.incarnation.term.counter = node.attribute("term").as_ullong();
   metadata.incarnation.term.owner.value = node.attribute("owner").as_uint();
   metadata.incarnation.sequence = node.attribute("sequence").as_ullong();
-  metadata.spec_digest = node.attribute("spec").value();
   const auto is = [&](const char* name, std::string_view value) {
     return node.attribute(name).value() == value;
   };
@@ -396,6 +403,8 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
   for (const Disk kind : disk_kinds) {
     if (is("disk", storage_traits(kind).name)) metadata.disk = kind;
   }
+  metadata.spec = {node.attribute("image").value(), node.attribute("memory_kib").as_ullong(),
+                   node.attribute("vcpus").as_int(), metadata.disk, is("ssh", "yes")};
   metadata.new_disk = is("new_disk", "yes");
   metadata.external_disks = is("external_disks", "yes");
   metadata.disk_bytes = node.attribute("disk_bytes").as_ullong();
@@ -403,6 +412,8 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
   metadata.port_filter = read_port_filter(node);
   for (const xml_node& entry : node.children()) {
     if (local_name(entry) == "role") metadata.roles.push_back(RoleName{entry.child_value()});
+    if (local_name(entry) == "setting")
+      metadata.spec.settings[entry.attribute("key").value()] = entry.attribute("value").value();
     if (local_name(entry) != "volume") continue;
     metadata.volumes[entry.attribute("name").value()] = {entry.attribute("bytes").as_ullong(),
                                                          entry.attribute("mount").value()};

@@ -31,7 +31,9 @@ struct ActionTraits<StartVm> {
   static std::string label(const StartVm& start, const std::string& vm, const std::string& host) {
     return "start " + vm + (start.new_disk ? " with a new disk on " : " on ") + host;
   }
-  static std::string key(const StartVm& start) { return start.instance.spec_digest; }
+  static std::string key(const StartVm& start) {  // Corrected settings are tried at once.
+    return spec_difference({.image = "none"}, start.instance.spec);
+  }
 };
 
 template <>

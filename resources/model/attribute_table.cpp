@@ -191,7 +191,6 @@ std::string print_channel(const VmSettings& from) {
 
 }  // namespace
 
-// Add new rows at the end, because the order of the restart keys is part of the spec digest.
 // ResourceReader::read_built_in reads the attributes that name files or depend on each other.
 const std::vector<BuiltInAttribute>& built_in_attributes() {
   // clang-format off

@@ -1,5 +1,5 @@
 // The table of built-in attributes, which every type has. It drives the manifest parser, the role
-// overrides, the diff of `plan`, the spec digest and the removal of secrets.
+// overrides, the diff of `plan`, the VmSpec and the removal of secrets.
 // docs/reference/manifests.md explains each attribute, and a test checks that. Pure.
 #pragma once
 
@@ -30,7 +30,7 @@ struct AttributeAccess {
 enum class ShownAs {
   value,    // "vm_ncpu: 1 -> 2"
   list,     // Like `value`, for a text with one element per line.
-  changed,  // "vm_domain: changed", for a long text. The spec digest has its hash.
+  changed,  // "vm_domain: changed", for a long text. The VmSpec has its hash.
   nothing,
 };
 
@@ -46,9 +46,8 @@ struct BuiltInAttribute {
   bool reserved = false;
   bool secret = false;  // It is never shown and not kept in revisions. Only for VM attributes.
   ShownAs shown_as = ShownAs::value;
-  std::string_view if_empty{};  // Stands for the empty text in `plan` and in the spec digest.
-  // If set, a change restarts the VM, and this is the attribute's key in the spec digest. The
-  // digest is limited to 255 bytes, so the value must be short, and it must not contain '|'.
+  std::string_view if_empty{};  // Stands for the empty text in `plan` and in the VmSpec.
+  // If set, a change restarts the VM, and this is the attribute's name in the VmSpec.
   std::string_view restart_key{};
 
   [[nodiscard]] bool is_vm_attribute() const { return vm.print != nullptr; }

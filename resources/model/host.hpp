@@ -27,8 +27,8 @@ struct ImageCopy {
 // A host's part as the cloud gateway. (rule 27)
 struct GatewayReport {
   bool open = false;
-  // The connected cloud instances, by name. `spec_digest` is the endpoint that the gateway dials.
-  std::vector<Observed> guests{};
+  std::vector<Observed> guests{};                   // The connected cloud instances, by name.
+  std::map<InstanceName, std::string> endpoints{};  // The address that it dials for each of them.
 };
 
 enum class Capability {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "resources/model/resource.hpp"
+#include "resources/model/spec.hpp"
 #include "resources/model/storage/disk.hpp"
 #include "resources/model/type.hpp"
 
@@ -29,7 +30,7 @@ struct Instance : VmSettings {
   std::vector<RoleName> roles;
   std::vector<int> positions;  // For each role, the position of this instance in it (from 1).
   std::string address, mac, image;
-  std::string spec_digest;  // The settings that only a restart can change (spec.hpp).
+  VmSpec spec;              // The settings that only a restart can change.
   bool stateful = false;    // Its disk has data that exists nowhere else.
   std::vector<ExternalDisk> external_disks{};
   // What its domain template needs from a host, sorted. Each is "needs:KIND:VALUE"; see

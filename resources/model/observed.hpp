@@ -105,7 +105,7 @@ struct Observed {
   bool disk_unused = false;    // DiskUse::unused, if there is no VM.
   std::string guest_error;     // Why the guest refuses commands; usually empty.
   Incarnation incarnation;     // DiskUse::last, if there is no VM.
-  std::string spec_digest;
+  VmSpec spec;                 // That of the VM; unknown if there is none.
   // The Configure that was applied in this boot of the guest, or empty.
   std::string network_digest;
   std::string checks_digest;  // The current SetHealthChecks, or empty.

@@ -1,41 +1,42 @@
-// The spec digest: the settings of a VM that only a restart can change. It is stored in the VM's
-// metadata, so a change of its format would restart every VM. Pure.
+// The settings of a VM that only a restart can change. They are stored in the VM's metadata, so the
+// reason for a restart can be derived from the VM alone. Pure.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
-#include <string_view>
 
-#include "resources/model/instance.hpp"
+#include "resources/model/storage/storage_traits.hpp"
 
 namespace cierzo {
 
-// Returns "memory=1048576|vcpus=1|disk=local|template=1f00...|image=web.qcow2". The digest is
-// readable so that the reason for a restart can be derived from the VM's metadata alone. Other
-// attributes with a restart key appear before the image, and only if they are not at their default.
-[[nodiscard]] std::string spec_digest(const Instance& instance);
+struct Instance;
 
-// The memory and the vCPUs that a digest names. A missing value is 0.
-struct Size {
+struct VmSpec {
+  std::string image{};  // As the manifest names it. It is empty only if the spec is unknown.
   std::uint64_t memory_kib = 0;
   int vcpus = 0;
+  Disk disk = Disk::local;
+  bool uses_ssh = false;  // The guest is managed by SSH, and thus through its network.
+  // The other attributes with a restart key (attribute_table.hpp), and "isolation". The values are
+  // only compared and shown, and a long one is hashed. An attribute at its default is left out, so
+  // that a new attribute restarts no VM.
+  std::map<std::string, std::string> settings{};
+
+  [[nodiscard]] bool is_known() const { return !image.empty(); }
+  bool operator==(const VmSpec&) const = default;
 };
-[[nodiscard]] Size size_of(std::string_view digest);
 
-// The image that a digest names, or the empty string.
-[[nodiscard]] std::string image_of(std::string_view digest);
+[[nodiscard]] VmSpec spec_of(const Instance& instance);
 
-// True when the guest of a VM with this digest is managed by SSH, and thus through its network.
-[[nodiscard]] bool is_managed_by_ssh(std::string_view digest);
+// True when both have the same volumes, with the same sizes and mount points.
+[[nodiscard]] bool has_same_volumes(const VmSpec& running, const VmSpec& wanted);
 
-// True when VMs with these digests have the same volumes, with the same sizes and mount points.
-[[nodiscard]] bool has_same_volumes(std::string_view running, std::string_view wanted);
-
-// True when VMs with these digests have the same external disks.
-[[nodiscard]] bool has_same_disks(std::string_view running, std::string_view wanted);
+// True when both have the same external disks.
+[[nodiscard]] bool has_same_disks(const VmSpec& running, const VmSpec& wanted);
 
 // Returns "memory 1 GiB -> 2 GiB, image a.qcow2 -> b.qcow2". The result is empty if nothing differs
-// or if `running` is empty.
-[[nodiscard]] std::string spec_difference(std::string_view running, std::string_view wanted);
+// or if `running` is unknown.
+[[nodiscard]] std::string spec_difference(const VmSpec& running, const VmSpec& wanted);
 
 }  // namespace cierzo

@@ -33,7 +33,7 @@ struct VmMetadata {
   ResourceName resource;
   std::vector<RoleName> roles;
   Incarnation incarnation;
-  std::string spec_digest;
+  VmSpec spec;
   OnIsolation on_isolation = OnIsolation::pause;
   Disk disk = Disk::local;
   bool new_disk = false;

@@ -287,8 +287,7 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
       gone.push_back(old.name.value);
     else if (old.image != now->second->image)
       (old.volumes.empty() ? on_new_disk : on_new_root).push_back(old.name.value);
-    else if (old.spec_digest != now->second->spec_digest ||
-             changes_network(cluster, old, *now->second))
+    else if (old.spec != now->second->spec || changes_network(cluster, old, *now->second))
       restarted.push_back(old.name.value);
     for (const auto& [name, volume] : old.volumes) {
       if (now == wanted.end() || now->second->volumes.contains(name)) continue;
@@ -392,7 +391,7 @@ std::vector<std::string> instances_losing_disks(const DesiredResource& before,
   std::map<std::string, std::string> images;  // The images of running VMs, which may be outdated.
   for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent || seen.overlay) with_disk.insert(seen.name.value);
-    const std::string image = image_of(seen.spec_digest);
+    const std::string image = seen.spec.image;
     if (enables_rolling_update(before, after) && !image.empty()) images[seen.name.value] = image;
   }
   ByName old = by_name(before), all = by_name(after);

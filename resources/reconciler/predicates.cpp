@@ -46,7 +46,7 @@ bool ends_service(const ActionSpec& work) {
 }
 
 std::string outdated_settings(const HostView& host, const Instance& instance, const Observed& vm) {
-  const std::string spec = spec_difference(vm.spec_digest, instance.spec_digest);
+  const std::string spec = spec_difference(vm.spec, instance.spec);
   const std::string network = outdated_network(host, instance, vm);
   return spec + (spec.empty() || network.empty() ? "" : ", ") + network;
 }
@@ -61,7 +61,7 @@ std::string outdated_settings(const ClusterState& cluster, const DesiredResource
   if (overflow && overflow->second.only) return "its role runs only in the cloud";
   // The search for the host would be the largest part of this frequent call.
   if (vm.started_with_address.empty() || vm.started_with_address == instance.address)
-    return spec_difference(vm.spec_digest, instance.spec_digest);
+    return spec_difference(vm.spec, instance.spec);
   const auto host = std::ranges::find(cluster.hosts, vm.host, &HostView::id);
   return outdated_settings(host == cluster.hosts.end() ? HostView{} : *host, instance, vm);
 }

@@ -77,8 +77,7 @@ void check_volume_change(const Instance& was, const Instance& now, const Cluster
   // The host would refuse this start, because it cannot know of --new-disks.
   const bool lacks_volumes =
       was.volumes.empty() || std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
-        return seen.name == was.name && !seen.spec_digest.empty() &&
-               has_same_volumes(seen.spec_digest, "");
+        return seen.name == was.name && seen.spec.is_known() && has_same_volumes(seen.spec, {});
       });
   if (was.stateful && now.stateful && was.image != now.image && lacks_volumes &&
       !now.volumes.empty()) {
@@ -141,7 +140,7 @@ std::vector<std::string> find_unsafe_volume_changes(const DesiredResource& befor
   }
   const auto check = [&](const Instance& was) {
     const Instance* now = find_declared(after, was.name);
-    if (!now || now->spec_digest == was.spec_digest || !may_have_disk(was.name, cluster)) return;
+    if (!now || now->spec == was.spec || !may_have_disk(was.name, cluster)) return;
     check_volume_change(was, *now, cluster, new_disks, errors);
   };
   for (const Instance& instance : before.instances) check(instance);

@@ -49,8 +49,7 @@ class SeatSimulation {
   void release(const Observed* vm) {
     FreeCapacity* capacity = vm ? ledger_.of(vm->host) : nullptr;
     if (!capacity) return;
-    const Size size = size_of(vm->spec_digest);
-    capacity->give_back(size.memory_kib, size.vcpus);
+    capacity->give_back(vm->spec.memory_kib, vm->spec.vcpus);
   }
 
   // Returns why the VM does not fit, or an empty string.
@@ -62,7 +61,7 @@ class SeatSimulation {
     const Observed* home = vm || copies.disks.empty() ? vm : copies.disks.front();
     std::map<HostId, int>& siblings = siblings_[instance.roles.front()];
     const HostView* host = home ? index_.host(home->host) : nullptr;
-    const bool is_current = host && vm && vm->spec_digest == instance.spec_digest;
+    const bool is_current = host && vm && vm->spec == instance.spec;
     if (!host) {
       const Placement placement = place({&instance, &siblings, &nothing_failed}, ledger_);
       if (!placement.host) return instance.name.value + ": " + placement.reason.text;

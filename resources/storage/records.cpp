@@ -105,7 +105,7 @@ bool has_local_data(const Instance& instance) {
 }
 
 bool has_mounted_volumes(const Observed& vm, const Instance& instance) {
-  return !vm.network_digest.empty() && has_same_volumes(vm.spec_digest, instance.spec_digest);
+  return !vm.network_digest.empty() && has_same_volumes(vm.spec, instance.spec);
 }
 
 bool is_abandoned(const DiskRecord& record, const Observed& disk) {
@@ -235,10 +235,9 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
   if (host == nullptr) return;
   // A VM that runs with another template or image does not have the declared disks. The last report
   // of an unreachable host must not bring back storage that an administrator has given up.
-  const bool has_declared_disks = newest && newest->host == record.host &&
-                                  (!stored || newest->presence == Presence::present) &&
-                                  (newest->presence == Presence::absent ||
-                                   has_same_disks(newest->spec_digest, instance.spec_digest));
+  const bool has_declared_disks =
+      newest && newest->host == record.host && (!stored || newest->presence == Presence::present) &&
+      (newest->presence == Presence::absent || has_same_disks(newest->spec, instance.spec));
   update_identities(instance, *host, has_declared_disks, record.storage);
 }
 

@@ -87,7 +87,7 @@ Observed running(const DesiredResource& desired, std::size_t which, HostId on) {
   seen.overlay = true;
   seen.guest_answers = true;
   seen.incarnation = {{1, HostId{1}}, which + 1};
-  seen.spec_digest = instance.spec_digest;
+  seen.spec = instance.spec;
   seen.network_digest = wanted.network_digest;
   seen.checks_digest = wanted.checks_digest;
   for (std::size_t i = 0; i < instance.roles.size(); ++i) {

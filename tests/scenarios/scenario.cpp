@@ -557,20 +557,20 @@ std::string Scenario::format_response(const std::string& subcommand,
   return ctl::show_changes(std::get<api::ApplyAnswer>(view));
 }
 
-// Returns the spec digest of every instance that the leader's catalog declares.
-std::map<InstanceName, std::string> Scenario::declared_specs() const {
-  std::map<InstanceName, std::string> specs;
+// Returns the spec of every instance that the leader's catalog declares.
+std::map<InstanceName, VmSpec> Scenario::declared_specs() const {
+  std::map<InstanceName, VmSpec> specs;
   const auto leader = cluster_->leader();
   if (!leader) return specs;
   for (const auto& [name, desired] : cluster_->agent(*leader)->leader()->desired().resources()) {
     if (desired.resource->ensure == Ensure::absent) continue;
-    for (const Instance& one : desired.instances) specs[one.name] = one.spec_digest;
+    for (const Instance& one : desired.instances) specs[one.name] = one.spec;
   }
   return specs;
 }
 
-// Allows one more start of each instance whose spec digest differs from that in `before`.
-void Scenario::expect_starts(const std::map<InstanceName, std::string>& before) {
+// Allows one more start of each instance whose spec differs from that in `before`.
+void Scenario::expect_starts(const std::map<InstanceName, VmSpec>& before) {
   for (const auto& [name, spec] : declared_specs()) {
     const auto old = before.find(name);
     if (old != before.end() && old->second != spec) cluster_->checker().may_be_replaced(name);

@@ -32,8 +32,8 @@ class Scenario {
   std::string describe_replica(HostId on, const Replica& replica) const;
   std::string never_prints(const std::string& text) const;
 
-  [[nodiscard]] std::map<InstanceName, std::string> declared_specs() const;
-  void expect_starts(const std::map<InstanceName, std::string>& before);
+  [[nodiscard]] std::map<InstanceName, VmSpec> declared_specs() const;
+  void expect_starts(const std::map<InstanceName, VmSpec>& before);
   std::string agentctl(const test::Command& command);
   std::string shut_down(const test::Command& command);
   std::string host_change(const test::Command& command);

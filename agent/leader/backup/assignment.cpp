@@ -346,10 +346,9 @@ int count_outdated_disks(const ClusterState& cluster, const DesiredResource& des
   const std::set<RoleName> roles = covered_roles(desired);
   return static_cast<int>(std::ranges::count_if(desired.instances, [&](const Instance& instance) {
     const Observed* vm = index.copies(instance).right();
-    if (!is_backed_up(instance, roles) || !vm || vm->spec_digest.empty()) return false;
-    return image_of(vm->spec_digest) != instance.image ||
-           !has_same_disks(vm->spec_digest, instance.spec_digest) ||
-           !has_same_volumes(vm->spec_digest, instance.spec_digest);
+    if (!is_backed_up(instance, roles) || !vm || !vm->spec.is_known()) return false;
+    return vm->spec.image != instance.image || !has_same_disks(vm->spec, instance.spec) ||
+           !has_same_volumes(vm->spec, instance.spec);
   }));
 }
 

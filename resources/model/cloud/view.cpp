@@ -29,7 +29,6 @@ Observed observe_launch(const CloudLaunch& launch, const HostView* gateway) {
     const auto found = std::ranges::find(guests, launch.incarnation, &Observed::incarnation);
     if (found != guests.end()) vm = *found;
   }
-  vm.spec_digest.clear();
   vm.name = launch.instance;
   vm.host = HostId{};
   vm.resource = launch.resource;

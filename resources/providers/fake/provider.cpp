@@ -224,7 +224,7 @@ Outcome FakeProvider::create(const StartVm& start) {
                  start.instance.resource,
                  instance.roles,
                  start.incarnation,
-                 instance.spec_digest,
+                 instance.spec,
                  instance.on_isolation,
                  instance.disk,
                  fresh,

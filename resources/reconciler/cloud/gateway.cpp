@@ -151,10 +151,12 @@ class GatewayPlanner {
         return close(current, why.empty() ? "it " + unserved(current, declared_).front() : why);
       }
     }
-    const bool is_same = std::ranges::equal(
-        peers_, current.gateway.guests, {},
-        [](const GatewayPeer& peer) { return std::tie(peer.incarnation, peer.endpoint); },
-        [](const Observed& guest) { return std::tie(guest.incarnation, guest.spec_digest); });
+    const auto is_connected = [&](const GatewayPeer& peer, const Observed& guest) {
+      const auto endpoint = current.gateway.endpoints.find(guest.name);
+      return peer.incarnation == guest.incarnation && endpoint != current.gateway.endpoints.end() &&
+             peer.endpoint == endpoint->second;
+    };
+    const bool is_same = std::ranges::equal(peers_, current.gateway.guests, is_connected);
     if (!is_same) open(current, "its cloud instances changed");
   }
 

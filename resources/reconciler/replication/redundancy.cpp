@@ -169,7 +169,7 @@ std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(in
 }
 
 ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
-  const std::string image = s.vm ? image_of(s.vm->spec_digest) : s.instance.image;
+  const std::string image = s.vm ? s.vm->spec.image : s.instance.image;
   ReplicaRequest request{&s.instance, ctx_.index.host(primary), image, replica_bytes(s)};
   const HostId last = ctx_.ledger().records().of(s.instance).replication.replica;
   if (s.vm &&
@@ -269,7 +269,7 @@ Decision Redundancy::continue_sync(const Subject& s) {
   const Observed& vm = *s.vm;
   const HostView& primary = *ctx_.index.host(vm.host);
   const HostView& host = *ctx_.index.host(record.replication.replica);
-  const std::string image = image_of(vm.spec_digest);
+  const std::string image = vm.spec.image;
   Replicate step{ReplicaStep::attach, record.replication.generation};
   pending_ = {ReasonCode::replica_sync, "syncing its replica on " + host.name};
   if (vm.link.state == Link::copying && vm.link.bytes > 0) {
@@ -367,7 +367,7 @@ Decision Redundancy::rebuild(const Subject& s) {
   if (failure && ctx_.requeue_retry(*failure)) {
     return pause(ReasonCode::replica_missing, ctx_.describe_retry("replication", *failure));
   }
-  const std::string image = image_of(vm.spec_digest);
+  const std::string image = vm.spec.image;
   if (!host.images.contains(image)) return fetch_image(s, host);
   for (const HostView* one : {&primary, &host}) {
     if (image.starts_with('/') || one->contents.contains(image) || !one->images.contains(image)) {

@@ -33,8 +33,7 @@ bool changes_network(const Context& ctx, const Subject& s) {
 // Returns what the VM's host has free for it once it has been stopped.
 FreeCapacity capacity_without(Context& ctx, const Observed& vm) {
   FreeCapacity capacity = *ctx.ledger().of(vm.host);
-  const Size size = size_of(vm.spec_digest);
-  capacity.give_back(size.memory_kib, size.vcpus);
+  capacity.give_back(vm.spec.memory_kib, vm.spec.vcpus);
   return for_return(capacity);
 }
 

@@ -142,7 +142,7 @@ bool is_kept_warm(const Context& ctx, const DesiredResource& desired, const Obse
   const Copies copies = ctx.index.copies(instance);
   // A VM that the guard has paused may have been serving, and may have been replaced.
   const bool is_usable = !copies.live.empty() && copies.live.front() == &vm &&
-                         vm.paused_under == 0 && vm.spec_digest == instance.spec_digest &&
+                         vm.paused_under == 0 && vm.spec == instance.spec &&
                          host.drain == HostDrain::no && pool_rank(instance, host);
   if (!is_usable || vm.run == RunState::paused) return is_usable;
   const bool hangs = !vm.guest_answers && needs_guest(desired, instance) &&
@@ -157,8 +157,7 @@ bool fits_in_place_of_warm_vm(Context& ctx, const Instance& instance) {
         const HostView& host = *ctx.index.host(vm->host);
         if (!StateIndex::answers(host) || !is_kept_warm(ctx, desired, *vm)) continue;
         FreeCapacity capacity = *ctx.ledger().of(vm->host);
-        const Size size = size_of(vm->spec_digest);
-        capacity.give_back(size.memory_kib, size.vcpus);
+        capacity.give_back(vm->spec.memory_kib, vm->spec.vcpus);
         if (pool_rank(instance, host) && cannot_take(capacity, instance).text.empty()) return true;
       }
     }

@@ -307,12 +307,12 @@ TEST(ReplacedDisks, IncludeThoseOfADeferredUpdate) {
   seen.presence = Presence::present;
   Instance older = after.instances[0];
   older.image = "one.qcow2";
-  seen.spec_digest = spec_digest(older);
+  seen.spec = spec_of(older);
   EXPECT_EQ(instances_losing_disks(before, after, cluster),
             std::vector<std::string>{"shop-data-1"});
   EXPECT_TRUE(instances_losing_disks(before, before, cluster).empty())
       << "a manual update restarts nothing";
-  seen.spec_digest = after.instances[0].spec_digest;
+  seen.spec = after.instances[0].spec;
   EXPECT_TRUE(instances_losing_disks(before, after, cluster).empty());
 }
 

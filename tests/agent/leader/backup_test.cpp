@@ -373,14 +373,14 @@ TEST_F(BackupJobs, AManualBackupNamesTheDisksThatItLeavesOut) {
 }
 
 TEST_F(BackupJobs, BackupsFromBeforeARollingUpdateAreNotDisplacedByLaterOnes) {
-  vms_[0].spec_digest = cluster().desired[0].instances[0].spec_digest;
+  vms_[0].spec = cluster().desired[0].instances[0].spec;
   resource_.slots[{"db"}][0].image = "b.qcow2";
   declare();
   run_for(2min);
   const std::string of_old_disk = started_.front().lineage();
   run_for(1h, true);
   EXPECT_EQ(started_.back().lineage(), of_old_disk) << "a stalled update is pruned as usual";
-  vms_[0].spec_digest = cluster().desired[0].instances[0].spec_digest;
+  vms_[0].spec = cluster().desired[0].instances[0].spec;
   run_for(1h, true);
   const std::string of_new_disk = started_.back().lineage();
   EXPECT_NE(of_new_disk, of_old_disk);

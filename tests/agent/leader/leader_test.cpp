@@ -370,7 +370,7 @@ TEST_F(LeaderTest, FailsOverASharedDiskOnceItIsReleased) {
     report.storage["app.qcow2"] = "file:1/app.qcow2";
     for (Observed& seen : report.instances) {
       seen.disk = Disk::shared;
-      seen.spec_digest = leader_->desired().list().at(0).instances.at(0).spec_digest;
+      seen.spec = leader_->desired().list().at(0).instances.at(0).spec;
     }
     leader_->report(report);
   }

@@ -53,7 +53,7 @@ auto all(T& x) {
   } else if constexpr (std::is_same_v<Plain, Instance>) {
     static_assert(n == 14);
     return std::tie(base_of<VmSettings>(x), x.name, x.resource, x.roles, x.positions, x.address,
-                    x.mac, x.image, x.spec_digest, x.stateful, x.external_disks, x.requirements,
+                    x.mac, x.image, x.spec, x.stateful, x.external_disks, x.requirements,
                     x.seat, x.isolation);
   } else if constexpr (std::is_same_v<Plain, Resource>) {
     static_assert(n == 24);

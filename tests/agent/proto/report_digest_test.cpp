@@ -75,7 +75,7 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
       [](Report& r) { r.instances[0].guest_answers = true; },
       [](Report& r) { r.instances[0].guest_error = "nobody is let in"; },
       [](Report& r) { r.instances[0].incarnation.sequence = 1; },
-      [](Report& r) { r.instances[0].spec_digest = "x"; },
+      [](Report& r) { r.instances[0].spec.image = "x"; },
       [](Report& r) { r.instances[0].network_digest = "x"; },
       [](Report& r) { r.instances[0].checks_digest = "x"; },
       [](Report& r) { r.instances[0].start.count = 1; },

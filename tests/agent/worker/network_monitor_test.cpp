@@ -22,7 +22,7 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
     worker_->start();
     executor_.run_for(100ms);
     StartVm start = start_vm(1);
-    start.instance.spec_digest = spec_digest_;
+    start.instance.spec.uses_ssh = uses_ssh_;
     worker_->command(command(1, start));
     ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
     Configure configure;
@@ -42,11 +42,12 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
     return found;
   }
 
-  std::string fault_, spec_digest_;
+  std::string fault_;
+  bool uses_ssh_ = false;
 };
 
 struct SshNetworkMonitorTest : NetworkMonitorTest {
-  SshNetworkMonitorTest() { spec_digest_ = "memory=1024|channel=ssh as root|image=mini.qcow2"; }
+  SshNetworkMonitorTest() { uses_ssh_ = true; }
 };
 
 TEST_F(SshNetworkMonitorTest, AFaultThatBreaksSshIsReportedAtOnce) {

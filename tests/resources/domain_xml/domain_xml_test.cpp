@@ -44,7 +44,7 @@ DomainInput plain() {
   i.image = "web.qcow2";
   i.memory_kib = 163840;
   i.vcpus = 2;
-  i.spec_digest = "memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2";
+  i.spec = {"web.qcow2", 163840, 2, Disk::local, true, {{"channel", "ssh as root"}}};
   input.incarnation = {{7, HostId{2}}, 31};
   input.disk_path = "/var/lib/cierzo/disks/myweb-server-1.qcow2";
   input.disk_format = "qcow2";
@@ -180,7 +180,8 @@ TEST(DomainXml, NoValueBecomesMarkup) {
     i.resource.value += nasty;
     i.roles[0].value += nasty;
     i.mac += nasty;
-    i.spec_digest += nasty;
+    i.spec.image += nasty;
+    i.spec.settings["channel"] += nasty;
     input.disk_path += nasty;
     input.disk_format += nasty;
     input.bridge += nasty;
@@ -198,7 +199,7 @@ TEST(DomainXml, NoValueBecomesMarkup) {
     EXPECT_EQ(read->instance, i.name);
     EXPECT_EQ(read->resource, i.resource);
     EXPECT_EQ(read->roles, i.roles);
-    EXPECT_EQ(read->spec_digest, i.spec_digest);
+    EXPECT_EQ(read->spec, i.spec);
     EXPECT_EQ(read->incarnation, input.incarnation);
   }
 }
@@ -220,7 +221,7 @@ TEST(DomainXml, MetadataSurvivesARoundTrip) {
   EXPECT_EQ(read->on_isolation, OnIsolation::ignore);
   EXPECT_EQ(read->disk, Disk::shared);
   EXPECT_TRUE(read->new_disk);
-  EXPECT_EQ(read->spec_digest, metadata.spec_digest);
+  EXPECT_EQ(read->spec, metadata.spec);
   for (const char* wrong : {"", "<", "<other/>", "<instance/>", "<domain name='x'/>"}) {
     EXPECT_FALSE(read_metadata(wrong)) << wrong;
   }

@@ -35,11 +35,11 @@ Resource resource_without_defaults() {
   return resource;
 }
 
-std::string digest_with(const VmSettings& settings) {
+VmSpec spec_with(const VmSettings& settings) {
   Instance instance;
   static_cast<VmSettings&>(instance) = settings;
   instance.image = "a|b.qcow2";
-  return spec_digest(instance);
+  return spec_of(instance);
 }
 
 TEST(AttributeTable, ParsesWhatItPrints) {
@@ -59,14 +59,18 @@ TEST(AttributeTable, OnlyVmAttributesAreSecretOrRestart) {
   }
 }
 
-// A change of these digests would restart running VMs.
-TEST(AttributeTable, KeepsTheFormatOfTheSpecDigest) {
-  const std::string plain = digest_with({}), full = digest_with(resource_without_defaults());
+// A change of these values would restart running VMs.
+TEST(AttributeTable, KeepsTheFormatOfTheSpec) {
+  const VmSpec plain = spec_with({}), full = spec_with(resource_without_defaults());
   const std::string hash = sha256("<domain/>").substr(0, 16);
-  EXPECT_EQ(plain, "memory=1048576|vcpus=1|disk=local|template=built-in|image=a|b.qcow2");
-  EXPECT_EQ(full, "memory=2097152|vcpus=4|disk=shared|template=" + hash +
-                      "|network=cloud-init|channel=ssh as admin|image=a|b.qcow2");
-  EXPECT_EQ(image_of(full), "a|b.qcow2");
+  EXPECT_EQ(plain, (VmSpec{"a|b.qcow2", 1048576, 1, Disk::local}));
+  EXPECT_EQ(full,
+            (VmSpec{"a|b.qcow2",
+                    2097152,
+                    4,
+                    Disk::shared,
+                    true,
+                    {{"template", hash}, {"network", "cloud-init"}, {"channel", "ssh as admin"}}}));
   EXPECT_EQ(spec_difference(plain, full),
             "memory 1 GiB -> 2 GiB, vcpus 1 -> 4, disk local -> shared, template built-in -> " +
                 hash + ", network agent -> cloud-init, channel agent -> ssh as admin");

@@ -50,7 +50,7 @@ ClusterState cluster_running(const DesiredResource& desired) {
   vm.host = host.id;
   vm.presence = Presence::present;
   vm.overlay = true;
-  vm.spec_digest = desired.instances[0].spec_digest;
+  vm.spec = desired.instances[0].spec;
   vm.network_digest = "configured";
   return cluster;
 }

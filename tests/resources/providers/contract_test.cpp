@@ -96,7 +96,7 @@ TEST_P(Contract, a_vm_is_created_paused_until_run_is_called) {
   EXPECT_EQ(created->metadata.incarnation, start.incarnation);
   EXPECT_EQ(created->metadata.resource, start.instance.resource);
   EXPECT_EQ(created->metadata.roles, start.instance.roles);
-  EXPECT_EQ(created->metadata.spec_digest, "spec");
+  EXPECT_EQ(created->metadata.spec, start.instance.spec);
   EXPECT_EQ(created->memory_kib, start.instance.memory_kib);
   EXPECT_EQ(created->vcpus, 1);
   EXPECT_TRUE(has_overlay(start.instance.name));

@@ -151,7 +151,7 @@ StartVm start_of(int position, std::uint64_t sequence) {
   instance.mac = "52:54:00:4d:01:0" + std::to_string(position % 10);
   instance.image = "mini.qcow2";
   instance.memory_kib = 112 * 1024;
-  instance.spec_digest = "spec";
+  instance.spec = spec_of(instance);
   start.incarnation = {{3, {1}}, sequence};
   return start;
 }

@@ -20,10 +20,6 @@ std::shared_ptr<const Type> read(const std::map<std::string, std::string>& files
 
 // True when the spec digest names another image. A VM that a scenario created directly has no
 // digest.
-bool has_other_image(const std::string& spec, const std::string& image) {
-  return !spec.empty() && !spec.ends_with("|image=" + image);
-}
-
 }  // namespace
 
 std::shared_ptr<const Type> shop_type() {
@@ -321,14 +317,15 @@ void FakeCluster::start(const StartVm& work, HostId on) {
     started.joined = copy.joined;
   }
   // Another image needs a new disk. The old one is retained and no longer reported.
-  const bool other_image = had_disk && has_other_image(copy.spec_digest, work.instance.image);
+  const bool other_image =
+      had_disk && copy.spec.is_known() && copy.spec.image != work.instance.image;
   started.new_disk = started.new_disk || work.new_disk || other_image;
   started.resource = work.instance.resource;
   started.presence = Presence::present;
   started.overlay = !storage_traits(work.instance.disk).pooled;
   if (!started.overlay) pooled_.insert(copy.name);
   started.incarnation = {{term, HostId{1}}, ++sequence};
-  started.spec_digest = work.instance.spec_digest;
+  started.spec = work.instance.spec;
   started.on_isolation = work.instance.on_isolation;
   started.disk = work.instance.disk;
   started.started_with_address = work.instance.address;

@@ -113,7 +113,8 @@ TEST(Ssh, RequiresAnAddressAndAKey) {
   ASSERT_TRUE(plain.resource);
   const Instance instance = expand(*plain.resource, built_in("web")).front();
   EXPECT_EQ(instance.ssh, (Ssh{"root", ""}));
-  EXPECT_NE(instance.spec_digest.find("|channel=ssh as root|"), std::string::npos);
+  EXPECT_TRUE(instance.spec.uses_ssh);
+  EXPECT_EQ(instance.spec.settings.at("channel"), "ssh as root");
 
   const Read own = read_with("channel: ssh, network: image, ssh_user: admin, ssh_key: /key");
   EXPECT_EQ(own.messages, Lines{});

@@ -49,8 +49,9 @@ std::map<std::string, std::string> fingerprints(const DesiredResource& lab) {
   std::map<std::string, std::string> all;
   for (std::size_t i = 0; i < lab.instances.size(); ++i) {
     const Instance& one = lab.instances[i];
-    all[one.name.value] = one.address + one.mac + one.spec_digest + lab.wanted[i].network_digest +
-                          lab.wanted[i].start_digests[0] + lab.wanted[i].checks_digest;
+    all[one.name.value] = one.address + one.mac + spec_difference({.image = "none"}, one.spec) +
+                          lab.wanted[i].network_digest + lab.wanted[i].start_digests[0] +
+                          lab.wanted[i].checks_digest;
   }
   return all;
 }

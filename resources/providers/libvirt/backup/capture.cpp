@@ -245,7 +245,7 @@ class Capturer::Capture final : public DiskCapture {
     if (!xml) hypervisor_.refuse_last(connection, "reading the XML of " + name_.value);
     std::string root = owner_.disks_.overlay_path(name_);
     if (!storage_traits(domain.metadata->disk).managed) {
-      const Image image = owner_.disks_.find(image_of(domain.metadata->spec_digest), format);
+      const Image image = owner_.disks_.find(domain.metadata->spec.image, format);
       root = image.path;
       shared_format = image.format;
     }

@@ -71,7 +71,7 @@ const Instance* find_suspect(Context& ctx, const Subject& s) {
     // A hung guest fails its probes until it is reset, which says nothing about the network. Over
     // SSH, a network fault looks the same.
     const bool is_silent = !other.vm->guest_answers && !other.vm->network_digest.empty();
-    if (is_silent && !is_managed_by_ssh(other.vm->spec_digest)) continue;
+    if (is_silent && !other.vm->spec.uses_ssh) continue;
     if (probed.suspect && (which == s.which || depends_on(s, other.instance))) {
       return &other.instance;
     }
