@@ -197,7 +197,7 @@ void Agent::received(HostId from, PeerMessage message) {
     if (node_.leader() && node_.leader()->owner == from) take_shared_state(request->shared);
     worker_.ask_images(request->images);
     worker_.ask_originals(request->originals);
-    worker_.storage().watch(request->storage, request->marked);
+    worker_.storage().watch(*request);
     reports_.send_to(from);
   } else if (const auto* wanted = std::get_if<ImageRequest>(&message)) {
     worker_.copier().asked(from, *wanted);

@@ -135,17 +135,21 @@ void Leader::want_report(HostId host, const std::string& digest) {
 }
 
 void Leader::request_report(HostId host) {
-  deps_.peers.send(host, ReportRequest{images_wanted_, storage_->wanted(), storage_->marked(),
-                                       originals_wanted_, shared_text_});
+  ReportRequest request = storage_->make_request();
+  request.images = images_wanted_;
+  request.originals = originals_wanted_;
+  request.shared = shared_text_;
+  deps_.peers.send(host, std::move(request));
 }
 
-bool Leader::probe_storage(const std::vector<std::string>& sources) {
-  const std::vector<std::string> before = storage_->wanted();
-  const bool in_time = storage_->probe(sources);
+bool Leader::probe_storage(const HostQuestions& questions) {
+  const ReportRequest before = storage_->make_request();
+  const bool in_time = storage_->probe(questions);
+  const bool is_new = storage_->make_request() != before;
   bool awaited = false;
   for (const HostFacts& host : deps_.election.usable_hosts()) {
     if (host.state != HostState::online) continue;
-    if (storage_->wanted() != before) request_report(host.id);
+    if (is_new) request_report(host.id);
     const Report* report = inventory_.of(host.id);
     awaited = awaited || report == nullptr || !storage_->is_covered_by(*report);
   }

@@ -25,6 +25,7 @@
 #include "monitor/status/status.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/plan.hpp"
+#include "resources/storage/conflicts.hpp"
 
 namespace cierzo {
 
@@ -83,9 +84,9 @@ class Leader {
                          const std::string& run);
   // Requests a report unless the last one has this digest and covers all wanted images and disks.
   void want_report(HostId host, const std::string& digest);
-  // Asks the hosts about the sources of external disks that a request declares. Returns true while
+  // Asks the hosts about the disks and requirements that a request declares. Returns true while
   // their answers are worth waiting for, which is at most 1.5 s.
-  bool probe_storage(const std::vector<std::string>& sources);
+  bool probe_storage(const HostQuestions& questions);
 
   [[nodiscard]] const Desired& desired() const { return desired_; }
   [[nodiscard]] const std::vector<ApiToken>& tokens() const { return shared_.tokens; }

@@ -51,6 +51,7 @@ void describe(Table<ReportRequest>& table) {
   table.add("images", &ReportRequest::images);
   table.add("storage", &ReportRequest::storage);
   table.add("marked", &ReportRequest::marked);
+  table.add("requirements", &ReportRequest::requirements);
   table.add("originals", &ReportRequest::originals);
   table.add("shared", &ReportRequest::shared);
 }

@@ -13,6 +13,7 @@ bool is_member_word(const std::string& text) {
 
 }  // namespace
 
+static_assert(has_same_order(Requirement::Kind::volume, wire::RequirementKind_MAX));
 static_assert(has_same_order(Disposal::erase, wire::Disposal_MAX, 0));
 static_assert(has_same_order(ScriptKind::leave, wire::ScriptKind_MAX));
 static_assert(has_same_order(ImagePart::initrd, wire::ImagePart_MAX));
@@ -25,6 +26,15 @@ void describe(Table<VmSpec>& table) {
   table.add("disk", &VmSpec::disk);
   table.add("uses_ssh", &VmSpec::uses_ssh);
   table.add("settings", &VmSpec::settings);
+}
+
+void describe(Table<Requirement>& table) {
+  table.add("kind", &Requirement::kind);
+  table.add("name", &Requirement::name);
+  table.add("scope", &Requirement::scope);
+  table.add("names", &Requirement::names);
+  table.add("secure_boot", &Requirement::secure_boot);
+  table.add("address", &Requirement::address);
 }
 
 void describe(Table<ExternalDisk>& table) {

@@ -71,6 +71,7 @@ void describe(Table<Resource>& table);
 
 // codec_action.cpp
 void describe(Table<VmSpec>& table);
+void describe(Table<Requirement>& table);
 void describe(Table<Member>& table);
 void describe(Table<ImageContent>& table);
 void describe(Table<DiskLayout>& table);

@@ -24,6 +24,7 @@ static_assert(has_same_order(Silence::Phase::shutdown, wire::SilencePhase_MAX, 0
 static_assert(has_same_order(GatewayState::silent, wire::GatewayState_MAX, 0));
 static_assert(has_same_order(PoolAccess::timed_out, wire::PoolAccess_MAX, 0));
 static_assert(has_same_order(Capability::replication, wire::Capability_MAX));
+static_assert(has_same_order(RequirementAnswer::Verdict::unmet, wire::Verdict_MAX, 0));
 
 void describe(Table<Failure>& table) {
   table.add("count", &Failure::count, not_negative);
@@ -151,6 +152,11 @@ void describe(Table<ImageCopy>& table) {
   table.add("in_progress", &ImageCopy::in_progress);
 }
 
+void describe(Table<RequirementAnswer>& table) {
+  table.add("verdict", &RequirementAnswer::verdict);
+  table.add("text", &RequirementAnswer::text);
+}
+
 void describe(Table<RetainedDisk>& table) {
   table.add("id", &RetainedDisk::id);
   table.add("instance", &RetainedDisk::instance, short_text);
@@ -225,6 +231,7 @@ void describe(Table<HostInventory>& table) {
   table.add("networks", &HostInventory::networks);
   table.add("network_states", &HostInventory::network_states);
   table.add("storage", &HostInventory::storage);
+  table.add("requirements", &HostInventory::requirements);
   table.add("retained", &HostInventory::retained);
   table.add("replicas", &HostInventory::replicas);
   table.add("pool", &HostInventory::pool);

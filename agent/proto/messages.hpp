@@ -74,6 +74,8 @@ struct ReportRequest {
   // The UUIDs of the originals of running resources, sorted. The host keeps them from starting.
   std::vector<std::string> originals{};
   std::string shared{};  // See agent/cluster/shared_state.hpp.
+  std::vector<Requirement> requirements{};  // To check, sorted.
+  bool operator==(const ReportRequest&) const = default;
 };
 
 // An API request that is forwarded to the leader. Only the leader of `term` may begin a change, and

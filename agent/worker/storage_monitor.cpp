@@ -18,10 +18,6 @@ constexpr Duration purge_retry = 10min;
 // mounted: /mnt/nfs/vm/a.raw by /mnt/nfs, and /srv/a.raw by /srv.
 std::string strand_of(const std::string& source) {
   if (source == pool_source) return "storage " + source;
-  if (source.starts_with(requirement_prefix)) {
-    const std::size_t path = source.find(":/");
-    return path == source.npos ? "storage requirements" : strand_of(source.substr(path + 1));
-  }
   if (!source.starts_with('/')) return "storage ";
   const std::string directory = source.substr(0, source.rfind('/') + 1);
   const std::size_t first = directory.find('/', 1);
@@ -49,52 +45,58 @@ StorageMonitor::StorageMonitor(Executor& executor, const HostDrivers& drivers, H
       trigger_(trigger),
       events_(events) {}
 
-void StorageMonitor::watch(const std::vector<std::string>& sources,
-                           const std::vector<std::string>& marked) {
-  std::map<std::string, Sources> grouped;
-  for (const std::string& source : sources) {
-    grouped[strand_of(source)][source] = std::binary_search(marked.begin(), marked.end(), source);
-  }
-  if (grouped == sources_) return;
-  sources_ = std::move(grouped);
-  const auto is_unwanted = [&](const auto& entry) {
-    return !std::binary_search(sources.begin(), sources.end(), entry.first);
+void StorageMonitor::watch(const ReportRequest& request) {
+  std::map<std::string, Questions> grouped;
+  for (const std::string& source : request.storage)
+    grouped[strand_of(source)].sources[source] = std::ranges::binary_search(request.marked, source);
+  for (const Requirement& one : request.requirements)
+    grouped[one.is_path() ? strand_of(one.name) : "storage requirements"].requirements.push_back(
+        one);
+  if (grouped == questions_) return;
+  questions_ = std::move(grouped);
+  const auto keep_only = [&](auto& answers, const auto& asked) {
+    const auto is_old = [&](const auto& entry) {
+      return !std::ranges::binary_search(asked, entry.first);
+    };
+    if (std::erase_if(answers, is_old) > 0) trigger_.report_soon();
   };
-  if (std::erase_if(identities_, is_unwanted) > 0) trigger_.report_soon();
+  keep_only(answers_.identities, request.storage);
+  keep_only(answers_.requirements, request.requirements);
   identify();
 }
 
 void StorageMonitor::identify() {
-  for (const auto& [strand, sources] : sources_) identify(strand, sources);
+  for (const auto& [strand, questions] : questions_) identify(strand, questions);
 }
 
-void StorageMonitor::identify(const std::string& strand, const Sources& sources) {
+void StorageMonitor::identify(const std::string& strand, const Questions& questions) {
   if (!identifying_.insert(strand).second) return;
-  offload<StorageIdentities>(
+  offload<Answers>(
       executor_, strand, identify_deadline,
-      [&storage = storage_, &compute = compute_, sources, host = host_] {
-        StorageIdentities found;
-        for (const auto& [source, mark] : sources) {
-          if (source.starts_with(requirement_prefix)) {
-            found[source] = compute.check_requirement(source);
-            continue;
-          }
-          std::string& identity = found[source] = storage.identify(source, mark);
+      [&storage = storage_, &compute = compute_, questions, host = host_] {
+        Answers found;
+        for (const auto& [source, mark] : questions.sources) {
+          std::string& identity = found.identities[source] = storage.identify(source, mark);
           if (identity.starts_with(local_identity) || identity.starts_with(unmarked_identity)) {
             identity.insert(identity.find(':') + 1, std::to_string(host.value) + ":");
           }
         }
+        for (const Requirement& one : questions.requirements)
+          found.requirements[one] = compute.check_requirement(one);
         return found;
       },
-      lifetime_.bind([this, strand, sources](const std::optional<StorageIdentities>& found) {
+      lifetime_.bind([this, strand, questions](std::optional<Answers> found) {
         identifying_.erase(strand);
-        const auto wanted = sources_.find(strand);
-        if (wanted == sources_.end()) return;
-        if (wanted->second != sources) return identify(strand, wanted->second);
-        const StorageIdentities before = identities_;
-        for (const auto& [source, mark] : sources)
-          identities_[source] = found ? found->at(source) : "";
-        if (identities_ != before) trigger_.report_soon();
+        const auto wanted = questions_.find(strand);
+        if (wanted == questions_.end()) return;
+        if (wanted->second != questions) return identify(strand, wanted->second);
+        if (!found) found.emplace();  // After a timeout, each answer is the empty one.
+        const Answers before = answers_;
+        for (const auto& [source, mark] : questions.sources)
+          answers_.identities[source] = found->identities[source];
+        for (const Requirement& one : questions.requirements)
+          answers_.requirements[one] = found->requirements[one];
+        if (answers_ != before) trigger_.report_soon();
       }));
 }
 

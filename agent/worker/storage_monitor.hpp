@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/proto/messages.hpp"
 #include "agent/runtime/lifetime.hpp"
 #include "agent/worker/report_trigger.hpp"
 #include "monitor/events/event_sink.hpp"
@@ -22,23 +23,32 @@ class StorageMonitor {
   StorageMonitor(Executor& executor, const HostDrivers& drivers, HostId host, std::string host_name,
                  RetentionPolicy policy, ReportTrigger& trigger, EventSink& events);
 
-  // Sets the sources that identities() reports on from now on. The `marked` ones among them get a
-  // marker file.
-  void watch(const std::vector<std::string>& sources, const std::vector<std::string>& marked);
+  // Sets the sources and the requirements that the monitor reports on from now on.
+  void watch(const ReportRequest& request);
   // Takes the disks that a poll has listed. Polls must be passed in their order.
   void update(const DiskInventory& disks);
   // Deletes a retained disk for an administrator, then calls `done`.
   void purge(const InstanceName& instance, const std::string& id,
              std::function<void(const Outcome&)> done);
 
-  [[nodiscard]] const StorageIdentities& identities() const { return identities_; }
+  [[nodiscard]] const StorageIdentities& identities() const { return answers_.identities; }
+  [[nodiscard]] const auto& requirements() const { return answers_.requirements; }
   [[nodiscard]] const std::vector<RetainedDisk>& retained() const { return retained_; }
 
  private:
-  using Sources = std::map<std::string, bool>;  // The value says whether it gets a marker.
+  struct Questions {
+    std::map<std::string, bool> sources;  // The value says whether it gets a marker.
+    std::vector<Requirement> requirements;
+    bool operator==(const Questions&) const = default;
+  };
+  struct Answers {
+    StorageIdentities identities;
+    std::map<Requirement, RequirementAnswer> requirements;
+    bool operator==(const Answers&) const = default;
+  };
 
   void identify();
-  void identify(const std::string& strand, const Sources& sources);
+  void identify(const std::string& strand, const Questions& questions);
   [[nodiscard]] std::vector<RetainedDisk> time_retention(const DiskInventory& disks);
   void evict(const DiskInventory& disks);
   void remove(const RetainedDisk& disk, const std::string& why,
@@ -54,9 +64,9 @@ class StorageMonitor {
   RetentionTimers timers_{policy_.period};
   ReportTrigger& trigger_;
   EventSink& events_;
-  std::map<std::string, Sources> sources_;  // By strand.
+  std::map<std::string, Questions> questions_;  // By strand.
   std::set<std::string> identifying_;       // Strands.
-  StorageIdentities identities_;
+  Answers answers_;
   std::vector<RetainedDisk> retained_;
   std::set<std::string> deleted_;  // IDs that a poll from before their deletion may still list.
   std::map<std::string, Time> retry_at_;  // By ID, after a deletion has failed.

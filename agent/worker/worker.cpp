@@ -650,6 +650,7 @@ Report Worker::report() const {
       seen.paused_under = deps_.guard.stopped_under(name);
   }
   report.storage = storage_.identities();
+  report.requirements = storage_.requirements();
   report.retained = storage_.retained();
   report.pool = poll.disks.pool;
   report.gateway = gateway_.report(config_.self);

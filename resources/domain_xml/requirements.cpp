@@ -7,7 +7,6 @@
 #include <cstdlib>
 #include <optional>
 #include <pugixml.hpp>
-#include <sstream>
 #include <string_view>
 
 #include "resources/domain_xml/nodes.hpp"
@@ -17,6 +16,7 @@ namespace cierzo {
 namespace {
 
 using pugi::xml_node;
+using Need = Requirement::Kind;
 
 class RequirementList {
  public:
@@ -25,24 +25,25 @@ class RequirementList {
 
   void add_domain(xml_node domain) {
     const xml_node os = domain.child("os"), devices = domain.child("devices");
-    const std::string machine =
-        value_of(os.child("type"), "arch") + "/" + value_of(os.child("type"), "machine");
-    if (machine != "/") add("machine", machine);
+    const std::string architecture = value_of(os.child("type"), "arch");
+    const std::string machine = value_of(os.child("type"), "machine");
+    if (!architecture.empty() || !machine.empty())
+      all_.insert({Need::machine_type, machine, architecture});
     for (const char* name : {"kernel", "initrd", "loader"})
-      add_path("boot-file", os.child_value(name));
-    add_path("boot-file", value_of(os.child("nvram"), "template"));
-    add_path("file", os.child_value("dtb"));
+      add_path(Need::boot_file, os.child_value(name));
+    add_path(Need::boot_file, value_of(os.child("nvram"), "template"));
+    add_path(Need::file, os.child_value("dtb"));
     for (const xml_node table : os.child("acpi").children("table"))
-      add_path("file", table.child_value());
+      add_path(Need::file, table.child_value());
     if (const xml_node pages = domain.child("memoryBacking").child("hugepages")) {
-      add("hugepages", std::to_string(page_size_kib(pages.child("page"))));
+      add(Need::huge_pages, std::to_string(page_size_kib(pages.child("page"))));
     }
     // Hosts report only the capabilities of their default emulators.
     const std::string_view emulator = devices.child_value("emulator");
     if (emulator.empty() || emulator.starts_with("/usr/bin/qemu-system-")) {
       if (has_value(os, "firmware", "efi"))
-        add("boot-firmware", (needs_secure_boot(os) ? "secure-boot," : "efi,") + machine);
-      if (machine.starts_with("x86_64/") || machine.starts_with('/')) add_cpu(domain);
+        all_.insert({Need::firmware, machine, architecture, {}, needs_secure_boot(os)});
+      if (architecture == "x86_64" || architecture.empty()) add_cpu(domain);
     }
     const xml_node own = own_disk(devices);
     const xml_node named = find_interface(devices, mac_);
@@ -52,7 +53,7 @@ class RequirementList {
     }
   }
 
-  [[nodiscard]] std::vector<std::string> sorted() const { return {all_.begin(), all_.end()}; }
+  [[nodiscard]] std::vector<Requirement> sorted() const { return {all_.begin(), all_.end()}; }
 
  private:
   static std::string value_of(xml_node node, const char* name) {
@@ -70,10 +71,10 @@ class RequirementList {
            has_value(os.child("loader"), "secure", "yes");
   }
 
-  void add(const std::string& kind, const std::string& value) {
-    if (!value.empty()) all_.insert(std::string(requirement_prefix) + kind + ":" + value);
+  void add(Need kind, const std::string& name) {
+    if (!name.empty()) all_.insert({kind, name});
   }
-  void add_path(const std::string& kind, const std::string& path) {
+  void add_path(Need kind, const std::string& path) {
     if (path.starts_with('/')) add(kind, path);
   }
 
@@ -86,105 +87,108 @@ class RequirementList {
     const std::string model = cpu.child_value("model");
     const bool is_custom = mode == "custom" && !model.empty();
     if (check != "partial" || (!is_custom && mode != "host-model")) return;
-    std::string required, unneeded;
+    std::vector<std::string> required, unneeded;
     for (const xml_node feature : cpu.children("feature")) {
       const bool is_required =
           !feature.attribute("policy") || has_value(feature, "policy", "require");
-      (is_required ? required : unneeded) += "," + value_of(feature, "name");
+      (is_required ? required : unneeded).push_back(value_of(feature, "name"));
     }
-    if (is_custom) add("cpu", type + ":" + model + unneeded);
-    if (!required.empty()) add("cpu-features", type + ":" + required.substr(1));
+    if (is_custom) all_.insert({Need::cpu_model, model, type, unneeded});
+    if (!required.empty()) all_.insert({Need::cpu_features, {}, type, required});
   }
 
   void add_device(xml_node device, bool is_first_interface) {
     const std::string_view kind = device.name();
     const xml_node source = device.child("source"), backend = device.child("backend");
     if (value_of(source, "startupPolicy") == "optional") return;
-    add_path("file", value_of(device.child("rom"), "file"));
+    add_path(Need::file, value_of(device.child("rom"), "file"));
     if (kind == "interface") {
-      add_interface(device, is_first_interface ? "first-" : "");
+      add_interface(device, is_first_interface);
     } else if (kind == "hostdev") {
       add_host_device(value_of(device, "type"), source);
     } else if (kind == "disk" || kind == "filesystem") {
-      add_path("file", value_of(device.child("binary"), "path"));
+      add_path(Need::file, value_of(device.child("binary"), "path"));
       const bool is_only_read = device.child("readonly") || device.child("transient") ||
                                 value_of(device, "device") == "cdrom";
       if (!is_only_read) return;
-      for (const char* name : {"file", "dev", "dir"}) add_path("file", value_of(source, name));
+      for (const char* name : {"file", "dev", "dir"}) add_path(Need::file, value_of(source, name));
       if (source.attribute("volume"))
-        add("volume", value_of(source, "pool") + "/" + value_of(source, "volume"));
+        all_.insert({Need::volume, value_of(source, "volume"), value_of(source, "pool")});
     } else if (kind == "emulator") {
-      add("emulator", value_of(device.parent().parent(), "type") + ":" + device.child_value());
+      all_.insert(
+          {Need::emulator, device.child_value(), value_of(device.parent().parent(), "type")});
     } else if (kind == "rng") {
-      add_path("file", backend.child_value());
+      add_path(Need::file, backend.child_value());
     } else if (kind == "tpm") {
-      if (value_of(backend, "type") == "emulator") add("program", "swtpm");
-      add_path("file", value_of(backend.child("device"), "path"));
+      if (value_of(backend, "type") == "emulator") add(Need::program, "swtpm");
+      add_path(Need::file, value_of(backend.child("device"), "path"));
     } else if (kind == "input") {
-      for (const char* name : {"dev", "evdev"}) add_path("file", value_of(source, name));
+      for (const char* name : {"dev", "evdev"}) add_path(Need::file, value_of(source, name));
     } else if (kind == "parallel" || kind == "channel") {
-      if (value_of(device, "type") == "dev") add_path("file", value_of(source, "path"));
+      if (value_of(device, "type") == "dev") add_path(Need::file, value_of(source, "path"));
     } else if (kind == "graphics") {
       add_graphics(device);
     } else if (kind == "video" && has_value(device.child("model"), "type", "qxl")) {
-      add("module", "qxl");
+      add(Need::qemu_module, "qxl");
     }
   }
 
-  void add_interface(xml_node interface, const std::string& prefix) {
+  void add_interface(xml_node interface, bool is_first) {
     const std::string type = value_of(interface, "type");
     const xml_node source = interface.child("source");
-    add("filter", value_of(interface.child("filterref"), "filter"));
+    add(Need::filter, value_of(interface.child("filterref"), "filter"));
     // Only the host knows whether a later interface is on the bridge, so that the first one stays.
-    const bool may_stay = !prefix.empty() && interface != find_interface(interface.parent(), mac_);
-    std::string condition;
+    const bool may_stay = is_first && interface != find_interface(interface.parent(), mac_);
+    std::vector<std::string> bridges;
     for (xml_node later = interface; may_stay && (later = later.next_sibling("interface"));) {
-      if (value_of(later, "type") != "bridge") continue;
-      condition += "/" + value_of(later.child("source"), "bridge");
+      if (value_of(later, "type") == "bridge")
+        bridges.push_back(value_of(later.child("source"), "bridge"));
     }
-    if (!condition.empty()) condition = "/" + address_ + condition;
-    const auto add_source = [&](const char* kind, const char* name) {
-      if (source.attribute(name)) add(prefix + kind, value_of(source, name) + condition);
+    const auto add_source = [&](Need kind, const char* attribute) {
+      const std::string name = value_of(source, attribute);
+      if (!name.empty())
+        all_.insert({kind, name, {}, bridges, false, bridges.empty() ? "" : address_});
     };
-    if (type == "network") add_source("network", "network");
-    if (type == "bridge") add_source("interface", "bridge");
-    if (type == "direct") add_source("interface", "dev");
-    if (type == "hostdev" && prefix.empty()) add_host_device("pci", source);
+    if (type == "network") add_source(is_first ? Need::first_network : Need::network, "network");
+    if (type == "bridge" || type == "direct")
+      add_source(is_first ? Need::first_interface : Need::interface,
+                 type == "bridge" ? "bridge" : "dev");
+    if (type == "hostdev" && !is_first) add_host_device("pci", source);
   }
 
   void add_host_device(const std::string& type, xml_node source) {
     const xml_node at = source.child("address");
     if (type == "pci" && at) {
-      add("pci",
+      add(Need::pci_device,
           fmt::format("{:04x}:{:02x}:{:02x}.{:x}", number_of(at, "domain"), number_of(at, "bus"),
                       number_of(at, "slot"), number_of(at, "function")));
     } else if (type == "usb" && source.child("vendor")) {
-      add("usb", fmt::format("{:04x}:{:04x}", number_of(source.child("vendor"), "id"),
-                             number_of(source.child("product"), "id")));
+      add(Need::usb_device, fmt::format("{:04x}:{:04x}", number_of(source.child("vendor"), "id"),
+                                        number_of(source.child("product"), "id")));
     } else if (type == "usb" && at) {
-      add("file",
+      add(Need::file,
           fmt::format("/dev/bus/usb/{:03}/{:03}", number_of(at, "bus"), number_of(at, "device")));
     } else if (type == "mdev") {
-      add("mdev", value_of(at, "uuid"));
+      add(Need::mediated_device, value_of(at, "uuid"));
     }
   }
 
   void add_graphics(xml_node graphics) {
-    if (has_value(graphics, "type", "spice")) add("module", "spice");
-    add_path("file", value_of(graphics.child("gl"), "rendernode"));
+    if (has_value(graphics, "type", "spice")) add(Need::qemu_module, "spice");
+    add_path(Need::file, value_of(graphics.child("gl"), "rendernode"));
     const xml_node listen = graphics.child("listen");
-    add("network", value_of(listen, "network"));
+    add(Need::network, value_of(listen, "network"));
     if (listen.attribute("network")) return;
     const std::string address = listen ? value_of(listen, "address") : value_of(graphics, "listen");
     const bool is_numeric = address.find(':') != address.npos ||
                             address.find_first_not_of("0123456789.") == address.npos;
     const bool is_on_every_host =
         address.starts_with("127.") || address == "0.0.0.0" || address == "::" || address == "::1";
-    if (is_numeric && !is_on_every_host) add("address", address);
+    if (is_numeric && !is_on_every_host) add(Need::address, address);
   }
 
   std::string address_, mac_;
-  std::set<std::string> all_;
+  std::set<Requirement> all_;
 };
 
 // The prefixes of versioned machine types, and the names of their families.
@@ -228,7 +232,7 @@ std::string cpu_with_features(const std::vector<std::string>& names) {
 
 }  // namespace
 
-std::vector<std::string> find_requirements(const Instance& instance) {
+std::vector<Requirement> find_requirements(const Instance& instance) {
   pugi::xml_document document;
   if (!load_template(instance, document)) return {};
   remove_original_settings(document.document_element());
@@ -238,24 +242,17 @@ std::vector<std::string> find_requirements(const Instance& instance) {
   return list.sorted();
 }
 
-bool first_interface_stays(const std::string& value, const std::vector<NetworkConfig>& networks) {
-  if (networks.empty()) return true;
-  const std::size_t name_end = value.find('/');
-  if (name_end == value.npos) return false;
-  const std::string rest = value.substr(name_end + 1) + "/";
-  const NetworkConfig* network = network_of(networks, rest.substr(0, rest.find('/')));
-  return network && rest.find("/" + network->bridge + "/") != rest.npos;
+bool first_interface_stays(const Requirement& first, const std::vector<NetworkConfig>& networks) {
+  const NetworkConfig* network = network_of(networks, first.address);
+  return networks.empty() || (network && std::ranges::count(first.names, network->bridge) > 0);
 }
 
-std::string required_cpu_xml(const std::string& value) {
+std::string required_cpu_xml(const Requirement& model) {
   pugi::xml_document document;
   xml_node cpu = document.append_child("cpu");
   set_attribute(cpu, "mode", "custom");
-  std::istringstream names(value);
-  std::string name;
-  std::getline(names, name, ',');
-  set_text(cpu, "model", name);
-  while (std::getline(names, name, ',')) {
+  set_text(cpu, "model", model.name);
+  for (const std::string& name : model.names) {
     const xml_node feature = cpu.append_child("feature");
     set_attribute(feature, "policy", "disable");
     set_attribute(feature, "name", name);
@@ -263,11 +260,8 @@ std::string required_cpu_xml(const std::string& value) {
   return printed(cpu);
 }
 
-std::string missing_cpu_feature(const std::string& value,
+std::string missing_cpu_feature(const std::vector<std::string>& names,
                                 const std::function<bool(const std::string&)>& is_incompatible) {
-  std::vector<std::string> names;
-  std::istringstream list(value);
-  for (std::string name; std::getline(list, name, ',');) names.push_back(name);
   if (!is_incompatible(cpu_with_features(names))) return {};
   // A host that rejects even the bare model says nothing about the features.
   if (is_incompatible(cpu_with_features({}))) return {};

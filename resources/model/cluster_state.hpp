@@ -120,6 +120,7 @@ struct ClusterState {
   std::map<std::string, Time> images_awaited;
   // The sources of external disks, and until when placement waits for every host to report on them.
   std::map<std::string, Time> storage_awaited;
+  std::map<Requirement, Time> requirements_awaited;  // Likewise.
   // The hosts that Ceph does not answer while it answers another one, and since when.
   std::map<HostId, Time> cut_from_ceph;
   double mass_failure_share =

@@ -62,8 +62,10 @@ struct HostInventory {
   // Empty if the host cannot probe its networks. In a HostView, a silent gateway is a fault if it
   // answers another host.
   std::vector<NetworkState> network_states{};
-  // For the external disks and the requirements (instance.hpp) that the leader has asked about.
+  // These two have exactly the sources and the requirements that the leader has asked about, as
+  // soon as the host has checked them.
   StorageIdentities storage{};
+  std::map<Requirement, RequirementAnswer> requirements{};
   std::vector<RetainedDisk> retained{};  // Its retention area, the oldest first.
   std::vector<Replica> replicas{};       // By instance and generation.
   PoolContents pool{};

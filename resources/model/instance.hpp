@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/model/requirement.hpp"
 #include "resources/model/resource.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/model/storage/disk.hpp"
@@ -33,19 +34,11 @@ struct Instance : VmSettings {
   VmSpec spec;              // The settings that only a restart can change.
   bool stateful = false;    // Its disk has data that exists nowhere else.
   std::vector<ExternalDisk> external_disks{};
-  // What its domain template needs from a host, sorted. Each is "needs:KIND:VALUE"; see
-  // domain_xml/requirements.hpp.
-  std::vector<std::string> requirements{};
+  std::vector<Requirement> requirements{};  // What its domain template needs from a host, sorted.
   std::string seat{};  // Slot::seat
   SeatIsolation isolation{};
   bool operator==(const Instance&) const = default;
 };
-
-// Hosts are asked about requirements together with the sources of external disks. An answer has one
-// of these prefixes, and then a phrase that follows the host's name, such as "lacks the file
-// /a.iso". Any other answer, such as that of an older agent, does not keep the VM from the host.
-inline constexpr std::string_view requirement_prefix = "needs:";
-inline constexpr std::string_view unmet_prefix = "unmet: ", warning_prefix = "warning: ";
 
 // True when a VM with a local disk is restarted elsewhere and finds its external disks there. It is
 // then fenced like a VM on a shared disk: pausing it does not release them. (rule 14)

@@ -160,9 +160,9 @@ class ComputeDriver {
   [[nodiscard]] virtual Outcome restore_disk(const InstanceName& name,
                                              const RestoreDisk& restore) = 0;
 
-  // Answers whether the host meets one of Instance::requirements, in the form that instance.hpp
-  // describes. For a file it hangs as long as the storage does.
-  [[nodiscard]] virtual std::string check_requirement(const std::string& /*requirement*/) {
+  // Answers whether the host meets the requirement. For a file it hangs as long as the storage
+  // does.
+  [[nodiscard]] virtual RequirementAnswer check_requirement(const Requirement& /*requirement*/) {
     return {};
   }
 

@@ -413,17 +413,18 @@ Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& inst
 }
 
 Reason requirement_problem(const HostView& host, const Instance& instance) {
-  for (const std::string& requirement : instance.requirements) {
-    const auto answer = host.storage.find(requirement);
-    if (answer == host.storage.end() || !answer->second.starts_with(unmet_prefix)) {
+  for (const Requirement& requirement : instance.requirements) {
+    const auto answer = host.requirements.find(requirement);
+    if (answer == host.requirements.end() ||
+        answer->second.verdict != RequirementAnswer::Verdict::unmet) {
       continue;
     }
-    if (requirement.starts_with(std::string(requirement_prefix) + "boot-")) {
+    if (requirement.is_for_boot()) {
       const auto content = host.contents.find(instance.image);
       if (content == host.contents.end() || content->second.files.size() != 1) continue;
     }
     return {ReasonCode::requirement_unmet,
-            answer->second.substr(unmet_prefix.size()) + ", which the domain template needs"};
+            answer->second.text + ", which the domain template needs"};
   }
   return {};
 }

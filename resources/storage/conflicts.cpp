@@ -133,21 +133,21 @@ std::vector<std::string> find_disk_conflicts(const std::vector<DiskClaimant>& cl
   return finder.find();
 }
 
-std::vector<std::string> sources_to_identify(const std::vector<const DesiredResource*>& resources,
-                                             bool with_images) {
-  std::set<std::string> sources, images, requirements;
+HostQuestions questions_for_hosts(const std::vector<const DesiredResource*>& resources) {
+  HostQuestions asked;
+  std::set<std::string> images;
   for (const DesiredResource* desired : resources) {
     for_each_instance(*desired, [&](const Instance& instance) {
       images.insert(instance.image);
-      requirements.insert(instance.requirements.begin(), instance.requirements.end());
+      asked.requirements.insert(instance.requirements.begin(), instance.requirements.end());
       for (const ExternalDisk& disk : instance.external_disks) {
-        if (!is_network_source(disk.source)) sources.insert(disk.source);
+        if (!is_network_source(disk.source)) asked.disks.insert(disk.source);
       }
     });
   }
-  if (with_images && sources.size() > sources.count(pool_source)) sources.merge(images);
-  if (with_images) sources.merge(requirements);
-  return {sources.begin(), sources.end()};
+  asked.sources = asked.disks;
+  if (asked.disks.size() > asked.disks.count(pool_source)) asked.sources.merge(images);
+  return asked;
 }
 
 }  // namespace cierzo

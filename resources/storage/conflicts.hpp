@@ -1,5 +1,6 @@
 // Finds VMs that would write to the same disk. Pure. (docs/design/STORAGE.md, "One writer")
 #pragma once
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,10 +21,15 @@ struct DiskClaimant {
 [[nodiscard]] std::vector<std::string> find_disk_conflicts(
     const std::vector<DiskClaimant>& claimants, const std::vector<HostView>& hosts);
 
-// The sources whose identities hosts must report for these resources, sorted: the external disks
-// and, with `with_images`, what never gets a marker file. That is the requirements of domain
-// templates and, if there are external disks, the base images that they must not be.
-[[nodiscard]] std::vector<std::string> sources_to_identify(
-    const std::vector<const DesiredResource*>& resources, bool with_images);
+// What the hosts must report on for a set of resources.
+struct HostQuestions {
+  std::set<std::string> disks{};  // The sources of external disks. Only they get a marker file.
+  // Those sources and, if there are any, the base images that they must not be.
+  std::set<std::string> sources{};
+  std::set<Requirement> requirements{};
+  [[nodiscard]] bool empty() const { return sources.empty() && requirements.empty(); }
+};
+[[nodiscard]] HostQuestions questions_for_hosts(
+    const std::vector<const DesiredResource*>& resources);
 
 }  // namespace cierzo

@@ -181,14 +181,15 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
       if (const Reason lack = requirement_problem(host, instance); !lack.empty()) {
         add(lack.text + ", so the role cannot run there");
       }
-      for (const std::string& requirement : instance.requirements) {
-        const auto answer = host.storage.find(requirement);
-        if (answer == host.storage.end()) {  // libvirt needs seconds when it first probes QEMU.
+      for (const Requirement& requirement : instance.requirements) {
+        const auto answer = host.requirements.find(requirement);
+        if (answer ==
+            host.requirements.end()) {  // libvirt needs seconds when it first probes QEMU.
           if (StateIndex::answers(host))
             add("has not yet checked what the template needs; for the result, run: agentctl plan "
                 "FILE");
-        } else if (answer->second.starts_with(warning_prefix)) {
-          add(answer->second.substr(warning_prefix.size()));
+        } else if (answer->second.verdict == RequirementAnswer::Verdict::warning) {
+          add(answer->second.text);
         }
       }
     }
@@ -296,7 +297,7 @@ bool may_have_external_disks(const Resource& resource) {
 
 }  // namespace
 
-std::vector<std::string> storage_to_probe(const Declarations& request, const Desired& desired) {
+HostQuestions storage_to_probe(const Declarations& request, const Desired& desired) {
   std::vector<const DesiredResource*> all;
   for (const auto& [name, stored] : desired.resources()) all.push_back(&stored);
   const auto is_stored_writer = [](const DesiredResource* one) {
@@ -318,7 +319,7 @@ std::vector<std::string> storage_to_probe(const Declarations& request, const Des
     if (type) requested.push_back(make_desired(std::make_shared<const Resource>(resource), type));
   }
   for (const DesiredResource& one : requested) all.push_back(&one);
-  return sources_to_identify(all, true);
+  return questions_for_hosts(all);
 }
 
 OperatorAllowances operator_allowances(const Config& config) {

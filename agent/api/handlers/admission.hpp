@@ -13,6 +13,7 @@
 #include "resources/desired/host_access.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/network.hpp"
+#include "resources/storage/conflicts.hpp"
 
 namespace cierzo {
 
@@ -35,8 +36,7 @@ struct Declared {
 
 // The sources of the request's external disks and base images that hosts must identify before
 // declared() can find every disk that two VMs would share.
-[[nodiscard]] std::vector<std::string> storage_to_probe(const Declarations& request,
-                                                        const Desired& desired);
+[[nodiscard]] HostQuestions storage_to_probe(const Declarations& request, const Desired& desired);
 
 [[nodiscard]] OperatorAllowances operator_allowances(const Config& config);
 

@@ -162,7 +162,7 @@ struct Admission {
   // The results.
   Declared made{};
   std::vector<std::string> forbidden{};  // Why the client's role does not suffice.
-  std::vector<std::string> sources{};    // The external disks that the hosts must identify.
+  HostQuestions questions{};             // What the hosts must report on.
 
   void run() {
     auto errors = add_rollbacks(requested, catalog, desired);
@@ -179,7 +179,7 @@ struct Admission {
     made.errors.insert(made.errors.begin(), errors.begin(), errors.end());
     made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
     for (const DesiredResource& resource : made.resources) check_privileges(resource);
-    if (forbidden.empty()) sources = storage_to_probe(requested, desired);
+    if (forbidden.empty()) questions = storage_to_probe(requested, desired);
   }
 
   void check_privileges(const DesiredResource& resource) {
@@ -278,7 +278,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
   // Only the hosts' reports reveal that two names denote one disk, so the verdict waits for them.
   void await_reports(Leader& leader) {
     has_probed_ = true;
-    leader.probe_storage(admission_->sources) ? later(&Submission::await_reports) : admit(leader);
+    leader.probe_storage(admission_->questions) ? later(&Submission::await_reports) : admit(leader);
   }
 
   void judge(Leader& leader) {
@@ -290,7 +290,8 @@ class Submission : public std::enable_shared_from_this<Submission> {
                   "ask an admin to apply it, or see the allowlist in docs/guides/security.md",
                   admission_->forbidden));
     }
-    if (!has_probed_ && !admission_->sources.empty() && leader.probe_storage(admission_->sources))
+    if (!has_probed_ && !admission_->questions.empty() &&
+        leader.probe_storage(admission_->questions))
       return later(&Submission::await_reports);
     Declared& made = admission_->made;
     if (!made.errors.empty()) {

@@ -4,7 +4,6 @@
 #include <set>
 
 #include "resources/reconciler/steps/storage/ceph_faults.hpp"
-#include "resources/storage/conflicts.hpp"
 #include "resources/storage/driver.hpp"
 
 namespace cierzo {
@@ -19,22 +18,36 @@ constexpr Duration probe_lifetime = 1min;   // Long enough for `plan` and then `
 // report would get all VMs.
 constexpr Duration pool_report_timeout = 6s;
 
+Duration timeout_of(const std::string& source) {
+  return source == pool_source ? pool_report_timeout : report_timeout;
+}
+Duration timeout_of(const Requirement&) { return report_timeout; }
+
+template <class Question>
+void update_questions(std::set<Question> wanted, std::map<Question, Time>& probed,
+                      std::map<Question, Time>& awaited, Time now) {
+  std::erase_if(probed, [&](const auto& entry) { return entry.second + probe_lifetime < now; });
+  for (const auto& entry : probed) wanted.insert(entry.first);
+  std::erase_if(awaited, [&](const auto& entry) { return !wanted.contains(entry.first); });
+  for (const Question& question : wanted) awaited.emplace(question, now + timeout_of(question));
+}
+
 }  // namespace
 
 void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
   std::vector<const DesiredResource*> resources;
   for (const auto& [name, resource] : desired_.resources()) resources.push_back(&resource);
-  declared_ = sources_to_identify(resources, true);
-  marked_ = sources_to_identify(resources, false);
-  update_wanted();
+  declared_ = questions_for_hosts(resources);
+  update_awaited();
 }
 
 void StorageController::before_plan() {
-  if (!probed_.empty()) update_wanted();
+  if (!probed_sources_.empty() || !probed_requirements_.empty()) update_awaited();
 }
 
 void StorageController::observe(ClusterState& cluster) const {
-  cluster.storage_awaited = awaited_;
+  cluster.storage_awaited = sources_;
+  cluster.requirements_awaited = requirements_;
   cluster.cut_from_ceph = cut_from_ceph_;
 }
 
@@ -42,34 +55,38 @@ void StorageController::after_plan(const ClusterState& cluster, const Plan& /*pl
   cut_from_ceph_ = reconciler::find_hosts_cut_from_ceph(cluster);
 }
 
-void StorageController::update_wanted() {
-  const Time now = executor_.now();
-  std::erase_if(probed_, [&](const auto& entry) { return entry.second + probe_lifetime < now; });
-  std::set<std::string> sources(declared_.begin(), declared_.end());
-  for (const auto& [source, asked] : probed_) sources.insert(source);
-  std::erase_if(awaited_, [&](const auto& entry) { return !sources.contains(entry.first); });
-  for (const std::string& source : sources)
-    awaited_.emplace(source, now + (source == pool_source ? pool_report_timeout : report_timeout));
-  wanted_.assign(sources.begin(), sources.end());
+void StorageController::update_awaited() {
+  update_questions(declared_.sources, probed_sources_, sources_, executor_.now());
+  update_questions(declared_.requirements, probed_requirements_, requirements_, executor_.now());
+}
+
+ReportRequest StorageController::make_request() const {
+  ReportRequest request{{}, {}, {declared_.disks.begin(), declared_.disks.end()}};
+  for (const auto& entry : sources_) request.storage.push_back(entry.first);
+  for (const auto& entry : requirements_) request.requirements.push_back(entry.first);
+  return request;
 }
 
 bool StorageController::is_covered_by(const Report& report) const {
-  const auto is_reported = [&](const std::string& source, const auto& entry) {
-    return source == entry.first && !(entry.second.starts_with(unmarked_identity) &&
-                                      std::binary_search(marked_.begin(), marked_.end(), source));
+  const auto has_same_key = [](const auto& a, const auto& b) { return a.first == b.first; };
+  const auto lacks_marker = [&](const auto& entry) {
+    return entry.second.starts_with(unmarked_identity) && declared_.disks.contains(entry.first);
   };
-  return std::equal(wanted_.begin(), wanted_.end(), report.storage.begin(), report.storage.end(),
-                    is_reported);
+  return std::ranges::equal(sources_, report.storage, has_same_key) &&
+         std::ranges::none_of(report.storage, lacks_marker) &&
+         std::ranges::equal(requirements_, report.requirements, has_same_key);
 }
 
-bool StorageController::probe(const std::vector<std::string>& sources) {
+bool StorageController::probe(const HostQuestions& questions) {
   const Time now = executor_.now();
   bool in_time = false;
-  for (const std::string& source : sources) {
-    const Time asked = probed_.emplace(source, now).first->second;
-    in_time = in_time || now < asked + probe_timeout;
-  }
-  update_wanted();
+  const auto add = [&](const auto& all, auto& probed) {
+    for (const auto& one : all)
+      in_time |= now < probed.emplace(one, now).first->second + probe_timeout;
+  };
+  add(questions.sources, probed_sources_);
+  add(questions.requirements, probed_requirements_);
+  update_awaited();
   return in_time;
 }
 

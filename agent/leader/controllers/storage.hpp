@@ -1,4 +1,4 @@
-// Tracks the sources of external disks that the hosts must identify in their reports: those that
+// Tracks the sources of external disks and the requirements that hosts must report on: those that
 // the catalog declares, and those that a recent request has named. It also times how long hosts
 // are without Ceph. Main loop only.
 #pragma once
@@ -8,8 +8,10 @@
 
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/leader/controller.hpp"
+#include "agent/proto/messages.hpp"
 #include "monitor/inventory/report.hpp"
 #include "resources/common/executor.hpp"
+#include "resources/storage/conflicts.hpp"
 
 namespace cierzo {
 
@@ -23,23 +25,25 @@ class StorageController final : public Controller {
   void observe(ClusterState& cluster) const override;
   void after_plan(const ClusterState& cluster, const Plan& plan) override;
 
-  // Adds the sources for a minute. Returns true for 1.5 s after one of them was first added.
-  bool probe(const std::vector<std::string>& sources);
-
-  // These return ReportRequest::storage and ReportRequest::marked.
-  [[nodiscard]] const std::vector<std::string>& wanted() const { return wanted_; }
-  [[nodiscard]] const std::vector<std::string>& marked() const { return marked_; }
-  // Returns whether the report identifies exactly the wanted sources.
+  // Adds the questions for a minute. Returns true for 1.5 s after one of them was first added.
+  bool probe(const HostQuestions& questions);
+  // Returns a request with only `storage`, `marked` and `requirements`.
+  [[nodiscard]] ReportRequest make_request() const;
+  // Returns whether the report answers exactly the current questions.
   [[nodiscard]] bool is_covered_by(const Report& report) const;
 
  private:
-  void update_wanted();
+  void update_awaited();
 
   const Desired& desired_;
   const Executor& executor_;
-  std::vector<std::string> declared_, marked_, wanted_;  // Sorted.
-  std::map<std::string, Time> awaited_;                  // ClusterState::storage_awaited
-  std::map<std::string, Time> probed_;                   // When a request first named each source.
+  HostQuestions declared_;
+  // When a request first named each.
+  std::map<std::string, Time> probed_sources_;
+  std::map<Requirement, Time> probed_requirements_;
+  // The keys of these two are the current questions. The times are those of ClusterState.
+  std::map<std::string, Time> sources_;
+  std::map<Requirement, Time> requirements_;
   std::map<HostId, Time> cut_from_ceph_;                 // ClusterState::cut_from_ceph
 };
 

@@ -45,8 +45,8 @@ class LibvirtCompute : public ComputeDriver {
   Outcome remove_disk(const InstanceName& name, Disposal disposal,
                       const RetentionReason& reason) override;
   Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
-  std::string check_requirement(const std::string& requirement) override {
-    return test_driver_ ? "" : requirements_.check(requirement);
+  RequirementAnswer check_requirement(const Requirement& requirement) override {
+    return test_driver_ ? RequirementAnswer{} : requirements_.check(requirement);
   }
   void listen(std::function<void(VmEvent)> listener) override;
 

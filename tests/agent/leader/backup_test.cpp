@@ -357,10 +357,11 @@ TEST_F(BackupJobs, AVerificationPrefersAHostThatCanRunTheTemplate) {
   HostView& larger = state.hosts.emplace_back(host_);
   larger.id = {2};
   larger.capacity.memory_total_kib = larger.capacity.memory_free_kib = 1 << 22;
-  larger.storage["needs:file:/a.iso"] = "unmet: lacks the file /a.iso";
+  const Requirement iso{Requirement::Kind::file, "/a.iso"};
+  larger.requirements[iso] = {RequirementAnswer::Verdict::unmet, "lacks the file /a.iso"};
   const backup::Job job = leader_->make_job("verify", backup::VERIFY, "shop", "nas");
   EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 2U);
-  state.desired[0].instances[0].requirements.push_back("needs:file:/a.iso");
+  state.desired[0].instances[0].requirements.push_back(iso);
   EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 1U);
 }
 

@@ -41,6 +41,10 @@ std::string on_bridge(const std::string& bridge, const std::string& more = {}) {
 
 const std::string bridges = "source bridge=\"(\\w+)", macs = "mac address=\"([^\"]+)";
 
+using Need = Requirement::Kind;
+using Needs = std::vector<Requirement>;
+const Requirement haswell{Need::cpu_model, "Haswell", "qemu", {"hle"}};
+
 TEST(ForeignTemplates, TheUuidAndAllMacsLastAsLongAsTheDisk) {
   const std::string identifiers = "((<uuid>|mac address=\")[^<\"]+)";
   DomainInput input = with_template(on_bridge("br0") + on_bridge("br1") + on_bridge("br2"));
@@ -98,12 +102,12 @@ TEST(ForeignTemplates, AnInterfaceThatHasTheMacAddressAlreadyIsTheMainOne) {
   EXPECT_EQ(found_in(input, bridges), (Texts{"storage", "br0"}));
   EXPECT_EQ(found_in(input, macs), (Texts{other_mac, input.instance.mac}));
   EXPECT_EQ(find_requirements(input.instance),
-            (Texts{"needs:first-interface:eth0", "needs:interface:storage"}));
+            (Needs{{Need::first_interface, "eth0"}, {Need::interface, "storage"}}));
 
   input = with_template(lan + on_bridge("br0", fixed));
   EXPECT_EQ(found_in(input, macs), (Texts{input.instance.mac, other_mac}));
   EXPECT_EQ(find_requirements(input.instance),
-            (Texts{"needs:first-interface:eth0", "needs:interface:br0"}));
+            (Needs{{Need::first_interface, "eth0"}, {Need::interface, "br0"}}));
 }
 
 TEST(ForeignTemplates, TheMainInterfaceLosesItsVlanTagWithAWarningAndIsMonitored) {
@@ -208,30 +212,38 @@ TEST(ForeignTemplates, RequirementsListWhatWouldMakeAStartFail) {
       "<graphics type='spice'><listen type='address' address='10.0.0.5'/></graphics>",
       "<os><type arch='x86_64' machine='q35'>hvm</type><loader>/OVMF.fd</loader></os>"
       "<memoryBacking><hugepages><page size='2' unit='M'/></hugepages></memoryBacking>");
-  EXPECT_EQ(find_requirements(input.instance),
-            (Texts{"needs:address:10.0.0.5", "needs:boot-file:/OVMF.fd",
-                   "needs:file:/srv/a-n-1.iso", "needs:first-network:default",
-                   "needs:hugepages:2048", "needs:interface:br7", "needs:machine:x86_64/q35",
-                   "needs:module:qxl", "needs:module:spice", "needs:pci:0000:03:1f.2",
-                   "needs:program:swtpm", "needs:usb:046d:c52b", "needs:volume:isos/a.iso"}));
-  EXPECT_EQ(find_requirements(Instance{}), Texts{});
+  EXPECT_EQ(find_requirements(input.instance), (Needs{{Need::address, "10.0.0.5"},
+                                                      {Need::boot_file, "/OVMF.fd"},
+                                                      {Need::file, "/srv/a-n-1.iso"},
+                                                      {Need::first_network, "default"},
+                                                      {Need::huge_pages, "2048"},
+                                                      {Need::interface, "br7"},
+                                                      {Need::machine_type, "q35", "x86_64"},
+                                                      {Need::qemu_module, "qxl"},
+                                                      {Need::qemu_module, "spice"},
+                                                      {Need::pci_device, "0000:03:1f.2"},
+                                                      {Need::program, "swtpm"},
+                                                      {Need::usb_device, "046d:c52b"},
+                                                      {Need::volume, "a.iso", "isos"}}));
+  EXPECT_EQ(find_requirements(Instance{}), Needs{});
 }
 
 TEST(ForeignTemplates, AFirstInterfaceThatIsNotMovedNeedsItsNetwork) {
   const DomainInput input = with_template(
       "<interface type='network'><source network='default'/></interface>" + on_bridge("br0"));
-  const std::string value = "default/10.77.2.1/br0";
-  EXPECT_EQ(find_requirements(input.instance),
-            (Texts{"needs:first-network:" + value, "needs:interface:br0"}));
+  const Requirement value{Need::first_network, "default", "", {"br0"}, false, "10.77.2.1"};
+  Requirement elsewhere = value;
+  elsewhere.address = "10.88.2.1";
+  EXPECT_EQ(find_requirements(input.instance), (Needs{value, {Need::interface, "br0"}}));
   std::vector<NetworkConfig> networks(2);
   networks[0].cidr = "10.77.0.0/16";
   networks[0].bridge = "br0";
   networks[1].cidr = "10.88.0.0/16";
   networks[1].bridge = "br1";
   EXPECT_TRUE(first_interface_stays(value, networks));
-  EXPECT_FALSE(first_interface_stays("default/10.88.2.1/br0", networks));
-  EXPECT_FALSE(first_interface_stays("default", networks));
-  EXPECT_TRUE(first_interface_stays("default", {}));
+  EXPECT_FALSE(first_interface_stays(elsewhere, networks));
+  EXPECT_FALSE(first_interface_stays({Need::first_network, "default"}, networks));
+  EXPECT_TRUE(first_interface_stays({Need::first_network, "default"}, {}));
 }
 
 TEST(ForeignTemplates, ACpuTopologyStaysIfItMatchesTheVcpus) {
@@ -246,14 +258,14 @@ TEST(ForeignTemplates, UefiAndACheckedCpuModelAreRequirements) {
   const auto needs = [](const std::string& xml) {
     return find_requirements(with_template("", xml).instance);
   };
-  EXPECT_EQ(needs("<os firmware='efi'/>"), Texts{"needs:boot-firmware:efi,/"});
-  EXPECT_EQ(needs("<os firmware='efi'><loader>/a</loader></os>"), Texts{"needs:boot-file:/a"});
+  EXPECT_EQ(needs("<os firmware='efi'/>"), (Needs{{Need::firmware}}));
+  EXPECT_EQ(needs("<os firmware='efi'><loader>/a</loader></os>"), (Needs{{Need::boot_file, "/a"}}));
   const std::string model = "><model>Haswell</model><feature policy='disable' name='hle'/></cpu>";
-  EXPECT_EQ(needs("<cpu check='full'" + model), Texts{"needs:cpu:qemu:Haswell,hle"});
+  EXPECT_EQ(needs("<cpu check='full'" + model), Needs{haswell});
   for (const char* start : {"<cpu", "<cpu check='none'", "<cpu mode='host-model' check='full'"}) {
-    EXPECT_EQ(needs(start + model), Texts{}) << start;
+    EXPECT_EQ(needs(start + model), Needs{}) << start;
   }
-  EXPECT_NE(required_cpu_xml("Haswell,hle").find(R"("disable" name="hle")"), std::string::npos);
+  EXPECT_NE(required_cpu_xml(haswell).find(R"("disable" name="hle")"), std::string::npos);
 }
 
 TEST(ForeignTemplates, CheckedCpuFeaturesAreRequirements) {
@@ -263,13 +275,12 @@ TEST(ForeignTemplates, CheckedCpuFeaturesAreRequirements) {
         "<feature policy='force' name='hle'/></cpu>";
     return find_requirements(with_template("", start + rest).instance);
   };
-  const std::string features = "needs:cpu-features:qemu:vmx,aes";
-  EXPECT_EQ(needs("<cpu check='partial'><model>Haswell</model>"),
-            (Texts{features, "needs:cpu:qemu:Haswell,hle"}));
-  EXPECT_EQ(needs("<cpu mode='host-model' check='full'>"), Texts{features});
-  EXPECT_EQ(needs("<cpu mode='host-model' check='none'>"), Texts{});
-  EXPECT_EQ(needs("<cpu mode='host-passthrough' check='partial'>"), Texts{});
-  EXPECT_EQ(needs("<cpu><model>Haswell</model>"), Texts{});  // Unchecked with TCG.
+  const Requirement features = {Need::cpu_features, "", "qemu", {"vmx", "aes"}};
+  EXPECT_EQ(needs("<cpu check='partial'><model>Haswell</model>"), (Needs{features, haswell}));
+  EXPECT_EQ(needs("<cpu mode='host-model' check='full'>"), Needs{features});
+  EXPECT_EQ(needs("<cpu mode='host-model' check='none'>"), Needs{});
+  EXPECT_EQ(needs("<cpu mode='host-passthrough' check='partial'>"), Needs{});
+  EXPECT_EQ(needs("<cpu><model>Haswell</model>"), Needs{});  // Unchecked with TCG.
 }
 
 TEST(ForeignTemplates, ACpuFeatureIsMissingOnlyIfItAloneIsRejected) {
@@ -279,28 +290,28 @@ TEST(ForeignTemplates, ACpuFeatureIsMissingOnlyIfItAloneIsRejected) {
   const auto tcg = [&](const std::string& cpu) {
     return has(cpu, "require", "vmx") || !has(cpu, "disable", "vme");
   };
-  EXPECT_EQ(missing_cpu_feature("aes,vmx", tcg), "vmx");
-  EXPECT_EQ(missing_cpu_feature("aes,vme", tcg), "vme");
-  EXPECT_EQ(missing_cpu_feature("aes", tcg), "");
-  EXPECT_EQ(missing_cpu_feature("aes", [](const std::string&) { return true; }), "");
+  EXPECT_EQ(missing_cpu_feature({"aes", "vmx"}, tcg), "vmx");
+  EXPECT_EQ(missing_cpu_feature({"aes", "vme"}, tcg), "vme");
+  EXPECT_EQ(missing_cpu_feature({"aes"}, tcg), "");
+  EXPECT_EQ(missing_cpu_feature({"aes"}, [](const std::string&) { return true; }), "");
   // The hypervisor has one feature, and the physical CPU has the other.
   const auto split = [&](const std::string& cpu) {
     return has(cpu, "require", "hypervisor") && has(cpu, "require", "monitor");
   };
-  EXPECT_EQ(missing_cpu_feature("hypervisor,monitor", split), "");
+  EXPECT_EQ(missing_cpu_feature({"hypervisor", "monitor"}, split), "");
 }
 
 TEST(ForeignTemplates, SecureBootIsARequirement) {
   const auto needs = [](const std::string& xml) {
     return find_requirements(with_template("", "<os firmware='efi'>" + xml + "</os>").instance);
   };
-  const Texts secure{"needs:boot-firmware:secure-boot,/"};
+  const Needs secure{{Need::firmware, "", "", {}, true}};
   EXPECT_EQ(needs("<loader secure='yes'/>"), secure);
   EXPECT_EQ(needs("<firmware><feature enabled='yes' name='secure-boot'/></firmware>"), secure);
   EXPECT_EQ(needs("<firmware><feature enabled='yes' name='enrolled-keys'/></firmware>"), secure);
   EXPECT_EQ(needs("<firmware><feature enabled='no' name='secure-boot'/></firmware>"),
-            Texts{"needs:boot-firmware:efi,/"});
-  EXPECT_EQ(needs("<loader secure='yes'>/a</loader>"), Texts{"needs:boot-file:/a"});
+            (Needs{{Need::firmware}}));
+  EXPECT_EQ(needs("<loader secure='yes'>/a</loader>"), (Needs{{Need::boot_file, "/a"}}));
 
   const std::string start = "<c><os><loader><enum name='secure'>",
                     end = "</enum></loader></os></c>";

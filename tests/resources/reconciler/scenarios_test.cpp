@@ -456,8 +456,9 @@ class Scenario {
         host.network_states = {{"10.0.0.0/8", value == "down" ? "the uplink is down" : "",
                                 GatewayState::not_probed, value != "up"}};
       else if (name == "cdrom")
-        host.storage["needs:file:/srv/a.iso"] =
-            value == "no" ? "unmet: lacks the file /srv/a.iso" : value;
+        host.requirements[{Requirement::Kind::file, "/srv/a.iso"}] = {
+            value == "no" ? RequirementAnswer::Verdict::unmet : RequirementAnswer::Verdict::met,
+            "lacks the file /srv/a.iso"};
       else if (name == "inventory")
         host.inventory_known = value == "yes";
       else if (name == "asked")

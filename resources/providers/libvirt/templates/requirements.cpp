@@ -47,37 +47,40 @@ bool has_program(const std::string& name) {
   return path_exists("/usr/bin/" + name) || path_exists("/usr/local/bin/" + name);
 }
 
+using Need = Requirement::Kind;
+using Verdict = RequirementAnswer::Verdict;
+
+RequirementAnswer unmet_if(bool is_unmet, std::string text) {
+  return is_unmet ? RequirementAnswer{Verdict::unmet, std::move(text)} : RequirementAnswer{};
+}
+
 // The requirements that the file system answers.
 struct LocalRequirement {
-  std::string_view kind;
-  bool (*is_met)(const std::string& value);
+  Need kind;
+  bool (*is_met)(const std::string& name);
   const char* noun;
 };
 constexpr LocalRequirement local_requirements[] = {
-    {"file", [](auto& path) { return path_exists(path); }, "the file"},
-    {"boot-file", [](auto& path) { return path_exists(path); }, "the file"},
-    {"interface", is_interface, "the network interface"},
-    {"address", is_own_address, "the address"},
-    {"pci", [](auto& at) { return path_exists("/sys/bus/pci/devices/" + at); }, "the PCI device"},
-    {"mdev", [](auto& id) { return path_exists("/sys/bus/mdev/devices/" + id); },
+    {Need::file, [](auto& path) { return path_exists(path); }, "the file"},
+    {Need::interface, is_interface, "the network interface"},
+    {Need::address, is_own_address, "the address"},
+    {Need::pci_device, [](auto& at) { return path_exists("/sys/bus/pci/devices/" + at); },
+     "the PCI device"},
+    {Need::mediated_device, [](auto& id) { return path_exists("/sys/bus/mdev/devices/" + id); },
      "the mediated device"},
-    {"usb", has_usb_device, "the USB device"},
-    {"program", has_program, "the program"},
+    {Need::usb_device, has_usb_device, "the USB device"},
+    {Need::program, has_program, "the program"},
 };
 
-std::string check_machine_type(const Connection& connection, const std::string& value) {
-  const std::string architecture = value.substr(0, value.find('/'));
-  const std::string machine = value.substr(std::min(value.size(), architecture.size() + 1));
+RequirementAnswer check_machine_type(const Connection& connection, const Requirement& need) {
   const MachineTypes types = machine_types(connection);
-  const auto supported = types.find(architecture);
-  if (supported == types.end()) {
-    return architecture.empty() ? "" : "lacks an emulator for " + architecture;
-  }
-  const std::string chosen = choose_machine_type(machine, supported->second);
-  if (chosen == machine) return {};
-  if (chosen.empty()) return "lacks the machine type " + machine;
-  return std::string(warning_prefix) + "lacks the machine type " + machine + " and uses " + chosen +
-         " instead";
+  const auto supported = types.find(need.scope);
+  if (supported == types.end())
+    return unmet_if(!need.scope.empty(), "lacks an emulator for " + need.scope);
+  const std::string chosen = choose_machine_type(need.name, supported->second);
+  const std::string lack = "lacks the machine type " + need.name;
+  if (chosen == need.name || chosen.empty()) return unmet_if(chosen != need.name, lack);
+  return {Verdict::warning, lack + " and uses " + chosen + " instead"};
 }
 
 // libvirt reports a secure loader only for firmware that uses SMM, but also selects Secure Boot
@@ -90,29 +93,26 @@ bool may_describe_secure_boot(const std::filesystem::path& descriptor) {
   return !file.eof();
 }
 
-std::string check_firmware(const Connection& connection, const std::string& virtualization,
-                           const std::string& value) {
-  const std::string platform = value.substr(value.find(',') + 1);
-  const std::string architecture = platform.substr(0, platform.find('/'));
+RequirementAnswer check_firmware(const Connection& connection, const std::string& virtualization,
+                                 const Requirement& need) {
+  const std::string& architecture = need.scope;
   MachineTypes types = machine_types(connection);
-  const std::string machine =
-      choose_machine_type(platform.substr(platform.find('/') + 1), types[architecture]);
+  const std::string machine = choose_machine_type(need.name, types[architecture]);
   const Text xml(virConnectGetDomainCapabilities(
       connection.get(), nullptr, architecture.empty() ? nullptr : architecture.c_str(),
       machine.empty() ? nullptr : machine.c_str(), virtualization.c_str(), 0));
   if (!xml) return {};
-  if (lacks_uefi(xml.get())) return "lacks UEFI firmware (OVMF)";
-  const bool is_missing = value.starts_with("secure-boot,") && lacks_secure_loader(xml.get()) &&
+  if (lacks_uefi(xml.get())) return {Verdict::unmet, "lacks UEFI firmware (OVMF)"};
+  const bool is_missing = need.secure_boot && lacks_secure_loader(xml.get()) &&
                           !has_child("/usr/share/qemu/firmware", may_describe_secure_boot) &&
                           !has_child("/etc/qemu/firmware", may_describe_secure_boot);
-  return is_missing ? "lacks UEFI firmware with Secure Boot" : "";
+  return unmet_if(is_missing, "lacks UEFI firmware with Secure Boot");
 }
 
 // An unusable model may still start: the template can disable the missing features, and with KVM
 // libvirt also accepts features that only the physical CPU has.
-std::string check_cpu_model(const Connection& connection, const std::string& virtualization,
-                            const std::string& value) {
-  const std::string model = value.substr(0, value.find(',')), cpu = required_cpu_xml(value);
+RequirementAnswer check_cpu_model(const Connection& connection, const Requirement& need) {
+  const std::string &virtualization = need.scope, &model = need.name, cpu = required_cpu_xml(need);
   const Text xml(virConnectGetDomainCapabilities(connection.get(), nullptr, "x86_64", nullptr,
                                                  virtualization.c_str(), 0));
   if (!xml || !lacks_cpu_model(xml.get(), model)) return {};
@@ -126,28 +126,28 @@ std::string check_cpu_model(const Connection& connection, const std::string& vir
                                                 virtualization.c_str(), cpu.c_str(), 0)) &&
       (virtualization != "kvm" ||
        is_refused(virConnectCompareCPU(connection.get(), cpu.c_str(), 0)));
-  return is_missing ? "lacks the CPU model " + model : "";
+  return unmet_if(is_missing, "lacks the CPU model " + model);
 }
 
 // With KVM, libvirt accepts a feature that either the hypervisor or the physical CPU has.
-std::string check_cpu_features(const Connection& connection, const std::string& virtualization,
-                               const std::string& value) {
-  const std::string feature = missing_cpu_feature(value, [&](const std::string& cpu) {
+RequirementAnswer check_cpu_features(const Connection& connection, const Requirement& need) {
+  const std::string& virtualization = need.scope;
+  const std::string feature = missing_cpu_feature(need.names, [&](const std::string& cpu) {
     const int result = virConnectCompareHypervisorCPU(connection.get(), nullptr, "x86_64", nullptr,
                                                       virtualization.c_str(), cpu.c_str(), 0);
     return result == VIR_CPU_COMPARE_INCOMPATIBLE &&
            (virtualization != "kvm" ||
             virConnectCompareCPU(connection.get(), cpu.c_str(), 0) == VIR_CPU_COMPARE_INCOMPATIBLE);
   });
-  return feature.empty() ? "" : "lacks the CPU feature " + feature;
+  return unmet_if(!feature.empty(), "lacks the CPU feature " + feature);
 }
 
 template <class Object>
 using Owned = std::unique_ptr<Object, int (*)(Object*)>;
 
 // Any other failure of a lookup leaves the answer unknown.
-std::string unless_found(bool found, std::initializer_list<int> absent, std::string problem) {
-  return !found && std::ranges::count(absent, last_error().code) > 0 ? problem : "";
+RequirementAnswer unless_found(bool found, std::initializer_list<int> absent, std::string problem) {
+  return unmet_if(!found && std::ranges::count(absent, last_error().code) > 0, std::move(problem));
 }
 
 }  // namespace
@@ -158,96 +158,87 @@ MachineTypes machine_types(const Connection& connection) {
   return read_machine_types(capabilities.get());
 }
 
-std::string RequirementChecker::ask_libvirt(const std::string& kind, const std::string& value) {
+RequirementAnswer RequirementChecker::ask_libvirt(const Requirement& need) {
+  const Need kind = need.kind;
+  const std::string& value = need.name;
   const Connection connection = link_.get();
-  if (kind == "machine") return check_machine_type(connection, value);
-  if (kind == "boot-firmware") return check_firmware(connection, virtualization_, value);
-  if (kind == "cpu") return check_cpu_model(connection, virtualization_, value);
-  if (kind == "cpu-features") return check_cpu_features(connection, virtualization_, value);
-  if (kind == "module") {
+  if (kind == Need::machine_type) return check_machine_type(connection, need);
+  if (kind == Need::firmware) return check_firmware(connection, virtualization_, need);
+  if (kind == Need::cpu_model) return check_cpu_model(connection, need);
+  if (kind == Need::cpu_features) return check_cpu_features(connection, need);
+  if (kind == Need::qemu_module) {
     const Text xml(virConnectGetDomainCapabilities(connection.get(), nullptr, nullptr, nullptr,
                                                    virtualization_.c_str(), 0));
     const std::string_view text = xml ? xml.get() : "";
     const bool is_missing = text.find("<graphics supported='yes'") != text.npos &&
                             text.find("<value>" + value + "</value>") == text.npos;
-    return is_missing ? "lacks the QEMU module " + value : "";
+    return unmet_if(is_missing, "lacks the QEMU module " + value);
   }
-  if (kind == "network") {
+  if (kind == Need::network) {
     const Owned<virNetwork> network(virNetworkLookupByName(connection.get(), value.c_str()),
                                     virNetworkFree);
     if (network && virNetworkIsActive(network.get()) == 0) {
-      return "has not started the libvirt network " + value;
+      return {Verdict::unmet, "has not started the libvirt network " + value};
     }
     return unless_found(!!network, {VIR_ERR_NO_NETWORK}, "lacks the libvirt network " + value);
   }
-  if (kind == "filter") {
+  if (kind == Need::filter) {
     const Owned<virNWFilter> filter(virNWFilterLookupByName(connection.get(), value.c_str()),
                                     virNWFilterFree);
     return unless_found(!!filter, {VIR_ERR_NO_NWFILTER}, "lacks the network filter " + value);
   }
-  if (kind != "volume") return {};
-  const std::size_t slash = value.find('/');
-  const Owned<virStoragePool> pool(
-      virStoragePoolLookupByName(connection.get(), value.substr(0, slash).c_str()),
-      virStoragePoolFree);
+  if (kind != Need::volume) return {};
+  const Owned<virStoragePool> pool(virStoragePoolLookupByName(connection.get(), need.scope.c_str()),
+                                   virStoragePoolFree);
   const Owned<virStorageVol> volume(
-      pool ? virStorageVolLookupByName(pool.get(), value.substr(slash + 1).c_str()) : nullptr,
-      virStorageVolFree);
+      pool ? virStorageVolLookupByName(pool.get(), value.c_str()) : nullptr, virStorageVolFree);
   return unless_found(!!volume,
                       {VIR_ERR_NO_STORAGE_POOL, VIR_ERR_NO_STORAGE_VOL, VIR_ERR_OPERATION_INVALID},
-                      "lacks the libvirt volume " + value);
+                      "lacks the libvirt volume " + need.scope + "/" + value);
 }
 
-std::string RequirementChecker::check(const std::string& requirement) {
-  std::string answer;
+RequirementAnswer RequirementChecker::check(const Requirement& requirement) {
+  RequirementAnswer answer;
   (void)guarded([&] { answer = evaluate(requirement); });  // After an error the host cannot tell.
-  const bool is_met = answer.empty() || answer.starts_with(warning_prefix);
-  return is_met ? answer : std::string(unmet_prefix) + answer;
+  return answer;
 }
 
-std::string RequirementChecker::evaluate(const std::string& requirement) {
-  const std::size_t colon = requirement.find(':', requirement_prefix.size());
-  if (colon == requirement.npos) return {};
-  std::string kind =
-      requirement.substr(requirement_prefix.size(), colon - requirement_prefix.size());
-  std::string value = requirement.substr(colon + 1);
-  if (kind.starts_with("first-")) {
-    kind.erase(0, kind.find('-') + 1);
-    const bool stays = first_interface_stays(value, networks_);
-    value = value.substr(0, value.find('/'));
-    if (!stays) {
-      if (kind == "interface" && std::ranges::count(networks_, value, &NetworkConfig::bridge) > 0)
+RequirementAnswer RequirementChecker::evaluate(Requirement need) {
+  if (need.kind == Need::first_interface || need.kind == Need::first_network) {
+    const bool is_network = need.kind == Need::first_network;
+    if (!first_interface_stays(need, networks_)) {
+      if (!is_network && std::ranges::count(networks_, need.name, &NetworkConfig::bridge) > 0)
         return {};
-      return std::string(warning_prefix) +
-             "attaches the VM to the bridge of its address, not to the " + kind + " " + value +
-             " of its template";
+      return {Verdict::warning, "attaches the VM to the bridge of its address, not to the " +
+                                    std::string(is_network ? "network " : "interface ") +
+                                    need.name + " of its template"};
     }
+    need = {is_network ? Need::network : Need::interface, need.name};
   }
-  if (kind == "emulator" || kind == "cpu" || kind == "cpu-features") {
-    // These are replaced together with the kind of virtualization.
-    if (!value.starts_with(virtualization_ + ":")) return {};
-    value.erase(0, virtualization_.size() + 1);
-    if (kind == "emulator") kind = "file";
-  }
+  // These are replaced together with the kind of virtualization.
+  const bool is_replaced = need.kind == Need::emulator || need.kind == Need::cpu_model ||
+                           need.kind == Need::cpu_features;
+  if (is_replaced && need.scope != virtualization_) return {};
   for (const LocalRequirement& known : local_requirements) {
-    if (known.kind == kind)
-      return known.is_met(value) ? "" : "lacks " + std::string(known.noun) + " " + value;
+    if (known.kind == (need.is_path() ? Need::file : need.kind))
+      return unmet_if(!known.is_met(need.name),
+                      "lacks " + std::string(known.noun) + " " + need.name);
   }
-  if (kind == "hugepages") {
-    if (has_huge_pages(value)) return {};
-    return "lacks huge pages" + (value == "0" ? "" : " of " + value + " KiB");
+  if (need.kind == Need::huge_pages) {
+    return unmet_if(!has_huge_pages(need.name),
+                    "lacks huge pages" + (need.name == "0" ? "" : " of " + need.name + " KiB"));
   }
   const auto now = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
   std::erase_if(answers_, [&](const auto& entry) { return entry.second.expires <= now; });
-  if (const auto cached = answers_.find(requirement); cached != answers_.end())
-    return cached->second.text;
+  if (const auto cached = answers_.find(need); cached != answers_.end())
+    return cached->second.answer;
   lock.unlock();
-  const std::string text = ask_libvirt(kind, value);
-  const bool is_met = text.empty() || text.starts_with(warning_prefix);
+  const RequirementAnswer answer = ask_libvirt(need);
   lock.lock();
-  answers_[requirement] = {text, now + (is_met ? met_lifetime : unmet_lifetime)};
-  return text;
+  answers_[need] = {answer,
+                    now + (answer.verdict == Verdict::unmet ? unmet_lifetime : met_lifetime)};
+  return answer;
 }
 
 }  // namespace cierzo::libvirt

@@ -23,22 +23,22 @@ class RequirementChecker {
                      const std::string& virtualization)
       : link_(link), networks_(networks), virtualization_(virtualization) {}
 
-  // As ComputeDriver::check_requirement(). A kind that this version does not know counts as met.
-  [[nodiscard]] std::string check(const std::string& requirement);
+  // As ComputeDriver::check_requirement().
+  [[nodiscard]] RequirementAnswer check(const Requirement& requirement);
 
  private:
-  struct Answer {
-    std::string text;
+  struct Cached {
+    RequirementAnswer answer;
     std::chrono::steady_clock::time_point expires;
   };
-  [[nodiscard]] std::string evaluate(const std::string& requirement);
-  [[nodiscard]] std::string ask_libvirt(const std::string& kind, const std::string& value);
+  [[nodiscard]] RequirementAnswer evaluate(Requirement need);
+  [[nodiscard]] RequirementAnswer ask_libvirt(const Requirement& need);
 
   Link& link_;
   const std::vector<NetworkConfig>& networks_;
   const std::string& virtualization_;
   std::mutex mutex_;
-  std::map<std::string, Answer> answers_;  // Those of libvirt, which are costly.
+  std::map<Requirement, Cached> answers_;  // Those of libvirt, which are costly.
 };
 
 }  // namespace cierzo::libvirt

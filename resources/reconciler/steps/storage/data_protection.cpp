@@ -116,17 +116,22 @@ Decision reset_disk(Context& ctx, const Subject& s) {
 }
 
 Decision await_storage_reports(Context& ctx, const Subject& s) {
-  const std::vector<std::string>& requirements = s.instance.requirements;
+  const std::vector<Requirement>& requirements = s.instance.requirements;
   if (s.instance.external_disks.empty() && requirements.empty()) return Decision::pass();
+  const auto deadline = [](const auto& awaited, const auto& key) {
+    const auto found = awaited.find(key);
+    return found == awaited.end() ? Time::min() : found->second;
+  };
   for (const HostView& host : ctx.cluster.hosts) {
     if (!StateIndex::answers(host) || !pool_rank(s.instance, host)) continue;
     const ExternalDisk* disk = find_unreported(s.instance, host);
     const auto unchecked = std::ranges::find_if(
-        requirements, [&](const std::string& one) { return !host.storage.contains(one); });
+        requirements, [&](const Requirement& one) { return !host.requirements.contains(one); });
     if (disk == nullptr && unchecked == requirements.end()) continue;
-    const auto until = ctx.cluster.storage_awaited.find(disk ? disk->source : *unchecked);
-    if (until == ctx.cluster.storage_awaited.end() || until->second <= ctx.cluster.now) continue;
-    ctx.requeue(until->second);
+    const Time until = disk ? deadline(ctx.cluster.storage_awaited, disk->source)
+                            : deadline(ctx.cluster.requirements_awaited, *unchecked);
+    if (until <= ctx.cluster.now) continue;
+    ctx.requeue(until);
     return ctx.wait(s.name, ReasonCode::waiting_for_report,
                     host.name + " has not reported on " +
                         (disk ? disk->source : "the needs of its template") + " yet");
