@@ -42,4 +42,10 @@ struct BackupRecords {
 [[nodiscard]] const Instance* find_instance(const DesiredResource& desired,
                                             const std::string& name);
 
+// Sets Task::keep from the policy of the resource.
+inline void set_keep_counts(backup::Task& task, const Resource& resource) {
+  if (resource.backup)
+    task.mutable_keep()->Assign(resource.backup->keep.begin(), resource.backup->keep.end());
+}
+
 }  // namespace cierzo

@@ -105,6 +105,14 @@ void describe(Table<Overflow>& table) {
   table.add("only", &Overflow::only);
 }
 
+void describe(Table<BackupPolicy>& table) {
+  table.add("repository", &BackupPolicy::repository, required);
+  table.add("every", &BackupPolicy::every, not_negative);
+  table.add("verify", &BackupPolicy::verify, not_negative);
+  table.add("keep", &BackupPolicy::keep, not_negative);
+  table.add("roles", &BackupPolicy::roles);
+}
+
 void describe(Table<Resource>& table) {
   table.add("name", &Resource::name, required);
   table.add("type", &Resource::type, required);

@@ -28,7 +28,7 @@ void add_backups(Exposition& out, const Leader& leader) {
     for (const auto& [resource, desired] : leader.desired().resources()) {
       const auto found = histories.find(resource.value);
       const Value value = value_of(found == histories.end() ? backup::History() : found->second,
-                                   parse_backup_policy(desired.resource->backup), desired);
+                                   desired.resource->backup, desired);
       if (value) out.sample(static_cast<double>(*value), {{"resource", resource.value}});
     }
   };

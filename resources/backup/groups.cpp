@@ -24,7 +24,7 @@ bool depends_on_cloud_image(const DesiredResource& desired, const RoleName& role
 
 DesiredResource without_cloud_roles(const DesiredResource& desired) {
   const auto rest = std::make_shared<Resource>(*desired.resource);
-  const BackupPolicy policy = parse_backup_policy(rest->backup).value_or(BackupPolicy{});
+  const BackupPolicy policy = rest->backup.value_or(BackupPolicy{});
   const auto has_data = [&](const Instance* one) { return is_backed_up(*one, policy.roles); };
   for (const auto& [role, slots] : rest->slots) {
     if (depends_on_cloud_image(desired, role) &&

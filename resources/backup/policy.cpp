@@ -1,69 +1,10 @@
 #include "resources/backup/policy.hpp"
 
 #include <algorithm>
-#include <sstream>
 
 #include "manifests/ascii.hpp"
 
 namespace cierzo {
-namespace {
-
-constexpr std::pair<char, std::int64_t> interval_units[] = {
-    {'w', 7 * 86400}, {'d', 86400}, {'h', 3600}, {'m', 60}, {'s', 1}};
-
-std::string print_backup_interval(std::int64_t seconds) {
-  for (const auto& [unit, length] : interval_units) {
-    if (seconds % length == 0) return std::to_string(seconds / length) + unit;
-  }
-  return {};
-}
-
-}  // namespace
-
-std::optional<std::int64_t> parse_backup_interval(const std::string& text) {
-  constexpr std::pair<std::string_view, std::int64_t> words[] = {
-      {"never", 0}, {"hourly", 3600}, {"daily", 86400}, {"weekly", 604800}, {"monthly", 2592000}};
-  for (const auto& [word, seconds] : words) {
-    if (text == word) return seconds;
-  }
-  if (text.size() < 2 || text.size() > 7) return std::nullopt;
-  const std::string number = text.substr(0, text.size() - 1);
-  if (!std::ranges::all_of(number, manifests::is_digit) || std::stol(number) == 0)
-    return std::nullopt;
-  for (const auto& [unit, length] : interval_units) {
-    if (text.back() == unit) return std::stol(number) * length;
-  }
-  return std::nullopt;
-}
-
-std::string print_backup_policy(const BackupPolicy& policy) {
-  std::string text = "to " + policy.repository;
-  if (policy.every != 0) text += ", every " + print_backup_interval(policy.every);
-  if (policy.verify != 0) text += ", verify " + print_backup_interval(policy.verify);
-  for (std::size_t i = 0; i < policy.keep.size(); ++i) {
-    if (policy.keep[i] == 0) continue;
-    text += std::string(", ") + keep_rule_names[i] + " " + std::to_string(policy.keep[i]);
-  }
-  for (const RoleName& role : policy.roles) text += ", role " + role.value;
-  return text;
-}
-
-std::optional<BackupPolicy> parse_backup_policy(const std::string& text) {
-  BackupPolicy policy;
-  std::istringstream list(text);
-  for (std::string entry; std::getline(list, entry, ',');) {
-    std::string key, value;
-    std::istringstream(entry) >> key >> value;
-    if (key == "to") policy.repository = value;
-    if (key == "every") policy.every = parse_backup_interval(value).value_or(0);
-    if (key == "verify") policy.verify = parse_backup_interval(value).value_or(0);
-    if (key == "role") policy.roles.insert({value});
-    for (std::size_t i = 0; i < policy.keep.size(); ++i) {
-      if (key == keep_rule_names[i]) std::istringstream(value) >> policy.keep[i];
-    }
-  }
-  return policy.repository.empty() ? std::nullopt : std::optional(policy);
-}
 
 bool is_repository_name(const std::string& name) {
   const auto is_allowed = [](char c) { return manifests::is_alnum(c) || c == '-' || c == '_'; };
@@ -109,7 +50,7 @@ bool is_backed_up(const Instance& instance, const std::set<RoleName>& roles) {
 }
 
 std::set<RoleName> unprotected_roles(const DesiredResource& desired) {
-  const auto policy = parse_backup_policy(desired.resource->backup);
+  const auto& policy = desired.resource->backup;
   std::set<RoleName> roles;
   for (const Instance& instance : desired.instances) {
     const bool covered = policy && is_backed_up(instance, policy->roles);

@@ -1,6 +1,5 @@
-// The backup policy of a resource: where, how often, and for how long. Pure.
+// What a backup policy covers and when it is due, and the addresses of repositories. Pure.
 #pragma once
-#include <array>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -10,30 +9,6 @@
 #include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
-
-// The rules of `keep`. Each keeps the newest backup of that many periods that have a backup.
-enum class KeepRule { last, hourly, daily, weekly, monthly, yearly };
-inline constexpr std::array<const char*, 6> keep_rule_names = {"last",   "hourly",  "daily",
-                                                               "weekly", "monthly", "yearly"};
-using KeepCounts = std::array<int, keep_rule_names.size()>;  // By KeepRule.
-
-struct BackupPolicy {
-  std::string repository;
-  std::int64_t every = 0;      // Seconds. 0 means that backups are made only by hand.
-  std::int64_t verify = 0;     // Likewise.
-  KeepCounts keep{};           // If all are 0, every backup is kept.
-  std::set<RoleName> roles{};  // Empty selects the stateful roles.
-  bool operator==(const BackupPolicy&) const = default;
-};
-
-// Parses "90s", "15m", "1h", "2d", "1w", "hourly", "daily", "weekly" or "monthly" (30 days) into
-// seconds, and "never" into 0.
-[[nodiscard]] std::optional<std::int64_t> parse_backup_interval(const std::string& text);
-
-// "to offsite, every 1h, verify 1w, hourly 24". It is the stored form, Resource::backup.
-[[nodiscard]] std::string print_backup_policy(const BackupPolicy& policy);
-// Returns none for the empty text. It ignores what a later version may have added.
-[[nodiscard]] std::optional<BackupPolicy> parse_backup_policy(const std::string& text);
 
 // True for a name of at most 40 letters, digits, hyphens and underscores.
 [[nodiscard]] bool is_repository_name(const std::string& name);

@@ -69,7 +69,7 @@ std::string rename_resource(Resource& resource, const Type& type, const Renaming
     return "a name must consist of at most 40 letters, digits and hyphens, got '" + name + "'";
   resource.name = {name};
   resource.first_mac.clear();
-  resource.backup.clear();
+  resource.backup.reset();
   // With another address, the copy of an imported VM may run beside that VM's original.
   if (!moved.empty() && moved[0].address != before[0].address) resource.imported_from.clear();
   for (const Instance& instance : expand(resource, type)) {

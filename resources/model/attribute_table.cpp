@@ -130,9 +130,8 @@ ValueError parse_priority(Resource& to, const std::string& text) {
 }
 
 // Manifests have a mapping instead of this text (resources/schema/backup/settings.hpp).
-ValueError parse_backup_text(Resource& to, const std::string& text) {
-  to.backup = text;
-  return {};
+std::string print_backup(const Resource& from) {
+  return from.backup ? to_string(*from.backup) : "";
 }
 
 ValueError parse_imported_from(Resource& to, const std::string& text) {
@@ -269,7 +268,7 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .vm = {print_volumes, parse_volumes},
        .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "volumes"},
       {.name = "backup", .summary = "Backup policy: `{to: REPOSITORY, every: 1h}`",
-       .resource = {[](const Resource& resource) { return resource.backup; }, parse_backup_text},
+       .resource = {print_backup},
        .if_empty = "none"},
       {.name = "imported_from", .summary = "UUID of the libvirt VM that `apply` copies",
        .resource = {[](const Resource& resource) { return resource.imported_from; },

@@ -12,6 +12,7 @@
 #include "manifests/value.hpp"
 #include "resources/autoscale/policy.hpp"
 #include "resources/common/ids.hpp"
+#include "resources/model/backup_policy.hpp"
 #include "resources/model/cloud/overflow.hpp"
 #include "resources/model/storage/storage_traits.hpp"
 #include "resources/model/type.hpp"
@@ -145,8 +146,7 @@ struct Resource : VmSettings {
   // The addresses in use that autoscaling has sent to the cloud, because the hosts' remaining
   // capacity is reserved for failover.
   std::set<std::string> in_cloud{};
-  // The backup policy in the form of print_backup_policy(); empty if there is none.
-  std::string backup{};
+  std::optional<BackupPolicy> backup{};
   // The leader deletes it once its client stops renewing it (controllers/temporary.cpp), and keeps
   // no history of it. The VM of an image build is such a resource.
   bool temporary = false;

@@ -42,8 +42,7 @@ const backup::Repository* find_repository(const Call& call, const Leader& leader
   const auto& all = leader.backups().records().repositories;
   const auto declared = leader.desired().resources().find({resource});
   if (name.empty() && declared != leader.desired().resources().end()) {
-    name =
-        parse_backup_policy(declared->second.resource->backup).value_or(BackupPolicy{}).repository;
+    name = declared->second.resource->backup.value_or(BackupPolicy{}).repository;
   }
   if (name.empty() && all.size() == 1) name = all.begin()->first;
   if (const auto found = all.find(name); found != all.end()) return &found->second;
@@ -204,7 +203,7 @@ void submit_job(const Call& call, const Leader& leader, const backup::Job& job,
 std::vector<std::string> users_of(const Leader& leader, const std::string& repository) {
   std::vector<std::string> names;
   for (const auto& [name, desired] : leader.desired().resources()) {
-    const auto policy = parse_backup_policy(desired.resource->backup);
+    const auto& policy = desired.resource->backup;
     if (policy && policy->repository == repository) names.push_back(name.value);
   }
   return names;
@@ -328,11 +327,9 @@ void declare_restored(const Call& call, Leader& leader, const DesiredResource& s
                       const std::string& repository, bool dry_run, const BackupAnswer& answer) {
   Resource resource = *source.resource;
   resource.ensure = Ensure::stopped;
-  if (auto policy = parse_backup_policy(resource.backup)) {
-    if (!leader.backups().records().repositories.contains(policy->repository))
-      policy->repository = repository;
-    resource.backup = print_backup_policy(*policy);
-  }
+  if (resource.backup &&
+      !leader.backups().records().repositories.contains(resource.backup->repository))
+    resource.backup->repository = repository;
   Declarations declarations;
   declarations.types[resource.type_digest] = source.type->files;
   declarations.resources.push_back(std::move(resource));
@@ -597,7 +594,7 @@ void request_pruning(const Call& call, Leader& leader, const BackupRequest& requ
   }
   if (!has_request_id(call, request.request_id())) return;
   backup::Task task = make_query(backup::PRUNE, *repository, request.request_id(), request);
-  if (desired != nullptr) task.set_policy(desired->resource->backup);
+  if (desired != nullptr) set_keep_counts(task, *desired->resource);
   task.set_all_clusters(request.all_clusters());
   task.set_dry_run(true);
   const auto result = await_success(call, leader, task);

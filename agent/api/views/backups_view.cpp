@@ -41,8 +41,7 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
   const BackupRecords& records = leader.backups().records();
   const std::string& name = desired.resource->name.value;
   BackupSummary summary;
-  if (const auto policy = parse_backup_policy(desired.resource->backup))
-    summary.set_repository(policy->repository);
+  if (const auto& policy = desired.resource->backup) summary.set_repository(policy->repository);
   for (const RoleName& role : unprotected_roles(desired)) summary.add_unprotected_roles(role.value);
   const auto found = records.histories.find(name);
   const backup::History history =
@@ -95,7 +94,7 @@ void add_backup_summaries(const Leader& leader, std::int64_t now,
 }
 
 std::string missing_repository(const Leader& leader, const Resource& resource) {
-  const auto policy = parse_backup_policy(resource.backup);
+  const auto& policy = resource.backup;
   if (!policy || leader.backups().records().repositories.contains(policy->repository)) return {};
   return resource.name.value + " is not backed up, because there is no repository " +
          policy->repository + "; add it with: agentctl backup repo add " + policy->repository +

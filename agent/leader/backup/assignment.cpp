@@ -24,7 +24,7 @@ backup::Part part_on(HostId host) {
 }
 
 std::set<RoleName> covered_roles(const DesiredResource& desired) {
-  return parse_backup_policy(desired.resource->backup).value_or(BackupPolicy{}).roles;
+  return desired.resource->backup.value_or(BackupPolicy{}).roles;
 }
 
 // Finds the host from which the instance's current disks can be read.

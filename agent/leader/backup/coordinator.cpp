@@ -94,7 +94,7 @@ bool renew_lineage(const ClusterState& cluster, const backup::Job& job, backup::
 
 // A job in another repository says nothing about the schedule. True if there is no policy.
 bool uses_policy_repository(const DesiredResource& desired, const backup::Job& job) {
-  const auto policy = parse_backup_policy(desired.resource->backup);
+  const auto& policy = desired.resource->backup;
   return !policy || policy->repository == job.repository();
 }
 
@@ -187,7 +187,7 @@ void BackupCoordinator::catalog_changed(const election::Catalog& catalog) {
   });
   catalog_ = restores ? catalog : election::Catalog{};
   has_policies_ = std::ranges::any_of(deps_.desired.resources(), [](const auto& entry) {
-    return !entry.second.resource->backup.empty();
+    return entry.second.resource->backup.has_value();
   });
   std::erase_if(live_, [&](const auto& entry) {
     const auto job = records_.jobs.find(entry.first);
@@ -335,7 +335,7 @@ backup::Task BackupCoordinator::task_of(Round& round, const backup::Job& job, in
   task.set_part_index(static_cast<std::uint32_t>(part));
   task.set_part_count(static_cast<std::uint32_t>(job.parts_size()));
   if (const DesiredResource* desired = find_declared(round.cluster(), job.resource())) {
-    task.set_policy(desired->resource->backup);
+    set_keep_counts(task, *desired->resource);
     if (job.kind() != backup::PRUNE) *task.mutable_declaration() = to_declaration(*desired);
   }
   return task;
@@ -442,7 +442,7 @@ void BackupCoordinator::schedule(Round& round) {
   for (const auto& entry : deps_.desired.resources()) {
     const std::string& name = entry.first.value;
     const DesiredResource& desired = entry.second;
-    const auto policy = parse_backup_policy(desired.resource->backup);
+    const auto& policy = desired.resource->backup;
     if (!policy || desired.resource->ensure == Ensure::absent) continue;
     backup::History history = round.records.histories[name];
     const auto add = [&](backup::Kind kind, const std::string& id) {

@@ -59,7 +59,8 @@ void prune_backups(const TaskContext& context) {
   // The clock of another cluster may have been ahead.
   const auto is_foreign = [&](const StoredBackup& one) { return one.cluster != task.cluster(); };
   std::ranges::stable_partition(backups, is_foreign);
-  const KeepCounts keep = parse_backup_policy(task.policy()).value_or(BackupPolicy{}).keep;
+  KeepCounts keep{};
+  if (std::cmp_equal(task.keep_size(), keep.size())) std::ranges::copy(task.keep(), keep.begin());
   std::vector<std::string> snapshots;
   backups = task.backup().empty() ? find_expired_backups(backups, keep)
                                   : std::vector{find_named_backup(backups, task)};

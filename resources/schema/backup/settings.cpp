@@ -17,7 +17,7 @@ class BackupReader {
   BackupReader(const manifests::Entry& attribute, const ResourceContext& context)
       : attribute_(attribute), context_(context), where_(context.prefix + attribute.key) {}
 
-  std::string read() {
+  std::optional<BackupPolicy> read() {
     const auto* entries = attribute_.value.get<manifests::Hash>();
     if (!entries) {
       reject(attribute_.value, "", "must be a mapping such as {to: REPOSITORY, every: 1h}");
@@ -30,7 +30,7 @@ class BackupReader {
           attribute_.at, where_ + ".to", "required: a name from `agentctl backup repo add`"));
     }
     if (!manifests::has_errors(context_.diagnostics)) check_instances();
-    return print_backup_policy(policy_);
+    return policy_;
   }
 
  private:
@@ -132,8 +132,8 @@ class BackupReader {
 
 }  // namespace
 
-std::string read_backup_settings(const manifests::Entry& attribute,
-                                 const ResourceContext& context) {
+std::optional<BackupPolicy> read_backup_settings(const manifests::Entry& attribute,
+                                                 const ResourceContext& context) {
   return BackupReader(attribute, context).read();
 }
 

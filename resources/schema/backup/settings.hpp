@@ -2,7 +2,7 @@
 // keys. Pure.
 #pragma once
 
-#include <string>
+#include <optional>
 
 #include "resources/schema/colocated_roles.hpp"
 
@@ -10,7 +10,7 @@ namespace cierzo {
 
 // Returns the value for Resource::backup, or reports errors. Call it after all other attributes
 // have been read.
-[[nodiscard]] std::string read_backup_settings(const manifests::Entry& attribute,
-                                               const ResourceContext& context);
+[[nodiscard]] std::optional<BackupPolicy> read_backup_settings(const manifests::Entry& attribute,
+                                                               const ResourceContext& context);
 
 }  // namespace cierzo

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <sstream>
 
 #include "manifests/number.hpp"
 #include "manifests/yaml_tree.hpp"
@@ -70,26 +69,20 @@ void put_attributes(Hash& to, const std::map<std::string, AttributeType>& attrib
   }
 }
 
-// `text` is the result of print_backup_policy().
-Value backup_value(const std::string& text) {
-  Hash policy, keep;
-  Array roles;
-  std::istringstream list(text);
-  for (std::string entry; std::getline(list, entry, ',');) {
-    std::string key, value;
-    std::istringstream(entry) >> key >> value;
-    if (key == "role") {
-      roles.push_back({value});
-    } else if (key == "to" || key == "every" || key == "verify") {
-      put(policy, key, {value});
-    } else {
-      put(keep, key, plain(value));
-    }
+Value backup_value(const BackupPolicy& policy) {
+  Hash to, keep;
+  put(to, "to", {policy.repository});
+  if (policy.every != 0) put(to, "every", {print_backup_interval(policy.every)});
+  if (policy.verify != 0) put(to, "verify", {print_backup_interval(policy.verify)});
+  if (policy.every == 0) put(to, "every", plain("never"));
+  for (std::size_t i = 0; i < policy.keep.size(); ++i) {
+    if (policy.keep[i] != 0) put(keep, keep_rule_names[i], integer(policy.keep[i]));
   }
-  if (!manifests::find(policy, "every")) put(policy, "every", plain("never"));
-  if (!keep.empty()) put(policy, "keep", {std::move(keep)});
-  if (!roles.empty()) put(policy, "roles", {std::move(roles)});
-  return {std::move(policy)};
+  if (!keep.empty()) put(to, "keep", {std::move(keep)});
+  Array roles;
+  for (const RoleName& role : policy.roles) roles.push_back({role.value});
+  if (!roles.empty()) put(to, "roles", {std::move(roles)});
+  return {std::move(to)};
 }
 
 // Adds a built-in attribute with the stored `text`. `vm` are the settings that it is a part of.
@@ -106,8 +99,6 @@ void put_built_in(Hash& to, std::string_view name, const std::string& text, cons
       put(volumes, volume_name, {std::move(fields)});
     }
     put(to, name, {std::move(volumes)});
-  } else if (name == "backup") {
-    put(to, name, backup_value(text));
   } else if (name == "ssh_authorized_keys") {
     if (vm.network == NetworkBy::cloud_init) put(to, name, strings(list_elements(text)));
   } else if (find_built_in(name)->shown_as == ShownAs::list) {
@@ -129,7 +120,11 @@ void put_common_attributes(Hash& to, const Resource& resource, const Type& type)
     const bool is_hidden = type.attributes.contains(name) || type.role(RoleName{name});
     const bool is_needed = name == "ensure" || (name == "disk" && names_disk);
     if (is_hidden || name == "channel") continue;  // `ssh_user` brings the channel.
-    if (is_needed || text != attribute.print(defaults)) put_built_in(to, name, text, resource);
+    if (name == "backup" && resource.backup) {
+      put(to, name, backup_value(*resource.backup));
+    } else if (is_needed || text != attribute.print(defaults)) {
+      put_built_in(to, name, text, resource);
+    }
   }
 }
 

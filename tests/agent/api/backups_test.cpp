@@ -35,7 +35,7 @@ class BackupRequests : public test::RouterTest {
   // Applies a change to a resource with backups. Returns true if the write ends their lineage.
   bool ends_lineage(const std::function<void(Resource&)>& change, const Volumes& volumes = {}) {
     Declarations request = plain("shop", "10.0.0.11");
-    request.resources[0].backup = "to nas, every 1h, role app";
+    request.resources[0].backup = BackupPolicy{"nas", 3600, 0, {}, {{"app"}}};
     request.resources[0].volumes = volumes;
     backup::History history;
     history.set_lineage("3fa9c1d2");

@@ -24,7 +24,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     resource_.type_digest = type.digest;
     resource_.slots[{"db"}] = {{"10.0.0.1", "a.qcow2", 1}};
     resource_.memory_kib = 1024;
-    resource_.backup = "to nas, every 1h";
+    resource_.backup = BackupPolicy{"nas", 3600};
     catalog_.entries[type_key(type.digest)] = encode_type_files(vault_files);
     backup::Repository repository;
     repository.set_name("nas");
@@ -97,7 +97,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     run_for(task_takes_ + 2s);
   }
   void request_restore() {
-    resource_.backup.clear();
+    resource_.backup.reset();
     declare();
     backup::Job job = leader_->make_job("restore", backup::RESTORE, "shop", "nas");
     job.set_user("alice");
@@ -214,7 +214,7 @@ TEST_F(BackupJobs, ALineageEndsWithTheDataOfItsResource) {
 }
 
 TEST_F(BackupJobs, AVerificationReceivesTheCurrentFreeMemory) {
-  resource_.backup += ", verify 1w";
+  resource_.backup->verify = 7 * 86400;
   declare();
   run_for(50s);
   const std::uint64_t before = free_memory_kib_;
@@ -256,7 +256,7 @@ TEST_F(BackupJobs, ABackupWaitsWhileTheReplicaIsCopied) {
 }
 
 TEST_F(BackupJobs, AVerificationFollowsTheFirstBackupAndIsCanceledForAVm) {
-  resource_.backup += ", verify 1w";
+  resource_.backup->verify = 7 * 86400;
   declare();
   run_for(50s);
   ASSERT_EQ(started(backup::VERIFY), 1);
@@ -450,7 +450,7 @@ TEST_F(BackupJobs, PruningDoesNotDependOnTheFirstHost) {
 }
 
 TEST_F(BackupJobs, ABackupIsRemovedByItsIdOnlyWhileItsResourceIsNotDeclared) {
-  resource_.backup.clear();
+  resource_.backup.reset();
   declare();
   run_by_hand(backup::PRUNE, "nas", "05016a91");
   EXPECT_EQ(started(backup::PRUNE), 0);

@@ -30,10 +30,10 @@ TEST(BackupPolicy, IsReadFromTheManifestAndSurvivesItsStoredForm) {
   const Read read = web_with(
       "backup: {to: nas, every: 1h, keep: {hourly: 24, daily: 7, weekly: 4}, verify: weekly}");
   ASSERT_TRUE(read.resource) << testing::PrintToString(read.messages);
-  EXPECT_EQ(read.resource->backup, "to nas, every 1h, verify 1w, hourly 24, daily 7, weekly 4");
-  EXPECT_EQ(parse_backup_policy(read.resource->backup),
-            (BackupPolicy{"nas", 3600, 604800, {0, 24, 7, 4, 0, 0}}));
-  EXPECT_EQ(web_with("backup: {to: nas}").resource.value().backup, "to nas, every 1d");
+  EXPECT_EQ(to_string(read.resource->backup.value()),
+            "to nas, every 1h, verify 1w, hourly 24, daily 7, weekly 4");
+  EXPECT_EQ(read.resource->backup, (BackupPolicy{"nas", 3600, 604800, {0, 24, 7, 4, 0, 0}}));
+  EXPECT_EQ(web_with("backup: {to: nas}").resource.value().backup, (BackupPolicy{"nas", 86400}));
 }
 
 TEST(BackupPolicy, NeitherRestartsAVmNorRunsAScriptAgain) {
@@ -83,7 +83,7 @@ TEST(BackupPolicy, ARoleMayStillBeNamedBackup) {
   const Read read =
       read_manifest("generic: {g: {ensure: running, backup: {ip: 10.0.0.1, image: a}}}", "g.yaml");
   EXPECT_TRUE(read.resource.value().slots.contains({"backup"}));
-  EXPECT_EQ(read.resource->backup, "");
+  EXPECT_FALSE(read.resource->backup);
 }
 
 TEST(BackupSchedule, RetriesWithABackoffButNeverLaterThanTheNextRun) {
@@ -126,7 +126,8 @@ TEST(RestoredCopy, GetsOtherNamesAddressesAndMacsButNoPolicy) {
     made.push_back(one.name.value + " " + one.address);
   EXPECT_EQ(made, (std::vector<std::string>{"test-database-1 10.0.9.9", "test-server-1 10.0.1.2",
                                             "test-server-2 10.0.1.3", "test-balancer-1 10.0.1.1"}));
-  EXPECT_EQ(copy.first_mac + copy.backup, "");
+  EXPECT_EQ(copy.first_mac, "");
+  EXPECT_FALSE(copy.backup);
 }
 
 TEST(RestoredCopy, NeverUsesTheSharedDiskOrTheBuiltInAddressOfTheOriginal) {
