@@ -56,6 +56,11 @@ void describe(Table<Slot>& table) {
   table.add("seat", &Slot::seat);
 }
 
+void describe(Table<LeavingSlot>& table) {
+  table.add("role", &LeavingSlot::role);
+  table.add("slot", &LeavingSlot::slot, required);
+}
+
 void describe(Table<RoleRules>& table) {
   table.add("one_per_host", &RoleRules::one_per_host);
   table.add("anti_affinity", &RoleRules::anti_affinity);
@@ -105,6 +110,23 @@ void describe(Table<Overflow>& table) {
   table.add("only", &Overflow::only);
 }
 
+void describe(Table<VmOverrides>& table) {
+  table.add("names", &VmOverrides::names);
+  table.add("values", &VmOverrides::values);
+}
+
+void describe(Table<RoleSpec>& table) {
+  table.add("slots", &RoleSpec::slots);
+  table.add("count", &RoleSpec::count, not_negative);
+  table.add("scaled", &RoleSpec::scaled, not_negative);
+  table.add("spared", &RoleSpec::spared);
+  table.add("rules", &RoleSpec::rules);
+  table.add("stateful", &RoleSpec::stateful);
+  table.add("overrides", &RoleSpec::overrides);
+  table.add("autoscale", &RoleSpec::autoscale);
+  table.add("overflow", &RoleSpec::overflow);
+}
+
 void describe(Table<BackupPolicy>& table) {
   table.add("repository", &BackupPolicy::repository, required);
   table.add("every", &BackupPolicy::every, not_negative);
@@ -119,13 +141,7 @@ void describe(Table<Resource>& table) {
   table.add("type_digest", &Resource::type_digest);
   table.add("ensure", &Resource::ensure);
   table.add_base<VmSettings>("settings");
-  table.add("slots", &Resource::slots);
-  table.add("count", &Resource::count);
-  table.add("scaled", &Resource::scaled);
-  table.add("spared", &Resource::spared);
-  table.add("rules", &Resource::rules);
-  table.add("autoscale", &Resource::autoscale);
-  table.add("overflow", &Resource::overflow);
+  table.add("roles", &Resource::roles);
   table.add("leaving", &Resource::leaving);
   table.add("first_mac", &Resource::first_mac);
   table.add("update", &Resource::update);

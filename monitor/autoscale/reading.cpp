@@ -97,7 +97,7 @@ void read_warm_pool(const StateIndex& index, const DesiredResource& desired, con
 RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& index,
                                std::size_t resource, const RoleName& role) {
   const DesiredResource& desired = cluster.desired[resource];
-  const AutoscalePolicy& policy = desired.resource->autoscale.at(role);
+  const AutoscalePolicy& policy = desired.resource->role(role).autoscale.value();
   RoleReading reading;
   ScalingInput& input = reading.input;
   input.desired = wanted_count(*desired.resource, role);

@@ -31,7 +31,8 @@ std::string growth_obstacle(ClusterState cluster, std::size_t index, const Resou
 // packed onto fewer instances, and a drain would end them at its deadline.
 int count_busy(const DesiredResource& desired, const RoleName& role, const Loads& loads) {
   const auto known = loads.find(role);
-  if (desired.resource->autoscale.at(role).kind != PolicyKind::queue || known == loads.end()) {
+  if (desired.resource->role(role).autoscale.value().kind != PolicyKind::queue ||
+      known == loads.end()) {
     return 0;
   }
   int busy = 0, unknown = 0;  // An instance without a load may be busy too.
@@ -49,7 +50,7 @@ int count_busy(const DesiredResource& desired, const RoleName& role, const Loads
 void rank_unready_last(const ClusterState& cluster, std::size_t resource, const RoleName& role,
                        Loads& loads) {
   const DesiredResource& desired = cluster.desired[resource];
-  const bool is_queue = desired.resource->autoscale.at(role).kind == PolicyKind::queue;
+  const bool is_queue = desired.resource->role(role).autoscale.value().kind == PolicyKind::queue;
   const StateIndex index(cluster);
   const RoleType& type = *desired.type->role(role);
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
@@ -72,7 +73,7 @@ Loads prefer_slot_for_cloud(const StateIndex& index, const Resource& resource,
                             const RoleName& role) {
   const std::set<int> used = wanted_positions(resource, role);
   Loads preferred;
-  for (const Slot& slot : resource.slots.at(role)) {
+  for (const Slot& slot : resource.role(role).slots) {
     if (used.contains(slot.position)) continue;
     const Observed* vm = index.may_run(instance_name(resource.name, role, slot));
     if (vm && vm->host == HostId{}) return {{role, {{slot.address, 0}}}};
@@ -92,7 +93,7 @@ void grow_in_cloud(const ClusterState& cluster, std::size_t index, const RoleNam
     if (!scale(grown, type, {{role.value, best.count + 1}}, loads).empty()) return;
     const std::set<int> old = wanted_positions(best.resource, role);
     const std::set<int> now = wanted_positions(grown, role);
-    for (const Slot& slot : grown.slots.at(role)) {
+    for (const Slot& slot : grown.role(role).slots) {
       if (now.contains(slot.position) && !old.contains(slot.position)) {
         grown.in_cloud.insert(slot.address);
       }
@@ -148,7 +149,7 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
     }
   }
   best.limit = std::move(limit);
-  if (desired->resource->overflow.contains(role)) {
+  if (desired->resource->role(role).overflow) {
     grow_in_cloud(cluster, index, role, recommended, before, best);
   }
   return best;
@@ -157,9 +158,9 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
 std::vector<std::string> find_unlaunched(const ClusterState& cluster, const Resource& resource,
                                          const RoleName& role) {
   std::vector<std::string> addresses;
-  if (resource.in_cloud.empty() || !resource.slots.contains(role)) return addresses;
+  if (resource.in_cloud.empty()) return addresses;
   const std::set<std::string> launched = cloud_addresses(cluster, resource.name);
-  for (const Slot& slot : resource.slots.at(role)) {
+  for (const Slot& slot : resource.role(role).slots) {
     if (resource.in_cloud.contains(slot.address) && !launched.contains(slot.address)) {
       addresses.push_back(slot.address);
     }

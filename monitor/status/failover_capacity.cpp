@@ -54,7 +54,7 @@ class LossSimulation {
   [[nodiscard]] bool has_choice(const Instance& instance) const;
   [[nodiscard]] bool can_fetch_image(const Instance& instance) const;
   Placement find(const Placed& placed);
-  [[nodiscard]] const std::pair<const RoleName, Overflow>* overflow_of(const Placed& placed) const {
+  [[nodiscard]] const Overflow* overflow_of(const Placed& placed) const {
     return find_overflow(*cluster_.desired[placed.resource].resource, *placed.instance);
   }
   bool put_in_cloud(const Placed& placed);
@@ -124,8 +124,9 @@ Placement LossSimulation::find(const Placed& placed) {
 
 // Counts the instance against its role's `overflow.max`. Returns false if it cannot overflow.
 bool LossSimulation::put_in_cloud(const Placed& placed) {
-  const auto* overflow = overflow_of(placed);
-  return overflow && ++in_cloud_[{placed.resource, overflow->first}] <= overflow->second.max;
+  const RoleName* role =
+      find_overflow_role(*cluster_.desired[placed.resource].resource, *placed.instance);
+  return role && ++in_cloud_[{placed.resource, *role}] <= overflow_of(placed)->max;
 }
 
 // A running instance without a replica does not count, because its own status reports that.
@@ -333,7 +334,7 @@ void LossSimulation::fail_over(const Placed& placed, LossEffect& effect) {
     put(placed, placement.host->id, 1);
     effect.to = placement.host->name;
   } else if (put_in_cloud(placed)) {
-    effect.to = "cloud " + overflow_of(placed)->second.cloud;
+    effect.to = "cloud " + overflow_of(placed)->cloud;
   } else {
     const bool is_data = placement.reason.code == ReasonCode::storage_mismatch;
     effect.kind = is_data ? LossEffect::Kind::unavailable : LossEffect::Kind::no_host;
@@ -426,7 +427,7 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
     capacity.disk_free_bytes = before.disk_free_bytes;
   }
   for (const auto& [placed, at] : waiting) {
-    if (cluster_.desired[placed.resource].resource->rules.empty()) continue;
+    if (!cluster_.desired[placed.resource].resource->any_role(&RoleSpec::has_rules)) continue;
     effects[at].reason.clear();
     fail_over(placed, effects[at]);
   }

@@ -55,13 +55,10 @@ class Reporter {
   static std::vector<RoleScale> scale_of(const Resource& resource, const Type& type) {
     std::vector<RoleScale> scale;
     for (const RoleType& role : type.roles) {
-      const auto slots = resource.slots.find(role.name);
-      if (slots == resource.slots.end()) continue;
-      const int all = static_cast<int>(slots->second.size());
-      const auto count = resource.count.find(role.name);
-      const int declared = count == resource.count.end() ? all : count->second;
-      const int wanted = wanted_count(resource, role.name);
-      if (all > 1 || wanted != all || resource.autoscale.contains(role.name))
+      const RoleSpec& spec = resource.role(role.name);
+      const int all = static_cast<int>(spec.slots.size());
+      const int declared = spec.count.value_or(all), wanted = wanted_count(resource, role.name);
+      if (all > 1 || wanted != all || spec.autoscale)
         scale.push_back({role.name, wanted, declared, all});
     }
     return scale;

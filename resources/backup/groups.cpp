@@ -26,10 +26,10 @@ DesiredResource without_cloud_roles(const DesiredResource& desired) {
   const auto rest = std::make_shared<Resource>(*desired.resource);
   const BackupPolicy policy = rest->backup.value_or(BackupPolicy{});
   const auto has_data = [&](const Instance* one) { return is_backed_up(*one, policy.roles); };
-  for (const auto& [role, slots] : rest->slots) {
+  for (auto& [role, spec] : rest->roles) {
     if (depends_on_cloud_image(desired, role) &&
         std::ranges::none_of(members(desired.instances, role), has_data)) {
-      rest->scaled[role] = 0;
+      spec.scaled = 0;
     }
   }
   return make_desired(rest, desired.type);
@@ -39,7 +39,7 @@ DesiredResource without_cloud_roles(const DesiredResource& desired) {
 
 bool has_host_image(const Resource& resource, const Instance& instance) {
   const auto* overflow = find_overflow(resource, instance);
-  return !overflow || !overflow->second.only || overflow->second.image != instance.image;
+  return !overflow || !overflow->only || overflow->image != instance.image;
 }
 
 std::vector<DesiredResource> verification_groups(const DesiredResource& desired) {
@@ -48,8 +48,8 @@ std::vector<DesiredResource> verification_groups(const DesiredResource& desired)
     const auto lab = std::make_shared<Resource>(*desired.resource);
     lab->leaving.clear();
     lab->attributes["roster"] = print_roster(std::vector<Seat>{seat});
-    for (auto& [role, slots] : lab->slots)
-      std::erase_if(slots, [&](const Slot& slot) { return slot.seat != seat.user; });
+    for (auto& [role, spec] : lab->roles)
+      std::erase_if(spec.slots, [&](const Slot& slot) { return slot.seat != seat.user; });
     groups.push_back(make_desired(lab, desired.type));
   }
   if (groups.empty()) groups.push_back(without_cloud_roles(desired));

@@ -14,8 +14,8 @@ namespace {
 
 std::string change_addresses(Resource& resource, const Renaming& renaming) {
   std::set<std::uint32_t> declared;
-  for (const auto& [role, slots] : resource.slots) {
-    for (const Slot& slot : slots) declared.insert(parse_ipv4(slot.address).value_or(0));
+  for (const auto& [role, spec] : resource.roles) {
+    for (const Slot& slot : spec.slots) declared.insert(parse_ipv4(slot.address).value_or(0));
   }
   std::map<std::string, std::string> changed = renaming.addresses;
   for (const auto& [from, to] : changed) {
@@ -37,15 +37,15 @@ std::string change_addresses(Resource& resource, const Renaming& renaming) {
     if (!used.insert(entry->second).second)
       return "two VMs would have the address " + entry->second;
   }
-  for (auto& [role, slots] : resource.slots) {
-    for (Slot& slot : slots) slot.address = changed[slot.address];
+  for (auto& [role, spec] : resource.roles) {
+    for (Slot& slot : spec.slots) slot.address = changed[slot.address];
   }
   const bool moves = !renaming.addresses.empty() || !renaming.first_address.empty();
   if (moves && is_lab(resource)) resource.attributes["ips"] = manifests::join(used, "\n");
-  for (auto& [role, addresses] : resource.spared) {
+  for (auto& [role, spec] : resource.roles) {
     std::set<std::string> spared;
-    for (const std::string& address : addresses) spared.insert(changed[address]);
-    addresses = std::move(spared);
+    for (const std::string& address : spec.spared) spared.insert(changed[address]);
+    spec.spared = std::move(spared);
   }
   return {};
 }
@@ -75,8 +75,8 @@ std::string rename_resource(Resource& resource, const Type& type, const Renaming
   for (const Instance& instance : expand(resource, type)) {
     if (storage_traits(instance.disk).managed) continue;
     const std::size_t file = instance.image.rfind('/') + 1;  // 0 without a directory.
-    for (auto& [role, slots] : resource.slots) {
-      for (Slot& slot : slots) {
+    for (auto& [role, spec] : resource.roles) {
+      for (Slot& slot : spec.slots) {
         if (slot.address != instance.address) continue;
         slot.image = instance.image.substr(0, file) + name + "-" + instance.image.substr(file);
       }

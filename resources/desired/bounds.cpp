@@ -20,17 +20,20 @@ bool is_plain_name(const std::string& name) {
   });
 }
 
+std::uint64_t bytes_of_settings(const VmSettings& vm) {
+  std::uint64_t bytes =
+      vm.domain_template.size() + vm.cloud_init.user_data.size() + vm.ssh.key.size();
+  // An element of a list costs its string as well.
+  for (const auto* list : {&vm.cloud_init.ssh_keys, &vm.pool, &vm.allowed_addresses}) {
+    for (const std::string& element : *list) bytes += element.size() + sizeof(std::string);
+  }
+  return bytes + vm.volumes.size() * 256;
+}
+
 }  // namespace
 
 void ExpansionSize::add(const Resource& resource) {
-  std::uint64_t common = resource.domain_template.size() + resource.cloud_init.user_data.size() +
-                         resource.ssh.key.size();
-  // An element of a list costs its string as well.
-  for (const auto* list :
-       {&resource.cloud_init.ssh_keys, &resource.pool, &resource.allowed_addresses}) {
-    for (const std::string& element : *list) common += element.size() + sizeof(std::string);
-  }
-  common += resource.volumes.size() * 256;
+  std::uint64_t common = bytes_of_settings(resource);
   // A lab claims each of its addresses, and each of its seats blocks all of their ranges.
   for (const std::string& text :
        list_elements(is_lab(resource) ? lab_attribute(resource, "ips") : "")) {
@@ -38,19 +41,12 @@ void ExpansionSize::add(const Resource& resource) {
     if (const auto range = parse_range(text)) bytes += range->size() * 1024;
     common += text.size() + sizeof(std::string);
   }
-  for (const auto* roles : {&resource.slots, &resource.leaving}) {
-    for (const auto& [role, slots] : *roles) {
-      std::uint64_t each = common;
-      for (const auto* texts : {&resource.attributes, &resource.secrets}) {
-        for (auto at = texts->lower_bound(role.value + ".");
-             at != texts->end() && at->first.starts_with(role.value + "."); ++at) {
-          each += at->second.size();
-        }
-      }
-      addresses += slots.size();
-      bytes += each * slots.size();
-    }
-  }
+  const auto add_slots = [&](const RoleSpec& role, std::size_t count) {
+    addresses += count;
+    bytes += (common + bytes_of_settings(role.overrides.values)) * count;
+  };
+  for (const auto& [name, role] : resource.roles) add_slots(role, role.slots.size());
+  for (const LeavingSlot& one : resource.leaving) add_slots(resource.role(one.role), 1);
 }
 
 std::string ExpansionSize::problem() const {
@@ -86,8 +82,8 @@ std::string find_unsafe_name(const DesiredResource& desired) {
   check(desired.resource->name.value);
   // A VM is named after one of its slots, which must not differ from those checked for conflicts.
   std::map<std::string, std::string> seats;
-  for (const auto& [role, slots] : desired.resource->slots) {
-    for (const Slot& slot : slots) {
+  for (const auto& [role, spec] : desired.resource->roles) {
+    for (const Slot& slot : spec.slots) {
       if (seats.try_emplace(slot.address, slot.seat).first->second != slot.seat)
         found = "two seats have the address " + json_string(slot.address.substr(0, 80));
     }

@@ -15,18 +15,13 @@
 namespace cierzo {
 namespace {
 
-std::map<InstanceName, Instance> surplus_instances(Resource resource, const Type& type,
+std::map<InstanceName, Instance> surplus_instances(const Resource& declared, const Type& type,
                                                    const std::vector<Instance>& wanted) {
-  if (resource.count.empty() && resource.scaled.empty() && resource.spared.empty() &&
-      resource.leaving.empty())
-    return {};
-  resource.count.clear();
-  resource.scaled.clear();
-  resource.spared.clear();
-  for (const auto& [role, leaving] : std::exchange(resource.leaving, {})) {
-    auto& slots = resource.slots[role];
-    slots.insert(slots.end(), leaving.begin(), leaving.end());
-  }
+  const auto may_have_unused = [](const RoleSpec& role) { return role.count || role.scaled; };
+  if (!declared.any_role(may_have_unused) && declared.leaving.empty()) return {};
+  Resource resource = with_all_slots(declared);
+  for (const auto& [role, slot] : std::exchange(resource.leaving, {}))
+    resource.roles[role].slots.push_back(slot);
   std::map<InstanceName, Instance> idle;
   for (Instance& instance : expand(resource, type)) idle.emplace(instance.name, instance);
   for (const Instance& instance : wanted) idle.erase(instance.name);
@@ -108,12 +103,11 @@ std::string network_digest(const Instance& instance, const std::string& hosts_di
 // Returns the instances that a scale-out would add next, as many as each warm pool has.
 std::vector<InstanceName> warm_instances(const Resource& resource) {
   std::vector<InstanceName> names;
-  for (const auto& [role, policy] : resource.autoscale) {
-    const auto slots = resource.slots.find(role);
-    if (slots == resource.slots.end()) continue;
+  for (const auto& [role, spec] : resource.roles) {
+    if (!spec.autoscale) continue;
     const std::set<int> used = wanted_positions(resource, role);
-    int left = std::min(policy.warm, policy.max - static_cast<int>(used.size()));
-    for (const Slot& slot : slots->second) {
+    int left = std::min(spec.autoscale->warm, spec.autoscale->max - static_cast<int>(used.size()));
+    for (const Slot& slot : spec.slots) {
       if (used.contains(slot.position) || left-- <= 0) continue;
       names.push_back(instance_name(resource.name, role, slot.position));
     }
@@ -123,8 +117,9 @@ std::vector<InstanceName> warm_instances(const Resource& resource) {
 
 // True when a policy uses the CPU use of the role's VMs. A program gets that of its own role.
 bool reports_cpu(const Resource& resource, const RoleName& role) {
-  return std::ranges::any_of(resource.autoscale, [&](const auto& entry) {
-    const AutoscalePolicy& policy = entry.second;
+  return std::ranges::any_of(resource.roles, [&](const auto& entry) {
+    if (!entry.second.autoscale) return false;
+    const AutoscalePolicy& policy = *entry.second.autoscale;
     if (policy.kind == PolicyKind::program) return entry.first == role;
     const MetricRef cpu{role, cpu_metric};
     return policy.metric == cpu || policy.running == cpu;

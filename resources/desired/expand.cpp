@@ -38,10 +38,8 @@ std::map<std::string, DeclaredVm> vms_of(const Resource& resource, const Type& t
                                          std::vector<std::string>& order) {
   std::map<std::string, DeclaredVm> vms;
   for (const RoleType& role : type.roles) {
-    const auto slots = resource.slots.find(role.name);
-    if (slots == resource.slots.end()) continue;
     const std::set<int> wanted = wanted_positions(resource, role.name);
-    for (const Slot& slot : slots->second) {
+    for (const Slot& slot : resource.role(role.name).slots) {
       const auto [found, added] = vms.try_emplace(slot.address);
       DeclaredVm& vm = found->second;
       if (added) {
@@ -84,7 +82,7 @@ std::set<RoleName> roles_of(const DeclaredVm& vm, const Type& type,
 std::set<RoleName> present_roles(const Resource& resource, const Type& type) {
   std::set<RoleName> present;
   std::vector<RoleName> open;
-  for (const auto& [role, slots] : resource.slots) open.push_back(role);
+  for (const auto& [role, spec] : resource.roles) open.push_back(role);
   while (!open.empty()) {
     const RoleName name = open.back();
     open.pop_back();
@@ -160,7 +158,7 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     instance.address = address;
     instance.mac = mac_of(resource, address, vm.slot);
     instance.image = vm.image;
-    static_cast<VmSettings&>(instance) = vm_settings_of(vm.roles, resource, type);
+    static_cast<VmSettings&>(instance) = vm_settings_of(vm.roles, resource);
     instance.spec = spec_of(instance);
     if (!resource.imported_from.empty() && instance.allowed_addresses.empty())
       instance.allowed_addresses = {any_address};

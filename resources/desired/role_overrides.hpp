@@ -1,11 +1,8 @@
-// Role overrides: the values that a role sets for the VM attributes of its own VMs. They are stored
-// as text in Resource::attributes or Resource::secrets, under keys such as "database.vm_mem".
-// Scripts do not receive them. Pure.
+// Combines a resource's settings with those of the roles that share a VM. Pure.
 #pragma once
 
 #include <set>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "resources/model/attribute_table.hpp"
@@ -13,18 +10,12 @@
 
 namespace cierzo {
 
-// The role field that overrides RoleType::stateful. It is stored like the other overrides.
-inline constexpr const char* stateful_field = "stateful";
-
 // Whether a VM is stateful. `declared` are the roles that have its address in the manifest; `roles`
 // also has the implied roles. One `stateful: true` decides. To override the type for the implied
 // roles, or the default of a VM with volumes, every declared role must have `stateful: false`.
 [[nodiscard]] bool is_stateful(const std::vector<RoleName>& declared,
                                const std::vector<RoleName>& roles, const Resource& resource,
                                const Type& type, bool has_volumes);
-
-// True if the key of a stored attribute is a role override and not an attribute of the type.
-[[nodiscard]] bool is_role_override(const Type& type, std::string_view key);
 
 // Stores a role's overrides in `to`. `settings` are the role's complete settings. An attribute is
 // stored if it is among the names that the role has `given`, or if it differs from the resource's.
@@ -34,11 +25,6 @@ void store_role_overrides(const RoleName& role, const VmSettings& settings,
 // Returns the settings of a VM with these roles. The overrides of a later role take precedence,
 // except that the VM has the volumes of all its roles.
 [[nodiscard]] VmSettings vm_settings_of(const std::vector<RoleName>& roles,
-                                        const Resource& resource, const Type& type);
-
-// Returns null if the role does not override the attribute.
-[[nodiscard]] const std::string* find_override(const Resource& resource, const Type& type,
-                                               const RoleName& role,
-                                               const BuiltInAttribute& attribute);
+                                        const Resource& resource);
 
 }  // namespace cierzo

@@ -17,20 +17,7 @@ namespace cierzo {
 namespace {
 
 int slots_of(const Resource& resource, const RoleName& role) {
-  const auto slots = resource.slots.find(role);
-  return slots == resource.slots.end() ? 0 : static_cast<int>(slots->second.size());
-}
-
-bool has_seat(const Resource& lab, const RoleName& role, const std::string& seat) {
-  const auto slots = lab.slots.find(role);
-  return slots != lab.slots.end() && std::ranges::count(slots->second, seat, &Slot::seat) > 0;
-}
-
-// Returns the manifest's `count`, or none if it uses all addresses.
-std::optional<int> declared_count(const Resource& resource, const RoleName& role) {
-  const auto count = resource.count.find(role);
-  if (count == resource.count.end()) return std::nullopt;
-  return count->second;
+  return static_cast<int>(resource.role(role).slots.size());
 }
 
 // Returns why the role cannot have this many instances, or an empty string.
@@ -43,16 +30,16 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
   const RoleType* known = type.role(role);
   if (!known || slots == 0) {
     std::vector<std::string> names;
-    for (const auto& [name, declared] : resource.slots) {
-      if (!declared.empty()) names.push_back(name.value);
+    for (const auto& [name, declared] : resource.roles) {
+      if (!declared.slots.empty()) names.push_back(name.value);
     }
     const auto near = manifests::nearest(role.value, names);
     return what + ": the resource has no such role" +
            (near ? "; did you mean '" + *near + "'?"
                  : " (declared: " + manifests::join(names, ", ") + ")");
   }
-  if (const auto policy = resource.autoscale.find(role); policy != resource.autoscale.end()) {
-    const int min = policy->second.min, max = policy->second.max;
+  if (const auto& policy = resource.role(role).autoscale) {
+    const int min = policy->min, max = policy->max;
     if (wanted < min || wanted > max) {
       return fmt::format(
           "{}: cannot scale to {}, because it is autoscaled from {} to {} instances; "
@@ -72,8 +59,8 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
 }
 
 bool follows_queue(const Resource& resource, const RoleName& role) {
-  const auto policy = resource.autoscale.find(role);
-  return policy != resource.autoscale.end() && policy->second.kind == PolicyKind::queue;
+  const auto& policy = resource.role(role).autoscale;
+  return policy && policy->kind == PolicyKind::queue;
 }
 
 // Chooses the `number` slots that stay in use. `before` has the positions that were in use. A
@@ -101,7 +88,7 @@ void choose_slots(Resource& resource, const RoleName& role, const std::set<int>&
   };
   // The slots to keep sort first: by rank, then by descending load, then by position.
   std::vector<std::tuple<Rank, int, int, std::string>> order;
-  for (const Slot& slot : resource.slots.at(role)) {
+  for (const Slot& slot : resource.role(role).slots) {
     const bool used = before.contains(slot.position);
     order.emplace_back(rank(slot), used ? -load(slot) : lacks_vm(slot), slot.position,
                        slot.address);
@@ -114,8 +101,8 @@ void choose_slots(Resource& resource, const RoleName& role, const std::set<int>&
     resource.in_cloud.erase(std::get<3>(order[i]));
     tail = tail && std::get<2>(order[i]) > number;
   }
-  resource.spared.erase(role);
-  if (!tail) resource.spared[role] = std::move(spared);
+  if (tail) spared.clear();
+  resource.roles.at(role).spared = std::move(spared);
 }
 
 }  // namespace
@@ -127,9 +114,8 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
     const DesiredResource& desired = cluster.desired[i];
     if (desired.resource->name != resource) continue;
     for (const RoleType& role : desired.type->roles) {
-      const bool is_elastic = desired.resource->overflow.contains(role.name) ||
-                              desired.resource->autoscale.contains(role.name);
-      if (!role.metrics && !is_elastic) continue;
+      const RoleSpec& spec = desired.resource->role(role.name);
+      if (!role.metrics && !spec.overflow && !spec.autoscale) continue;
       auto& known = loads[role.name];
       for (std::size_t which = 0; which < desired.instances.size(); ++which) {
         const Instance& instance = desired.instances[which];
@@ -174,13 +160,9 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
       continue;
     }
     choose_slots(scaled, role, wanted_positions(resource, role), number, loads, borrowed);
-    const bool as_declared =
-        number == declared_count(resource, role).value_or(slots_of(resource, role));
-    if (as_declared) {
-      scaled.scaled.erase(role);
-    } else {
-      scaled.scaled[role] = number;
-    }
+    RoleSpec& spec = scaled.roles.at(role);
+    const bool as_declared = number == spec.count.value_or(slots_of(resource, role));
+    spec.scaled = as_declared ? std::nullopt : std::optional(number);
   }
   if (wanted.empty()) errors.push_back(resource.name.value + ": specify at least one ROLE=N");
   if (errors.empty()) resource = std::move(scaled);
@@ -190,48 +172,42 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
 std::vector<std::string> carry_over_scaling(const Resource& before, Resource& declared,
                                             const Type& type) {
   std::vector<std::string> notices;
-  declared.scaled.clear();
-  declared.spared.clear();
   declared.in_cloud.clear();
-  for (const auto& [role, overflow] : declared.overflow) {
-    const auto old = before.overflow.find(role);
-    const auto slots = declared.slots.find(role);
+  for (auto& [role, spec] : declared.roles) {
+    const RoleSpec& old = before.role(role);
     // With other limits, the planner decides again what fits where.
-    if (old == before.overflow.end() || old->second.max > overflow.max ||
-        slots == declared.slots.end() || !declared.autoscale.contains(role)) {
+    const bool stays_in_cloud =
+        spec.autoscale && spec.overflow && old.overflow && old.overflow->max <= spec.overflow->max;
+    spec.scaled.reset();
+    spec.spared.clear();
+    for (const Slot& slot : spec.slots) {
+      if (stays_in_cloud && before.in_cloud.contains(slot.address))
+        declared.in_cloud.insert(slot.address);
+      if (old.spared.contains(slot.address)) spec.spared.insert(slot.address);
+    }
+    // An autoscaled role keeps its size, also when it gets its first policy: the load is still
+    // there.
+    if (!spec.autoscale || !before.roles.contains(role) || before.ensure == Ensure::absent)
       continue;
-    }
-    for (const Slot& slot : slots->second) {
-      if (before.in_cloud.contains(slot.address)) declared.in_cloud.insert(slot.address);
-    }
+    const int number =
+        std::clamp(wanted_count(before, role), spec.autoscale->min, spec.autoscale->max);
+    if (number != wanted_count(declared, role)) spec.scaled = number;
   }
-  for (const auto& [role, spared] : before.spared) {
-    const auto slots = declared.slots.find(role);
-    if (slots == declared.slots.end()) continue;
-    for (const Slot& slot : slots->second) {
-      if (spared.contains(slot.address)) declared.spared[role].insert(slot.address);
-    }
-  }
-  // An autoscaled role keeps its size, also when it gets its first policy: the load is still there.
-  for (const auto& [role, policy] : declared.autoscale) {
-    if (!before.slots.contains(role) || before.ensure == Ensure::absent) continue;
-    const int number = std::clamp(wanted_count(before, role), policy.min, policy.max);
-    if (number != wanted_count(declared, role)) declared.scaled[role] = number;
-  }
-  for (const auto& [role, number] : before.scaled) {
-    if (declared.autoscale.contains(role)) continue;
+  for (const auto& [role, old] : before.roles) {
+    if (!old.scaled || declared.role(role).autoscale) continue;
+    const int number = *old.scaled;
     const std::string what = declared.type + "." + declared.name.value + "." + role.value;
     const int slots = slots_of(declared, role);
-    const auto count = declared_count(declared, role);
+    const auto count = declared.role(role).count;
     const int as_declared = count.value_or(slots);
-    const bool same = count == declared_count(before, role) && !before.autoscale.contains(role);
+    const bool same = count == old.count && !old.autoscale;
     const bool fits = error_of(declared, type, role, number).empty();
     const std::string manifest =
         count ? fmt::format("the manifest has count: {}", as_declared)
               : fmt::format("the manifest has {} address{}", slots, slots == 1 ? "" : "es");
     if (number == as_declared) continue;  // The manifest now declares this number.
     if (same && fits) {
-      declared.scaled[role] = number;
+      declared.roles.at(role).scaled = number;
       notices.push_back(
           fmt::format("{}: stays scaled to {}, although {}; to match the manifest, run: agentctl "
                       "scale {} {}={}",
@@ -248,14 +224,14 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
 void choose_remaining_slots(const Resource& before, Resource& declared,
                             const ClusterState& cluster) {
   const std::set<std::string> borrowed = cloud_addresses(cluster, before.name);
-  if (borrowed.empty() && declared.autoscale.empty()) return;
+  if (borrowed.empty() && !declared.any_role(&RoleSpec::autoscale)) return;
   const Loads loads = loads_of(cluster, before.name);
-  for (const auto& [role, slots] : declared.slots) {
-    if (!before.slots.contains(role)) continue;
+  for (const auto& [role, spec] : declared.roles) {
+    const std::vector<Slot>& slots = spec.slots;
     const std::set<int> wanted = wanted_positions(before, role);
     std::set<int> used;  // The positions in `declared` of the addresses that were in use.
     bool borrows = false;
-    for (const Slot& old : before.slots.at(role)) {
+    for (const Slot& old : before.role(role).slots) {
       const auto slot = std::ranges::find(slots, old.address, &Slot::address);
       if (slot == slots.end() || !wanted.contains(old.position)) continue;
       used.insert(slot->position);
@@ -271,14 +247,13 @@ void choose_remaining_slots(const Resource& before, Resource& declared,
 void carry_over_leaving_slots(const Resource& before, Resource& declared, const Type& type,
                               const std::set<std::string>& taken) {
   declared.leaving.clear();
-  for (const auto* from : {&before.slots, &before.leaving}) {
-    for (const auto& [role, slots] : *from) {
-      if (!type.role(role)) continue;
-      for (const Slot& slot : slots) {
-        const bool is_named = slot.seat.empty() ? slot.position <= slots_of(declared, role)
-                                                : has_seat(declared, role, slot.seat);
-        if (!is_named && !taken.contains(slot.address)) declared.leaving[role].push_back(slot);
-      }
+  for (const auto& [role, slots] : all_slots(before)) {
+    if (!type.role(role)) continue;
+    const std::vector<Slot>& now = declared.role(role).slots;
+    for (const Slot& slot : slots) {
+      const bool is_named = slot.seat.empty() ? slot.position <= std::ssize(now)
+                                              : std::ranges::count(now, slot.seat, &Slot::seat) > 0;
+      if (!is_named && !taken.contains(slot.address)) declared.leaving.push_back({role, slot});
     }
   }
 }
@@ -289,14 +264,10 @@ bool prune_leaving_slots(Resource& resource, const std::map<InstanceName, Instan
   for (const auto& [name, instance] : idle) {
     if (left.contains(name)) addresses.insert(instance.address);
   }
-  bool any = false;
-  for (auto& [role, slots] : resource.leaving) {
-    any = std::erase_if(slots,
-                        [&](const Slot& slot) { return !addresses.contains(slot.address); }) > 0 ||
-          any;
-  }
-  std::erase_if(resource.leaving, [](const auto& entry) { return entry.second.empty(); });
-  return any;
+  const auto has_left = [&](const LeavingSlot& one) {
+    return !addresses.contains(one.slot.address);
+  };
+  return std::erase_if(resource.leaving, has_left) > 0;
 }
 
 }  // namespace cierzo

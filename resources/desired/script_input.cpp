@@ -11,7 +11,6 @@
 #include "resources/common/json.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
-#include "resources/desired/role_overrides.hpp"
 #include "resources/model/instance.hpp"
 
 namespace cierzo {
@@ -40,12 +39,11 @@ void append(std::string& list, const std::string& word) {
 // batch system can accept the jobs that need them. Other roles have none.
 std::map<std::string, std::string> autoscale_variables(const Resource& resource,
                                                        const RoleName& role) {
-  const auto policy = resource.autoscale.find(role);
-  const auto slots = resource.slots.find(role);
-  if (policy == resource.autoscale.end() || slots == resource.slots.end()) return {};
+  const RoleSpec& spec = resource.role(role);
+  if (!spec.autoscale) return {};
   std::string addresses, names;
-  for (const Slot& slot : slots->second) {
-    if (slot.position > policy->second.max) break;
+  for (const Slot& slot : spec.slots) {
+    if (slot.position > spec.autoscale->max) break;
     append(addresses, slot.address);
     append(names, instance_name(resource.name, role, slot.position).value);
   }
@@ -61,10 +59,9 @@ std::string json_object(const std::map<std::string, std::string>& values) {
   return "{" + manifests::join(values, ", ", member) + "}";
 }
 
-std::map<std::string, std::string> attributes_of(const Resource& resource, const Type& type) {
+std::map<std::string, std::string> attributes_of(const Resource& resource) {
   std::map<std::string, std::string> all = resource.attributes;
   all.insert(resource.secrets.begin(), resource.secrets.end());
-  std::erase_if(all, [&](const auto& entry) { return is_role_override(type, entry.first); });
   return all;
 }
 
@@ -99,7 +96,7 @@ std::string json_text(const Resource& resource, const Type& type, const std::vec
   return fmt::format(layout, json_string(resource.name.value), json_string(type.name),
                      json_string(instance.name.value), json_string(role.value),
                      position_in(instance, role), json_string(instance.address),
-                     json_object(attributes_of(resource, type)), manifests::join(roles, ",\n    "));
+                     json_object(attributes_of(resource)), manifests::join(roles, ",\n    "));
 }
 
 }  // namespace
@@ -140,7 +137,7 @@ std::string role_inputs_digest(const Resource& resource, const Type& type,
   if (!declared) return part_of({}) + "." + part_of({}) + "." + part_of({});
   const std::string start = declared->start ? type.scripts.at(declared->start->script) : "";
   std::string attributes;
-  for (const auto& [name, text] : attributes_of(resource, type)) {
+  for (const auto& [name, text] : attributes_of(resource)) {
     append_part(attributes, name);
     append_part(attributes, text);
   }
@@ -213,7 +210,7 @@ ScriptInput script_input(const Resource& resource, const Type& type,
     environment["CIERZO_NAMES_" + variable(other.name.value)] = names;
     environment.merge(autoscale_variables(resource, other.name));
   }
-  for (const auto& [name, text] : attributes_of(resource, type)) {
+  for (const auto& [name, text] : attributes_of(resource)) {
     environment["CIERZO_ATTRIBUTE_" + variable(name)] = text;
   }
   input.json = json_text(resource, type, all, instance, role, outputs);

@@ -2,8 +2,6 @@
 
 #include <map>
 
-#include "resources/desired/role_overrides.hpp"
-
 namespace cierzo {
 namespace {
 
@@ -13,15 +11,21 @@ struct SecretText {
   bool is_template;
 };
 
+std::map<std::string, SecretText> secret_settings(VmSettings& vm) {
+  return {{"user_data", {&vm.cloud_init.user_data, false}},
+          {"ssh_key", {&vm.ssh.key, false}},
+          {"vm_domain", {&vm.domain_template, true}}};
+}
+
 // The keys are the paths of the attributes in a manifest.
-std::map<std::string, SecretText> secret_texts(Resource& resource, const Type& type) {
-  std::map<std::string, SecretText> all = {{"user_data", {&resource.cloud_init.user_data, false}},
-                                           {"ssh_key", {&resource.ssh.key, false}},
-                                           {"vm_domain", {&resource.domain_template, true}}};
+std::map<std::string, SecretText> secret_texts(Resource& resource) {
+  std::map<std::string, SecretText> all = secret_settings(resource);
   std::erase_if(all, [](const auto& one) { return one.second.text->empty(); });
   for (auto& [key, text] : resource.secrets) all[key] = {&text, false};
-  for (auto& [key, text] : resource.attributes) {
-    if (key.ends_with(".vm_domain") && is_role_override(type, key)) all[key] = {&text, true};
+  for (auto& [name, role] : resource.roles) {
+    for (const auto& [key, secret] : secret_settings(role.overrides.values)) {
+      if (role.overrides.names.contains(key)) all[name.value + "." + key] = secret;
+    }
   }
   return all;
 }
@@ -51,7 +55,7 @@ void fill_secrets(Resource& declared, const Type& type, const Resource* before,
     declared.secrets[name] = is_known ? before->secrets.at(name) : make();
   };
   for (const auto& [name, attribute] : type.attributes) fill(name, attribute);
-  for (const auto& [role, slots] : declared.slots) {
+  for (const auto& [role, spec] : declared.roles) {
     const RoleType* known = type.role(role);
     if (!known) continue;
     for (const auto& [name, attribute] : known->attributes) {
@@ -60,17 +64,16 @@ void fill_secrets(Resource& declared, const Type& type, const Resource* before,
   }
 }
 
-Resource hide_secrets(Resource resource, const Type& type) {
-  for (const auto& [key, secret] : secret_texts(resource, type)) *secret.text = hidden_text(secret);
+Resource hide_secrets(Resource resource) {
+  for (const auto& [key, secret] : secret_texts(resource)) *secret.text = hidden_text(secret);
   return resource;
 }
 
-std::vector<std::string> restore_hidden_secrets(Resource& declared, const Type& type,
-                                                const Resource* before) {
+std::vector<std::string> restore_hidden_secrets(Resource& declared, const Resource* before) {
   Resource stored = before ? *before : Resource{};
-  const auto known = secret_texts(stored, type);
+  const auto known = secret_texts(stored);
   std::vector<std::string> errors;
-  for (const auto& [key, secret] : secret_texts(declared, type)) {
+  for (const auto& [key, secret] : secret_texts(declared)) {
     if (secret.text->find(stored_secret) == std::string::npos) continue;
     const auto found = known.find(key);
     if (found != known.end() && hidden_text(found->second) == *secret.text) {

@@ -21,11 +21,11 @@ inline constexpr const char* stored_secret = "(stored secret)";
 
 // Returns the resource with `stored_secret` in place of each secret that is not empty, and of the
 // console passwords in its domain templates.
-[[nodiscard]] Resource hide_secrets(Resource resource, const Type& type);
+[[nodiscard]] Resource hide_secrets(Resource resource);
 
 // Replaces each `stored_secret` of `declared` with the value in `before`, which can be null.
 // Returns an error for each one that has no stored value.
-[[nodiscard]] std::vector<std::string> restore_hidden_secrets(Resource& declared, const Type& type,
+[[nodiscard]] std::vector<std::string> restore_hidden_secrets(Resource& declared,
                                                               const Resource* before);
 
 }  // namespace cierzo

@@ -12,8 +12,8 @@
 namespace cierzo {
 
 bool is_lab(const Resource& resource) {
-  if (resource.slots.empty()) return false;
-  const std::vector<Slot>& slots = resource.slots.begin()->second;
+  if (resource.roles.empty()) return false;
+  const std::vector<Slot>& slots = resource.roles.begin()->second.slots;
   return !slots.empty() && !slots.front().seat.empty();
 }
 
@@ -36,7 +36,7 @@ std::vector<Seat> seats_of(const Resource& lab) {
     roster.emplace(seat.user, seat);
   }
   std::vector<Seat> seats;
-  for (const Slot& slot : lab.slots.begin()->second) {
+  for (const Slot& slot : lab.roles.begin()->second.slots) {
     seats.push_back(roster.emplace(slot.seat, Seat{slot.seat}).first->second);
   }
   return seats;
@@ -96,15 +96,15 @@ std::string keep_seat_addresses(const Resource& before, Resource& lab) {
   // In a rolling update to other addresses, the old and the new VMs would not block each other.
   const bool stays_running = before.ensure == Ensure::running && lab.ensure == Ensure::running;
   std::map<std::pair<RoleName, std::string>, std::string> kept;
-  for (const auto* by_role : {&before.slots, &before.leaving}) {
-    for (const auto& [role, slots] : *by_role) {
-      for (const Slot& slot : slots) {
-        unused.erase(slot.address);
-        if (declared.contains(slot.address)) kept[{role, slot.seat}] = slot.address;
-        if (declared.contains(slot.address) || !stays_running || by_role != &before.slots) continue;
-        const auto now = lab.slots.find(role);
-        if (now == lab.slots.end() || std::ranges::count(now->second, slot.seat, &Slot::seat) == 0)
-          continue;
+  for (const auto& [role, slots] : all_slots(before)) {
+    const auto has_seat = [&role = role](const Resource& one, const Slot& slot) {
+      return std::ranges::count(one.role(role).slots, slot.seat, &Slot::seat) > 0;
+    };
+    for (const Slot& slot : slots) {
+      unused.erase(slot.address);
+      if (declared.contains(slot.address)) {
+        kept[{role, slot.seat}] = slot.address;
+      } else if (stays_running && has_seat(before, slot) && has_seat(lab, slot)) {
         return "the seat " + slot.seat + " runs at " + slot.address +
                "; keep that address, or stop the lab first: agentctl stop " + lab.name.value;
       }
@@ -112,8 +112,8 @@ std::string keep_seat_addresses(const Resource& before, Resource& lab) {
   }
   // A seat that returns, as after a rollback, usually gets the address on its card again.
   std::vector<Slot*> waiting;
-  for (auto& [role, slots] : lab.slots) {
-    for (Slot& slot : slots) {
+  for (auto& [role, spec] : lab.roles) {
+    for (Slot& slot : spec.slots) {
       if (const auto found = kept.find({role, slot.seat}); found != kept.end()) {
         slot.address = found->second;
       } else if (unused.erase(slot.address) == 0) {
@@ -137,8 +137,8 @@ std::string keep_seat_addresses(const Resource& before, Resource& lab) {
 std::string find_renaming(const Resource& before, const Resource& lab) {
   if (!is_lab(before) || before.ensure == Ensure::absent || lab.ensure == Ensure::absent) return {};
   const auto missing_role = [](const Resource& of, const Resource& in) {
-    for (const auto& [role, slots] : of.slots) {
-      if (!in.slots.contains(role)) return role.value;
+    for (const auto& [role, spec] : of.roles) {
+      if (!in.roles.contains(role)) return role.value;
     }
     return std::string();
   };

@@ -1,7 +1,6 @@
 #include "resources/model/attribute_table.hpp"
 
 #include <algorithm>
-#include <sstream>
 #include <utility>
 
 #include "manifests/ascii.hpp"
@@ -13,6 +12,11 @@
 
 namespace cierzo {
 namespace {
+
+template <class Owner, class Member>
+auto copy_of(Member Owner::*member) {
+  return [=](const Owner& from, Owner& to) { to.*member = from.*member; };
+}
 
 // One of a fixed set of words.
 template <class Owner, class Enum>
@@ -31,6 +35,7 @@ AttributeAccess<Owner> choice_of(Enum Owner::*member,
     to.*member = found->second;
     return {};
   };
+  access.copy = copy_of(member);
   return access;
 }
 
@@ -41,7 +46,8 @@ AttributeAccess<VmSettings> any_text(Member member) {
           [=](VmSettings& to, const std::string& text) {
             member(to) = text;
             return ValueError{};
-          }};
+          },
+          [=](const VmSettings& from, VmSettings& to) { member(to) = member(from); }};
 }
 
 // A list, as a text with one element per line. `member` returns a reference to the vector.
@@ -51,7 +57,8 @@ AttributeAccess<VmSettings> any_list(Member member) {
           [=](VmSettings& to, const std::string& text) {
             member(to) = list_elements(text);
             return ValueError{};
-          }};
+          },
+          [=](const VmSettings& from, VmSettings& to) { member(to) = member(from); }};
 }
 
 std::vector<std::pair<std::string, Disk>> disk_words() {
@@ -91,25 +98,12 @@ ValueError parse_root_size(VmSettings& to, const std::string& text) {
   return {};
 }
 
-// "data 20 GiB at /var/lib/mysql, logs 1 GiB at /srv/logs". The catalog stores a role's volumes in
-// this form. Manifests have a mapping instead (resources/schema/volumes.hpp).
+// "data 20 GiB at /var/lib/mysql, logs 1 GiB at /srv/logs". Manifests have a mapping instead
+// (resources/schema/volumes.hpp).
 std::string print_volumes(const VmSettings& from) {
   return manifests::join(from.volumes, ", ", [](const Volumes::value_type& volume) {
     return volume.first + " " + print_disk_size(volume.second.bytes) + " at " + volume.second.mount;
   });
-}
-
-ValueError parse_volumes(VmSettings& to, const std::string& text) {
-  Volumes volumes;
-  std::istringstream list(text);
-  for (std::string entry; std::getline(list, entry, ',');) {
-    std::string name, number, unit, at, mount;
-    std::istringstream(entry) >> name >> number >> unit >> at >> mount;
-    volumes[name].mount = mount;
-    if (ValueError error = parse_disk_size(number + unit, volumes[name].bytes)) return error;
-  }
-  to.volumes = std::move(volumes);
-  return {};
 }
 
 ValueError parse_first_mac(Resource& to, const std::string& text) {
@@ -168,7 +162,9 @@ AttributeAccess<VmSettings> timeout_of(Duration GuestTimeouts::*member, bool may
     return std::string("must be a time from 5s to 24h, such as 90s or 10m") +
            (may_be_off ? ", or off" : "");
   };
-  return {print, parse};
+  return {print, parse, [=](const VmSettings& from, VmSettings& to) {
+            to.timeouts.*member = from.timeouts.*member;
+          }};
 }
 
 ValueError parse_allowed_addresses(VmSettings& to, const std::string& text) {
@@ -204,10 +200,12 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .default_note = "the title",
        .resource = {.parse = parse_resource_name}, .reserved = true},
       {.name = "vm_mem", .summary = "Memory: `512M`, `2 GiB`, or a number of KiB",
-       .vm = {[](const VmSettings& vm) { return print_memory(vm.memory_kib); }, parse_vm_mem},
+       .vm = {[](const VmSettings& vm) { return print_memory(vm.memory_kib); }, parse_vm_mem,
+              copy_of(&VmSettings::memory_kib)},
        .reserved = true, .restart_key = "memory"},
       {.name = "vm_ncpu", .summary = "Number of vCPUs",
-       .vm = {[](const VmSettings& vm) { return std::to_string(vm.vcpus); }, parse_vm_ncpu},
+       .vm = {[](const VmSettings& vm) { return std::to_string(vm.vcpus); }, parse_vm_ncpu,
+              copy_of(&VmSettings::vcpus)},
        .reserved = true, .restart_key = "vcpus"},
       {.name = "vm_domain", .summary = "Absolute path of a domain XML template",
        .vm = any_text([](auto& vm) -> auto& { return vm.domain_template; }),
@@ -262,10 +260,10 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .secret = true},
       {.name = "disk_size", .summary = "Size of the root disk, such as `20G`; it can only grow",
        .default_note = "the image's",
-       .vm = {print_root_size, parse_root_size},
+       .vm = {print_root_size, parse_root_size, copy_of(&VmSettings::disk_bytes)},
        .if_empty = "the image's", .restart_key = "disk_size"},
       {.name = "volumes", .summary = "Data volumes: `{NAME: {size: 20G, mount: PATH}}`",
-       .vm = {print_volumes, parse_volumes},
+       .vm = {.print = print_volumes, .copy = copy_of(&VmSettings::volumes)},
        .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "volumes"},
       {.name = "backup", .summary = "Backup policy: `{to: REPOSITORY, every: 1h}`",
        .resource = {print_backup},
@@ -290,7 +288,7 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
                                                   {"qcow2", std::string("qcow2")}})},
       {.name = "allowed_addresses", .summary = "Further addresses that the guest may use, or `any`",
        .vm = {[](const VmSettings& vm) { return manifests::join(vm.allowed_addresses, "\n"); },
-              parse_allowed_addresses},
+              parse_allowed_addresses, copy_of(&VmSettings::allowed_addresses)},
        .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "allowed_addresses"},
   };
   // clang-format on
@@ -352,10 +350,40 @@ std::vector<std::string> list_elements(std::string_view text) {
   return lines;
 }
 
+void set_override(VmOverrides& overrides, const BuiltInAttribute& attribute,
+                  const VmSettings* from) {
+  attribute.vm.copy(from ? *from : VmSettings{}, overrides.values);
+  if (from) {
+    overrides.names.emplace(attribute.name);
+  } else {
+    overrides.names.erase(std::string(attribute.name));
+  }
+}
+
+std::map<std::string, std::string> print_attributes(const Resource& resource, bool secret) {
+  std::map<std::string, std::string> all = secret ? resource.secrets : resource.attributes;
+  for (const auto& [name, role] : resource.roles) {
+    if (role.stateful && !secret)
+      all[name.value + "." + stateful_field] = *role.stateful ? "true" : "false";
+    for (const std::string& overridden : role.overrides.names) {
+      const BuiltInAttribute* attribute = find_built_in(overridden);
+      if (attribute && attribute->vm.copy && attribute->secret == secret)
+        all[name.value + "." + overridden] = attribute->vm.print(role.overrides.values);
+    }
+  }
+  return all;
+}
+
 void copy_secrets(const Resource& from, Resource& to) {
   to.secrets = from.secrets;
   for (const BuiltInAttribute& attribute : built_in_attributes()) {
-    if (attribute.secret) attribute.vm.parse(to, attribute.vm.print(from));
+    if (!attribute.secret) continue;
+    attribute.vm.copy(from, to);
+    for (auto& [name, role] : to.roles) {
+      const VmOverrides& source = from.role(name).overrides;
+      const bool is_set = source.names.contains(std::string(attribute.name));
+      set_override(role.overrides, attribute, is_set ? &source.values : nullptr);
+    }
   }
   if (to.ssh.user.empty()) to.ssh.key.clear();  // Only the SSH channel has a key.
 }

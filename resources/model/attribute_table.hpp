@@ -23,6 +23,8 @@ struct AttributeAccess {
   // Accepts every text that `print` returns for a value from a manifest. It changes nothing when
   // it fails.
   std::function<ValueError(Owner&, const std::string&)> parse{};
+  // Copies the member. A role can override exactly the VM attributes that have this.
+  std::function<void(const Owner& from, Owner& to)> copy{};
   std::vector<std::string> choices{};  // The accepted values, if they are a fixed set.
 };
 
@@ -72,6 +74,18 @@ struct BuiltInAttribute {
 
 // Splits the text of a list attribute into its elements.
 [[nodiscard]] std::vector<std::string> list_elements(std::string_view text);
+
+// Sets or removes the override of one attribute. `from` has its value, and null removes it.
+void set_override(VmOverrides& overrides, const BuiltInAttribute& attribute,
+                  const VmSettings* from);
+
+// Returns Resource::attributes or, with `secret`, Resource::secrets, together with what the roles
+// override, under names such as "database.vm_mem". It is only for display.
+[[nodiscard]] std::map<std::string, std::string> print_attributes(const Resource& resource,
+                                                                  bool secret);
+
+// The field of a role in a manifest for RoleSpec::stateful.
+inline constexpr const char* stateful_field = "stateful";
 
 // Replaces all secrets of `to`, including those of its type and its roles, with those of `from`.
 void copy_secrets(const Resource& from, Resource& to);

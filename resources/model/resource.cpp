@@ -12,22 +12,40 @@ std::uint64_t declared_disk_bytes(const VmSettings& vm) {
   return bytes;
 }
 
-int wanted_count(const Resource& resource, const RoleName& role) {
-  for (const auto* counts : {&resource.scaled, &resource.count}) {
-    if (const auto found = counts->find(role); found != counts->end()) return found->second;
+bool RoleSpec::has_address(const std::string& address) const {
+  return std::ranges::find(slots, address, &Slot::address) != slots.end();
+}
+
+const RoleSpec& Resource::role(const RoleName& role_name) const {
+  static const RoleSpec undeclared;
+  const auto found = roles.find(role_name);
+  return found == roles.end() ? undeclared : found->second;
+}
+
+Resource with_all_slots(Resource resource) {
+  for (auto& [name, role] : resource.roles) {
+    role.count = role.scaled = std::nullopt;
+    role.spared.clear();
   }
-  const auto slots = resource.slots.find(role);
-  return slots == resource.slots.end() ? 0 : static_cast<int>(slots->second.size());
+  return resource;
+}
+
+std::map<RoleName, std::vector<Slot>> all_slots(const Resource& resource) {
+  std::map<RoleName, std::vector<Slot>> slots;
+  for (const auto& [name, role] : resource.roles) slots[name] = role.slots;
+  for (const auto& [role, slot] : resource.leaving) slots[role].push_back(slot);
+  return slots;
+}
+
+int wanted_count(const Resource& resource, const RoleName& role) {
+  const RoleSpec& spec = resource.role(role);
+  return spec.scaled.value_or(spec.count.value_or(static_cast<int>(spec.slots.size())));
 }
 
 std::set<int> wanted_positions(const Resource& resource, const RoleName& role) {
-  const auto slots = resource.slots.find(role);
-  if (slots == resource.slots.end()) return {};
-  const auto spared = resource.spared.find(role);
-  const auto is_spared = [&](const Slot& slot) {
-    return spared != resource.spared.end() && spared->second.contains(slot.address);
-  };
-  std::vector<Slot> all = slots->second;
+  const RoleSpec& spec = resource.role(role);
+  const auto is_spared = [&](const Slot& slot) { return spec.spared.contains(slot.address); };
+  std::vector<Slot> all = spec.slots;
   std::stable_partition(all.begin(), all.end(), [&](const Slot& slot) { return !is_spared(slot); });
   const auto wanted = static_cast<std::size_t>(std::max(wanted_count(resource, role), 0));
   std::set<int> positions;

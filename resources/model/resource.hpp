@@ -1,5 +1,6 @@
 // A distributed resource as the catalog stores it.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -114,35 +115,60 @@ struct VmSettings {
 // The space that a VM is promised: its `disk_size` and its volumes.
 [[nodiscard]] std::uint64_t declared_disk_bytes(const VmSettings& vm);
 
+// The VM attributes that a role sets for its own VMs. Scripts do not receive them.
+struct VmOverrides {
+  std::set<std::string> names{};  // Those of rows of the attribute table.
+  VmSettings values{};            // The members of all other rows have their defaults.
+  bool operator==(const VmOverrides&) const = default;
+};
+
+// Everything that a resource declares for one role.
+struct RoleSpec {
+  std::vector<Slot> slots{};   // By position, with address files already resolved.
+  std::optional<int> count{};  // The number of slots in use. The default is all.
+  // The count from `agentctl scale` or from autoscaling, which overrides `count`. scaling.hpp
+  // defines how applying a manifest affects it.
+  std::optional<int> scaled{};
+  // The addresses that scale-in has chosen. They are left out first; by default the last ones are.
+  std::set<std::string> spared{};
+  RoleRules rules{};
+  std::optional<bool> stateful{};  // Overrides RoleType::stateful.
+  VmOverrides overrides{};
+  std::optional<AutoscalePolicy> autoscale{};
+  std::optional<Overflow> overflow{};  // Set if the role can use a cloud.
+
+  [[nodiscard]] bool has_rules() const { return rules != RoleRules{}; }
+  [[nodiscard]] bool has_address(const std::string& address) const;
+  bool operator==(const RoleSpec&) const = default;
+};
+
+// A slot that was removed from the manifest, perhaps with its role.
+struct LeavingSlot {
+  RoleName role;
+  Slot slot;
+  bool operator==(const LeavingSlot&) const = default;
+};
+
 struct Resource : VmSettings {
   ResourceName name;
   std::string type, type_digest;
   Ensure ensure = Ensure::running;
-  std::map<RoleName, std::vector<Slot>> slots;  // With address files already resolved.
-  std::map<RoleName, int> count;                // The number of slots in use. The default is all.
-  // The counts from `agentctl scale` and from autoscaling, which override `count`. scaling.hpp
-  // defines how applying a manifest affects them.
-  std::map<RoleName, int> scaled;
-  // The addresses that scale-in has chosen. They are left out first; by default the last ones are.
-  std::map<RoleName, std::set<std::string>> spared;
-  // The slots that were removed from the manifest. Their VMs drain like surplus ones, and the
-  // leader then deletes the entries (scaling.hpp).
-  std::map<RoleName, std::vector<Slot>> leaving;
+  std::map<RoleName, RoleSpec> roles;  // Exactly those that the manifest declares.
+  // Their VMs drain like surplus ones, and the leader then deletes the entries (scaling.hpp). They
+  // are ordered by role, and none has the name or the address of a declared slot.
+  std::vector<LeavingSlot> leaving;
   std::string first_mac;  // Empty derives each MAC from the VM's address.
   Update update = Update::rolling;
-  std::map<RoleName, RoleRules> rules;  // Only for roles that have rules.
   int priority = 0;                     // A higher priority is placed first.
   // The number of changes by administrators (agent/cluster/revisions.hpp).
   std::uint32_t revision = 0;
-  // The type's attributes as text, including defaults.
+  // The type's attributes as text, including defaults. Those of a role are named ROLE.ATTRIBUTE.
   std::map<std::string, std::string> attributes;
   std::map<std::string, std::string>
       secrets;  // Never in logs, status, events, plans or process arguments.
   // The manifest has no resource-wide `disk`. The leader chooses the kinds and clears this before
   // it stores the resource (disk_defaults.hpp).
   bool default_disk = false;
-  std::map<RoleName, AutoscalePolicy> autoscale{};  // Only for roles that are autoscaled.
-  std::map<RoleName, Overflow> overflow{};          // Only for roles that can use a cloud.
   // The addresses in use that autoscaling has sent to the cloud, because the hosts' remaining
   // capacity is reserved for failover.
   std::set<std::string> in_cloud{};
@@ -152,8 +178,23 @@ struct Resource : VmSettings {
   bool temporary = false;
   // The UUID of the libvirt domain that its VM is a copy of (OriginalVm). Usually empty.
   std::string imported_from{};
+
+  // Returns an empty RoleSpec for a role that is not declared.
+  [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;
+  // True if the member or predicate of RoleSpec holds for any role: any_role(&RoleSpec::overflow).
+  [[nodiscard]] bool any_role(const auto& test) const {
+    return std::ranges::any_of(roles, [&](const auto& entry) {
+      return static_cast<bool>(std::invoke(test, entry.second));
+    });
+  }
   bool operator==(const Resource&) const = default;
 };
+
+// Returns the resource with every declared slot in use, as the largest scale-out would leave it.
+[[nodiscard]] Resource with_all_slots(Resource resource);
+
+// Returns the declared and the leaving slots of each role, the declared ones first.
+[[nodiscard]] std::map<RoleName, std::vector<Slot>> all_slots(const Resource& resource);
 
 // Returns the number of a role's slots in use: the scaled count, else the declared count, else all.
 [[nodiscard]] int wanted_count(const Resource& resource, const RoleName& role);

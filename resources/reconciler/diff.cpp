@@ -110,15 +110,7 @@ class Details {
   std::set<std::string_view> compared_;
 };
 
-std::string policy_text(const Resource& resource, const RoleName& role) {
-  const auto found = resource.autoscale.find(role);
-  return found == resource.autoscale.end() ? "off" : to_string(found->second);
-}
-
-std::string overflow_text(const Resource& resource, const RoleName& role) {
-  const auto found = resource.overflow.find(role);
-  return found == resource.overflow.end() ? "off" : to_string(found->second);
-}
+std::string text_or_off(const auto& setting) { return setting ? to_string(*setting) : "off"; }
 
 std::string roster_change(const Resource& before, const Resource& after) {
   std::set<std::string> old, now;
@@ -130,19 +122,15 @@ std::string roster_change(const Resource& before, const Resource& after) {
 
 std::vector<std::string> details_of_new(const Resource& resource) {
   std::vector<std::string> lines;
-  for (const auto& [role, slots] : resource.slots) {
-    if (slots.empty()) continue;
-    lines.push_back(role.value + ": " + listed(addresses(slots)) + ", image " +
-                    listed(images(slots)));
-    if (resource.autoscale.contains(role)) {
-      lines.push_back(role.value + ".autoscale: " + policy_text(resource, role));
-    }
-    if (resource.overflow.contains(role)) {
-      lines.push_back(role.value + ".overflow: " + overflow_text(resource, role));
-    }
+  for (const auto& [name, role] : resource.roles) {
+    if (role.slots.empty()) continue;
+    lines.push_back(name.value + ": " + listed(addresses(role.slots)) + ", image " +
+                    listed(images(role.slots)));
+    if (role.autoscale) lines.push_back(name.value + ".autoscale: " + to_string(*role.autoscale));
+    if (role.overflow) lines.push_back(name.value + ".overflow: " + to_string(*role.overflow));
   }
-  const bool overridden = std::ranges::any_of(resource.attributes, [](const auto& attribute) {
-    return attribute.first.ends_with(".vm_mem") || attribute.first.ends_with(".vm_ncpu");
+  const bool overridden = resource.any_role([](const RoleSpec& role) {
+    return role.overrides.names.contains("vm_mem") || role.overrides.names.contains("vm_ncpu");
   });
   lines.push_back((overridden ? "each VM, unless its role sets a size: " : "each VM: ") +
                   print_memory(resource.memory_kib) + " of memory, " +
@@ -150,8 +138,10 @@ std::vector<std::string> details_of_new(const Resource& resource) {
   for (const std::string name : {"disk_size", "volumes", "backup"}) {
     const std::string text = find_built_in(name)->print(resource);
     if (!text.empty()) lines.push_back(name + ": " + text);
-    for (const auto& [key, value] : resource.attributes) {
-      if (key.ends_with("." + name) && !value.empty()) lines.push_back(key + ": " + value);
+    for (const auto& [role, spec] : resource.roles) {
+      if (name == "backup") continue;
+      const std::string own = find_built_in(name)->vm.print(spec.overrides.values);
+      if (!own.empty()) lines.push_back(role.value + "." + name + ": " + own);
     }
   }
   return lines;
@@ -161,24 +151,25 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
   const Resource &before = *from.resource, &after = *to.resource;
   Details details;
   details.compare_built_in("ensure", before, after);
-  static const std::vector<Slot> none;
   std::set<RoleName> roles;
   for (const Resource* one : {&before, &after}) {
-    for (const auto& [role, slots] : one->slots) roles.insert(role);
+    for (const auto& [role, spec] : one->roles) roles.insert(role);
   }
+  const bool counts_changed = std::ranges::any_of(roles, [&](const RoleName& role) {
+    const RoleSpec &old = before.role(role), &now = after.role(role);
+    return old.count != now.count || old.scaled != now.scaled;
+  });
   for (const RoleName& role : roles) {
-    const auto old = before.slots.find(role), now = after.slots.find(role);
-    details.compare_role(role.value, old == before.slots.end() ? none : old->second,
-                         now == after.slots.end() ? none : now->second);
+    const RoleSpec &old = before.role(role), &now = after.role(role);
+    details.compare_role(role.value, old.slots, now.slots);
     const auto count = [&](const Resource& one) {
-      return std::to_string(one.slots.contains(role) ? wanted_count(one, role) : 0) + " in use";
+      return std::to_string(wanted_count(one, role)) + " in use";
     };
-    const bool counts_changed = old != before.slots.end() && now != after.slots.end() &&
-                                (before.count != after.count || before.scaled != after.scaled);
-    if (counts_changed) details.compare(role.value, count(before), count(after));
-    details.compare(role.value + ".autoscale", policy_text(before, role), policy_text(after, role));
-    details.compare(role.value + ".overflow", overflow_text(before, role),
-                    overflow_text(after, role));
+    if (counts_changed && before.roles.contains(role) && after.roles.contains(role))
+      details.compare(role.value, count(before), count(after));
+    details.compare(role.value + ".autoscale", text_or_off(old.autoscale),
+                    text_or_off(now.autoscale));
+    details.compare(role.value + ".overflow", text_or_off(old.overflow), text_or_off(now.overflow));
   }
   // This list only sets the order. The other built-in attributes follow the placement rules.
   for (const char* name :
@@ -187,11 +178,7 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
     details.compare_built_in(name, before, after);
   }
   for (const RoleName& role : roles) {
-    const auto rules = [&](const Resource& one) {
-      const auto found = one.rules.find(role);
-      return found == one.rules.end() ? RoleRules{} : found->second;
-    };
-    const RoleRules old = rules(before), now = rules(after);
+    const RoleRules &old = before.role(role).rules, &now = after.role(role).rules;
     const auto avoided = [&](const RoleRules& one) {
       if (one.anti_affinity.empty())
         return std::string(one.one_per_host ? "required" : "preferred");
@@ -211,19 +198,20 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
     details.compare_built_in(attribute.name, before, after);
   }
   // A role without a `disk` of its own has that of the resource.
-  auto old_attributes = before.attributes, new_attributes = after.attributes;
+  auto old_attributes = print_attributes(before, false),
+       new_attributes = print_attributes(after, false);
   for (const RoleName& role : roles) {
     const std::string key = role.value + ".disk";
     if (!old_attributes.contains(key) && !new_attributes.contains(key)) continue;
-    if (before.slots.contains(role)) old_attributes.emplace(key, storage_traits(before.disk).name);
-    if (after.slots.contains(role)) new_attributes.emplace(key, storage_traits(after.disk).name);
+    if (before.roles.contains(role)) old_attributes.emplace(key, storage_traits(before.disk).name);
+    if (after.roles.contains(role)) new_attributes.emplace(key, storage_traits(after.disk).name);
   }
   if (is_lab(after) && lab_attribute(before, "roster") != lab_attribute(after, "roster")) {
     details.lines.push_back("roster: " + roster_change(before, after));
     old_attributes["roster"] = new_attributes["roster"];
   }
   details.compare_all(old_attributes, new_attributes, false);
-  details.compare_all(before.secrets, after.secrets, true);
+  details.compare_all(print_attributes(before, true), print_attributes(after, true), true);
   if (before.type_digest != after.type_digest) {
     details.lines.push_back("type or scripts: changed");
   }
@@ -327,24 +315,24 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
 
 void add_cloud_effects(const Resource* before, const Resource& after, Difference& to) {
   if (after.ensure != Ensure::running) return;
-  for (const auto& [role, was] : before ? before->overflow : decltype(after.overflow){}) {
-    if (!after.overflow.contains(role)) {
+  for (const auto& [role, old] : before ? before->roles : decltype(after.roles){}) {
+    const std::optional<Overflow>&was = old.overflow, &now = after.role(role).overflow;
+    if (!was) continue;
+    if (!now) {
       to.effects.push_back("The cloud instances of " + role.value +
                            " will be terminated, even if no host has the capacity to replace them");
-    } else if (const Overflow& now = after.overflow.at(role);
-               now.image != was.image || now.spot != was.spot || now.cloud != was.cloud) {
+    } else if (now->image != was->image || now->spot != was->spot || now->cloud != was->cloud) {
       to.effects.push_back("The cloud instances of " + role.value +
                            " will be terminated and replaced, one at a time");
     }
   }
-  for (const auto& [role, overflow] : after.overflow) {
-    if (before && before->ensure == Ensure::running &&
-        overflow_text(*before, role) == to_string(overflow)) {
+  for (const auto& [role, spec] : after.roles) {
+    if (!spec.overflow || (before && before->ensure == Ensure::running &&
+                           before->role(role).overflow == spec.overflow)) {
       continue;
     }
-    const auto slots = after.slots.find(role);
-    const std::size_t most = std::min(static_cast<std::size_t>(overflow.max),
-                                      slots == after.slots.end() ? 0 : slots->second.size());
+    const Overflow& overflow = *spec.overflow;
+    const std::size_t most = std::min(static_cast<std::size_t>(overflow.max), spec.slots.size());
     to.effects.push_back("Up to " + many(most, "instance") + " of " + role.value +
                          " will be launched and billed in cloud " + overflow.cloud +
                          (overflow.only ? "" : " when the hosts are full"));

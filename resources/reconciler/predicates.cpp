@@ -58,7 +58,7 @@ std::string outdated_settings(const ClusterState& cluster, const DesiredResource
     return launch_difference(cluster, resource, instance, *launch);
   }
   const auto* overflow = find_overflow(resource, instance);
-  if (overflow && overflow->second.only) return "its role runs only in the cloud";
+  if (overflow && overflow->only) return "its role runs only in the cloud";
   // The search for the host would be the largest part of this frequent call.
   if (vm.started_with_address.empty() || vm.started_with_address == instance.address)
     return spec_difference(vm.spec, instance.spec);

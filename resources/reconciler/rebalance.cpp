@@ -119,13 +119,12 @@ class Balance {
 
   // True when another instance on the host has an affinity to this one.
   [[nodiscard]] bool is_followed(const Placed& placed) const {
-    const auto& rules = placed.desired->resource->rules;
-    if (rules.empty()) return false;
+    const Resource& resource = *placed.desired->resource;
+    if (!resource.any_role(&RoleSpec::has_rules)) return false;
     return std::ranges::any_of(placed_, [&](const Placed& other) {
       if (other.desired != placed.desired || other.on != placed.on) return false;
       return std::ranges::any_of(other.instance->roles, [&](const RoleName& role) {
-        const auto found = rules.find(role);
-        return found != rules.end() && found->second.affinity.contains(placed.role());
+        return resource.role(role).rules.affinity.contains(placed.role());
       });
     });
   }

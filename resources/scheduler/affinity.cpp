@@ -24,9 +24,7 @@ bool matches_name(const std::string& name, const ResourceName& own, const Other&
 template <class One, class Other>
 bool repels(const Resource& resource, const One& one, const Other& other) {
   return std::ranges::any_of(one.roles, [&](const RoleName& role) {
-    const auto found = resource.rules.find(role);
-    if (found == resource.rules.end()) return false;
-    const RoleRules& rules = found->second;
+    const RoleRules& rules = resource.role(role).rules;
     if (rules.one_per_host && other.resource == one.resource && has_role(other, role)) return true;
     return std::ranges::any_of(rules.anti_affinity, [&](const std::string& name) {
       return matches_name(name, resource.name, other);
@@ -51,15 +49,15 @@ std::optional<HostId> current_host(const StateIndex& index, const DesiredResourc
 Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
   std::unordered_map<std::string_view, const Resource*> all;
   for (const DesiredResource& desired : cluster.desired) {
-    if (desired.resource->rules.empty()) continue;
+    if (!desired.resource->any_role(&RoleSpec::has_rules)) continue;
     if (all.empty()) {
       for (const DesiredResource& one : cluster.desired) {
         all.emplace(one.resource->name.value, one.resource.get());
       }
     }
     concerned_.emplace(desired.resource->name.value, desired.resource.get());
-    for (const auto& [role, rules] : desired.resource->rules) {
-      for (const std::string_view name : rules.anti_affinity) {
+    for (const auto& [role, spec] : desired.resource->roles) {
+      for (const std::string_view name : spec.rules.anti_affinity) {
         const auto other = all.find(name.substr(0, name.find('.')));
         if (other != all.end()) concerned_.insert(*other);
       }
@@ -108,9 +106,7 @@ std::string Affinity::against(const Instance& instance, HostId on) const {
     }
   }
   for (const RoleName& role : instance.roles) {
-    const auto rules = own->second->rules.find(role);
-    if (rules == own->second->rules.end()) continue;
-    for (const RoleName& needed : rules->second.affinity) {
+    for (const RoleName& needed : own->second->role(role).rules.affinity) {
       const auto has_it = [&](const Placed& other) {
         return other.resource == instance.resource && has_role(other, needed);
       };

@@ -1,4 +1,4 @@
-// Evaluates the affinity and anti-affinity rules of roles (Resource::rules). Pure.
+// Evaluates the affinity and anti-affinity rules of roles (RoleSpec::rules). Pure.
 //
 // The rules apply only to placement. An instance with a VM or disk restarts on that host even if it
 // now violates a rule. The status reports that, and `agentctl rebalance` fixes it.

@@ -63,13 +63,6 @@ RoleVms vms_of_role(const std::vector<Instance>& all, const std::vector<Slot>& s
   return vms;
 }
 
-// Expands the unused slots too, because scaling starts their VMs without another choice.
-std::vector<Instance> expand_all_slots(Resource resource, const Type& type) {
-  resource.count.clear();
-  resource.scaled.clear();
-  return expand(resource, type);
-}
-
 // True when the resource may have disks that the catalog does not know. (rule 22)
 bool may_be_newer_than_catalog(const ResourceName& resource, const ClusterState& cluster) {
   return cluster.recovered && !cluster.recovered->settled.contains(resource);
@@ -115,16 +108,16 @@ std::optional<Disk> find_kept_kind(const RoleName& role, const RoleVms& vms,
   const auto is_kept = [](Disk disk) {
     return storage_traits(disk).pooled || !storage_traits(disk).survives_host_loss;
   };
-  if (before && before->resource->slots.contains(role)) {
-    const Disk own = vm_settings_of({role}, *before->resource, *before->type).disk;
+  if (before && before->resource->roles.contains(role)) {
+    const Disk own = vm_settings_of({role}, *before->resource).disk;
     if (storage_traits(own).replicated || storage_traits(own).pooled) return own;
   }
   for (const Instance* vm : vms) {
     const auto found = existing.find(vm->name);
     if (found != existing.end() && is_kept(found->second)) return found->second;
   }
-  if (!before || !before->resource->slots.contains(role)) return std::nullopt;
-  const Disk own = vm_settings_of({role}, *before->resource, *before->type).disk;
+  if (!before || !before->resource->roles.contains(role)) return std::nullopt;
+  const Disk own = vm_settings_of({role}, *before->resource).disk;
   return is_kept(own) ? std::optional(own) : std::nullopt;
 }
 
@@ -133,8 +126,8 @@ std::vector<std::pair<RoleName, RoleVms>> find_stateful_roles(const Resource& re
                                                               const Type& type,
                                                               const std::vector<Instance>& all) {
   std::vector<std::pair<RoleName, RoleVms>> candidates, roles;
-  for (const auto& [role, slots] : resource.slots) {
-    RoleVms vms = vms_of_role(all, slots);
+  for (const auto& [role, spec] : resource.roles) {
+    RoleVms vms = vms_of_role(all, spec.slots);
     const auto is_stateful_vm = [](const Instance* vm) { return vm->stateful; };
     if (std::ranges::all_of(vms, is_stateful_vm)) candidates.emplace_back(role, std::move(vms));
   }
@@ -152,12 +145,11 @@ std::vector<std::pair<RoleName, RoleVms>> find_stateful_roles(const Resource& re
 }
 
 // Returns the kind that the manifest names for one of these VMs, possibly in another of its roles.
-std::optional<Disk> find_declared_kind(const Resource& resource, const Type& type,
-                                       const RoleVms& vms) {
+std::optional<Disk> find_declared_kind(const Resource& resource, const RoleVms& vms) {
   if (!resource.default_disk) return vms.front()->disk;
   for (const Instance* vm : vms) {
     for (const RoleName& role : vm->roles) {
-      if (find_override(resource, type, role, *find_built_in("disk"))) return vm->disk;
+      if (resource.role(role).overrides.names.contains("disk")) return vm->disk;
     }
   }
   return std::nullopt;
@@ -218,11 +210,12 @@ std::string find_image_mismatch(const Instance& instance, const ReplicationPool&
 
 std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
                                    const DesiredResource* before, const ClusterState& cluster) {
-  const std::vector<Instance> all = expand_all_slots(resource, type);
+  // The unused slots count too, because scaling starts their VMs without another choice.
+  const std::vector<Instance> all = expand(with_all_slots(resource), type);
   const auto existing = existing_disk_kinds(resource.name, before, cluster);
   std::vector<RoleDisk> disks;
   for (const auto& [role, vms] : find_stateful_roles(resource, type, all)) {
-    if (const auto declared = find_declared_kind(resource, type, vms)) {
+    if (const auto declared = find_declared_kind(resource, vms)) {
       disks.push_back({role, *declared, true, "as declared"});
       continue;
     }
@@ -245,7 +238,8 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
   }
   for (const RoleDisk& chosen : disks) {
     if (chosen.declared || chosen.disk == Disk::local) continue;
-    resource.attributes[chosen.role.value + ".disk"] = storage_traits(chosen.disk).name;
+    const VmSettings own{.disk = chosen.disk};
+    set_override(resource.roles.at(chosen.role).overrides, *find_built_in("disk"), &own);
   }
   resource.default_disk = false;
   std::ranges::sort(disks, {}, &RoleDisk::role);
@@ -262,7 +256,7 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
   std::map<HostId, std::uint64_t> free;
   for (const RoleDisk& role : disks) {
     if (!storage_traits(role.disk).replicated) continue;
-    for (const Instance* vm : vms_of_role(after.instances, resource.slots.at(role.role))) {
+    for (const Instance* vm : vms_of_role(after.instances, resource.role(role.role).slots)) {
       const Instance* earlier = find_earlier(before, vm->name);
       const bool is_new = !earlier || earlier->disk != vm->disk;
       const ReplicationPool pool = find_replication_pool(*vm, cluster);

@@ -35,7 +35,7 @@ class SeatSimulation {
       if (!problem.empty()) incomplete.insert(instance.seat);
       if (result.problem.empty()) result.problem = problem;
     }
-    result.seats = resource.resource->slots.begin()->second.size();
+    result.seats = resource.resource->roles.begin()->second.slots.size();
     result.fitting = result.seats - incomplete.size();
     if (result.problem.empty()) {
       result.problem = replica_problem_;

@@ -20,9 +20,7 @@ bool has_affinity_cycle(const Resource& resource, const RoleName& role) {
   while (!open.empty()) {
     const RoleName at = open.back();
     open.pop_back();
-    const auto rules = resource.rules.find(at);
-    if (rules == resource.rules.end()) continue;
-    for (const RoleName& next : rules->second.affinity) {
+    for (const RoleName& next : resource.role(at).rules.affinity) {
       if (next == role) return true;
       if (seen.insert(next).second) open.push_back(next);
     }
@@ -32,9 +30,7 @@ bool has_affinity_cycle(const Resource& resource, const RoleName& role) {
 
 // True if `role` has anti-affinity with `other`, a role of the same resource.
 bool has_anti_affinity(const Resource& resource, const RoleName& role, const RoleName& other) {
-  const auto found = resource.rules.find(role);
-  if (found == resource.rules.end()) return false;
-  const std::set<std::string>& names = found->second.anti_affinity;
+  const std::set<std::string>& names = resource.role(role).rules.anti_affinity;
   const std::string& own = resource.name.value;
   return names.contains(other.value) || names.contains(own) ||
          names.contains(own + "." + other.value);
@@ -92,11 +88,11 @@ void check_rules(const ResourceContext& context) {
   const auto& [resource, type, role_at, prefix, diagnostics] = context;
   // The VMs are unknown if the resource has other errors.
   std::optional<std::vector<Instance>> vms;
-  if (!resource.rules.empty() && !manifests::has_errors(diagnostics)) {
+  if (resource.any_role(&RoleSpec::has_rules) && !manifests::has_errors(diagnostics)) {
     vms = expand(resource, type);
   }
-  for (const auto& [role, rules] : resource.rules) {
-    for (const RoleName& other : rules.affinity) {
+  for (const auto& [role, spec] : resource.roles) {
+    for (const RoleName& other : spec.rules.affinity) {
       if (!type.role(other)) {
         std::vector<std::string> known;
         for (const RoleType& one : type.roles) known.push_back(one.name.value);

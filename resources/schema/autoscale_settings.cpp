@@ -117,7 +117,7 @@ class AutoscaleReader {
   }
 
   void read_limits() {
-    const int slots = static_cast<int>(context_.resource.slots.at(role_.name).size());
+    const int slots = static_cast<int>(context_.resource.role(role_.name).slots.size());
     const Value *min = find("min"), *max = find("max");
     policy_.min = whole(min, "min", std::max(1, role_.min_instances));
     policy_.max = whole(max, "max", slots);
@@ -146,13 +146,12 @@ class AutoscaleReader {
       reject(*find("warm"), "warm",
              fmt::format("must be at most {}, which is max minus min", policy_.max - policy_.min));
     }
-    const auto count = context_.resource.count.find(role_.name);
-    if (count != context_.resource.count.end() &&
-        (count->second < policy_.min || count->second > policy_.max)) {
+    const std::optional<int> count = context_.resource.role(role_.name).count;
+    if (count && (count < policy_.min || count > policy_.max)) {
       error(field_.at, "",
             fmt::format("count is {}, but must be from min to max ({} to {}); it only sets the "
                         "initial size and can be removed",
-                        count->second, policy_.min, policy_.max));
+                        *count, policy_.min, policy_.max));
     }
   }
 
@@ -231,7 +230,7 @@ class AutoscaleReader {
     std::string text = scalar_text(entry.value).value_or("");
     if (text.find('.') == text.npos) text = role_.name.value + "." + text;
     std::vector<std::string> known;
-    for (const auto& [name, slots] : context_.resource.slots) {
+    for (const auto& [name, spec] : context_.resource.roles) {
       known.push_back(name.value + "." + cpu_metric);
       const auto& metrics = context_.type.role(name)->metrics;
       if (!metrics) continue;
@@ -323,8 +322,8 @@ class AutoscaleReader {
 
 // Returns why the role's policy cannot manage the VM, or an empty string.
 std::string autoscale_obstacle(const Resource& resource, const RoleName& role, const Instance& vm) {
-  for (const auto& [other, slots] : resource.slots) {
-    if (other == role || std::ranges::count(slots, vm.address, &Slot::address) == 0) continue;
+  for (const auto& [other, spec] : resource.roles) {
+    if (other == role || !spec.has_address(vm.address)) continue;
     return "the role needs VMs of its own, but " + vm.address + " also has the role " + other.value;
   }
   if (vm.stateful) {
@@ -332,7 +331,7 @@ std::string autoscale_obstacle(const Resource& resource, const RoleName& role, c
            "if the disks have no data to keep, set stateful: false";
   }
   const bool has_own_disk = storage_traits(vm.disk).managed && vm.external_disks.empty();
-  if (resource.autoscale.at(role).warm == 0 || has_own_disk) return {};
+  if (resource.role(role).autoscale->warm == 0 || has_own_disk) return {};
   return "a warm pool needs VMs that have only a local disk";
 }
 
@@ -345,13 +344,12 @@ std::optional<AutoscalePolicy> read_autoscale(const Entry& field, const RoleName
 }
 
 void check_autoscaled_vms(const ResourceContext& context) {
-  if (context.resource.autoscale.empty()) return;
-  Resource whole = context.resource;
-  whole.count.clear();
+  if (!context.resource.any_role(&RoleSpec::autoscale)) return;
+  const Resource whole = with_all_slots(context.resource);
   const std::vector<Instance> vms = expand(whole, context.type);
-  for (const auto& [role, policy] : whole.autoscale) {
+  for (const auto& [role, spec] : whole.roles) {
     for (const Instance& vm : vms) {
-      if (std::ranges::count(whole.slots.at(role), vm.address, &Slot::address) == 0) continue;
+      if (!spec.autoscale || !spec.has_address(vm.address)) continue;
       const std::string obstacle = autoscale_obstacle(whole, role, vm);
       if (obstacle.empty()) continue;
       context.error(role, ".autoscale", obstacle);

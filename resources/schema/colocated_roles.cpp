@@ -12,9 +12,7 @@ namespace {
 template <class Visit>
 void for_each_slot(const ResourceContext& context, Visit visit) {
   for (const RoleType& role : context.type.roles) {
-    const auto slots = context.resource.slots.find(role.name);
-    if (slots == context.resource.slots.end()) continue;
-    for (const Slot& slot : slots->second) visit(role.name, slot);
+    for (const Slot& slot : context.resource.role(role.name).slots) visit(role.name, slot);
   }
 }
 
@@ -51,14 +49,15 @@ void warn_of_images(const ResourceContext& context) {
 void warn_of_overrides(const ResourceContext& context, const BuiltInAttribute& attribute) {
   std::map<std::string, std::pair<RoleName, std::string>> known;  // By address.
   for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
-    const std::string* text = find_override(context.resource, context.type, role, attribute);
-    if (!text) return;
-    auto& earlier = known.try_emplace(slot.address, role, *text).first->second;
-    if (earlier.second == *text) return;
+    const VmOverrides& overrides = context.resource.role(role).overrides;
+    if (!overrides.names.contains(std::string(attribute.name))) return;
+    const std::string text = attribute.vm.print(overrides.values);
+    auto& earlier = known.try_emplace(slot.address, role, text).first->second;
+    if (earlier.second == text) return;
     context.warn(role, "." + std::string(attribute.name),
                  slot.address + " has a different value in the role " + earlier.first.value +
                      "; using the value of " + role.value);
-    earlier = {role, *text};
+    earlier = {role, text};
   });
 }
 

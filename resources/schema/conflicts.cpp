@@ -60,11 +60,7 @@ struct NamedVm {
 std::map<std::string, NamedVm> vms_of(const ConflictCandidate& candidate) {
   const Resource& resource = *candidate.resource;
   std::map<std::string, NamedVm> vms;  // By address.
-  auto all = resource.slots;
-  for (const auto& [role, leaving] : resource.leaving) {
-    all[role].insert(all[role].end(), leaving.begin(), leaving.end());
-  }
-  for (const auto& [role, slots] : all) {
+  for (const auto& [role, slots] : all_slots(resource)) {
     for (const Slot& slot : slots) {
       NamedVm vm{instance_name(resource.name, role, slot).value, {}};
       if (candidate.places) {
@@ -90,7 +86,7 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& candida
     if (!uses.claim("the name " + resource.name.value, owner)) continue;
     const std::string rename = "; rename one of the resources or roles";
     bool has_own_names = true;
-    for (const auto& [role, slots] : resource.slots) {
+    for (const auto& [role, spec] : resource.roles) {
       has_own_names &=
           uses.claim("the VM names " + names_of(resource, role) + "1, ...", owner, rename);
     }
@@ -100,13 +96,10 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& candida
       if (!vms.contains(address)) uses.claim(address, owner);
     }
     // The name of a seat can contain hyphens, and thus the name of another resource's role.
-    for (const auto* roles : {&resource.slots, &resource.leaving}) {
-      for (const auto& [role, slots] : *roles) {
-        for (const Slot& one : slots) {
-          if (has_own_names)
-            uses.claim("the VM name " + instance_name(resource.name, role, one).value, owner,
-                       rename);
-        }
+    for (const auto& [role, slots] : all_slots(resource)) {
+      for (const Slot& one : slots) {
+        if (has_own_names)
+          uses.claim("the VM name " + instance_name(resource.name, role, one).value, owner, rename);
       }
     }
     const auto first_mac = parse_mac(resource.first_mac);

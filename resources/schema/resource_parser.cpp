@@ -124,19 +124,16 @@ class ResourceReader {
       RoleValues values =
           read_role_values(entry.value, *role, prefix_ + entry.key, read_file_, diagnostics_);
       role_at_[role_name] = entry.at;
-      resource_.slots[role_name] = std::move(values.slots);
+      resource_.roles[role_name] = {.slots = std::move(values.slots),
+                                    .count = values.count,
+                                    .rules = std::move(values.rules),
+                                    .stateful = values.stateful,
+                                    .overflow = std::move(values.overflow)};
       for (const auto& [address, at] : values.places) {
         places_.addresses.emplace(address, to_string(at));
       }
-      if (values.count) resource_.count[role_name] = *values.count;
-      if (values.rules != RoleRules{}) resource_.rules[role_name] = std::move(values.rules);
-      if (values.stateful) {
-        resource_.attributes[entry.key + "." + stateful_field] =
-            *values.stateful ? "true" : "false";
-      }
       if (!values.vm.empty()) overrides_[role_name] = std::move(values.vm);
       if (values.autoscale) autoscale_[role_name] = std::move(*values.autoscale);
-      if (values.overflow) resource_.overflow[role_name] = std::move(*values.overflow);
       for (auto& [name, text] : values.attributes) {
         store(entry.key + "." + name, role->attributes.at(name), std::move(text));
       }
@@ -166,8 +163,9 @@ class ResourceReader {
     for (const auto& [role, field] : autoscale_) {
       auto policy = read_autoscale(field, role, context, read_file_);
       if (!policy) continue;
-      resource_.count.emplace(role, policy->min);
-      resource_.autoscale[role] = std::move(*policy);
+      RoleSpec& spec = resource_.roles.at(role);
+      spec.count = spec.count.value_or(policy->min);
+      spec.autoscale = std::move(policy);
     }
   }
 
@@ -485,7 +483,7 @@ class ResourceReader {
         }
         continue;
       }
-      const int slots = static_cast<int>(resource_.slots.at(role.name).size());
+      const int slots = static_cast<int>(resource_.role(role.name).slots.size());
       if (role.most && slots > *role.most) {
         error(declared->second, what,
               *role.most == 0 ? "cannot be declared, because it is part of other roles"

@@ -95,7 +95,7 @@ const std::string* find_mount_rival(const Volumes& volumes, const std::string& n
 // Returns what is wrong with the disks of a VM with these roles, and sets `field`.
 std::string find_disk_error(const ResourceContext& context, const std::vector<RoleName>& roles,
                             std::string& field) {
-  const VmSettings vm = vm_settings_of(roles, context.resource, context.type);
+  const VmSettings vm = vm_settings_of(roles, context.resource);
   field = vm.volumes.empty() ? ".disk_size" : ".volumes";
   if (!storage_traits(vm.disk).managed && declared_disk_bytes(vm) > 0) {
     return fmt::format(
@@ -107,9 +107,7 @@ std::string find_disk_error(const ResourceContext& context, const std::vector<Ro
     return fmt::format("a VM can have at most {} volumes, got {}", volumes_max, vm.volumes.size());
   }
   for (const RoleName& role : roles) {
-    if (!find_override(context.resource, context.type, role, *find_built_in("volumes"))) continue;
-    const VmSettings own = vm_settings_of({role}, context.resource, context.type);
-    for (const auto& [name, volume] : own.volumes) {
+    for (const auto& [name, volume] : context.resource.role(role).overrides.values.volumes) {
       if (vm.volumes.at(name) == volume && !find_mount_rival(vm.volumes, name, volume.mount)) {
         continue;
       }
@@ -157,9 +155,8 @@ void check_disk_settings(const ResourceContext& context) {
   if (manifests::has_errors(context.diagnostics)) return;
   std::map<std::string, std::vector<RoleName>> by_address;
   for (const RoleType& role : context.type.roles) {
-    const auto slots = context.resource.slots.find(role.name);
-    if (slots == context.resource.slots.end()) continue;
-    for (const Slot& slot : slots->second) by_address[slot.address].push_back(role.name);
+    for (const Slot& slot : context.resource.role(role.name).slots)
+      by_address[slot.address].push_back(role.name);
   }
   std::set<std::vector<RoleName>> checked;
   for (const auto& [address, roles] : by_address) {

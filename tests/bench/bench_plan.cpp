@@ -48,7 +48,7 @@ std::shared_ptr<const Resource> shop(const Type& type, int number) {
   resource.type = type.name;
   resource.type_digest = type.digest;
   const auto add = [&](const std::string& role, int count) {
-    auto& slots = resource.slots[RoleName{role}];
+    auto& slots = resource.roles[RoleName{role}].slots;
     for (int i = 1; i <= count; ++i) {
       const int last = role == "database" ? 1 : role == "balancer" ? 2 : 2 + i;
       slots.push_back({"10." + std::to_string(number / 250) + "." + std::to_string(number % 250) +

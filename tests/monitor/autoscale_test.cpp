@@ -144,9 +144,10 @@ class IdleSite : public testing::Test {
     type.scripts["metrics"] = "true";
     Resource resource;
     resource.name = ResourceName{"shop"};
-    resource.slots[balancer_] = {{"10.0.0.10", "vm.qcow2", 1}};
-    resource.slots[server_] = {{"10.0.0.11", "vm.qcow2", 1}, {"10.0.0.12", "vm.qcow2", 2}};
-    resource.autoscale[server_] = {.min = 1, .max = 2, .kind = kind, .metric = {balancer_, "load"}};
+    resource.roles[balancer_].slots = {{"10.0.0.10", "vm.qcow2", 1}};
+    resource.roles[server_].slots = {{"10.0.0.11", "vm.qcow2", 1}, {"10.0.0.12", "vm.qcow2", 2}};
+    resource.roles[server_].autoscale = {
+        .min = 1, .max = 2, .kind = kind, .metric = {balancer_, "load"}};
     cluster_ = {};
     cluster_.desired.push_back(make_desired(std::make_shared<const Resource>(resource),
                                             std::make_shared<const Type>(type)));

@@ -34,11 +34,12 @@ void check_addresses(const Resource& resource, const Places& places,
                      const ClusterAddresses& cluster_addresses, std::vector<std::string>& errors) {
   if (resource.ensure == Ensure::absent) return;
   // A lab is checked as a whole, because its packet filter also blocks its unused addresses.
-  std::map<RoleName, std::vector<Slot>> lab;
-  for (const std::string& address : lab_addresses(resource)) lab[{"ips"}].push_back({address, {}});
-  for (const auto& [role, slots] : lab.empty() ? resource.slots : lab) {
+  std::map<RoleName, RoleSpec> lab;
+  for (const std::string& address : lab_addresses(resource))
+    lab[{"ips"}].slots.push_back({address, {}});
+  for (const auto& [role, spec] : lab.empty() ? resource.roles : lab) {
     std::string reported;  // One error is enough for each range or file entry.
-    for (const Slot& slot : slots) {
+    for (const Slot& slot : spec.slots) {
       const std::string why = address_error(cluster_addresses, slot.address);
       const auto found = places.addresses.find(slot.address);
       const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
@@ -57,8 +58,9 @@ void check_clouds(const Resource& resource, const Places& places, bool is_restor
   if (resource.ensure == Ensure::absent) return;
   std::vector<std::string> names;
   for (const auto& [name, cloud] : state.clouds) names.push_back(name);
-  for (const auto& [role, overflow] : resource.overflow) {
-    if (state.clouds.contains(overflow.cloud)) continue;
+  for (const auto& [role, spec] : resource.roles) {
+    if (!spec.overflow || state.clouds.contains(spec.overflow->cloud)) continue;
+    const Overflow& overflow = *spec.overflow;
     const auto near = manifests::nearest(overflow.cloud, names);
     (is_restored ? made.warnings : made.errors)
         .push_back((places.title.empty() ? "" : places.title + ": ") + resource.type + "." +
@@ -95,12 +97,12 @@ void rule_warnings(const DesiredResource& desired,
   for (const RoleType& role : desired.type->roles) names.push_back(role.name.value);
   for (const auto& [name, claimant] : all) {
     names.push_back(name.value);
-    for (const auto& [role, slots] : claimant.resource->slots) {
+    for (const auto& [role, spec] : claimant.resource->roles) {
       names.push_back(name.value + "." + role.value);
     }
   }
-  for (const auto& [role, rules] : desired.resource->rules) {
-    for (const std::string& name : rules.anti_affinity) {
+  for (const auto& [role, spec] : desired.resource->roles) {
+    for (const std::string& name : spec.rules.anti_affinity) {
       if (std::find(names.begin(), names.end(), name) != names.end()) continue;
       const auto nearest = manifests::nearest(name, names);
       warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
@@ -288,11 +290,11 @@ void check_planned(const Declarations& request, const api::ChangeRow& row,
 
 // False for most resources, which then need not be expanded twice.
 bool may_have_external_disks(const Resource& resource) {
-  const auto names_disk = [](const auto& attribute) {
-    return attribute.first.ends_with(".vm_domain") || attribute.first.ends_with(".disk");
+  const auto names_disk = [](const RoleSpec& role) {
+    return role.overrides.names.contains("vm_domain") || role.overrides.names.contains("disk");
   };
   return storage_traits(resource.disk).survives_host_loss || !resource.domain_template.empty() ||
-         std::any_of(resource.attributes.begin(), resource.attributes.end(), names_disk);
+         resource.any_role(names_disk);
 }
 
 }  // namespace
@@ -346,8 +348,8 @@ Declared declared(const Declarations& request, const Desired& desired,
   const auto& known = desired.resources();
   std::set<std::string> taken;
   for (const Resource& resource : request.resources) {
-    for (const auto& [role, slots] : resource.slots) {
-      for (const Slot& slot : slots) taken.insert(slot.address);
+    for (const auto& [role, spec] : resource.roles) {
+      for (const Slot& slot : spec.slots) taken.insert(slot.address);
     }
   }
   for (const Resource& resource : request.resources) {
@@ -364,8 +366,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     const auto before = known.find(resource.name);
     const Resource* stored = before == known.end() ? nullptr : before->second.resource.get();
     merged.revision = stored ? stored->revision : 0;
-    std::ranges::move(restore_hidden_secrets(merged, *type, stored),
-                      std::back_inserter(made.errors));
+    std::ranges::move(restore_hidden_secrets(merged, stored), std::back_inserter(made.errors));
     fill_secrets(merged, *type, stored, generate_secret);
     if (stored != nullptr) {
       std::ranges::move(carry_over_scaling(*stored, merged, *type),

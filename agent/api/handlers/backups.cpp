@@ -384,7 +384,10 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
     return call.answer(refused("resource " + name + " already exists", {},
                                "choose another name, or delete it first: agentctl delete " + name));
   }
-  if (moves && target.resource->slots != source.resource->slots)
+  const auto has_same_slots = [](const auto& a, const auto& b) {
+    return a.first == b.first && a.second.slots == b.second.slots;
+  };
+  if (moves && !std::ranges::equal(target.resource->roles, source.resource->roles, has_same_slots))
     return call.answer(refused(name + " exists with other addresses", {}, elsewhere));
   // This comes before the plan, whose remedies replace disks for the sake of this backup.
   if (answer.backups(0).other_cluster() && !is_new && request.id().empty()) {

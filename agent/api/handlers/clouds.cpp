@@ -86,8 +86,9 @@ std::vector<std::string> find_setting_errors(const Call& call, const Cloud& clou
 std::set<std::string> users_of(const ClusterState& cluster, const std::string& cloud) {
   std::set<std::string> names;
   for (const DesiredResource& desired : cluster.desired) {
-    for (const auto& [role, overflow] : desired.resource->overflow) {
-      if (overflow.cloud == cloud) names.insert(desired.resource->name.value);
+    for (const auto& [name, role] : desired.resource->roles) {
+      if (role.overflow && role.overflow->cloud == cloud)
+        names.insert(desired.resource->name.value);
     }
   }
   for (const auto& [name, launch] : cluster.cloud.launches) {

@@ -12,6 +12,7 @@
 #include "manifests/nearest.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/common/text.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/model/resource.hpp"
 #include "resources/reconciler/plan.hpp"
 
@@ -154,28 +155,28 @@ class Describer {
       }
     }
     for (const RoleType& role : desired.type->roles) {
-      const auto slots = it.slots.find(role.name);
-      if (slots == it.slots.end()) continue;
+      if (!it.roles.contains(role.name)) continue;
       api::RoleRow& row = *view_.add_roles();
       row.set_name(role.name.value);
       row.set_count(std::to_string(wanted_count(it, role.name)) + " of " +
-                    std::to_string(slots->second.size()));
+                    std::to_string(it.role(role.name).slots.size()));
       for (const RoleName& before : role.after) row.add_after(before.value);
     }
     fact("", "type", it.type + " (" + it.type_digest.substr(0, 12) + ")");
     fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " vCPU each");
     fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
     std::string disks(storage_traits(it.disk).name);
-    for (const auto& [role, slots] : it.slots) {
-      const auto own = it.attributes.find(role.value + ".disk");
-      if (own != it.attributes.end()) disks += ", " + role.value + ": " + own->second;
+    for (const auto& [name, role] : it.roles) {
+      if (!role.overrides.names.contains("disk")) continue;
+      disks.append(", " + name.value + ": ")
+          .append(storage_traits(role.overrides.values.disk).name);
     }
     fact("", "disks", disks);
     if (it.on_isolation == OnIsolation::ignore) fact("", "on isolation", "keeps running");
-    for (const auto& [name, value] : it.attributes) {
+    for (const auto& [name, value] : print_attributes(it, false)) {
       fact("", name, value.find('\n') == value.npos ? value : brief(value));
     }
-    for (const auto& [name, value] : it.secrets) fact("", name, "(secret)");
+    for (const auto& [name, value] : print_attributes(it, true)) fact("", name, "(secret)");
     breakers([&](const InstanceName& name) { return is_of(desired, name); }, it.name);
     commands([&](const Action& action) { return is_of(desired, action.instance); });
     return std::move(view_);

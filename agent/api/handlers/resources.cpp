@@ -106,7 +106,7 @@ void get_resource(const Call& call, Leader& leader) {
   const DesiredResource* found = find_resource(call, leader);
   if (found == nullptr) return;
   Declarations stored;
-  stored.resources.push_back(hide_secrets(*found->resource, *found->type));
+  stored.resources.push_back(hide_secrets(*found->resource));
   stored.types[found->resource->type_digest] = found->type->files;
   call.reply(to_request(stored));
 }
@@ -139,8 +139,9 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
   ApplyAnswer accepted =
       accepted_answer(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
   accepted.mutable_changes(0)->set_ensure(desired_state(before.ensure));
-  for (const auto& [role, policy] : before.autoscale) {
-    if (roles.count(role.value) == 0) continue;
+  for (const auto& [role, spec] : before.roles) {
+    if (!spec.autoscale || roles.count(role.value) == 0) continue;
+    const AutoscalePolicy& policy = *spec.autoscale;
     accepted.add_warnings(name.value + "." + role.value +
                           " is autoscaled, so this number is temporary: the policy can scale out "
                           "at once, and scale in after " +

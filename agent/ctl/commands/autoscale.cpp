@@ -32,10 +32,11 @@ SimulatedRole choose_simulated_role(const Declarations& declared, const Simulate
   std::vector<SimulatedRole> chosen;
   std::vector<std::string> names;
   for (const Resource& resource : declared.resources) {
-    for (const auto& [role, policy] : resource.autoscale) {
+    for (const auto& [role, spec] : resource.roles) {
+      if (!spec.autoscale) continue;
       names.push_back(resource.name.value + "." + role.value);
       if (options.role.empty() || options.role == role.value || options.role == names.back()) {
-        chosen.push_back({&resource, role, &policy});
+        chosen.push_back({&resource, role, &*spec.autoscale});
       }
     }
   }

@@ -53,22 +53,21 @@ std::string state_digest(const Original& original) {
   return sha256(parts);
 }
 
-// A role may have its own template, which the resource stores among its attributes.
+// A role may have its own template.
 bool template_names(const Resource& resource, const std::string& path) {
   const auto names = [&](const std::string& text) {
     return text.find('"' + path + '"') != text.npos || text.find('\'' + path + '\'') != text.npos;
   };
-  return names(resource.domain_template) ||
-         std::ranges::any_of(resource.attributes,
-                             [&](const auto& one) { return names(one.second); });
+  return names(resource.domain_template) || resource.any_role([&](const RoleSpec& role) {
+    return names(role.overrides.values.domain_template);
+  });
 }
 
 // Returns the image of a resource that has one VM, with a disk of its own.
 std::string imported_image(const Resource& resource) {
-  const auto& slots = resource.slots;
-  if (slots.size() == 1 && slots.begin()->second.size() == 1 && resource.disk != Disk::shared &&
-      !slots.begin()->second.front().image.starts_with('/')) {
-    return slots.begin()->second.front().image;
+  if (resource.roles.size() == 1 && resource.disk != Disk::shared) {
+    const std::vector<Slot>& slots = resource.roles.begin()->second.slots;
+    if (slots.size() == 1 && !slots.front().image.starts_with('/')) return slots.front().image;
   }
   throw Refusal{exit_failed,
                 resource.name.value +

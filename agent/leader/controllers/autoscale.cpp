@@ -39,7 +39,9 @@ class AutoscaleController final : public Controller {
     is_current_ = true;
     for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
       const Resource& resource = *cluster.desired[i].resource;
-      for (const auto& [role, policy] : resource.autoscale) {
+      for (const auto& [role, spec] : resource.roles) {
+        if (!spec.autoscale) continue;
+        const AutoscalePolicy& policy = *spec.autoscale;
         const AutoscaledRole key{resource.name, role};
         if (!find_policy(key)) continue;
         // An earlier controller's write may have committed since the plan was made.
@@ -87,10 +89,10 @@ class AutoscaleController final : public Controller {
     const auto desired = leader_.desired().resources().find(key.first);
     if (desired == leader_.desired().resources().end()) return nullptr;
     const Resource& resource = *desired->second.resource;
-    const auto found = resource.autoscale.find(key.second);
-    const bool applies = found != resource.autoscale.end() && resource.ensure == Ensure::running &&
+    const auto& policy = resource.role(key.second).autoscale;
+    const bool applies = policy && resource.ensure == Ensure::running &&
                          desired->second.type->role(key.second) != nullptr;
-    return applies ? &found->second : nullptr;
+    return applies ? &*policy : nullptr;
   }
 
   static std::string name_of(const AutoscaledRole& key) {

@@ -119,7 +119,8 @@ class CloudController final : public Controller {
 
   static bool is_wanted(const ClusterState& cluster, const InstanceName& name) {
     return std::ranges::any_of(cluster.desired, [&](const DesiredResource& desired) {
-      return desired.resource->ensure == Ensure::running && !desired.resource->overflow.empty() &&
+      return desired.resource->ensure == Ensure::running &&
+             desired.resource->any_role(&RoleSpec::overflow) &&
              std::ranges::count(desired.instances, name, &Instance::name) > 0;
     });
   }
@@ -179,18 +180,17 @@ class CloudController final : public Controller {
     const CloudLaunch& launch = update.launch;
     const auto desired = leader_.desired().resources().find(launch.resource);
     if (desired == leader_.desired().resources().end()) return nullptr;
-    const auto& roles = desired->second.resource->overflow;
-    const auto overflow = roles.find(launch.role);
+    const auto& overflow = desired->second.resource->role(launch.role).overflow;
     const auto cloud = stored_.clouds.find(launch.cloud);
-    if (overflow == roles.end() || cloud == stored_.clouds.end()) return nullptr;
-    History& history = history_of(launch.instance, overflow->second);
+    if (!overflow || cloud == stored_.clouds.end()) return nullptr;
+    History& history = history_of(launch.instance, *overflow);
     const bool served = answered_.contains(launch.request.token) &&
                         std::chrono::seconds(seconds_used(launch, wall_time())) >= useful_lifetime;
     // The pauses after lost instances grow to hours, so unbilled failures do not count toward them.
     const bool is_loss = update.cause == LaunchUpdate::Cause::halted;
     if (is_loss) history.failures = history.losses;
-    note_launch_end(history, update, overflow->second.types.size() * cloud->second.subnets.size(),
-                    served, context_.now());
+    note_launch_end(history, update, overflow->types.size() * cloud->second.subnets.size(), served,
+                    context_.now());
     if (is_loss) history.losses = history.failures;
     return &history;
   }

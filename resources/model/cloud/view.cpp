@@ -67,26 +67,30 @@ const CloudLaunch* find_launch(const ClusterState& cluster, const InstanceName& 
   return found == cluster.cloud.launches.end() ? nullptr : &found->second;
 }
 
-const std::pair<const RoleName, Overflow>* find_overflow(const Resource& resource,
-                                                         const Instance& instance) {
-  for (const auto& entry : resource.overflow) {
-    if (std::ranges::count(instance.roles, entry.first) > 0) return &entry;
+const RoleName* find_overflow_role(const Resource& resource, const Instance& instance) {
+  for (const auto& [name, role] : resource.roles) {
+    if (role.overflow && std::ranges::count(instance.roles, name) > 0) return &name;
   }
   return nullptr;
 }
 
+const Overflow* find_overflow(const Resource& resource, const Instance& instance) {
+  const RoleName* role = find_overflow_role(resource, instance);
+  return role ? &*resource.role(*role).overflow : nullptr;
+}
+
 bool needs_cloud(const Resource& resource, const Instance& instance) {
   const auto* overflow = find_overflow(resource, instance);
-  return overflow && (overflow->second.only || resource.in_cloud.contains(instance.address));
+  return overflow && (overflow->only || resource.in_cloud.contains(instance.address));
 }
 
 std::string launch_difference(const ClusterState& cluster, const Resource& resource,
                               const Instance& instance, const CloudLaunch& launch) {
   const auto* entry = find_overflow(resource, instance);
-  if (!entry || entry->second.cloud != launch.cloud) {
+  if (!entry || entry->cloud != launch.cloud) {
     return "its role no longer overflows to cloud " + launch.cloud;
   }
-  const Overflow& overflow = entry->second;
+  const Overflow& overflow = *entry;
   const LaunchRequest& request = launch.request;
   if (overflow.image != request.image) return "image " + request.image + " -> " + overflow.image;
   if (overflow.spot != request.spot) return "overflow.spot changed";

@@ -19,9 +19,10 @@ void derive_cloud_vms(ClusterState& cluster);
 // Returns the instance's launch in any phase, or nullptr.
 [[nodiscard]] const CloudLaunch* find_launch(const ClusterState& cluster, const InstanceName& name);
 
-// Returns the role of the instance that has `overflow`, with its settings, or nullptr.
-[[nodiscard]] const std::pair<const RoleName, Overflow>* find_overflow(const Resource& resource,
-                                                                       const Instance& instance);
+// These return the role of the instance that has `overflow`, and its settings; or nullptr.
+[[nodiscard]] const RoleName* find_overflow_role(const Resource& resource,
+                                                 const Instance& instance);
+[[nodiscard]] const Overflow* find_overflow(const Resource& resource, const Instance& instance);
 
 // True when the instance must not start on a host.
 [[nodiscard]] bool needs_cloud(const Resource& resource, const Instance& instance);

@@ -22,10 +22,9 @@ class GatewayPlanner {
     for (const DesiredResource& desired : cluster_.desired) {
       const Resource& resource = *desired.resource;
       if (resource.ensure != Ensure::running) continue;
-      for (const auto& [role, overflow] : resource.overflow) {
-        const auto slots = resource.slots.find(role);
-        if (slots == resource.slots.end()) continue;
-        for (const Slot& slot : slots->second) add_use(declared_, overflow.cloud, slot.address);
+      for (const auto& [name, role] : resource.roles) {
+        if (!role.overflow) continue;
+        for (const Slot& slot : role.slots) add_use(declared_, role.overflow->cloud, slot.address);
       }
     }
   }

@@ -66,8 +66,8 @@ std::vector<std::string> networks_of(const Context& ctx, const Resource& resourc
     }
   }
   std::set<std::string> used;
-  for (const auto& [role, slots] : resource.slots) {
-    for (const Slot& slot : slots) {
+  for (const auto& [role, spec] : resource.roles) {
+    for (const Slot& slot : spec.slots) {
       if (const NetworkConfig* network = network_of(known, slot.address))
         used.insert(network->cidr);
     }
@@ -99,7 +99,8 @@ Decision respect_max(Context& ctx, const Subject& s, const RoleName& role, const
 
 // `shortage` is why no host can take the instance; it is empty if none was tried.
 Decision order_launch(Context& ctx, const Subject& s, const std::string& shortage) {
-  const auto& [role, overflow] = *find_overflow(*s.desired.resource, s.instance);
+  const RoleName& role = *find_overflow_role(*s.desired.resource, s.instance);
+  const Overflow& overflow = *s.desired.resource->role(role).overflow;
   const CloudState& cloud = ctx.cluster.cloud;
   const std::string prefix = shortage.empty() ? "" : shortage + "; ";
   if (const Decision decision = await_termination(ctx, s.name)) return decision;
@@ -232,7 +233,7 @@ Decision collect_launch(Context& ctx, const CloudLaunch& launch) {
 void place_overflow_last(const Context& ctx, std::size_t resource,
                          std::vector<std::size_t>& order) {
   const DesiredResource& desired = ctx.cluster.desired[resource];
-  if (desired.resource->overflow.empty()) return;
+  if (!desired.resource->any_role(&RoleSpec::overflow)) return;
   std::stable_partition(order.begin(), order.end(), [&](std::size_t which) {
     return !find_overflow(*desired.resource, desired.instances[which]) &&
            !ctx.index.copies(resource, which).right();

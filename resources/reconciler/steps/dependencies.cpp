@@ -129,11 +129,9 @@ std::vector<std::size_t> Dependencies::placement_order(const DesiredResource& de
     for (const Instance& instance : desired.instances) depths.push_back(depth(desired, instance));
     std::ranges::stable_sort(order, {}, [&](std::size_t which) { return depths[which]; });
   }
-  const auto& rules = desired.resource->rules;
-  if (rules.empty()) return order;
+  if (!desired.resource->any_role(&RoleSpec::has_rules)) return order;
   const auto has_affinity = [&](const RoleName& role) {
-    const auto found = rules.find(role);
-    return found != rules.end() && !found->second.affinity.empty();
+    return !desired.resource->role(role).rules.affinity.empty();
   };
   std::stable_partition(order.begin(), order.end(), [&](std::size_t which) {
     const auto& own = desired.instances[which].roles;

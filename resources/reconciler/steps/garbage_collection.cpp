@@ -38,8 +38,8 @@ std::pair<const Instance*, std::size_t> find_surplus(const ClusterState& cluster
 }
 
 bool has_warm_pool(const DesiredResource& desired, const Instance& instance) {
-  const auto policy = desired.resource->autoscale.find(instance.roles.front());
-  return policy != desired.resource->autoscale.end() && policy->second.warm > 0;
+  const auto& policy = desired.resource->role(instance.roles.front()).autoscale;
+  return policy && policy->warm > 0;
 }
 
 Decision remove_garbage(Context& ctx, const Observed& seen) {

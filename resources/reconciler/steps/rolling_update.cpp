@@ -74,13 +74,14 @@ bool awaits_launch(const Context& ctx, const Subject& s) {
   if (!overflow) return false;
   const CloudState& cloud = ctx.cluster.cloud;
   const auto count = std::ranges::count_if(cloud.launches, [&](const auto& entry) {
-    return entry.second.resource == s.instance.resource && entry.second.role == overflow->first &&
+    return entry.second.resource == s.instance.resource &&
+           entry.second.role == *find_overflow_role(*s.desired.resource, s.instance) &&
            !entry.second.id.empty();
   });
   const auto history = cloud.history.find(s.name);
   const bool fails = !ctx.plan.cloud.gateway_problem.empty() ||
                      (history != cloud.history.end() && history->second.failures > 0);
-  return count < overflow->second.max && (count > 0 || !fails);
+  return count < overflow->max && (count > 0 || !fails);
 }
 
 // Returns why the update waits for this instance; empty when it does not. It requeues for the time

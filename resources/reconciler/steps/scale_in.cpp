@@ -203,10 +203,8 @@ Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, c
 }
 
 std::string surplus_reason(const DesiredResource& desired, const Instance& surplus) {
-  for (const auto& [role, slots] : desired.resource->leaving) {
-    for (const Slot& slot : slots) {
-      if (slot.address == surplus.address) return "removed from the manifest";
-    }
+  for (const auto& [role, slot] : desired.resource->leaving) {
+    if (slot.address == surplus.address) return "removed from the manifest";
   }
   return "its role was scaled in";
 }

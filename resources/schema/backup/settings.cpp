@@ -99,8 +99,7 @@ class BackupReader {
   }
 
   void check_instances() {
-    Resource whole = context_.resource;  // A role may be scaled out later.
-    whole.count.clear();
+    const Resource whole = with_all_slots(context_.resource);  // A role may be scaled out later.
     bool covers_any = false, uses_ssh = false;
     std::set<std::string> left_out;
     for (const Instance& instance : expand(whole, context_.type)) {

@@ -95,8 +95,8 @@ class OverflowReader {
 
 // Returns why the VM cannot run in a cloud, or an empty string.
 std::string overflow_obstacle(const Resource& resource, const RoleName& role, const Instance& vm) {
-  for (const auto& [other, slots] : resource.slots) {
-    if (other == role || std::ranges::count(slots, vm.address, &Slot::address) == 0) continue;
+  for (const auto& [other, spec] : resource.roles) {
+    if (other == role || !spec.has_address(vm.address)) continue;
     return "the role needs VMs of its own, but " + vm.address + " also has the role " + other.value;
   }
   if (vm.stateful) {
@@ -107,7 +107,8 @@ std::string overflow_obstacle(const Resource& resource, const RoleName& role, co
     return "a cloud instance has only the disk of its image, so the role needs `disk: local` and "
            "no volumes or other disks";
   }
-  for (const auto& [other, rules] : resource.rules) {
+  for (const auto& [other, spec] : resource.roles) {
+    const RoleRules& rules = spec.rules;
     if (rules.affinity.empty() || (other != role && !rules.affinity.contains(role))) continue;
     return "the affinity of " + other.value + " cannot be met in a cloud";
   }
@@ -138,21 +139,19 @@ std::optional<Overflow> read_overflow(const manifests::Value& value, const std::
 }
 
 void check_overflow_vms(const ResourceContext& context) {
-  if (context.resource.overflow.empty()) return;
-  Resource whole = context.resource;
-  whole.count.clear();
+  if (!context.resource.any_role(&RoleSpec::overflow)) return;
+  const Resource whole = with_all_slots(context.resource);
   const std::vector<Instance> vms = expand(whole, context.type);
-  for (const auto& [role, overflow] : whole.overflow) {
-    const std::vector<Slot>& slots = whole.slots.at(role);
+  for (const auto& [role, spec] : whole.roles) {
+    if (!spec.overflow) continue;
     for (const Instance& vm : vms) {
-      if (std::ranges::count(slots, vm.address, &Slot::address) == 0) continue;
+      if (!spec.has_address(vm.address)) continue;
       const std::string obstacle = overflow_obstacle(whole, role, vm);
       if (obstacle.empty()) continue;
       context.error(role, ".overflow", obstacle);
       break;
     }
-    const auto policy = whole.autoscale.find(role);
-    if (overflow.only && policy != whole.autoscale.end() && policy->second.warm > 0) {
+    if (spec.overflow->only && spec.autoscale && spec.autoscale->warm > 0) {
       context.error(role, ".overflow", "a role that runs only in a cloud cannot have a warm pool");
     }
   }

@@ -247,31 +247,23 @@ Value inline_value(const YamlNode& node, const Type& type) {
   return {std::move(hash)};
 }
 
-Hash role_fields(const RoleType& role, const Resource& resource, const Type& type) {
+Hash role_fields(const RoleType& role, const Resource& resource) {
   const RoleName& name = role.name;
   Hash to;
-  put_slots(to, resource.slots.at(name), role);
-  const auto policy = resource.autoscale.find(name);
-  const bool is_autoscaled = policy != resource.autoscale.end();
-  if (const auto count = resource.count.find(name);
-      count != resource.count.end() && !(is_autoscaled && count->second == policy->second.min)) {
-    put(to, "count", integer(count->second));
-  }
-  if (const auto stateful = resource.attributes.find(name.value + "." + stateful_field);
-      stateful != resource.attributes.end() && is_role_override(type, stateful->first)) {
-    put(to, stateful_field, plain(stateful->second));
-  }
-  const VmSettings vm = vm_settings_of({name}, resource, type);
+  const RoleSpec& spec = resource.role(name);
+  put_slots(to, spec.slots, role);
+  if (spec.count && !(spec.autoscale && spec.count == spec.autoscale->min))
+    put(to, "count", integer(*spec.count));
+  if (spec.stateful) put(to, stateful_field, {*spec.stateful});
+  const VmSettings vm = vm_settings_of({name}, resource);
   for (const BuiltInAttribute& attribute : built_in_attributes()) {
-    const std::string* text = find_override(resource, type, name, attribute);
-    if (text) put_built_in(to, attribute.name, *text, vm);
+    if (attribute.vm.copy && spec.overrides.names.contains(std::string(attribute.name)))
+      put_built_in(to, attribute.name, attribute.vm.print(spec.overrides.values), vm);
   }
   put_attributes(to, role.attributes, name.value + ".", resource);
-  if (resource.rules.contains(name)) put_rules(to, resource.rules.at(name), name);
-  if (is_autoscaled) put(to, "autoscale", autoscale_value(policy->second, role));
-  if (resource.overflow.contains(name)) {
-    put(to, "overflow", overflow_value(resource.overflow.at(name)));
-  }
+  put_rules(to, spec.rules, name);
+  if (spec.autoscale) put(to, "autoscale", autoscale_value(*spec.autoscale, role));
+  if (spec.overflow) put(to, "overflow", overflow_value(*spec.overflow));
   return to;
 }
 
@@ -295,8 +287,8 @@ Hash declared_attributes(const Resource& resource, const Type& type) {
   const auto definitions = manifests::parse_yaml_tree(is_inline ? own->second : "", roles_file);
   Hash lab_roles;
   for (const RoleType& role : type.roles) {
-    if (!resource.slots.contains(role.name)) continue;
-    Hash fields = role_fields(role, resource, type);
+    if (!resource.roles.contains(role.name)) continue;
+    Hash fields = role_fields(role, resource);
     if (const YamlNode* definition = definitions.root.find(role.name.value)) {
       for (const manifests::YamlEntry& entry : definition->entries) {
         if (entry.key != "count") put(fields, entry.key, inline_value(entry.value, type));
@@ -315,7 +307,7 @@ Hash declared_attributes(const Resource& resource, const Type& type) {
 
 manifests::Declaration export_declaration(const Resource& resource, const Type& type) {
   return {resource.type, resource.name.value,
-          exported::declared_attributes(hide_secrets(resource, type), type)};
+          exported::declared_attributes(hide_secrets(resource), type)};
 }
 
 }  // namespace cierzo

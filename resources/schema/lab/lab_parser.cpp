@@ -308,7 +308,8 @@ class LabReader {
     for (const Value& address : addresses_) {
       read.places.addresses.emplace(*address.get<std::string>(), to_string(address.at));
     }
-    for (auto& [role, slots] : lab.slots) {
+    for (auto& [role, spec] : lab.roles) {
+      std::vector<Slot>& slots = spec.slots;
       bool reported = false;
       for (std::size_t i = 0; i < std::min(slots.size(), seats_.size()); ++i) {
         slots[i].seat = seats_[i].user;

@@ -27,7 +27,7 @@ class AccessTest : public test::RouterTest {
   }
   static Declarations with_image(const std::string& image, std::uint32_t count = 1) {
     Declarations request = plain("shop", "10.0.0.11");
-    auto& slots = request.resources[0].slots.begin()->second;
+    auto& slots = request.resources[0].roles.begin()->second.slots;
     slots.clear();
     for (std::uint32_t i = 0; i < count; ++i)
       slots.push_back({print_ipv4(0x0a010001 + i), image, static_cast<int>(i + 1)});

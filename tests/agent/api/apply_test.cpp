@@ -71,8 +71,8 @@ TEST_F(ChangeTest, PlanNamesAHostThatHasNotCheckedTheTemplate) {
 TEST_F(ChangeTest, AnImageChangeRemovesNoDisk) {
   const auto with = [](const std::string& image) {
     Declarations request = plain("shop", "10.0.0.11");
-    for (auto& [role, slots] : request.resources.at(0).slots) {
-      for (Slot& slot : slots) slot.image = image;
+    for (auto& [role, spec] : request.resources.at(0).roles) {
+      for (Slot& slot : spec.slots) slot.image = image;
     }
     return request;
   };
@@ -92,7 +92,7 @@ TEST_F(ChangeTest, PlanAndApplyReportTheSameChanges) {
   apply(request);
   EXPECT_EQ(plan(request).changes().at(0).change(), api::ChangeKind::unchanged);
   request.resources[0].memory_kib = 2097152;
-  request.resources[0].slots[RoleName{"app"}].push_back({"10.0.0.12", "app.qcow2", 2});
+  request.resources[0].roles[RoleName{"app"}].slots.push_back({"10.0.0.12", "app.qcow2", 2});
   const api::ChangeRow row = plan(request).changes().at(0);
   EXPECT_EQ(row.change(), api::ChangeKind::changed);
   EXPECT_EQ(test::texts(row.details()),
@@ -173,7 +173,7 @@ TEST_F(ChangeTest, AFetchedResourceHasNoSecretsAndChangesNothing) {
             api::ChangeKind::unchanged);
   // The placeholder must never become the password of another resource.
   fetched.resources[0].name.value = "copy";
-  fetched.resources[0].slots[RoleName{"app"}][0].address = "10.0.0.12";
+  fetched.resources[0].roles[RoleName{"app"}].slots[0].address = "10.0.0.12";
   EXPECT_NE(apply(fetched).body.find("plain.copy.password: no such secret is stored"),
             std::string::npos);
 }
@@ -261,10 +261,10 @@ TEST_F(ChangeTest, AStatefulImageChangeRequiresNewDisks) {
   Resource& resource = request.resources[0];
   resource.type = "store";
   resource.type_digest = read_type(files, "store").type->digest;
-  resource.slots = {{RoleName{"data"}, {{"10.0.0.11", "one.qcow2", 1}}}};
+  resource.roles[{"data"}].slots = {{"10.0.0.11", "one.qcow2", 1}};
   leader_hosts_ = hosts_;  // The host has not reported, so it may have the disk.
   EXPECT_EQ(apply(request).status, 200);
-  resource.slots[RoleName{"data"}][0].image = "two.qcow2";
+  resource.roles[RoleName{"data"}].slots[0].image = "two.qcow2";
   const auto refused = apply(request);
   EXPECT_EQ(refused.status, 409);
   EXPECT_NE(refused.body.find("shop-data-1: the new image or `disk` setting"), std::string::npos);
@@ -295,7 +295,7 @@ TEST(ReplacedDisks, IncludeThoseOfADeferredUpdate) {
   const auto type = std::make_shared<const Type>(std::move(*read.type));
   Resource resource;
   resource.name = ResourceName{"shop"};
-  resource.slots = {{RoleName{"data"}, {{"10.0.0.11", "two.qcow2", 1}}}};
+  resource.roles[{"data"}].slots = {{"10.0.0.11", "two.qcow2", 1}};
   const auto desired = [&](Update update) {
     resource.update = update;
     return make_desired(std::make_shared<const Resource>(resource), type, {});

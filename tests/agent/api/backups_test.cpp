@@ -80,7 +80,7 @@ class BackupRequests : public test::RouterTest {
 
 TEST_F(BackupRequests, AChangeThatEmptiesBackedUpDisksEndsTheLineageInTheSameWrite) {
   const Volumes data{{"data", {64 << 20, "/data"}}};
-  const auto new_image = [](Resource& shop) { shop.slots[{"app"}][0].image = "new.qcow2"; };
+  const auto new_image = [](Resource& shop) { shop.roles[{"app"}].slots[0].image = "new.qcow2"; };
   EXPECT_TRUE(ends_lineage(new_image));
   EXPECT_TRUE(ends_lineage([](Resource& shop) { shop.disk = Disk::shared; }));
   EXPECT_TRUE(ends_lineage([](Resource& shop) { shop.volumes.clear(); }, data));

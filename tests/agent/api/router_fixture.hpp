@@ -121,7 +121,7 @@ class RouterTest : public ::testing::Test,
     resource.name = ResourceName{name};
     resource.type = "plain";
     resource.type_digest = read.type->digest;
-    resource.slots[RoleName{"app"}] = {{address, "app.qcow2", 1}};
+    resource.roles[RoleName{"app"}].slots = {{address, "app.qcow2", 1}};
     request.resources.push_back(resource);
     request.types["plain"] = type_files;
     return request;

@@ -120,7 +120,7 @@ TEST_F(RouterTest, StopIsIdempotentAndRefusesAnUnknownName) {
 
 TEST_F(RouterTest, ScaleOverridesTheCountOfTheManifest) {
   Declarations request = plain("shop", "10.0.0.11");
-  auto& slots = request.resources[0].slots[RoleName{"app"}];
+  auto& slots = request.resources[0].roles[RoleName{"app"}].slots;
   slots.push_back({"10.0.0.12", "app.qcow2", 2});
   slots.push_back({"10.0.0.13", "app.qcow2", 3});
   store(request);
@@ -139,8 +139,8 @@ TEST_F(RouterTest, ScaleOverridesTheCountOfTheManifest) {
   std::string error;
   const auto stored = decode_resource(written_[0].at(0).value.value(), error);
   ASSERT_TRUE(stored) << error;
-  EXPECT_EQ(stored->scaled, (std::map<RoleName, int>{{RoleName{"app"}, 0}}));
-  EXPECT_TRUE(stored->count.empty());
+  EXPECT_EQ(stored->role({"app"}).scaled, 0);
+  EXPECT_FALSE(stored->any_role(&RoleSpec::count));
 
   // Applying the same manifest keeps the scaled count, with a warning.
   Declarations scaled = request;
@@ -152,14 +152,14 @@ TEST_F(RouterTest, ScaleOverridesTheCountOfTheManifest) {
   EXPECT_EQ(written_.size(), 1U) << "nothing has changed";
   // A manifest with another count overrides it.
   Declarations other = request;
-  other.resources[0].count[RoleName{"app"}] = 2;
+  other.resources[0].roles[RoleName{"app"}].count = 2;
   const auto plan = ask("POST", "/v1/plan", test::json(other));
   EXPECT_NE(plan->body.find("was scaled to 0 and changes to 2"), std::string::npos) << plan->body;
   ASSERT_EQ(ask("POST", "/v1/apply", test::json(other))->status, 200);
   ASSERT_EQ(written_.size(), 2U);
   for (const election::CatalogChange& change : written_[1]) {
     if (change.key == resource_key(ResourceName{"shop"})) {
-      EXPECT_TRUE(decode_resource(change.value.value(), error)->scaled.empty());
+      EXPECT_FALSE(decode_resource(change.value.value(), error)->any_role(&RoleSpec::scaled));
     }
   }
 }
@@ -176,7 +176,7 @@ Declarations with_outputs(const std::string& address) {
   resource.name = ResourceName{"shop"};
   resource.type = "outputs";
   resource.type_digest = read_type(outputs_type_files, "outputs").type->digest;
-  resource.slots[RoleName{"app"}] = {{address, "app.qcow2", 1}};
+  resource.roles[RoleName{"app"}].slots = {{address, "app.qcow2", 1}};
   request.resources.push_back(resource);
   request.types["outputs"] = outputs_type_files;
   return request;
@@ -325,7 +325,7 @@ TEST_F(RouterTest, RefusesUnusableGuestAddresses) {
   addresses_.networks = {{"lab", "10.0.0.0/24", "br0", "10.0.0.254", {}}};
   addresses_.hosts = {{"10.0.0.2", "node2"}};
   Declarations request = plain("shop", "10.0.0.1");
-  auto& slots = request.resources.at(0).slots.at(RoleName{"app"});
+  auto& slots = request.resources.at(0).roles.at(RoleName{"app"}).slots;
   for (const char* address : {"10.0.0.0", "10.0.0.2", "10.0.0.254", "10.0.0.255", "10.0.1.1"}) {
     slots.push_back({address, "app.qcow2", static_cast<int>(slots.size()) + 1});
   }
@@ -363,7 +363,7 @@ TEST_F(RouterTest, WarnsOfAnUnknownPoolHost) {
 TEST_F(RouterTest, WarnsOfAMissingImage) {
   const auto warnings = [this](const std::string& image, const std::string& pool = "") {
     Declarations request = plain("shop", "10.0.0.1");
-    request.resources.at(0).slots.begin()->second.at(0).image = image;
+    request.resources.at(0).roles.begin()->second.slots.at(0).image = image;
     if (!pool.empty()) request.resources.at(0).pool = {pool};
     const auto accepted = ask("POST", "/v1/apply", test::json(request));
     EXPECT_EQ(accepted->status, 200);

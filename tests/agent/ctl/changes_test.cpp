@@ -110,7 +110,7 @@ TEST_F(CtlChanging, ASavedPlanIsAppliedUnchanged) {
   EXPECT_EQ(status.st_mode & 0777U, 0600U) << "a plan may contain secrets";
   EXPECT_EQ(run({"apply", "--no-wait", "--plan", path}), exit_done) << err_;
   EXPECT_EQ(sent().planned.at("mine"), "7");
-  EXPECT_EQ(sent().resources.at(0).slots.at({"one"}).at(0).address, "10.77.1.11");
+  EXPECT_EQ(sent().resources.at(0).roles.at({"one"}).slots.at(0).address, "10.77.1.11");
   EXPECT_EQ(run({"apply", "--plan", file("other", "{}")}), exit_failed);
   EXPECT_NE(err_.find("not a plan file; nothing was changed"), std::string::npos) << err_;
   EXPECT_EQ(run({"apply", "--plan", path, "m.yaml"}), exit_usage);

@@ -239,7 +239,7 @@ TEST_F(Ctl, ApplySendsResourcesWithTheTypesTheyUse) {
   EXPECT_EQ(run({"apply", "--no-wait", "--types", types(), file("m.yaml", manifest)}), exit_done);
   const Declarations request = declarations_in(last_request().body);
   ASSERT_EQ(request.resources.size(), 1u);
-  EXPECT_EQ(request.resources[0].slots.at({"other"}).at(0).address, "10.77.1.12");
+  EXPECT_EQ(request.resources[0].roles.at({"other"}).slots.at(0).address, "10.77.1.12");
   ASSERT_EQ(request.types.size(), 1u) << "only the types in use are sent";
   EXPECT_EQ(request.types.at("pair").at("go"), "#!/bin/sh\nexit 0\n");
 }

@@ -22,7 +22,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     resource_.name = {"shop"};
     resource_.type = "vault";
     resource_.type_digest = type.digest;
-    resource_.slots[{"db"}] = {{"10.0.0.1", "a.qcow2", 1}};
+    resource_.roles[{"db"}].slots = {{"10.0.0.1", "a.qcow2", 1}};
     resource_.memory_kib = 1024;
     resource_.backup = BackupPolicy{"nas", 3600};
     catalog_.entries[type_key(type.digest)] = encode_type_files(vault_files);
@@ -272,7 +272,7 @@ TEST_F(BackupJobs, AVerificationFollowsTheFirstBackupAndIsCanceledForAVm) {
 }
 
 TEST_F(BackupJobs, NoDiskIsSwitchedUntilAllAreFetchedAndThenWithAllVmsStopped) {
-  resource_.slots[{"db"}].push_back({"10.0.0.2", "a.qcow2", 2});
+  resource_.roles[{"db"}].slots.push_back({"10.0.0.2", "a.qcow2", 2});
   add_vm("shop-db-2");
   request_restore();
   report_fetched("shop-db-1");
@@ -322,7 +322,7 @@ TEST_F(BackupJobs, ANewLeaderTakesAVeryLateBackupForAJumpOfTheClock) {
 }
 
 TEST_F(BackupJobs, AFailedRestoreStartsTheResourceThatItHasStopped) {
-  resource_.slots[{"db"}].push_back({"10.0.0.2", "a.qcow2", 2});
+  resource_.roles[{"db"}].slots.push_back({"10.0.0.2", "a.qcow2", 2});
   add_vm("shop-db-2");
   request_restore();
   report_fetched("shop-db-1");
@@ -337,11 +337,11 @@ TEST_F(BackupJobs, AFailedRestoreStartsTheResourceThatItHasStopped) {
 }
 
 TEST_F(BackupJobs, ALabIsBackedUpFourSeatsAtATime) {
-  resource_.slots.clear();
+  resource_.roles.clear();
   vms_.clear();
   for (int i = 1; i <= 6; ++i) {
     const std::string number = std::to_string(i);
-    resource_.slots[{"db"}].push_back({"10.0.0." + number, "a.qcow2", i, "user" + number});
+    resource_.roles[{"db"}].slots.push_back({"10.0.0." + number, "a.qcow2", i, "user" + number});
     add_vm("shop-db-user" + number);
   }
   declare();
@@ -375,7 +375,7 @@ TEST_F(BackupJobs, AManualBackupNamesTheDisksThatItLeavesOut) {
 
 TEST_F(BackupJobs, BackupsFromBeforeARollingUpdateAreNotDisplacedByLaterOnes) {
   vms_[0].spec = cluster().desired[0].instances[0].spec;
-  resource_.slots[{"db"}][0].image = "b.qcow2";
+  resource_.roles[{"db"}].slots[0].image = "b.qcow2";
   declare();
   run_for(2min);
   const std::string of_old_disk = started_.front().lineage();
@@ -461,8 +461,8 @@ TEST_F(BackupJobs, ABackupIsRemovedByItsIdOnlyWhileItsResourceIsNotDeclared) {
 }
 
 TEST_F(BackupJobs, TheImagesOfUnusedAddressesAreStoredAndRestored) {
-  resource_.slots[{"db"}].push_back({"10.0.0.2", "b.qcow2", 2});
-  resource_.count[{"db"}] = 1;
+  resource_.roles[{"db"}].slots.push_back({"10.0.0.2", "b.qcow2", 2});
+  resource_.roles[{"db"}].count = 1;
   host_.images["b.qcow2"] = "e";
   declare();
   const auto images = [&](backup::Kind kind) {

@@ -30,7 +30,7 @@ class LeaderTest : public ::testing::Test, public test::FakeCluster {
     resource.name = ResourceName{"shop"};
     resource.type = "plain";
     resource.type_digest = read.type->digest;
-    resource.slots[RoleName{"app"}] = {{"10.0.0.11", "app.qcow2", 1}};
+    resource.roles[RoleName{"app"}].slots = {{"10.0.0.11", "app.qcow2", 1}};
     resource.memory_kib = 1024;
     catalog_.entries[resource_key(resource.name)] = encode_resource(resource);
     catalog_.entries[type_key(read.type->digest)] = encode_type_files(type_files);

@@ -18,7 +18,7 @@ TEST_F(LeaderTest, WaitsBrieflyForAllHostsToReportAnImage) {
   std::string error;
   auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
   Resource resource = decode_resource(entry, error).value();
-  resource.slots[RoleName{"app"}] = {{"10.0.0.11", image, 1}, {"10.0.0.12", image, 2}};
+  resource.roles[RoleName{"app"}].slots = {{"10.0.0.11", image, 1}, {"10.0.0.12", image, 2}};
   entry = encode_resource(resource);
   all_report_nothing();
   leader_->catalog_changed(catalog_);
@@ -346,7 +346,7 @@ TEST_F(LeaderTest, StoresWhereAStatefulVmStartsBeforeItSendsTheStart) {
   std::string error;
   auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
   Resource resource = decode_resource(entry, error).value();
-  resource.attributes["app.stateful"] = "true";
+  resource.roles.at({"app"}).stateful = true;
   entry = encode_resource(resource);
   leader_->catalog_changed(catalog_);
   all_report_nothing();

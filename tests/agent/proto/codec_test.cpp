@@ -45,8 +45,8 @@ TEST(Codec, stored_records_survive_a_round_trip) {
   std::string error;
   Resource resource;
   Filler().fill(resource);
-  resource.count[resource.slots.begin()->first] = 0;
-  resource.slots[RoleName{"empty"}] = {};
+  resource.roles.begin()->second.count = 0;
+  resource.roles[RoleName{"empty"}] = {};
   const auto resource_again = decode_resource(encode_resource(resource), error);
   ASSERT_TRUE(resource_again) << error;
   EXPECT_EQ(*resource_again, resource);

@@ -56,10 +56,9 @@ auto all(T& x) {
                     x.mac, x.image, x.spec, x.stateful, x.external_disks, x.requirements,
                     x.seat, x.isolation);
   } else if constexpr (std::is_same_v<Plain, Resource>) {
-    static_assert(n == 24);
+    static_assert(n == 18);
     return std::tie(base_of<VmSettings>(x), x.name, x.type, x.type_digest, x.ensure, x.leaving,
-                    x.slots, x.count, x.scaled, x.spared, x.rules, x.autoscale, x.overflow,
-                    x.first_mac, x.update, x.priority, x.revision, x.attributes, x.secrets,
+                    x.roles, x.first_mac, x.update, x.priority, x.revision, x.attributes, x.secrets,
                     x.default_disk, x.in_cloud, x.backup, x.temporary, x.imported_from);
   } else if constexpr (std::is_same_v<Plain, Report>) {
     static_assert(n == 17);

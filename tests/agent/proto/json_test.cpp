@@ -139,8 +139,9 @@ TEST(CodecApi, CarriesResourcesAndTypesWhole) {
   resource.name = {"myweb"};
   resource.type = "web";
   resource.type_digest = "abc";
-  resource.slots[{"server"}] = {{"10.77.1.11", "web.qcow2", 1}, {"10.77.1.12", "web.qcow2", 2}};
-  resource.count[{"server"}] = 1;
+  resource.roles[{"server"}].slots = {{"10.77.1.11", "web.qcow2", 1},
+                                      {"10.77.1.12", "web.qcow2", 2}};
+  resource.roles[{"server"}].count = 1;
   resource.domain_template = "<domain>\n\xff</domain>";
   resource.pool = {"node1"};
   resource.memory_kib = 1234567;

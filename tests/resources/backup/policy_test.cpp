@@ -82,7 +82,7 @@ TEST(BackupPolicy, IsRefusedIfItWouldCoverNothing) {
 TEST(BackupPolicy, ARoleMayStillBeNamedBackup) {
   const Read read =
       read_manifest("generic: {g: {ensure: running, backup: {ip: 10.0.0.1, image: a}}}", "g.yaml");
-  EXPECT_TRUE(read.resource.value().slots.contains({"backup"}));
+  EXPECT_TRUE(read.resource.value().roles.contains({"backup"}));
   EXPECT_FALSE(read.resource->backup);
 }
 
@@ -136,7 +136,7 @@ TEST(RestoredCopy, NeverUsesTheSharedDiskOrTheBuiltInAddressOfTheOriginal) {
         "generic: {g: {ensure: running, vm: {ip: 10.0.0.1, image: /nfs/a.img, " + field + "}}}",
         "g.yaml");
     error = rename_resource(read.resource.value(), *read.own_type, {"copy", {}, "10.0.0.2"});
-    return read.resource->slots.at({"vm"})[0].image;
+    return read.resource->roles.at({"vm"}).slots[0].image;
   };
   std::string error;
   EXPECT_EQ(renamed("disk: shared", error), "/nfs/copy-a.img");

@@ -83,7 +83,7 @@ TEST_F(Ec2Driver, LackOfCapacityAfterAnAcceptedLaunchTriesTheNextTypeAtOnce) {
     LaunchProgress progress;
     const LaunchUpdate update =
         take_listing(accepted, driver.list(cloud, "owner").instances, progress, Time{}, 1);
-    note_launch_end(history, update, order.overflow.types.size(), false, Time{});
+    note_launch_end(history, update, order.overflow.types.size(), "subnet", false, Time{});
     return make_launch(order, cloud, {}, history, {}).request.type;
   };
   EXPECT_EQ(type_after("shutting-down", "Server.InsufficientInstanceCapacity"), "medium");

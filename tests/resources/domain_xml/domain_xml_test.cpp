@@ -209,7 +209,7 @@ TEST(DomainXml, MetadataSurvivesARoundTrip) {
                       ResourceName{"a"},
                       {RoleName{"b"}, RoleName{"c"}},
                       {{3, HostId{1}}, 9},
-                      "memory=1|image=<x>",
+                      {.image = "<x>", .memory_kib = 1, .disk = Disk::shared},
                       OnIsolation::ignore,
                       Disk::shared,
                       true};

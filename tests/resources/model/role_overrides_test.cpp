@@ -5,6 +5,7 @@
 
 #include "resources/desired/expand.hpp"
 #include "resources/desired/script_input.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/model/instance.hpp"
 #include "tests/resources/read.hpp"
 
@@ -93,8 +94,8 @@ TEST(RoleOverrides, AreNotScriptInputs) {
   EXPECT_EQ(input(plain).digest, input(own).digest);
   EXPECT_EQ(input(plain).json, input(own).json);
   EXPECT_EQ(input(plain).environment, input(own).environment);
-  EXPECT_EQ(own.resource->attributes.at("balancer.vm_mem"), "2 GiB");
-  EXPECT_EQ(own.resource->secrets.at("balancer.user_data"), "#cloud-config\n");
+  EXPECT_EQ(print_attributes(*own.resource, false).at("balancer.vm_mem"), "2 GiB");
+  EXPECT_EQ(print_attributes(*own.resource, true).at("balancer.user_data"), "#cloud-config\n");
 }
 
 // A role that is declared in several parts has one set of settings.

@@ -233,15 +233,15 @@ TEST_P(Contract, vms_use_capacity) {
   create(start_of(1, 1));
   create(start_of(2, 2));
   const auto after = compute().poll();
-  EXPECT_GT(after.capacity.memory_total_kib, 0U);
+  EXPECT_GT(after.host.capacity.memory_total_kib, 0U);
   EXPECT_GE(after.memory_used_kib, 2 * start_of(1, 1).instance.memory_kib);
   EXPECT_EQ(after.cpus_used, before.cpus_used + 2);
   // A returning VM may use the host's reserved memory. On a real host, other programs use some.
   const std::uint64_t host_memory =
-      after.capacity.memory_total_kib + after.capacity.memory_reserved_kib;
+      after.host.capacity.memory_total_kib + after.host.capacity.memory_reserved_kib;
   const std::uint64_t left = host_memory - std::min(host_memory, after.memory_used_kib);
   if (GetParam() != HostKind::qemu) {
-    EXPECT_EQ(after.capacity.memory_returning_kib, left);
+    EXPECT_EQ(after.host.capacity.memory_returning_kib, left);
   }
 }
 

@@ -135,8 +135,8 @@ void FakeCluster::declare(std::shared_ptr<const Resource> resource,
   if (const auto before = desired_.find(name); before != desired_.end()) {
     auto merged = std::make_shared<Resource>(*resource);
     std::set<std::string> taken;
-    for (const auto& [role, slots] : merged->slots) {
-      for (const Slot& slot : slots) taken.insert(slot.address);
+    for (const auto& [role, spec] : merged->roles) {
+      for (const Slot& slot : spec.slots) taken.insert(slot.address);
     }
     carry_over_leaving_slots(*before->second.resource, *merged, *type, taken);
     resource = std::move(merged);

@@ -19,7 +19,7 @@ class ImportedVm : public testing::Test {
     original().name = "wiki";
     Resource resource;
     resource.name = ResourceName{"wiki"};
-    resource.slots[RoleName{"vm"}] = {{"10.0.0.5", "wiki.qcow2", 1}};
+    resource.roles[RoleName{"vm"}].slots = {{"10.0.0.5", "wiki.qcow2", 1}};
     resource.imported_from = "uuid";
     cluster_.declare(std::make_shared<const Resource>(resource), plain_type());
   }

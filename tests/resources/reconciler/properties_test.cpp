@@ -31,7 +31,7 @@ std::shared_ptr<const Resource> make(const Type& type, const std::string& name, 
   int last = 1;
   for (const auto& [role, count] : roles) {
     for (int i = 1; i <= count; ++i) {
-      resource.slots[RoleName{role}].push_back(
+      resource.roles[RoleName{role}].slots.push_back(
           {"10.0." + std::to_string(network) + "." + std::to_string(last++), "vm.qcow2", i});
     }
   }

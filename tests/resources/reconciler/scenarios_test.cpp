@@ -212,13 +212,13 @@ class Scenario {
 
   // The option ROLE.warm=N leaves the role's last N addresses to a warm pool.
   static void add_warm_pools(const Command& c, Resource& resource) {
-    for (const auto& [role, slots] : resource.slots) {
+    for (auto& [role, spec] : resource.roles) {
       const std::string warm = c.option(role.value + ".warm");
       if (warm.empty()) continue;
-      AutoscalePolicy& policy = resource.autoscale[role];
-      policy.max = static_cast<int>(slots.size());
+      AutoscalePolicy& policy = spec.autoscale.emplace();
+      policy.max = static_cast<int>(spec.slots.size());
       policy.warm = std::stoi(warm);
-      resource.count[role] = policy.max - policy.warm;
+      spec.count = policy.max - policy.warm;
     }
   }
 

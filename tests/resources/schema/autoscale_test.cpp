@@ -22,7 +22,10 @@ Read read_autoscaled_shop(const std::string& settings, const std::string& more =
 // Returns the only policy of the manifest, or else its messages.
 std::string policy_of(const Read& read) {
   if (!read.resource) return manifests::join(read.messages, "\n");
-  return to_string(read.resource->autoscale.begin()->second);
+  for (const auto& [name, role] : read.resource->roles) {
+    if (role.autoscale) return to_string(*role.autoscale);
+  }
+  return "no policy";
 }
 
 TEST(AutoscaleField, TheTypeHasADefaultPolicy) {

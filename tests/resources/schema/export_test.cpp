@@ -59,7 +59,7 @@ void expect_round_trip(const std::string& manifest) {
     ASSERT_TRUE(read.resource) << manifests::join(read.messages, "\n");
     Resource after = *read.resource;
     after.default_disk = false;
-    EXPECT_EQ(restore_hidden_secrets(after, before.type, &before.resource), Lines{});
+    EXPECT_EQ(restore_hidden_secrets(after, &before.resource), Lines{});
     fill_secrets(after, before.type, &before.resource, [] { return "another"; });
     EXPECT_EQ(after.attributes, before.resource.attributes);
     EXPECT_EQ(after.secrets, before.resource.secrets);
@@ -79,7 +79,7 @@ TEST(Export, ShowsOnlyWhatDiffersFromTheDefaults) {
     server: {ips: [10.0.0.11, 10.0.0.12, 10.0.0.13, 10.0.0.19], image: web.qcow2, count: 2}
     database: {ip: 10.0.0.20, image: web.qcow2, disk: replicated}
 )");
-  web.resource.scaled[RoleName{"server"}] = 4;
+  web.resource.roles[RoleName{"server"}].scaled = 4;
   EXPECT_EQ(exported(web), R"(web:
   shop:
     ensure: running
@@ -224,13 +224,13 @@ TEST(HiddenSecrets, NeedAStoredValue) {
   const Stored before = stored(
       "appscale: {apps: {ensure: running, app_password: hunter2, vm_domain: /vnc.xml, " + roles);
   Resource again = stored(exported(before)).resource;
-  EXPECT_EQ(restore_hidden_secrets(again, before.type, nullptr),
+  EXPECT_EQ(restore_hidden_secrets(again, nullptr),
             (Lines{"appscale.apps.app_password: no such secret is stored; write the real value "
                    "instead of (stored secret)",
                    "appscale.apps.vm_domain: no such secret is stored; write the real value "
                    "instead of (stored secret)"}));
   again.domain_template += "\n";
-  EXPECT_EQ(restore_hidden_secrets(again, before.type, &before.resource),
+  EXPECT_EQ(restore_hidden_secrets(again, &before.resource),
             Lines{"appscale.apps.vm_domain: the template has changed; write the real value "
                   "instead of (stored secret)"});
 }
@@ -264,7 +264,7 @@ TEST(KeepDisks, FindsEachWayToDeleteAStatefulDisk) {
             std::string::npos);
   // A count that the administrator has scaled survives the apply.
   before = with("running", two + ", count: 1}");
-  before.resource.scaled[RoleName{"store"}] = 2;
+  before.resource.roles[RoleName{"store"}].scaled = 2;
   EXPECT_EQ(discarded(with("running", two + ", count: 1}")), "");
 }
 

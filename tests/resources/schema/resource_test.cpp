@@ -199,7 +199,7 @@ TEST(Resource, RangesListsAndCounts) {
                         "server: {ips: [10.0.0.11-13, 10.0.0.20], images: [a, b, c, d], count: 3}");
   EXPECT_EQ(read.messages, Lines{});
   ASSERT_TRUE(read.resource);
-  EXPECT_EQ(read.resource->count.at(RoleName{"server"}), 3);
+  EXPECT_EQ(read.resource->roles.at(RoleName{"server"}).count, 3);
   const auto instances = expand(*read.resource, built_in("web"));
   EXPECT_EQ(names(instances), (Lines{"w-database-1 10.0.0.1 d.img", "w-server-1 10.0.0.11 a",
                                      "w-server-2 10.0.0.12 b", "w-server-3 10.0.0.13 c",
@@ -211,7 +211,7 @@ TEST(Resource, AntiAffinityTakesAKeywordOrNames) {
     Resource resource = web(std::string(good) +
                             "server: {ips: 10.0.0.11-12, image: a, anti_affinity: " + value + "}")
                             .resource.value();
-    return resource.rules[RoleName{"server"}];
+    return resource.roles[RoleName{"server"}].rules;
   };
   EXPECT_EQ(rules("preferred"), RoleRules{});
   EXPECT_EQ(rules("required"), (RoleRules{true, {}, {}}));
@@ -320,7 +320,8 @@ TEST(Resource, ScaleInRemovesTheLeastLoadedFirst) {
   Resource applied = declared, fewer = declared;
   (void)carry_over_scaling(resource, applied, type);
   EXPECT_EQ(applied, resource);
-  fewer.slots[server].erase(fewer.slots[server].begin() + 3, fewer.slots[server].end());
+  fewer.roles[server].slots.erase(fewer.roles[server].slots.begin() + 3,
+                                  fewer.roles[server].slots.end());
   (void)carry_over_scaling(resource, fewer, type);
   EXPECT_EQ(wanted_positions(fewer, server), (std::set<int>{1, 2, 3}))
       << "a spared address is used if needed";
@@ -328,7 +329,7 @@ TEST(Resource, ScaleInRemovesTheLeastLoadedFirst) {
   EXPECT_EQ(used(5, loads), (std::set<int>{1, 2, 3, 4, 5}));
   EXPECT_EQ(resource, declared);
   EXPECT_EQ(used(3, {}), (std::set<int>{1, 2, 3})) << "without loads, the last ones are removed";
-  EXPECT_TRUE(resource.spared.empty());
+  EXPECT_FALSE(resource.any_role([](const RoleSpec& role) { return !role.spared.empty(); }));
   EXPECT_EQ(used(0, loads), std::set<int>{});
 }
 
@@ -341,10 +342,8 @@ TEST(Resource, RemovedSlotsAreLeaving) {
   };
   const auto leaving = [&](const Resource& resource) {
     Lines all;
-    for (const auto& [role, slots] : resource.leaving) {
-      for (const Slot& slot : slots) {
-        all.push_back(role.value + " " + std::to_string(slot.position) + " " + slot.address);
-      }
+    for (const auto& [role, slot] : resource.leaving) {
+      all.push_back(role.value + " " + std::to_string(slot.position) + " " + slot.address);
     }
     return all;
   };
@@ -552,8 +551,8 @@ TEST(Resource, ConflictsNameBothUsers) {
             (Lines{"b.yaml:2:3: the name w: used by the web 'w' (a.yaml:2:3) and by the web 'w'"}));
   Resource far = one;  // Its addresses end in the same three bytes.
   far.name.value = "f";
-  for (auto& [role, slots] : far.slots) {
-    for (Slot& slot : slots) slot.address = "11" + slot.address.substr(2);
+  for (auto& [role, spec] : far.roles) {
+    for (Slot& slot : spec.slots) slot.address = "11" + slot.address.substr(2);
   }
   EXPECT_EQ(conflicts({{&one, &in_a}, {&far, &in_b}}).front(),
             "the MAC 52:54:00:00:00:01: used by w-database-1 (a.yaml:4:5) and by f-database-1; "

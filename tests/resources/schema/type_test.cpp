@@ -87,8 +87,8 @@ TEST(Type, AnInlineRoleMayHaveAnUnreservedCommonName) {
       yaml + "    channel: {ip: 10.0.0.5, image: a}\n    update: [10.0.0.6, a]\n", "g.yaml");
   EXPECT_EQ(roles.messages, Lines{});
   ASSERT_TRUE(roles.resource);
-  EXPECT_EQ(roles.resource->slots.at(RoleName{"channel"}).at(0).address, "10.0.0.5");
-  EXPECT_EQ(roles.resource->slots.at(RoleName{"update"}).at(0).address, "10.0.0.6");
+  EXPECT_EQ(roles.resource->roles.at(RoleName{"channel"}).slots.at(0).address, "10.0.0.5");
+  EXPECT_EQ(roles.resource->roles.at(RoleName{"update"}).slots.at(0).address, "10.0.0.6");
   EXPECT_EQ(roles.resource->priority, 3);
   const Read attributes = read_manifest(
       yaml +

@@ -47,10 +47,9 @@ Applied read(const std::string& manifest) {
       names.insert(instance.name);
       if (has_local_data(instance)) made.stateful.insert(instance.name);
     }
-    for (const auto& [role, slots] : read.resource->slots) {
-      if (!read.resource->autoscale.contains(role) && !read.resource->overflow.contains(role))
-        continue;
-      for (const Slot& slot : slots) {
+    for (const auto& [role, spec] : read.resource->roles) {
+      if (!spec.autoscale && !spec.overflow) continue;
+      for (const Slot& slot : spec.slots) {
         made.autoscaled.insert(instance_name(read.resource->name, role, slot.position));
       }
     }

@@ -43,8 +43,8 @@ void Promises::compare(HostIndex host, const election::Catalog& committed,
     if (!resource) return fail_("S3: " + name_of(host) + " cannot read " + key + ": " + error);
     found.ensure = resource->ensure;
     found.instances = 0;
-    for (const auto& [role, slots] : resource->slots)
-      *found.instances += static_cast<unsigned>(slots.size());
+    for (const auto& [role, spec] : resource->roles)
+      *found.instances += static_cast<unsigned>(spec.slots.size());
   }
   const auto must_be_written = [&](auto Write::*part, const char* what) {
     const auto matches = [&](const Write& write) { return write.*part == found.*part; };
