@@ -39,8 +39,8 @@ cierzo_library(links links DEPENDS metrics proto)
 cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
 cierzo_library(worker worker DEPENDS health proto runtime storage)
 cierzo_library(backup_tasks worker/backup DEPENDS cluster local_storage restic worker)
-cierzo_library(leader leader leader/backup leader/controllers DEPENDS autoscale cluster os LINKS ${CCTZ}
-  SEPARATE leader/controllers/autoscale.cpp)
+cierzo_library(leader leader leader/backup leader/controllers DEPENDS autoscale cluster ec2 os
+  LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 add_subdirectory(ui)
 cierzo_library(api api api/access api/handlers api/views DEPENDS leader links metrics status ui worker
@@ -52,7 +52,7 @@ add_executable(agentd main.cpp)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
 add_subdirectory(puppet)
-cierzo_library(ctl_output ctl/output DEPENDS proto)
+cierzo_library(ctl_output ctl/output DEPENDS ec2 proto)
 cierzo_library(ctl ctl ctl/guests ctl/images DEPENDS ctl_output http image_import recipe
   LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
 # The subcommands register themselves, so the linker would drop them from a static library.

@@ -43,7 +43,9 @@ cierzo_library(libvirt providers/libvirt providers/libvirt/backup providers/libv
   providers/libvirt/guest providers/libvirt/import providers/libvirt/network providers/libvirt/templates
   DEPENDS bridge domain_xml rbd_storage replica_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
-cierzo_library(ec2 providers/ec2 DEPENDS cloud LINKS PkgConfig::CURL pugixml::pugixml)
+# agentctl links only the settings, and so does not load libcurl.
+cierzo_library(ec2 providers/ec2 DEPENDS cloud LINKS PkgConfig::CURL pugixml::pugixml
+  SEPARATE providers/ec2/settings.cpp)
 cierzo_library(wireguard providers/wireguard DEPENDS cloud ssh LINKS OpenSSL::Crypto)
 if(CIERZO_TESTS)
   cierzo_library(fake_provider providers/fake DEPENDS guest storage)

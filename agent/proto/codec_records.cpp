@@ -109,19 +109,13 @@ void describe(Table<CircuitBreaker>& table) {
   table.add("reset", &CircuitBreaker::reset);
 }
 
-void describe(Table<CloudCredentials>& table) {
-  table.add("key_id", &CloudCredentials::key_id);
-  table.add("secret", &CloudCredentials::secret);
-  table.add("session_token", &CloudCredentials::session_token);
-}
-
 void describe(Table<Cloud>& table) {
   table.add("name", &Cloud::name, required);
-  table.add("subnets", &Cloud::subnets, required);
+  table.add("placements", &Cloud::placements, required);
   table.add("provider", &Cloud::provider);
-  table.add("region", &Cloud::region);
   table.add("endpoint", &Cloud::endpoint);
-  table.add("security_group", &Cloud::security_group);
+  table.add("location", &Cloud::location);
+  table.add("settings", &Cloud::settings);
   table.add("credentials", &Cloud::credentials);
   table.add("gateways", &Cloud::gateways);
   table.add("timeout", &Cloud::timeout, required | duration);
@@ -141,8 +135,8 @@ void describe(Table<LaunchRequest>& table) {
   table.add("token", &LaunchRequest::token, required);
   table.add("image", &LaunchRequest::image);
   table.add("type", &LaunchRequest::type);
-  table.add("subnet", &LaunchRequest::subnet);
-  table.add("security_group", &LaunchRequest::security_group);
+  table.add("placement", &LaunchRequest::placement);
+  table.add("settings", &LaunchRequest::settings);
   table.add("spot", &LaunchRequest::spot);
   table.add("user_data", &LaunchRequest::user_data);
   table.add("tags", &LaunchRequest::tags);

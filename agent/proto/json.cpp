@@ -223,4 +223,24 @@ std::string word(const pb::EnumDescriptor* type, int value) {
   return (known != nullptr ? known : type->value(0))->name();
 }
 
+std::vector<std::string> get_texts(const google::protobuf::Message& message,
+                                   const std::string& field) {
+  const auto* described = message.GetDescriptor()->FindFieldByName(field);
+  if (!described->is_repeated()) return {message.GetReflection()->GetString(message, described)};
+  std::vector<std::string> texts;
+  for (int i = 0; i < message.GetReflection()->FieldSize(message, described); ++i)
+    texts.push_back(message.GetReflection()->GetRepeatedString(message, described, i));
+  return texts;
+}
+
+void set_texts(google::protobuf::Message& message, const std::string& field,
+               const std::vector<std::string>& texts) {
+  const auto* described = message.GetDescriptor()->FindFieldByName(field);
+  if (described == nullptr) return;
+  for (const std::string& text : texts) {
+    described->is_repeated() ? message.GetReflection()->AddString(&message, described, text)
+                             : message.GetReflection()->SetString(&message, described, text);
+  }
+}
+
 }  // namespace cierzo::api

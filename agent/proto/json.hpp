@@ -39,6 +39,13 @@ void strip_texts(google::protobuf::Message& message);
 [[nodiscard]] std::string select_fields(std::string_view json,
                                         const std::vector<std::string>& names);
 
+// Read and set a text field by its name. It must exist to be read. One that is not repeated has one
+// value.
+[[nodiscard]] std::vector<std::string> get_texts(const google::protobuf::Message& message,
+                                                 const std::string& field);
+void set_texts(google::protobuf::Message& message, const std::string& field,
+               const std::vector<std::string>& texts);
+
 // Why a text is not the expected JSON.
 struct JsonError {
   std::string text;

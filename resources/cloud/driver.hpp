@@ -29,6 +29,7 @@ struct CloudInstance {
   std::string zone{};
   std::string endpoint{};  // Its public IPv4 address, or else its private one.
   std::string reason{};    // Why it has halted, in the cloud's words.
+  bool lacked_capacity = false;  // It was accepted, but then never started for lack of capacity.
 };
 
 // What a failed call proves. Code branches on this, never on the text.
@@ -38,7 +39,7 @@ enum class CloudError {
   refused,    // This call had no effect: it was not sent, not allowed or not valid.
   throttled,  // The same, but it may succeed after a pause.
   // The next two also speak for all earlier calls with the same token.
-  no_capacity,  // No instance was launched. Another type or subnet may work.
+  no_capacity,  // No instance was launched. Another type or placement may work.
   terminated,   // The instance was launched and is terminated.
 };
 

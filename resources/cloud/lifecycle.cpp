@@ -16,9 +16,6 @@ using State = CloudInstance::State;
 constexpr Duration useless_retry_first = std::chrono::minutes(1);
 constexpr int useless_retry_steps = 4;
 
-// The reason code of an instance that was accepted, but for which the cloud then had no capacity.
-constexpr const char* no_capacity_reason = "Server.InsufficientInstanceCapacity";
-
 LaunchUpdate end_launch(CloudLaunch launch, LaunchPhase phase, Cause cause, std::string text,
                         std::int64_t wall_seconds) {
   if (launch.is_ending()) cause = Cause::none;
@@ -54,9 +51,9 @@ CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud, const Clou
   LaunchRequest& request = launch.request;
   request.token = seed.token;
   request.image = overflow.image;
-  request.type = overflow.types[history.choice / cloud.subnets.size() % overflow.types.size()];
-  request.subnet = cloud.subnets[history.choice % cloud.subnets.size()];
-  request.security_group = cloud.security_group;
+  request.type = overflow.types[history.choice / cloud.placements.size() % overflow.types.size()];
+  request.placement = cloud.placements[history.choice % cloud.placements.size()];
+  request.settings = cloud.settings;
   request.spot = overflow.spot;
   request.tags = {
       {"Name", instance.name.value}, {owner_tag, identity.owner}, {launch_tag, seed.token}};
@@ -120,7 +117,7 @@ LaunchUpdate take_sighting(const CloudLaunch& launch, const CloudInstance& seen,
   if (seen.state == State::pending || seen.state == State::running) return {next};
   const LaunchPhase phase =
       seen.state == State::terminated ? LaunchPhase::terminated : LaunchPhase::terminating;
-  if (seen.reason == no_capacity_reason) {
+  if (seen.lacked_capacity) {
     return end_launch(next, phase, Cause::no_capacity,
                       seen.id + " did not start (" + seen.reason + ")", wall_seconds);
   }
@@ -151,7 +148,7 @@ LaunchUpdate take_listing(const CloudLaunch& launch, const std::vector<CloudInst
 }
 
 void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::size_t choices,
-                     bool served, Time now) {
+                     std::string_view placement_noun, bool served, Time now) {
   if (update.cause == Cause::none) return;
   if (update.cause == Cause::no_capacity && ++history.choice < choices) return;
   history.choice = 0;
@@ -162,7 +159,8 @@ void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::si
   ++history.failures;
   history.error = update.text;
   if (update.cause == Cause::no_capacity) {
-    history.error = "no instance type has capacity in any subnet: " + update.text;
+    history.error =
+        "no instance type has capacity in any " + std::string(placement_noun) + ": " + update.text;
   }
   if (update.cause != Cause::halted) {
     history.retry_at = now + backoff(history.failures);

@@ -11,7 +11,7 @@
 
 namespace cierzo {
 
-// EC2 documents "a few minutes" until a new instance is listed. A launch that no listing has shown
+// A cloud can take a few minutes until a new instance is listed. A launch that no listing has shown
 // for this long is given up, and after twice this time it counts as terminated and purged.
 inline constexpr Duration listing_delay_max = std::chrono::minutes(5);
 
@@ -36,7 +36,7 @@ struct LaunchSeed {
 };
 
 // Returns the record to store before the first call. `history.choice` selects the type and the
-// subnet: all subnets with the first type, then all with the second, and so on.
+// placement: all placements with the first type, then all with the second, and so on.
 [[nodiscard]] CloudLaunch make_launch(const LaunchOrder& order, const Cloud& cloud,
                                       const CloudIdentity& identity, const LaunchHistory& history,
                                       const LaunchSeed& seed);
@@ -79,9 +79,9 @@ struct LaunchUpdate {
                                         std::int64_t wall_seconds);
 
 // Updates the history after a launch has ended. `choices` is the number of pairs of type and
-// subnet. `served` says whether the guest has answered and has existed for useful_lifetime.
+// placement. `served` says whether the guest has answered and has existed for useful_lifetime.
 void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::size_t choices,
-                     bool served, Time now);
+                     std::string_view placement_noun, bool served, Time now);
 
 // Returns the listed instances that have this owner and that no record accounts for. `launches`
 // must be from the committed catalog, and must have been read after the listing arrived.

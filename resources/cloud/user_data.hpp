@@ -10,7 +10,8 @@
 
 namespace cierzo {
 
-inline constexpr std::size_t cloud_user_data_max = 16 * 1024;  // Bytes; EC2's limit before Base64.
+inline constexpr std::size_t cloud_user_data_max =
+    16 * 1024;  // Bytes before Base64, which every provider accepts.
 // What is left of that for a manifest's `user_data` and `ssh_authorized_keys` together.
 inline constexpr std::size_t own_user_data_max = 11 * 1024;
 

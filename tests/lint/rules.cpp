@@ -53,6 +53,7 @@ const std::vector<Library>& libraries() {
        false,
        {"backup", "guest", "import", "network", "replication", "templates"}},
       {"resources/providers/ec2"},
+      {"resources/providers/clouds", true},
       {"resources/providers/wireguard"},
       {"resources/providers/fake"},
       {"election", true, {"bully", "catalog", "leases", "membership"}},

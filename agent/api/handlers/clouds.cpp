@@ -10,6 +10,7 @@
 #include "manifests/join.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/text.hpp"
+#include "resources/providers/clouds/providers.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -28,18 +29,14 @@ bool is_printable_word(const std::string& text) {
          std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
 }
 
-Cloud cloud_of(const CloudRequest& request) {
+Cloud cloud_of(const CloudRequest& request, const CloudProvider& provider) {
   const CloudRow& row = request.cloud();
-  Cloud cloud;
-  cloud.name = row.name();
-  if (!row.provider().empty()) cloud.provider = row.provider();
-  cloud.region = row.region();
-  cloud.endpoint =
-      row.endpoint().empty() ? "https://ec2." + row.region() + ".amazonaws.com" : row.endpoint();
-  cloud.subnets.assign(row.subnets().begin(), row.subnets().end());
-  cloud.security_group = row.security_group();
-  cloud.credentials = {request.access_key_id(), request.secret_access_key(),
-                       request.session_token()};
+  Cloud cloud{row.name(), std::string(provider.name), row.endpoint()};
+  for (const auto& setting : provider.settings)
+    cloud.settings[setting.key] = get_texts(row, setting.key);
+  for (const auto& one : provider.credentials)
+    cloud.credentials[one.key] = get_texts(request, one.key).front();
+  provider.complete(cloud);
   cloud.gateways.assign(row.gateways().begin(), row.gateways().end());
   if (row.timeout_s() != 0) {
     cloud.timeout =
@@ -48,7 +45,8 @@ Cloud cloud_of(const CloudRequest& request) {
   return cloud;
 }
 
-std::vector<std::string> find_setting_errors(const Call& call, const Cloud& cloud) {
+std::vector<std::string> find_setting_errors(const Call& call, const Cloud& cloud,
+                                             const CloudProvider& provider) {
   std::vector<std::string> errors;
   const auto require = [&](bool holds, const std::string& error) {
     if (!holds) errors.push_back(error);
@@ -58,20 +56,22 @@ std::vector<std::string> find_setting_errors(const Call& call, const Cloud& clou
             what + " must consist of lowercase letters, digits and hyphens, got '" + text + "'");
   };
   require_identifier("the name", cloud.name);
-  require(call.host.cloud_drivers().providers.contains(cloud.provider),
-          "there is no driver for the provider '" + cloud.provider + "'");
-  require_identifier("the region", cloud.region);
+  for (const CloudProvider::Setting& setting : provider.settings) {
+    for (const std::string& value : cloud.settings.at(setting.key))
+      require_identifier(std::string(setting.subject), value);
+  }
   const std::string& url = cloud.endpoint;
   require((url.starts_with("https://") || url.starts_with("http://")) && is_printable_word(url) &&
               url.find_first_of("@?") == url.npos,
-          "the endpoint must be a URL such as https://ec2.eu-west-1.amazonaws.com");
-  require(!cloud.subnets.empty(), "at least one subnet is required");
-  for (const std::string& subnet : cloud.subnets) require_identifier("a subnet's ID", subnet);
-  require_identifier("the security group's ID", cloud.security_group);
-  const CloudCredentials& keys = cloud.credentials;
-  require(!keys.key_id.empty() && !keys.secret.empty() &&
-              is_printable_word(keys.key_id + keys.secret) && is_printable_word(keys.session_token),
-          "the credentials need an access key ID and a secret access key, without spaces");
+          "the endpoint must be a URL such as " + std::string(provider.endpoint_example));
+  require(!cloud.placements.empty(),
+          "at least one " + std::string(provider.placement_noun) + " is required");
+  const auto is_valid = [&](const CloudProvider::Credential& one) {
+    const std::string& text = cloud.credentials.at(one.key);
+    return is_printable_word(text) && (!text.empty() || !one.is_required);
+  };
+  require(std::ranges::all_of(provider.credentials, is_valid),
+          "the credentials need " + std::string(provider.credentials_phrase) + ", without spaces");
   require(cloud.timeout >= cloud_timeout_min,
           "the timeout must be at least " + format_duration(cloud_timeout_min));
   const std::vector<HostFacts> hosts = call.cluster.hosts();
@@ -97,15 +97,17 @@ std::set<std::string> users_of(const ClusterState& cluster, const std::string& c
   return names;
 }
 
-std::vector<std::string> find_change_errors(const ClusterState& cluster, const Cloud& cloud) {
+std::vector<std::string> find_change_errors(const ClusterState& cluster, const Cloud& cloud,
+                                            const std::string& location_noun) {
   std::vector<std::string> errors;
   const auto stored = cluster.cloud.clouds.find(cloud.name);
   const bool has_instances = std::ranges::any_of(
       cluster.cloud.launches, [&](const auto& entry) { return entry.second.cloud == cloud.name; });
   if (has_instances && stored != cluster.cloud.clouds.end() &&
-      (stored->second.region != cloud.region || stored->second.provider != cloud.provider)) {
-    errors.push_back("the cloud has instances in " + stored->second.region +
-                     ", so its region cannot change; add the other region under another name");
+      (stored->second.location != cloud.location || stored->second.provider != cloud.provider)) {
+    errors.push_back("the cloud has instances in " + stored->second.location + ", so its " +
+                     location_noun + " cannot change; add the other " + location_noun +
+                     " under another name");
   }
   return errors;
 }
@@ -113,11 +115,20 @@ std::vector<std::string> find_change_errors(const ClusterState& cluster, const C
 // Returns the cloud, or answers the call with its errors.
 std::optional<Cloud> admit_cloud(const Call& call, const ClusterState& cluster,
                                  const CloudRequest& request) {
-  Cloud cloud = cloud_of(request);
-  std::vector<std::string> errors = find_setting_errors(call, cloud);
-  if (errors.empty()) errors = find_change_errors(cluster, cloud);
-  if (errors.empty()) return cloud;
-  call.answer(refused("cloud " + cloud.name + " was not stored", std::move(errors)));
+  const std::string& name = request.cloud().provider();
+  const CloudProvider* provider =
+      name.empty() ? &default_cloud_provider() : find_cloud_provider(name);
+  std::vector<std::string> errors;
+  if (provider && call.host.cloud_drivers().providers.contains(std::string(provider->name))) {
+    Cloud cloud = cloud_of(request, *provider);
+    errors = find_setting_errors(call, cloud, *provider);
+    if (errors.empty())
+      errors = find_change_errors(cluster, cloud, std::string(provider->location_noun));
+    if (errors.empty()) return cloud;
+  } else {
+    errors.push_back("there is no driver for the provider '" + name + "'");
+  }
+  call.answer(refused("cloud " + request.cloud().name() + " was not stored", std::move(errors)));
   return std::nullopt;
 }
 

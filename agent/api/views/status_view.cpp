@@ -345,10 +345,8 @@ std::vector<api::CloudRow> cloud_rows(const ClusterState& cluster, const Plan& p
     api::CloudRow& row = rows.emplace_back();
     row.set_name(cloud.name);
     row.set_provider(cloud.provider);
-    row.set_region(cloud.region);
     row.set_endpoint(cloud.endpoint);
-    api::append(*row.mutable_subnets(), cloud.subnets);
-    row.set_security_group(cloud.security_group);
+    for (const auto& [key, values] : cloud.settings) api::set_texts(row, key, values);
     api::append(*row.mutable_gateways(), cloud.gateways);
     row.set_timeout_s(std::chrono::duration<double>(cloud.timeout).count());
     if (gateway != cluster.hosts.end()) row.set_gateway(gateway->name);

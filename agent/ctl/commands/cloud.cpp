@@ -8,7 +8,7 @@
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/subcommand.hpp"
 #include "manifests/join.hpp"
-#include "resources/model/cloud/launch.hpp"
+#include "resources/providers/clouds/providers.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -16,9 +16,11 @@ namespace {
 constexpr std::size_t credentials_bytes_max = 64 * 1024;
 
 struct CloudOptions {
-  std::string name, region, endpoint, security_group, credentials;
+  std::string name, endpoint, credentials;
   std::string profile = "default";
-  std::vector<std::string> subnets, gateways;
+  std::map<std::string, std::string> values;  // The settings of the provider, by key.
+  CloudSettings lists;
+  std::vector<std::string> gateways;
   std::chrono::seconds timeout =
       std::chrono::duration_cast<std::chrono::seconds>(cloud_timeout_default);
 };
@@ -28,8 +30,8 @@ std::string without_blanks(const std::string& text) {
   return first == text.npos ? "" : text.substr(first, text.find_last_not_of(" \t\r") + 1 - first);
 }
 
-// Returns the settings of a profile in the format of ~/.aws/credentials. Settings before the first
-// profile belong to all.
+// Returns the settings of a profile in an INI file. Settings before the first profile belong to
+// all.
 std::map<std::string, std::string> read_profile(const std::string& text,
                                                 const std::string& profile) {
   std::map<std::string, std::string> settings;
@@ -45,34 +47,45 @@ std::map<std::string, std::string> read_profile(const std::string& text,
   return settings;
 }
 
+// Names the required credentials, such as "A and B".
+std::string list_credentials(auto member, std::string_view conjunction) {
+  std::vector<std::string> names;
+  for (const CloudProvider::Credential& one : default_cloud_provider().credentials) {
+    if (one.is_required) names.emplace_back(one.*member);
+  }
+  return manifests::join(names, conjunction);
+}
+
 // Credentials are never arguments, which every user of the host could read.
 void read_credentials(Context& context, const CloudOptions& options, api::CloudRequest& request) {
-  const auto variable = [](const char* name) {
-    const char* value = std::getenv(name);
-    return std::string(value ? value : "");
-  };
-  std::map<std::string, std::string> settings = {
-      {"aws_access_key_id", variable("AWS_ACCESS_KEY_ID")},
-      {"aws_secret_access_key", variable("AWS_SECRET_ACCESS_KEY")},
-      {"aws_session_token", variable("AWS_SESSION_TOKEN")}};
-  if (!options.credentials.empty()) {
+  using Credential = CloudProvider::Credential;
+  const CloudProvider& provider = default_cloud_provider();
+  const bool has_file = !options.credentials.empty();
+  std::map<std::string, std::string> in_file;
+  if (has_file) {
     std::string error;
     const auto text = read_text(options.credentials, context.in, credentials_bytes_max, error);
     if (!text) throw Refusal{exit_failed, options.credentials + ": " + error};
-    settings = read_profile(*text, options.profile);
+    in_file = read_profile(*text, options.profile);
   }
-  request.set_access_key_id(settings["aws_access_key_id"]);
-  request.set_secret_access_key(settings["aws_secret_access_key"]);
-  request.set_session_token(settings["aws_session_token"]);
-  if (!request.access_key_id().empty() && !request.secret_access_key().empty()) return;
-  if (options.credentials.empty()) {
-    throw Refusal{exit_usage, "credentials are required",
-                  "use --credentials FILE, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"};
+  for (const Credential& one : provider.credentials) {
+    const char* variable = std::getenv(one.variable);
+    const std::string value = has_file   ? in_file[std::string(one.file_key)]
+                              : variable ? variable
+                                         : "";
+    api::set_texts(request, one.key, {value});
+    if (!value.empty() || !one.is_required) continue;
+    if (!has_file) {
+      throw Refusal{
+          exit_usage, "credentials are required",
+          "use --credentials FILE, or set " + list_credentials(&Credential::variable, " and ")};
+    }
+    throw Refusal{exit_failed,
+                  options.credentials + ": the profile '" + options.profile + "' lacks " +
+                      list_credentials(&Credential::file_key, " or "),
+                  "use the format of " + std::string(provider.credentials_file) +
+                      ", and select another profile with --profile"};
   }
-  throw Refusal{exit_failed,
-                options.credentials + ": the profile '" + options.profile +
-                    "' lacks aws_access_key_id or aws_secret_access_key",
-                "use the format of ~/.aws/credentials, and select another profile with --profile"};
 }
 
 // Accepts both repeated options and lists with commas.
@@ -91,13 +104,14 @@ std::string show_cloud_changes(const api::CloudsView& before, const api::CloudsV
   const auto settings = [&](const api::CloudsView& view) -> std::map<std::string, std::string> {
     for (const api::CloudRow& row : view.clouds()) {
       if (row.name() != name) continue;
-      return {
-          {"--region", row.region()},
+      std::map<std::string, std::string> all = {
           {"--endpoint", row.endpoint()},
-          {"--subnet", manifests::join(row.subnets(), ",")},
-          {"--security-group", row.security_group()},
           {"--gateway", row.gateways().empty() ? "any host" : manifests::join(row.gateways(), ",")},
           {"--instance-timeout", std::to_string(api::to_integer(row.timeout_s())) + "s"}};
+      for (const CloudProvider::Setting& setting : default_cloud_provider().settings)
+        all[Option(setting.option, {}, "").name] =
+            manifests::join(api::get_texts(row, setting.key), ",");
+      return all;
     }
     return {};
   };
@@ -117,10 +131,9 @@ int run_cloud_add(Context& context, const CloudOptions& options) {
   api::CloudRequest request;
   api::CloudRow& cloud = *request.mutable_cloud();
   cloud.set_name(options.name);
-  cloud.set_region(options.region);
   cloud.set_endpoint(options.endpoint);
-  api::append(*cloud.mutable_subnets(), split_lists(options.subnets));
-  cloud.set_security_group(options.security_group);
+  for (const auto& [key, value] : options.values) api::set_texts(cloud, key, {value});
+  for (const auto& [key, list] : options.lists) api::set_texts(cloud, key, split_lists(list));
   api::append(*cloud.mutable_gateways(), split_lists(options.gateways));
   cloud.set_timeout_s(static_cast<double>(options.timeout.count()));
   read_credentials(context, options, request);
@@ -154,39 +167,45 @@ const Registration cloud_group({.name = "cloud",
                                 .summary = "Manage the clouds that roles can overflow to"});
 
 std::vector<Option> declare_cloud_add(CloudOptions& options) {
-  return {
-      Option("NAME", &options.name, "Name for `overflow.cloud` in manifests").require(),
-      Option("--region REGION", &options.region, "EC2 region, such as eu-west-1").require(),
-      Option("--subnet ID", &options.subnets, "Subnet; repeat it for more zones").require(),
-      Option("--security-group ID", &options.security_group,
-             "Security group that allows UDP port 51820 from the hosts")
-          .require(),
-      Option("--credentials FILE", &options.credentials,
-             "File like ~/.aws/credentials, or - for standard input")
-          .show_default("AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"),
-      Option("--profile NAME", &options.profile, "Profile in that file").show_default("default"),
-      Option("--endpoint URL", &options.endpoint, "EC2 API endpoint").show_default("the region's"),
-      Option("--gateway HOST", &options.gateways, "Host that may be the VPN gateway; repeatable")
-          .show_default("any host"),
-      Option("--instance-timeout TIME", &options.timeout,
-             "An instance terminates itself after this time without the cluster; at least 30s")
-          .accept_time("smh")
-          .show_default("15m")};
+  const CloudProvider& provider = default_cloud_provider();
+  std::vector<Option> all{
+      Option("NAME", &options.name, "Name for `overflow.cloud` in manifests").require()};
+  for (const CloudProvider::Setting& setting : provider.settings) {
+    const Option::Target target = setting.is_list ? Option::Target(&options.lists[setting.key])
+                                                  : &options.values[setting.key];
+    all.push_back(Option(setting.option, target, std::string(setting.help)).require());
+  }
+  all.insert(
+      all.end(),
+      {Option("--credentials FILE", &options.credentials,
+              "File like " + std::string(provider.credentials_file) + ", or - for standard input")
+           .show_default(list_credentials(&CloudProvider::Credential::variable, " and ")),
+       Option("--profile NAME", &options.profile, "Profile in that file").show_default("default"),
+       Option("--endpoint URL", &options.endpoint, std::string(provider.endpoint_help))
+           .show_default(provider.endpoint_default),
+       Option("--gateway HOST", &options.gateways, "Host that may be the VPN gateway; repeatable")
+           .show_default("any host"),
+       Option("--instance-timeout TIME", &options.timeout,
+              "An instance terminates itself after this time without the cluster; at least 30s")
+           .accept_time("smh")
+           .show_default("15m")});
+  return all;
 }
 
-const Registration cloud_add_subcommand(
-    {.name = "cloud add",
-     .category = Category::cluster,
-     .position = 200,
-     .summary = "Add an Amazon EC2 region, or change its settings",
-     .description = R"(
+const std::string cloud_add_summary =
+    "Add " + std::string(default_cloud_provider().title) + ", or change its settings";
+
+const Registration cloud_add_subcommand({.name = "cloud add",
+                                         .category = Category::cluster,
+                                         .position = 200,
+                                         .summary = cloud_add_summary,
+                                         .description = R"(
 Verifies the settings with a dry run, and stores them with the credentials in
 the catalog. Nothing is launched until a role with `overflow` needs it. To
 rotate the credentials, run it again with all options.
 )",
-     .examples = {"agentctl cloud add aws --region eu-west-1 --subnet subnet-0a1b --security-group "
-                  "sg-0c2d"}},
-    declare_cloud_add, run_cloud_add);
+                                         .examples = {default_cloud_provider().example}},
+                                        declare_cloud_add, run_cloud_add);
 
 const Registration cloud_list_subcommand({.name = "cloud list",
                                           .category = Category::cluster,

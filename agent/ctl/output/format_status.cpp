@@ -11,6 +11,7 @@
 #include "agent/ctl/output/wrap.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/model/reason.hpp"
+#include "resources/providers/clouds/providers.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -191,19 +192,23 @@ std::string leader_line(const api::StatusView& view) {
 
 std::string show_clouds(const api::CloudsView& view) {
   if (view.clouds().empty()) return "no clouds; add one with: agentctl cloud add NAME\n";
+  std::vector<CloudProvider::Setting> shown = default_cloud_provider().settings;
+  std::erase_if(shown, [](const auto& setting) { return setting.column.empty(); });
+  Row heading{{"CLOUD"}};
+  for (const auto& setting : shown) heading.push_back({std::string(setting.column)});
+  heading.insert(heading.end(), {{"GATEWAY"}, {"INSTANCES"}, {"HOURS"}});
   std::vector<Row> rows;
   for (const api::CloudRow& cloud : view.clouds()) {
-    rows.push_back({{cloud.name()},
-                    {cloud.region()},
-                    {join(cloud.subnets(), ",")},
-                    {cloud.gateway().empty() ? "-" : cloud.gateway()},
-                    {std::to_string(cloud.instances())},
-                    {fmt::format("{:.2f}", cloud.instance_hours())}});
+    Row& row = rows.emplace_back(Row{{cloud.name()}});
+    for (const auto& setting : shown)
+      row.push_back({join(api::get_texts(cloud, setting.key), ",")});
+    row.insert(row.end(), {{cloud.gateway().empty() ? "-" : cloud.gateway()},
+                           {std::to_string(cloud.instances())},
+                           {fmt::format("{:.2f}", cloud.instance_hours())}});
     if (!cloud.problem().empty()) rows.push_back({{cloud.problem()}});
   }
-  return table({{"CLOUD"}, {"REGION"}, {"SUBNETS"}, {"GATEWAY"}, {"INSTANCES"}, {"HOURS"}}, rows,
-               false) +
-         "instances of this cluster have the tag " + view.tag() + "\n";
+  return table(heading, rows, false) + "instances of this cluster have the tag " + view.tag() +
+         "\n";
 }
 
 std::string banner(const api::StatusView& view) {

@@ -13,6 +13,7 @@
 #include "resources/cloud/lifecycle.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/model/cloud/view.hpp"
+#include "resources/providers/clouds/providers.hpp"
 
 namespace cierzo {
 namespace {
@@ -158,7 +159,7 @@ class CloudController final : public Controller {
     progress_[seed.token].may_exist = false;
     changes_[name] = {launch,
                       fmt::format("launch {} in cloud {} as {} in {}: {}", name.value, launch.cloud,
-                                  launch.request.type, launch.request.subnet, order.reason)};
+                                  launch.request.type, launch.request.placement, order.reason)};
   }
 
   void terminate(const Termination& termination) {
@@ -189,8 +190,9 @@ class CloudController final : public Controller {
     // The pauses after lost instances grow to hours, so unbilled failures do not count toward them.
     const bool is_loss = update.cause == LaunchUpdate::Cause::halted;
     if (is_loss) history.failures = history.losses;
-    note_launch_end(history, update, overflow->types.size() * cloud->second.subnets.size(), served,
-                    context_.now());
+    const CloudProvider* provider = find_cloud_provider(cloud->second.provider);
+    note_launch_end(history, update, overflow->types.size() * cloud->second.placements.size(),
+                    provider ? provider->placement_noun : "place", served, context_.now());
     if (is_loss) history.losses = history.failures;
     return &history;
   }

@@ -11,24 +11,27 @@
 
 namespace cierzo {
 
-// Never in logs, status, events, plans, process arguments or guests.
-struct CloudCredentials {
-  std::string key_id, secret, session_token;  // The token is empty for a permanent key.
-  bool operator==(const CloudCredentials&) const = default;
-};
+// The keys are those that the provider declares (resources/cloud/provider.hpp). A setting that is
+// no list has one value.
+using CloudSettings = std::map<std::string, std::vector<std::string>>;
 
 inline constexpr Duration cloud_timeout_default = std::chrono::minutes(15);
 inline constexpr Duration cloud_timeout_min = std::chrono::seconds(30);
 
-// An account in one region of a cloud, from `agentctl cloud add`.
+// An account at one location of a cloud, from `agentctl cloud add`.
 struct Cloud {
-  std::string name;
-  std::string provider = "ec2";  // Selects the driver.
-  std::string region, endpoint;
-  std::vector<std::string> subnets;  // Preferred first. Never empty.
-  std::string security_group;
-  CloudCredentials credentials;
-  std::vector<std::string> gateways;  // The hosts that may be the gateway. Empty means all.
+  std::string name{};
+  std::string provider{};  // Selects the driver.
+  std::string endpoint{};  // The URL of its API.
+  CloudSettings settings{};
+  // By the provider's keys. Never in logs, status, events, plans, process arguments or guests.
+  std::map<std::string, std::string> credentials{};
+  // The provider derives these two from the settings. Instances are found only at their location,
+  // so it cannot change while there are any.
+  std::string location{};
+  // Where an instance can be launched, preferred first. Never empty.
+  std::vector<std::string> placements{};
+  std::vector<std::string> gateways{};  // The hosts that may be the gateway. Empty means all.
   // An instance terminates itself when it has not reached the cluster for this long.
   Duration timeout = cloud_timeout_default;
   bool operator==(const Cloud&) const = default;
@@ -51,7 +54,9 @@ struct CloudIdentity {
 // Every parameter of a launch call. Repeating the call with them gives the same instance.
 struct LaunchRequest {
   std::string token;  // The idempotency token: at most 64 ASCII characters, never reused.
-  std::string image, type, subnet, security_group;
+  std::string image, type;
+  std::string placement;   // One of Cloud::placements.
+  CloudSettings settings;  // Those of the cloud when the launch was requested.
   bool spot = false;
   // Not encoded. It has the instance's tunnel key, and is dropped once the ID is known.
   std::string user_data;
@@ -103,7 +108,7 @@ struct CloudLaunch {
 // same `overflow`, so that a corrected manifest does not wait.
 struct LaunchHistory {
   Overflow overflow{};
-  std::size_t choice = 0;  // The next pair of type and subnet to try (cloud/lifecycle.hpp).
+  std::size_t choice = 0;  // The next pair of type and placement to try (cloud/lifecycle.hpp).
   int failures = 0;        // Consecutive ones.
   Time retry_at{};
   std::string error{};

@@ -31,7 +31,7 @@ void derive_cloud_vms(ClusterState& cluster);
 [[nodiscard]] std::string launch_difference(const ClusterState& cluster, const Resource& resource,
                                             const Instance& instance, const CloudLaunch& launch);
 
-// "i-0123abcd in cloud aws", or "its instance in cloud aws" while the ID is unknown.
+// "ID in cloud NAME", or "its instance in cloud NAME" while the ID is unknown.
 [[nodiscard]] std::string describe_launch(const CloudLaunch& launch);
 
 }  // namespace cierzo

@@ -8,6 +8,7 @@
 #include "resources/common/base64.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/text.hpp"
+#include "resources/providers/ec2/settings.hpp"
 
 namespace cierzo::ec2 {
 namespace {
@@ -71,9 +72,9 @@ struct Answer {
 };
 
 // An error message may quote the request.
-std::string without_credentials(std::string text, const CloudCredentials& credentials) {
-  for (const std::string& secret :
-       {credentials.secret, credentials.session_token, credentials.key_id}) {
+std::string without_credentials(std::string text, const Cloud& cloud) {
+  for (const char* key : {secret_key, session_token, key_id}) {
+    const std::string secret = credential(cloud, key);
     constexpr std::string_view mask = "***";
     for (auto at = text.find(secret); !secret.empty() && at != text.npos;
          at = text.find(secret, at + mask.size())) {
@@ -102,8 +103,7 @@ void read_error(const Cloud& cloud, const std::string& action, long status, Answ
   answer.reply = {is_known            ? known->error
                   : status / 100 == 4 ? CloudError::refused
                                       : CloudError::unknown,
-                  action + ": " +
-                      brief(without_credentials(answer.code + ": " + message, cloud.credentials)) +
+                  action + ": " + brief(without_credentials(answer.code + ": " + message, cloud)) +
                       (advice.empty() ? "" : ". " + advice)};
 }
 
@@ -148,6 +148,7 @@ void read_instances(const pugi::xml_node& parent, std::vector<CloudInstance>& in
       if (parse_ipv4(item.child_value(field))) made.endpoint = item.child_value(field);
     }
     made.reason = brief(item.child("stateReason").child_value("code"));
+    made.lacked_capacity = made.reason == "Server.InsufficientInstanceCapacity";
     instances.push_back(std::move(made));
   }
 }
@@ -159,8 +160,8 @@ Parameters launch_parameters(const LaunchRequest& request) {
                            {"InstanceType", request.type},
                            {"MinCount", "1"},
                            {"MaxCount", "1"},
-                           {"SubnetId", request.subnet},
-                           {"SecurityGroupId.1", request.security_group},
+                           {"SubnetId", request.placement},
+                           {"SecurityGroupId.1", setting(request.settings, security_group)},
                            {"InstanceInitiatedShutdownBehavior", "terminate"},
                            {"MetadataOptions.HttpTokens", "required"},
                            {"TagSpecification.1.ResourceType", "instance"}};
@@ -179,25 +180,20 @@ Parameters launch_parameters(const LaunchRequest& request) {
 
 CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
   if (CloudReply listed = list(cloud, owner); !listed.ok()) return listed;
-  Parameters subnets = {{"Action", "DescribeSubnets"}};
-  for (const std::string& subnet : cloud.subnets) {
-    subnets.emplace_back("SubnetId." + std::to_string(subnets.size()), subnet);
+  Parameters query = {{"Action", "DescribeSubnets"}};
+  for (const std::string& subnet : cloud.placements) {
+    query.emplace_back("SubnetId." + std::to_string(query.size()), subnet);
   }
-  const Answer described = ask(send_, cloud, subnets);
+  const Answer described = ask(send_, cloud, query);
   if (!described.reply.ok()) return described.reply;
-  const Answer group = ask(
-      send_, cloud, {{"Action", "DescribeSecurityGroups"}, {"GroupId.1", cloud.security_group}});
+  const Answer group = ask(send_, cloud,
+                           {{"Action", "DescribeSecurityGroups"},
+                            {"GroupId.1", setting(cloud.settings, security_group)}});
   if (!group.reply.ok()) return group.reply;
 
   // No image is known yet, so every answer but a denial is good.
-  LaunchRequest trial{"dry-run",
-                      "ami-00000000",
-                      "t3.micro",
-                      cloud.subnets.front(),
-                      cloud.security_group,
-                      false,
-                      {},
-                      {{owner_tag, owner}}};
+  LaunchRequest trial{"dry-run",      "ami-00000000", "t3.micro", cloud.placements.front(),
+                      cloud.settings, false,          {},         {{owner_tag, owner}}};
   Parameters dry_run = launch_parameters(trial);
   dry_run.emplace_back("DryRun", "true");
   const Answer launched = ask(send_, cloud, dry_run);

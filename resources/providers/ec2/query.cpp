@@ -8,6 +8,7 @@
 
 #include "manifests/ascii.hpp"
 #include "resources/cloud/driver.hpp"
+#include "resources/providers/ec2/settings.hpp"
 
 namespace cierzo::ec2 {
 namespace {
@@ -52,19 +53,19 @@ Response send_query(const Cloud& cloud, const Parameters& parameters) {
   for (const auto& [name, value] : parameters) form += name + "=" + form_encode(value) + "&";
   form.append("Version=").append(api_version);
 
-  const CloudCredentials& credentials = cloud.credentials;
-  const std::string token = "X-Amz-Security-Token: " + credentials.session_token;
+  const std::string key = credential(cloud, key_id), secret = credential(cloud, secret_key);
+  const std::string session = credential(cloud, session_token);
+  const std::string token = "X-Amz-Security-Token: " + session;
   const std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers(
-      credentials.session_token.empty() ? nullptr : curl_slist_append(nullptr, token.c_str()),
-      curl_slist_free_all);
-  const std::string signature = "aws:amz:" + cloud.region + ":ec2";
+      session.empty() ? nullptr : curl_slist_append(nullptr, token.c_str()), curl_slist_free_all);
+  const std::string signature = "aws:amz:" + cloud.location + ":ec2";
   Response response;
   std::array<char, CURL_ERROR_SIZE> error{};
   CURL* const curl = handle.get();
   curl_easy_setopt(curl, CURLOPT_URL, cloud.endpoint.c_str());
   curl_easy_setopt(curl, CURLOPT_AWS_SIGV4, signature.c_str());
-  curl_easy_setopt(curl, CURLOPT_USERNAME, credentials.key_id.c_str());
-  curl_easy_setopt(curl, CURLOPT_PASSWORD, credentials.secret.c_str());
+  curl_easy_setopt(curl, CURLOPT_USERNAME, key.c_str());
+  curl_easy_setopt(curl, CURLOPT_PASSWORD, secret.c_str());
   curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers.get());
   curl_easy_setopt(curl, CURLOPT_POSTFIELDS, form.c_str());
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, append_response);

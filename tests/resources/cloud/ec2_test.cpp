@@ -34,7 +34,9 @@ std::string item(const std::string& id, const std::string& state, const std::str
 
 class Ec2Driver : public testing::Test {
  protected:
-  Ec2Driver() { cloud.credentials = {"AKIAKEY", "the-secret", ""}; }
+  Ec2Driver() {
+    cloud.credentials = {{"access_key_id", "AKIAKEY"}, {"secret_access_key", "the-secret"}};
+  }
 
   CloudReply launch(Response response) {
     responses = {std::move(response)};
@@ -71,7 +73,7 @@ TEST_F(Ec2Driver, CapacityThrottlingAndATerminatedTokenAreRecognized) {
 }
 
 TEST_F(Ec2Driver, LackOfCapacityAfterAnAcceptedLaunchTriesTheNextTypeAtOnce) {
-  cloud.subnets = {"subnet-a"};
+  cloud.placements = {"subnet-a"};
   LaunchOrder order;
   order.overflow.types = {"large", "medium", "small"};
   LaunchHistory history;

@@ -88,7 +88,7 @@ FakeCloud::Vm& FakeCloud::add_vm(const LaunchRequest& request) {
   const Time now = now_();
   const CloudInstance seen{"i-" + std::to_string(vms_.size() + 1), VmState::pending,
                            request.tags.at(owner_tag), request.tags.at(launch_tag),
-                           "zone-of-" + request.subnet};
+                           "zone-of-" + request.placement};
   return vms_.emplace_back(Vm{seen, request, now, now + faults.invisible, now});
 }
 
@@ -101,9 +101,10 @@ CloudReply FakeCloud::run_instance(const LaunchRequest& request) {
   }
   if (request.user_data.size() > cloud_user_data_max) return {CloudError::refused, "too much data"};
   if (!request.image.starts_with("ami-")) return {CloudError::refused, "no image " + request.image};
-  if (faults.full.contains(request.type) || faults.full.contains(request.subnet) ||
+  if (faults.full.contains(request.type) || faults.full.contains(request.placement) ||
       random_.chance(faults.no_capacity)) {
-    return {CloudError::no_capacity, "no capacity for " + request.type + " in " + request.subnet};
+    return {CloudError::no_capacity,
+            "no capacity for " + request.type + " in " + request.placement};
   }
   // Only a call that arrives after its launch was given up can make a second instance.
   for (const Vm& vm : vms_) {
@@ -114,7 +115,8 @@ CloudReply FakeCloud::run_instance(const LaunchRequest& request) {
 }
 
 CloudReply FakeCloud::verify(const Cloud& cloud, const std::string&) {
-  if (cloud.credentials.secret == "wrong") return {CloudError::refused, "the key is not valid"};
+  if (cloud.credentials.at("secret_access_key") == "wrong")
+    return {CloudError::refused, "the key is not valid"};
   return refusal("list").value_or(CloudReply{});
 }
 

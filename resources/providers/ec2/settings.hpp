@@ -1,0 +1,18 @@
+// The settings and credentials of an EC2 region. Pure.
+#pragma once
+#include "resources/cloud/provider.hpp"
+
+namespace cierzo::ec2 {
+
+inline constexpr const char *region = "region", *subnets = "subnets",
+                            *security_group = "security_group";
+inline constexpr const char *key_id = "access_key_id", *secret_key = "secret_access_key",
+                            *session_token = "session_token";
+
+[[nodiscard]] const CloudProvider& provider();
+
+// These return an empty string for a missing entry.
+[[nodiscard]] std::string setting(const CloudSettings& settings, const char* key);
+[[nodiscard]] std::string credential(const Cloud& cloud, const char* key);
+
+}  // namespace cierzo::ec2
