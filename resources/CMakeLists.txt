@@ -6,7 +6,7 @@ find_package(OpenSSL REQUIRED COMPONENTS Crypto)
 # Pure libraries: no clock, thread, socket or log. Only schema/type_loader.cpp reads files.
 cierzo_library(common common DEPENDS manifests LINKS OpenSSL::Crypto)
 cierzo_library(autoscale_policy autoscale DEPENDS common)
-cierzo_library(model model model/cloud model/storage HOT DEPENDS autoscale_policy)
+cierzo_library(model model model/cloud model/network model/storage HOT DEPENDS autoscale_policy)
 cierzo_library(lab lab DEPENDS model)
 cierzo_library(filter filter DEPENDS model)
 cierzo_library(guest guest DEPENDS model LINKS nlohmann_json::nlohmann_json)

@@ -21,7 +21,7 @@
 #include "resources/cloud/driver.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/common/outcome.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 
 namespace cierzo::api {
 

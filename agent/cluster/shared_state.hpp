@@ -9,7 +9,7 @@
 
 #include "election/catalog/catalog.hpp"
 #include "election/membership/members.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 
 namespace cierzo {
 

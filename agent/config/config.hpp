@@ -16,7 +16,7 @@
 #include "manifests/diagnostic.hpp"
 #include "resources/common/ids.hpp"
 #include "resources/model/capacity.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/model/storage/replication.hpp"
 #include "resources/storage/ceph_config.hpp"
 #include "resources/storage/retention.hpp"

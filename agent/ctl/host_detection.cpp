@@ -17,7 +17,7 @@
 
 #include "agent/config/address.hpp"
 #include "resources/common/ipv4.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 
 namespace cierzo::ctl {
 namespace {

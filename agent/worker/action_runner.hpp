@@ -14,7 +14,7 @@
 #include "resources/guest/channel.hpp"
 #include "resources/guest/volumes.hpp"
 #include "resources/model/action.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/providers/compute.hpp"
 
 namespace cierzo {

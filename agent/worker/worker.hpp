@@ -33,7 +33,7 @@
 #include "monitor/health/guest_monitor.hpp"
 #include "monitor/inventory/report.hpp"
 #include "resources/common/executor.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/providers/drivers.hpp"
 
 namespace cierzo {

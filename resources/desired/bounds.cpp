@@ -7,7 +7,7 @@
 #include "resources/common/json.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
-#include "resources/model/ip_prefix.hpp"
+#include "resources/model/network/ip_prefix.hpp"
 
 namespace cierzo {
 namespace {

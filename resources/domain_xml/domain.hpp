@@ -8,7 +8,7 @@
 #include "resources/domain_xml/requirements.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/image.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/model/vm_metadata.hpp"
 
 namespace cierzo {

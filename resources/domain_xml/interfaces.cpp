@@ -7,7 +7,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/domain_xml/nodes.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 
 namespace cierzo {
 namespace {

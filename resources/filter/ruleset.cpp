@@ -7,7 +7,7 @@
 #include "manifests/join.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
-#include "resources/model/ip_prefix.hpp"
+#include "resources/model/network/ip_prefix.hpp"
 
 namespace cierzo {
 namespace {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/model/vm_metadata.hpp"
 
 namespace cierzo {

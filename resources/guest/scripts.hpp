@@ -13,7 +13,7 @@
 
 #include "resources/guest/volumes.hpp"
 #include "resources/model/cluster_state.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 
 namespace cierzo {
 

@@ -8,7 +8,7 @@
 #include "manifests/number.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/units.hpp"
-#include "resources/model/ip_prefix.hpp"
+#include "resources/model/network/ip_prefix.hpp"
 
 namespace cierzo {
 namespace {

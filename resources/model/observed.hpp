@@ -10,7 +10,7 @@
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/common/ids.hpp"
 #include "resources/model/instance.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/model/silence.hpp"
 
 namespace cierzo {

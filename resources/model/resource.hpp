@@ -13,8 +13,8 @@
 #include "manifests/value.hpp"
 #include "resources/autoscale/policy.hpp"
 #include "resources/common/ids.hpp"
-#include "resources/model/backup_policy.hpp"
 #include "resources/model/cloud/overflow.hpp"
+#include "resources/model/storage/backup_policy.hpp"
 #include "resources/model/storage/storage_traits.hpp"
 #include "resources/model/type.hpp"
 

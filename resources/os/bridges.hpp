@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 
 namespace cierzo {
 

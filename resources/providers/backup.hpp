@@ -13,7 +13,7 @@
 #include "resources/guest/command.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/instance.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/os/task_control.hpp"
 
 namespace cierzo {

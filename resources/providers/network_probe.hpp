@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 
 namespace cierzo {
 

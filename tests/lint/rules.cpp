@@ -25,7 +25,7 @@ const std::vector<Library>& libraries() {
       {"manifests", true, {"puppet"}},
       {"resources/common", true},
       {"resources/autoscale", true},
-      {"resources/model", true, {"cloud", "storage"}},
+      {"resources/model", true, {"cloud", "network", "storage"}},
       {"resources/lab", true},
       {"resources/filter", true},
       {"resources/guest", true},

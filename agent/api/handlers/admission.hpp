@@ -12,7 +12,7 @@
 #include "agent/proto/declarations.hpp"
 #include "resources/desired/host_access.hpp"
 #include "resources/model/cluster_state.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/storage/conflicts.hpp"
 
 namespace cierzo {

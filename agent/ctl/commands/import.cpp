@@ -10,7 +10,7 @@
 #include "manifests/print.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/units.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/os/files.hpp"
 
 namespace cierzo::ctl {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "resources/model/capacity.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/providers/drivers.hpp"
 #include "resources/storage/ceph_config.hpp"
 

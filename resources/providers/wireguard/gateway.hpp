@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "resources/cloud/gateway_driver.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 
 namespace cierzo::wireguard {
 

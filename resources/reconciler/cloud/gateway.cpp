@@ -6,7 +6,7 @@
 
 #include "manifests/join.hpp"
 #include "resources/model/cloud/view.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/reconciler/backoff.hpp"
 
 namespace cierzo::reconciler {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "resources/model/cloud/view.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/reconciler/cloud/gateway.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/reconciler/steps/start.hpp"

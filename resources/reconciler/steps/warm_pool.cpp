@@ -4,7 +4,7 @@
 #include <set>
 
 #include "resources/desired/desired.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"

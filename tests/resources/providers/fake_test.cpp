@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "resources/common/ipv4.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "tests/resources/providers/fixture.hpp"
 
 namespace cierzo {

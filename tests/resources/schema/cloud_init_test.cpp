@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "resources/desired/expand.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::test {

@@ -132,7 +132,7 @@ TEST(Messages, OfTheParsersAreAllTested) {
                            "resources/schema/conflicts.cpp",
                            "resources/domain_xml/template.cpp",
                            "resources/model/attribute_table.cpp",
-                           "resources/model/network.cpp",
+                           "resources/model/network/network.cpp",
                            "resources/schema/inline_roles.cpp",
                            "resources/schema/resource_parser.cpp",
                            "resources/schema/role_addresses.cpp",

@@ -10,7 +10,7 @@
 #include "resources/desired/expand.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/model/instance.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/schema/conflicts.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/resources/read.hpp"

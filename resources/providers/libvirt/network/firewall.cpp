@@ -5,7 +5,7 @@
 
 #include "manifests/join.hpp"
 #include "resources/common/text.hpp"
-#include "resources/model/ip_prefix.hpp"
+#include "resources/model/network/ip_prefix.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "resources/domain_xml/requirements.hpp"
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/providers/libvirt/connection.hpp"
 
 namespace cierzo::libvirt {

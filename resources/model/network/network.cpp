@@ -1,4 +1,4 @@
-#include "resources/model/network.hpp"
+#include "resources/model/network/network.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,4 +1,4 @@
-#include "resources/model/backup_policy.hpp"
+#include "resources/model/storage/backup_policy.hpp"
 
 #include <algorithm>
 
