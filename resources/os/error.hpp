@@ -19,6 +19,10 @@ struct Refused {
 
 [[noreturn]] inline void refuse(std::string text) { refuse(FailureKind::other, std::move(text)); }
 
+inline void require_ok(Outcome outcome) {
+  if (!outcome.ok()) throw Refused{std::move(outcome)};
+}
+
 // Runs `work` and converts its exceptions into an Outcome.
 template <class Call>
 Outcome guarded(Call work) {

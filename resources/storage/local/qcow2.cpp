@@ -13,7 +13,6 @@
 
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/digest.hpp"
-#include "resources/common/units.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/image_format.hpp"
@@ -56,6 +55,26 @@ void note_sizes(const Instance& instance, DiskOwner& owner) {
   owner.sized = instance.disk_bytes != 0;
   owner.volumes.clear();
   for (const auto& [name, volume] : instance.volumes) owner.volumes.insert(name);
+}
+
+DiskSet describe_files(const DiskOwner& owner, const std::string& root, const VolumePaths& volumes,
+                       const std::string& volumes_directory) {
+  DiskSet disks{.image = owner.image,
+                .volumes = volumes,
+                .stateful = owner.stateful,
+                .unused = owner.unused,
+                .cause = owner.image_changed ? RetentionCause::image_changed
+                         : owner.switched    ? RetentionCause::switched
+                                             : RetentionCause::replaced};
+  if (!owner.volumes_only) {
+    disks.root = root;
+    disks.base = backing_file(root);
+  }
+  for (const std::string& volume : owner.volumes) {
+    if (!volumes.contains(volume))
+      disks.missing[volume] = volumes_directory + "/" + volume + ".qcow2";
+  }
+  return disks;
 }
 
 bool is_mounted(const std::string& directory, const std::string& above) {
@@ -367,8 +386,8 @@ void Disks::note_use(const InstanceName& name, const Incarnation& incarnation) c
 
 // Rebases the overlay after the image directory has moved, if the image has the same name and
 // content.
-void Disks::follow_image(const InstanceName& name, const Image& image,
-                         const std::string& sample) const {
+void Disks::rebase_onto_moved_image(const InstanceName& name, const Image& image,
+                                    const std::string& sample) const {
   const std::string path = overlay_path(name), before = backing_file(path);
   const auto images = owner_of(name).samples;
   const auto created_on = images.find(before);
@@ -383,39 +402,21 @@ void Disks::follow_image(const InstanceName& name, const Image& image,
   refuse("qemu-img failed to rebase the disk onto " + image.path + ": " + ended.output);
 }
 
-// Returns true when the instance has an overlay of this image afterwards, and false when it needs a
-// new one because the manifest names another image.
-bool Disks::reuse_overlay(const StartVm& start, const Image& image,
-                          const std::string& sample) const {
-  const Instance& instance = start.instance;
-  const InstanceName& name = instance.name;
-  const std::string path = overlay_path(name);
-  commit_snapshots(path);
-  follow_image(name, image, sample);
-  const DiskOwner current = owner_of(name);
-  if (const std::string base = backing_file(path); base == image.path) {
-    check_image(name, current, image.path, sample);
-  } else if (instance.stateful && !current.unused && current.image == instance.image) {
-    // The manifest names the same image, so the disk is damaged or the image was replaced.
-    refuse(path + " is based on " + (base.empty() ? "no image" : base) + ", not on " + image.path +
-           "; repair it, or give up its data with: agentctl disk abandon " + name.value);
-  } else {
-    const std::vector<RetainedDisk> retained = retention_.list();
-    const auto earlier = std::find_if(retained.rbegin(), retained.rend(), [&](const auto& disk) {
-      return disk.instance == name && retention_.owner(name, disk.id).image_changed &&
-             backing_file(retention_.disk_path(name, disk.id)) == image.path;
-    });
-    if (earlier == retained.rend()) return false;
-    check_image(name, retention_.owner(name, earlier->id), image.path, sample);
-    set_aside(name, instance.stateful, {"the image was changed to " + instance.image}, true);
-    bring_back(name, earlier->id, current.last);
+InstanceDisks Disks::describe(const InstanceName& name) const {
+  InstanceDisks disks;
+  if (const std::string root = overlay_path(name); path_exists(root) && !is_expected(name))
+    disks.current = describe_files(owner_of(name), root, volumes(name), volumes_path(name));
+  for (const RetainedDisk& disk : retention_.list()) {
+    if (disk.instance == name) disks.retained.push_back(describe_retained(name, disk.id));
   }
-  change_owner(name, [&](DiskOwner& owner) {
-    owner.samples[image.path] = sample;
-    owner.image = instance.image;
-    owner.stateful = instance.stateful;
-  });
-  return true;
+  return disks;
+}
+
+DiskSet Disks::describe_retained(const InstanceName& name, const std::string& id) const {
+  DiskSet disks = describe_files(retention_.owner(name, id), retention_.disk_path(name, id),
+                                 retention_.volumes(name, id), volumes_path(name));
+  disks.id = id;
+  return disks;
 }
 
 bool Disks::prepare(const StartVm& start, const Image& image) const {
@@ -425,86 +426,74 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   clear_unfinished();
   if (path_exists(expected_path(name))) remove(name);
   const std::string path = overlay_path(name);
-  const bool present = path_exists(path);
-  if (present && !path_exists(owner_path(name))) {
+  if (path_exists(path) && !path_exists(owner_path(name))) {
     refuse(FailureKind::already_exists,
            path + " was not created by Cierzo; move it away or rename the resource");
   }
-  if (!present && start.existing_disk) refuse(FailureKind::not_found, path + " is missing");
   const std::string sample = sample_of(image.path);
-  const bool may_reuse = present && !start.new_disk;
-  if (may_reuse) check_volumes(instance);
-  const bool is_new = !may_reuse || !reuse_overlay(start, image, sample);
-  if (is_new) make_root_disk(start, image, sample);
+  if (path_exists(path) && !start.new_disk) {
+    commit_snapshots(path);
+    rebase_onto_moved_image(name, image, sample);
+  }
+  const StartPlan plan = plan_start(describe(name), start, image.path);
+  require_ok(plan.refusal);
+  if (plan.root == StartPlan::Root::create) {
+    make_root_disk(start, plan, image, sample);
+  } else if (plan.root == StartPlan::Root::keep) {
+    check_image(name, owner_of(name), image.path, sample);
+  } else {
+    check_image(name, retention_.owner(name, plan.earlier), image.path, sample);
+    const Incarnation last = owner_of(name).last;
+    set_aside(name, instance.stateful, *plan.superseded);
+    bring_back(name, plan.earlier, last);
+  }
+  change_owner(name, [&](DiskOwner& owner) {
+    owner.samples[image.path] = sample;
+    owner.image = instance.image;
+    owner.stateful = instance.stateful;
+  });
   grow_disk(path, instance.disk_bytes);
 
-  VolumePaths undeclared = volumes(name);
-  retention_.drop_links(name, undeclared);
-  for (const auto& [volume, file] : undeclared) commit_snapshots(file);
-  std::erase_if(undeclared, [&](const auto& one) { return instance.volumes.contains(one.first); });
-  retain_volumes(name, undeclared, "removed from the manifest");
+  const VolumePaths present = volumes(name);
+  retention_.drop_links(name, present);
+  for (const auto& [volume, file] : present) commit_snapshots(file);
+  retain_volumes(name, select_volumes(present, plan.removed_volumes), removed_volume_reason);
   provide_volumes(volumes_path(name), instance.volumes);
   change_owner(name, [&](DiskOwner& owner) { note_sizes(instance, owner); });
-  return is_new;
-}
-
-// A stateful instance must not get an empty volume in place of one that has its data.
-void Disks::check_volumes(const Instance& instance) const {
-  const DiskOwner owner = owner_of(instance.name);
-  if (!instance.stateful || owner.unused) return;
-  const VolumePaths present = volumes(instance.name);
-  const std::string give_up = "give up the data with: agentctl disk abandon " + instance.name.value;
-  for (const std::string& volume : owner.volumes) {
-    if (present.contains(volume) || !instance.volumes.contains(volume)) continue;
-    refuse(volumes_path(instance.name) + "/" + volume + ".qcow2 is missing; restore it, or " +
-           give_up);
-  }
-  const bool other_image = !owner.image.empty() && owner.image != instance.image;
-  if (owner.stateful && other_image && present.empty() && !instance.volumes.empty()) {
-    refuse("the data is not on volumes yet; start the VM once with its volumes and the image " +
-           owner.image + ", or " + give_up);
-  }
+  return plan.root == StartPlan::Root::create;
 }
 
 // Gives the instance a new overlay, and retains the one that it has.
-void Disks::make_root_disk(const StartVm& start, const Image& image,
+void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Image& image,
                            const std::string& sample) const {
   const Instance& instance = start.instance;
   const InstanceName& name = instance.name;
   const std::string path = overlay_path(name);
-  const bool present = path_exists(path), image_changed = present && !start.new_disk;
-  if (!present) clear_volumes(name);
+  if (!plan.superseded) clear_volumes(name);
   DiskOwner owner;
   owner.id = new_id();
   owner.image = instance.image;
   owner.samples[image.path] = sample;
-  owner.fresh = start.new_disk || present;
+  owner.fresh = plan.fresh;
   owner.stateful = instance.stateful;
   // The disk of another image takes the old one's place in the catalog's record, even if its first
   // start fails.
   const DiskOwner before = owner_of(name);
-  owner.unused = !image_changed || before.unused;
+  owner.unused = !plan.keeps_volumes || before.unused;
   owner.last = owner.unused ? start.incarnation : before.last;
-  if (image_changed) owner.volumes = before.volumes;
+  if (plan.keeps_volumes) owner.volumes = before.volumes;
   const auto write = [&] { change_owner(name, [&](DiskOwner& stored) { stored = owner; }); };
   // The old disk stays in place until the new one exists. No disk is ever without an owner file.
-  if (!present) write();
+  if (!plan.superseded) write();
   const std::string made = path + std::string(unfinished_suffix);
   make_overlay(image, {}, made);
-  // A disk that replaces another one is as large as the image, because a failover must not fail.
-  if (const std::uint64_t least = virtual_size(made);
-      !owner.fresh && instance.disk_bytes != 0 && instance.disk_bytes < least) {
+  if (Outcome size = check_root_size(instance, plan, virtual_size(made)); !size.ok()) {
     remove(name);
-    refuse("disk_size is " + print_disk_size(instance.disk_bytes) + ", but the image " +
-           instance.image + " has " + print_disk_space(least) +
-           " and cannot shrink; raise or remove disk_size");
+    throw Refused{std::move(size)};
   }
-  if (present) {
-    set_aside(name, instance.stateful,
-              {image_changed ? "the image was changed to " + instance.image
-                             : "the VM was restarted on a new disk"},
-              image_changed);
-    if (!image_changed) remove_volumes(volumes_path(name));
+  if (plan.superseded) {
+    set_aside(name, instance.stateful, *plan.superseded);
+    if (!plan.keeps_volumes) remove_volumes(volumes_path(name));
     write();
   }
   drop_snapshots(path);
@@ -544,16 +533,15 @@ void Disks::clear_volumes(const InstanceName& name) const {
 
 // Moves the overlay into the retention area, or deletes it if it has no data. The owner file and
 // the volumes stay.
-void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
-                      bool image_changed) const {
+void Disks::set_aside(const InstanceName& name, bool stateful, const Supersession& why) const {
   const std::string path = overlay_path(name);
   if (!path_exists(path) || !path_exists(owner_path(name))) return;
   DiskOwner owner = owner_of(name);
   if (owner.unused || path_exists(expected_path(name))) return remove_file(path);
   owner.stateful = owner.stateful || stateful;
-  owner.reason = reason.text;
-  owner.switched = reason.switched;
-  owner.image_changed = image_changed;
+  owner.reason = why.reason;
+  owner.switched = why.cause == RetentionCause::switched;
+  owner.image_changed = why.cause == RetentionCause::image_changed;
   for (const auto& [volume, file] : volumes(name)) commit_snapshots(file);
   try {
     retention_.add(name, files_of(name), owner);
@@ -587,7 +575,8 @@ void Disks::bring_back(const InstanceName& name, const std::string& id,
 
 void Disks::retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const {
   check_mounted();
-  set_aside(name, stateful, reason, false);
+  set_aside(name, stateful,
+            {reason.switched ? RetentionCause::switched : RetentionCause::replaced, reason.text});
   clear_volumes(name);
   remove(name);
 }
@@ -595,31 +584,27 @@ void Disks::retain(const InstanceName& name, bool stateful, const RetentionReaso
 void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const {
   check_mounted();
   if (restore_shared_disk(retention_, name, restore.id)) return;
-  const std::string base = backing_file(retention_.disk_path(name, restore.id));
-  const DiskOwner owner = retention_.owner(name, restore.id);
-  if (path_exists(base)) check_image(name, owner, base, sample_of(base));
+  const DiskSet wanted = describe_retained(name, restore.id);
+  if (path_exists(wanted.base))
+    check_image(name, retention_.owner(name, restore.id), wanted.base, sample_of(wanted.base));
   if (path_exists(overlay_path(name)) && !path_exists(owner_path(name))) {
     refuse(FailureKind::already_exists,
            overlay_path(name) + " was not created by Cierzo; move it away");
   }
-  const RetentionReason reason{switched_to_disk(restore.id), true};
-  if (!path_exists(overlay_path(name)) || owner_of(name).unused || is_expected(name)) {
-    if (!owner.volumes.empty() && retention_.volumes(name, restore.id).empty()) {
-      refuse("disk " + restore.id + " is only a root disk, and the volumes of " + name.value +
-             " are not on this host");
-    }
-    retain(name, owner.stateful, reason);
-  }
-  if (owner.volumes_only) return restore_volumes(name, restore);
-  set_aside(name, owner.stateful, reason, false);
+  const std::optional<DiskSet> current = describe(name).current;
+  const DiskRestorePlan plan = plan_restore(name, current, wanted);
+  require_ok(plan.refusal);
+  if (!current || current->unused) retain(name, wanted.stateful, {plan.superseded.reason, true});
+  if (plan.root != StartPlan::Root::bring_back) return restore_volumes(name, restore, plan);
+  set_aside(name, wanted.stateful, plan.superseded);
   remove_root_disk(name);
   bring_back(name, restore.id, restore.incarnation);
 }
 
-// Restores a retained directory that has no root disk. Without one of its own, the instance gets a
-// new one. An interrupted call can be repeated.
-void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore) const {
-  if (!path_exists(overlay_path(name))) {
+// Restores a retained directory that has no root disk. An interrupted call can be repeated.
+void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore,
+                            const DiskRestorePlan& plan) const {
+  if (plan.root == StartPlan::Root::create) {
     const DiskOwner retained = retention_.owner(name, restore.id);
     StartVm start;
     start.instance.name = name;
@@ -627,13 +612,11 @@ void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore
     start.instance.stateful = retained.stateful;
     start.incarnation = restore.incarnation;
     const Image image = find(retained.image);
-    make_root_disk(start, image, sample_of(image.path));
+    make_root_disk(start, plan_start({}, start, image.path), image, sample_of(image.path));
     change_owner(name, [&](DiskOwner& owner) { owner.volumes = retained.volumes; });
   }
   const VolumePaths restored = retention_.volumes(name, restore.id);
-  VolumePaths displaced = volumes(name);
-  std::erase_if(displaced, [&](const auto& volume) { return !restored.contains(volume.first); });
-  retain_volumes(name, displaced, switched_to_disk(restore.id));
+  retain_volumes(name, select_volumes(volumes(name), plan.displaced), plan.superseded.reason);
   remove_file(stamp_path(name));
   link_volumes(restored, volumes_path(name));
   note_use(name, std::max(restore.incarnation, owner_of(name).last));

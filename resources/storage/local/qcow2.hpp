@@ -59,18 +59,9 @@ class Disks {
   // The file of UEFI variables. libvirt creates it, and it is retained or removed with its disk.
   [[nodiscard]] std::string nvram_path(const InstanceName& name) const;
 
-  // Makes sure that the instance has an overlay of the image, with mode 0600. Returns true when the
-  // overlay is new: there was none, `new_disk` asks for one, or the manifest names another image.
-  // The disk that a new one supersedes is retained. When the manifest goes back to an earlier
-  // image, the retained disk of that image is used again.
-  //
-  // The disks get their declared sizes, but never shrink. Volumes stay when the image changes, and
-  // are retained with the overlay for `new_disk`. A volume that is no longer declared is retained.
-  //
-  // Refuses when a stateful instance has lost a volume, or would leave its data behind on the root
-  // disk of another image. Refuses when a foreign file has the overlay's name, when `existing_disk`
-  // is not met, and when the image was changed under the disk, which holds only the blocks that
-  // differ from it.
+  // Carries out plan_start(), and returns true when the overlay is new. The files have mode 0600.
+  // It also refuses when a foreign file has the overlay's name, and when the image was changed
+  // under the disk, which holds only the blocks that differ from it.
   bool prepare(const StartVm& start, const Image& image) const;
 
   // Records durably that this incarnation is about to run on the overlay. Does nothing if a later
@@ -112,8 +103,7 @@ class Disks {
   void remove(const InstanceName& name) const;
   // Like remove(), but moves an overlay that a VM has run on into the retention area.
   void retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const;
-  // Exchanges the overlay, if there is one, for a retained disk. The volumes of that disk replace
-  // those of the same name, and other volumes stay.
+  // Carries out plan_restore().
   void restore(const InstanceName& name, const RestoreDisk& restore) const;
   [[nodiscard]] const RetentionArea& retention() const { return retention_; }
 
@@ -130,19 +120,20 @@ class Disks {
   [[nodiscard]] DiskOwner owner_of(const InstanceName& name) const;
   // Reads the owner file, and writes what `change` makes of it.
   void change_owner(const InstanceName& name, const std::function<void(DiskOwner&)>& change) const;
-  [[nodiscard]] bool reuse_overlay(const StartVm& start, const Image& image,
-                                   const std::string& sample) const;
-  void make_root_disk(const StartVm& start, const Image& image, const std::string& sample) const;
-  void check_volumes(const Instance& instance) const;
+  [[nodiscard]] InstanceDisks describe(const InstanceName& name) const;
+  [[nodiscard]] DiskSet describe_retained(const InstanceName& name, const std::string& id) const;
+  void make_root_disk(const StartVm& start, const StartPlan& plan, const Image& image,
+                      const std::string& sample) const;
   void retain_volumes(const InstanceName& name, const VolumePaths& paths,
                       const std::string& reason) const;
   void clear_volumes(const InstanceName& name) const;
-  void restore_volumes(const InstanceName& name, const RestoreDisk& restore) const;
+  void restore_volumes(const InstanceName& name, const RestoreDisk& restore,
+                       const DiskRestorePlan& plan) const;
   void remove_root_disk(const InstanceName& name) const;
-  void set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
-                 bool image_changed) const;
+  void set_aside(const InstanceName& name, bool stateful, const Supersession& why) const;
   void bring_back(const InstanceName& name, const std::string& id, const Incarnation& last) const;
-  void follow_image(const InstanceName& name, const Image& image, const std::string& sample) const;
+  void rebase_onto_moved_image(const InstanceName& name, const Image& image,
+                               const std::string& sample) const;
   void check_mounted() const;
   void clear_unfinished() const;
 

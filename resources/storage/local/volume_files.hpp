@@ -5,11 +5,9 @@
 #include <map>
 #include <string>
 
-#include "resources/model/resource.hpp"
+#include "resources/storage/disk_rules.hpp"
 
 namespace cierzo {
-
-using VolumePaths = std::map<std::string, std::string>;  // By the name of the volume.
 
 // Lists the volumes. A directory that is missing has none.
 [[nodiscard]] VolumePaths volumes_in(const std::string& directory);

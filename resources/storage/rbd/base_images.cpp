@@ -50,9 +50,10 @@ Device BaseImages::find_or_import(const Image& file, const std::string& host, Du
   std::unique_lock lock(mutex_);
   std::shared_future<Device>& entry = running_[identity];
   if (!entry.valid())
-    entry = std::async(std::launch::async, [this, file, host] { return import(file, host); });
+    entry = std::async(launch_, [this, file, host] { return import(file, host); });
   const std::shared_future<Device> result = entry;
   lock.unlock();
+  if (launch_ == std::launch::deferred) result.wait();
   if (result.wait_for(wait) != std::future_status::ready)
     refuse(FailureKind::unreachable, file.path + " is still being imported into Ceph");
   lock.lock();

@@ -14,7 +14,8 @@ namespace cierzo::rbd {
 class BaseImages {
  public:
   // The pool must outlive this object, and be canceled before this object ends.
-  BaseImages(Pool& pool, std::string prefix) : pool_(pool), prefix_(std::move(prefix)) {}
+  BaseImages(Pool& pool, std::string prefix, std::launch launch)
+      : pool_(pool), prefix_(std::move(prefix)), launch_(launch) {}
 
   // Returns the base image PREFIX.base.DIGEST that has the file's content. An import that takes
   // longer than `wait` continues, and the call refuses with `unreachable` so that it is repeated.
@@ -26,6 +27,7 @@ class BaseImages {
 
   Pool& pool_;
   const std::string prefix_;
+  const std::launch launch_;
   std::mutex importing_;                        // The host has one scratch image.
   std::map<std::string, std::string> digests_;  // By the identity of the files. Under importing_.
   std::mutex mutex_;

@@ -8,14 +8,17 @@
 
 #include "resources/os/error.hpp"
 
+namespace cierzo {
+NLOHMANN_JSON_SERIALIZE_ENUM(RetentionCause, {{RetentionCause::replaced, "replaced"},
+                                              {RetentionCause::image_changed, "image_changed"},
+                                              {RetentionCause::switched, "switched"},
+                                              {RetentionCause::unused, "unused"}})
+}  // namespace cierzo
+
 namespace cierzo::rbd {
 
-NLOHMANN_JSON_SERIALIZE_ENUM(Retained::Cause, {{Retained::Cause::replaced, "replaced"},
-                                               {Retained::Cause::image_changed, "image_changed"},
-                                               {Retained::Cause::switched, "switched"},
-                                               {Retained::Cause::unused, "unused"}})
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Device, name, bytes)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(DiskSet, id, image, root, volumes, fresh)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ImageSet, id, image, root, volumes, fresh)
 
 namespace {
 
@@ -26,9 +29,10 @@ std::string dump(const json& value) {
 }
 
 Retained read_retained(const json& from) {
-  return {{from.at("instance").get<std::string>()}, from.at("disks").get<DiskSet>(),
-          from.at("cause").get<Retained::Cause>(),  from.at("stateful").get<bool>(),
-          from.at("at").get<std::int64_t>(),        from.at("reason").get<std::string>()};
+  return {{from.at("instance").get<std::string>()}, from.at("disks").get<ImageSet>(),
+          from.at("cause").get<RetentionCause>(),   from.at("stateful").get<bool>(),
+          from.at("at").get<std::int64_t>(),        from.at("reason").get<std::string>(),
+          from.value("left_in_use", VolumePaths{})};
 }
 
 Writer read_writer(const json& from) {
@@ -45,7 +49,7 @@ void read_entry(const std::string& key, const std::string& value, Index& index) 
   if (key.starts_with(cluster_key)) index.clusters[name] = value;
   if (key.starts_with(disks_key)) {  // The keys come in order.
     const InstanceName instance{name.substr(0, name.find('/'))};
-    index.disks[instance] = json::parse(value).get<DiskSet>();
+    index.disks[instance] = json::parse(value).get<ImageSet>();
     index.disks_keys[instance].push_back(key);
   }
   if (key.starts_with(retained_key)) index.retained[name] = read_retained(json::parse(value));
@@ -106,7 +110,7 @@ bool has_newer_version(const Index& index, const InstanceName& name, const Autho
   });
 }
 
-std::string encode(const DiskSet& disks) { return dump(disks); }
+std::string encode(const ImageSet& disks) { return dump(disks); }
 
 std::string encode(const Retained& retained) {
   return dump({{"instance", retained.instance.value},
@@ -114,7 +118,8 @@ std::string encode(const Retained& retained) {
                {"cause", retained.cause},
                {"stateful", retained.stateful},
                {"at", retained.at},
-               {"reason", retained.reason}});
+               {"reason", retained.reason},
+               {"left_in_use", retained.left_in_use}});
 }
 
 std::string encode(const Writer& writer) {
@@ -127,7 +132,7 @@ std::string encode(const Writer& writer) {
                {"clients", writer.clients}});
 }
 
-std::set<std::string> images_of(const DiskSet& disks) {
+std::set<std::string> images_of(const ImageSet& disks) {
   std::set<std::string> images;
   if (!disks.root.name.empty()) images.insert(disks.root.name);
   for (const auto& [name, volume] : disks.volumes) images.insert(volume.name);

@@ -2,7 +2,7 @@
 // image PREFIX.index. Pure. (docs/design/STORAGE.md, "Ceph RBD")
 //
 //   cluster/ID        the cluster that owns the prefix; the value identifies the index
-//   disks/INSTANCE/V  a DiskSet of the instance; the one with the highest version V is current
+//   disks/INSTANCE/V  an ImageSet of the instance; the one with the highest version V is current
 //   retained/ID       a Retained disk set
 //   writer/ID         the Writer of a VM that may exist
 //   trash/IMAGE       an image that is deleted once no disk set has it
@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/storage/disk_rules.hpp"
 #include "resources/storage/rbd/pool.hpp"
 
 namespace cierzo::rbd {
@@ -27,23 +28,23 @@ struct Device {
 };
 
 // The disks of one instance.
-struct DiskSet {
+struct ImageSet {
   std::string id;     // Identifies the root disk: eight random hexadecimal digits.
   std::string image;  // The root disk's base image, as the manifest named it.
   Device root;        // It has no name in a retained set that has only volumes.
   std::map<std::string, Device> volumes;
   bool fresh = false;  // RootDisk::fresh
-  bool operator==(const DiskSet&) const = default;
+  bool operator==(const ImageSet&) const = default;
 };
 
 struct Retained {
-  enum class Cause { replaced, image_changed, switched, unused };
   InstanceName instance;
-  DiskSet disks;
-  Cause cause = Cause::replaced;  // `unused`: its instance was scaled in or left the pool.
+  ImageSet disks;
+  RetentionCause cause = RetentionCause::replaced;
   bool stateful = false;
   std::int64_t at = 0;  // Seconds since 1970.
   std::string reason;
+  VolumePaths left_in_use{};  // The volumes that stayed when its root disk was retained.
 };
 
 // The Ceph clients of one QEMU process.
@@ -63,7 +64,7 @@ inline constexpr const char* trash_key = "trash/";
 // The maps are ordered by the part of the key after the slash.
 struct Index {
   std::map<std::string, std::string> clusters;
-  std::map<InstanceName, DiskSet> disks;
+  std::map<InstanceName, ImageSet> disks;
   std::map<InstanceName, std::vector<std::string>> disks_keys;  // The current one is last.
   std::map<std::string, Retained> retained;  // Without entries that are also current.
   std::map<std::string, Writer> writers;
@@ -79,9 +80,9 @@ struct Author {
   Incarnation incarnation;
 };
 
-// Returns the key for the instance's next DiskSet. Ceph's tools have no compare-and-swap, so a host
-// that was lost during a start can write long after its successor. Its version then has the same
-// number, and its lower incarnation loses.
+// Returns the key for the instance's next ImageSet. Ceph's tools have no compare-and-swap, so a
+// host that was lost during a start can write long after its successor. Its version then has the
+// same number, and its lower incarnation loses.
 [[nodiscard]] std::string next_disks_key(const Index& index, const InstanceName& name,
                                          const Author& author);
 
@@ -92,10 +93,10 @@ struct Author {
 [[nodiscard]] bool has_newer_version(const Index& index, const InstanceName& name,
                                      const Author& author);
 
-[[nodiscard]] std::string encode(const DiskSet& disks);
+[[nodiscard]] std::string encode(const ImageSet& disks);
 [[nodiscard]] std::string encode(const Retained& retained);
 [[nodiscard]] std::string encode(const Writer& writer);
 
-[[nodiscard]] std::set<std::string> images_of(const DiskSet& disks);
+[[nodiscard]] std::set<std::string> images_of(const ImageSet& disks);
 
 }  // namespace cierzo::rbd

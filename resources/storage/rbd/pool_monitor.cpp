@@ -26,19 +26,21 @@ RetainedDisk describe(const std::string& id, const Retained& retained) {
   for (const auto& [name, volume] : retained.disks.volumes) disk.bytes += volume.bytes;
   disk.retained_at = retained.at;
   disk.reason = retained.reason;
-  disk.switched = retained.cause == Retained::Cause::switched;
+  disk.switched = retained.cause == RetentionCause::switched;
   disk.pooled = true;
   return disk;
 }
 
 }  // namespace
 
-PoolMonitor::PoolMonitor(const CephConfig& config, Pool& pool)
+PoolMonitor::PoolMonitor(const CephConfig& config, Pool& pool, std::launch launch)
     : config_(config),
       pool_(pool),
       index_image_(config.prefix + ".index"),
-      health_{FailureKind::unreachable, "Ceph has not answered yet"},
-      thread_([this] { run(); }) {}
+      launch_(launch),
+      health_{FailureKind::unreachable, "Ceph has not answered yet"} {
+  if (launch_ == std::launch::async) thread_ = std::thread([this] { run(); });
+}
 
 PoolMonitor::~PoolMonitor() {
   {
@@ -47,7 +49,7 @@ PoolMonitor::~PoolMonitor() {
   }
   pool_.cancel();
   wake_.notify_all();
-  thread_.join();
+  if (thread_.joinable()) thread_.join();
 }
 
 void PoolMonitor::set_owner(const StorageOwner& owner) {
@@ -62,19 +64,27 @@ StorageOwner PoolMonitor::owner() const {
   return owner_;
 }
 
+void PoolMonitor::check_unless_threaded(bool mark) {
+  if (launch_ == std::launch::async || owner().cluster.empty()) return;
+  check(mark);
+  if (emptying_.valid()) emptying_.get();
+}
+
 std::string PoolMonitor::identify(bool mark) {
+  check_unless_threaded(mark);
   std::unique_lock lock(mutex_);
   if (std::exchange(marked_, mark) != mark && mark) {
     due_ = true;
     wake_.notify_all();
   }
-  wake_.wait_for(lock, identify_wait, [&] {
+  wake_.wait_for(lock, thread_.joinable() ? identify_wait : 0s, [&] {
     return !identity_.empty() && !(mark && identity_.starts_with(unmarked_identity));
   });
   return identity_.empty() ? unavailable_identity + health_.text : identity_;
 }
 
-void PoolMonitor::list(DiskInventory& disks) const {
+void PoolMonitor::list(DiskInventory& disks) {
+  check_unless_threaded(false);
   const std::lock_guard lock(mutex_);
   const bool timed_out = health_.kind == FailureKind::unreachable && !identity_.empty();
   disks.pool.access = health_.ok() ? PoolAccess::usable
@@ -163,7 +173,7 @@ void PoolMonitor::check(bool mark) {
   // Deleting a large image takes minutes. The next check retries after a failure.
   const bool is_idle = !emptying_.valid() || emptying_.wait_for(0s) == std::future_status::ready;
   if (is_idle && !index.trash.empty()) {
-    emptying_ = std::async(std::launch::async, [this, trash = index.trash] {
+    emptying_ = std::async(launch_, [this, trash = index.trash] {
       for (const std::string& image : trash) {
         (void)guarded([&] {
           pool_.remove(image);

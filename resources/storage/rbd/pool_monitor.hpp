@@ -18,8 +18,9 @@ namespace cierzo::rbd {
 
 class PoolMonitor {
  public:
-  // Both must outlive this object. The destructor cancels the pool's calls.
-  PoolMonitor(const CephConfig& config, Pool& pool);
+  // Both must outlive this object. The destructor cancels the pool's calls. `launch` is
+  // Environment::launch.
+  PoolMonitor(const CephConfig& config, Pool& pool, std::launch launch);
   ~PoolMonitor();
   PoolMonitor(const PoolMonitor&) = delete;
   PoolMonitor& operator=(const PoolMonitor&) = delete;
@@ -31,7 +32,7 @@ class PoolMonitor {
   // See HostStorage::identify(). With `mark`, the index is created. It waits at most 3 s.
   [[nodiscard]] std::string identify(bool mark);
   // These two return the last known state at once.
-  void list(DiskInventory& disks) const;
+  void list(DiskInventory& disks);
   [[nodiscard]] std::optional<std::uint64_t> free_bytes() const;
 
   // Reads the index now, which also updates list(). Refuses unless this cluster owns it. While the
@@ -45,6 +46,7 @@ class PoolMonitor {
  private:
   void run();
   void check(bool mark);
+  void check_unless_threaded(bool mark);
   Index load();
   [[nodiscard]] Index claim(Index index, const std::string& cluster);
   void require_no_rival(const Index& index, const std::string& cluster) const;
@@ -52,6 +54,7 @@ class PoolMonitor {
   const CephConfig& config_;
   Pool& pool_;
   const std::string index_image_;
+  const std::launch launch_;
 
   mutable std::mutex mutex_;
   std::condition_variable wake_;

@@ -11,28 +11,15 @@
 
 #include "resources/common/units.hpp"
 #include "resources/os/error.hpp"
-#include "resources/storage/local/owner_file.hpp"
-#include "resources/storage/local/retention_area.hpp"
+#include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
 
 namespace cierzo::rbd {
 namespace {
 
-using Cause = Retained::Cause;
-
 // A start occupies a thread that other VMs need, so it does not wait for a long import.
 constexpr Duration import_wait = std::chrono::seconds(10);
 constexpr const char* not_configured = "its agentd.yaml has no `ceph` section";
-
-// The instance's newest retained disks that `matches` accepts, or nullptr.
-template <class Predicate>
-const Retained* find_newest(const Index& index, const InstanceName& name, Predicate matches) {
-  const Retained* newest = nullptr;
-  for (const auto& [id, one] : index.retained) {
-    if (one.instance == name && matches(one) && (!newest || one.at > newest->at)) newest = &one;
-  }
-  return newest;
-}
 
 Clients recorded_clients(const Index& index, const InstanceName& name) {
   Clients clients;
@@ -42,63 +29,62 @@ Clients recorded_clients(const Index& index, const InstanceName& name) {
   return clients;
 }
 
-// The disks that a start uses, and those that they supersede.
-struct Choice {
-  DiskSet disks;  // The root's name is empty if a new root disk is needed.
-  std::optional<Retained> superseded{};
-};
-
-Choice choose_disks(const Index& index, const StartVm& start) {
-  const Instance& instance = start.instance;
-  Choice choice;
-  if (const auto current = index.disks.find(instance.name); current != index.disks.end()) {
-    choice.disks = current->second;
-  } else if (instance.stateful) {
-    const auto is_unused = [](const Retained& one) { return one.cause == Cause::unused; };
-    if (const Retained* found = find_newest(index, instance.name, is_unused))
-      choice.disks = found->disks;
-  }
-  const DiskSet old = choice.disks;
-  if (old.id.empty() || (!start.new_disk && old.image == instance.image)) return choice;
-  choice.disks = {};
-  choice.disks.fresh = true;
-  if (start.new_disk) {
-    choice.superseded = {instance.name,     old, Cause::replaced,
-                         instance.stateful, 0,   "the VM was restarted on a new disk"};
-    return choice;
-  }
-  if (instance.stateful && old.volumes.empty() && !instance.volumes.empty()) {
-    refuse("the data is not on volumes yet; start the VM once with its volumes and the image " +
-           old.image + ", or give up the data with: agentctl disk abandon " + instance.name.value);
-  }
-  // A rollback of the image returns to the root disk that it had. The volumes stay in either case.
-  const Retained* earlier = find_newest(index, instance.name, [&](const Retained& one) {
-    return one.cause == Cause::image_changed && one.disks.image == instance.image;
-  });
-  if (earlier) choice.disks = earlier->disks;
-  choice.disks.volumes = old.volumes;
-  choice.superseded = {instance.name,     old, Cause::image_changed,
-                       instance.stateful, 0,   "the image was changed to " + instance.image};
-  choice.superseded->disks.volumes.clear();
-  return choice;
+DiskSet describe(const ImageSet& images) {
+  DiskSet disks{images.id, images.root.name, images.image, images.image};
+  for (const auto& [name, volume] : images.volumes) disks.volumes[name] = volume.name;
+  return disks;
 }
 
-// A volume that stayed would hide newer files on the root disk once it is declared again.
-DiskSet take_undeclared_volumes(const Instance& instance, DiskSet& disks) {
-  DiskSet taken{{}, disks.image, {}, disks.volumes};
-  const auto is_declared = [&](const auto& one) { return instance.volumes.contains(one.first); };
-  std::erase_if(taken.volumes, is_declared);
-  std::erase_if(disks.volumes, std::not_fn(is_declared));
+DiskSet describe(const Retained& retained) {
+  DiskSet disks = describe(retained.disks);
+  disks.missing = retained.left_in_use;
+  disks.cause = retained.cause;
+  return disks;
+}
+
+InstanceDisks describe(const Index& index, const InstanceName& name) {
+  InstanceDisks disks;
+  if (index.disks.contains(name)) disks.current = describe(index.disks.at(name));
+  for (const auto& [id, retained] : index.retained) {
+    if (retained.instance == name) disks.retained.push_back(describe(retained));
+  }
+  std::ranges::stable_sort(disks.retained, {},
+                           [&](const DiskSet& one) { return index.retained.at(one.id).at; });
+  return disks;
+}
+
+// Moves these volumes from `disks` to a set of their own, which has no root disk.
+ImageSet take_volumes(ImageSet& disks, const std::set<std::string>& names) {
+  const ImageSet taken{{}, disks.image, {}, select_volumes(disks.volumes, names)};
+  for (const std::string& name : names) disks.volumes.erase(name);
   return taken;
+}
+
+// Returns the entry that retains `old`, without the volumes that stay in use.
+Retained supersede(const InstanceName& name, ImageSet old, const ImageSet& next, bool stateful,
+                   const Supersession& why) {
+  Retained retained{name, {}, why.cause, stateful, 0, why.reason};
+  for (const auto& [volume, device] : next.volumes) {
+    const auto same = old.volumes.find(volume);
+    if (same == old.volumes.end() || same->second.name != device.name) continue;
+    retained.left_in_use[volume] = device.name;
+    old.volumes.erase(same);
+  }
+  retained.disks = std::move(old);
+  return retained;
 }
 
 }  // namespace
 
-RbdStorage::RbdStorage(CephConfig config, std::unique_ptr<Pool> pool, StorageDriver& files)
-    : config_(std::move(config)), pool_(std::move(pool)), files_(files) {
+RbdStorage::RbdStorage(CephConfig config, std::unique_ptr<Pool> pool, StorageDriver& files,
+                       Environment environment)
+    : config_(std::move(config)),
+      environment_(std::move(environment)),
+      pool_(std::move(pool)),
+      files_(files) {
   if (!pool_) return;
-  bases_.emplace(*pool_, config_.prefix);
-  monitor_.emplace(config_, *pool_);
+  bases_.emplace(*pool_, config_.prefix, environment_.launch);
+  monitor_.emplace(config_, *pool_, environment_.launch);
 }
 
 void RbdStorage::set_owner(const StorageOwner& owner) {
@@ -127,7 +113,7 @@ void RbdStorage::unset(const std::string& key) { pool_->unset(monitor_->index_im
 
 // Makes these the instance's disks. The first write is the commit point.
 void RbdStorage::commit(const Index& index, const InstanceName& name,
-                        const Incarnation& incarnation, const DiskSet& disks) {
+                        const Incarnation& incarnation, const ImageSet& disks) {
   set(next_disks_key(index, name, {monitor_->owner().cluster, incarnation}), encode(disks));
   if (!index.disks_keys.contains(name)) return;
   for (const std::string& key : index.disks_keys.at(name)) unset(key);
@@ -180,7 +166,7 @@ void RbdStorage::fence(const Index& index, const InstanceName& name) {
     for (const std::string& client : writer.clients) {
       if (is_local(writer)) continue;
       requests.push_back(
-          std::async(std::launch::async, [this, client] { pool_->blocklist(client); }));
+          std::async(environment_.launch, [this, client] { pool_->blocklist(client); }));
     }
     for (auto& request : requests) request.get();
     unset(writer_key + id);
@@ -217,7 +203,7 @@ bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation,
     if (clients.empty()) return false;  // A VM that cannot be fenced must not run.
     writer.clients.merge(clients);
   }
-  set(writer_key + random_hex(16), encode(writer));
+  set(writer_key + environment_.random_id() + environment_.random_id(), encode(writer));
   // The source of a live migration has confirmed that its VM is gone. (rule 24)
   for (const auto& [id, source] : index.writers) {
     if (claim == Claim::arrived && source.instance == name) unset(writer_key + id);
@@ -237,25 +223,27 @@ void RbdStorage::require_space(const Instance& instance) const {
                      config_.pool, format_bytes(*available), format_bytes(needed)));
 }
 
-// Creates and grows images. New ones have random names, so no attempt touches another's image.
-void RbdStorage::provide_devices(const Instance& instance, const std::optional<Device>& base,
-                                 DiskSet& disks) {
+// New images have random names, so no attempt touches another's image.
+ImageSet RbdStorage::clone_root(const Instance& instance, const Device& base) {
+  const std::string id = environment_.random_id();
+  const ImageSet disks{
+      id, instance.image, {config_.prefix + "." + instance.name.value + "." + id, base.bytes}, {}};
+  pool_->clone(base.name, disks.root.name);
+  return disks;
+}
+
+// Creates the missing volumes, and grows all images to their declared sizes.
+void RbdStorage::provide_devices(const Instance& instance, ImageSet& disks) {
   const std::string stem = config_.prefix + "." + instance.name.value + ".";
   const auto grow = [&](Device& device, std::uint64_t bytes) {
     if (bytes <= device.bytes) return;
     pool_->grow(device.name, bytes);
     device.bytes = bytes;
   };
-  if (base) {
-    disks.id = random_hex(8);
-    disks.image = instance.image;
-    disks.root = {stem + disks.id, base->bytes};
-    pool_->clone(base->name, disks.root.name);
-  }
   grow(disks.root, instance.disk_bytes);
   for (const auto& [name, volume] : instance.volumes) {
-    const auto [entry, is_new] =
-        disks.volumes.try_emplace(name, Device{stem + name + "." + random_hex(8), volume.bytes});
+    const auto [entry, is_new] = disks.volumes.try_emplace(
+        name, Device{stem + name + "." + environment_.random_id(), volume.bytes});
     if (is_new) pool_->create(entry->second.name, volume.bytes);
     grow(entry->second, volume.bytes);
   }
@@ -264,34 +252,47 @@ void RbdStorage::provide_devices(const Instance& instance, const std::optional<D
 void RbdStorage::prepare(const StartVm& start, const Image& image) {
   const Instance& instance = start.instance;
   Index index = read_index();
-  Choice choice = choose_disks(index, start);
-  // Images are thin, and a VM with disks would stay down, because its sizes cannot be reduced.
-  if (choice.disks.id.empty() && !choice.superseded) require_space(instance);
+  const auto make_plan = [&] {
+    StartPlan plan = plan_start(describe(index, instance.name), start, instance.image);
+    require_ok(plan.refusal);
+    return plan;
+  };
+  StartPlan plan = make_plan();
   std::optional<Device> base;
-  if (choice.disks.id.empty()) {
+  if (plan.root == StartPlan::Root::create) {
+    // Images are thin, and a VM with disks would stay down, because its sizes cannot be reduced.
+    if (!plan.superseded) require_space(instance);
     base = bases_->find_or_import(image, monitor_->owner().host, import_wait);
-    if (!choice.disks.fresh && instance.disk_bytes != 0 && instance.disk_bytes < base->bytes) {
-      refuse("disk_size is " + print_disk_size(instance.disk_bytes) + ", but the image " +
-             instance.image + " needs " + print_disk_space(base->bytes) + "; raise disk_size");
-    }
+    require_ok(check_root_size(instance, plan, base->bytes));
     index = read_index();  // Another host may have started the instance meanwhile.
-    choice = choose_disks(index, start);
-    if (!choice.disks.id.empty()) base.reset();
+    plan = make_plan();
   }
   require_newest(index, instance.name, start.incarnation);
   // The fencing waits for the monitors, so this adds no time to a failover.
-  auto written = std::async(std::launch::async,
+  auto written = std::async(environment_.launch,
                             [&] { write_fallback(index, instance.name, start.incarnation); });
   fence(index, instance.name);
   written.get();
 
-  DiskSet& disks = choice.disks;
-  provide_devices(instance, base, disks);
-  retain_volumes(instance.name, instance.stateful, take_undeclared_volumes(instance, disks),
-                 "removed from the manifest");
   const auto current = index.disks.find(instance.name);
+  ImageSet old;
+  if (current != index.disks.end()) old = current->second;
+  if (!plan.resumed.empty()) old = index.retained.at(plan.resumed).disks;
+  ImageSet disks = old;
+  if (plan.root != StartPlan::Root::keep) {
+    disks = plan.root == StartPlan::Root::create ? clone_root(instance, base.value())
+                                                 : index.retained.at(plan.earlier).disks;
+    disks.fresh = plan.fresh;
+    if (plan.keeps_volumes) disks.volumes = old.volumes;
+  }
+  std::optional<Retained> superseded;
+  if (plan.superseded)
+    superseded = supersede(instance.name, old, disks, instance.stateful, *plan.superseded);
+  provide_devices(instance, disks);
+  retain_volumes(instance.name, instance.stateful, take_volumes(disks, plan.removed_volumes),
+                 removed_volume_reason);
   if (current == index.disks.end() || current->second != disks) {
-    if (choice.superseded) retain(*choice.superseded);
+    if (superseded) retain(*superseded);
     commit(index, instance.name, start.incarnation, disks);
     if (index.retained.contains(disks.id)) unset(retained_key + disks.id);
     monitor_->changed();
@@ -305,7 +306,7 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
   }
 }
 
-void RbdStorage::remember(const Instance& instance, DiskSet disks, Clients former) {
+void RbdStorage::remember(const Instance& instance, ImageSet disks, Clients former) {
   std::set<std::string> opened{disks.root.name};
   for (const auto& [name, volume] : instance.volumes) opened.insert(disks.volumes.at(name).name);
   const std::lock_guard lock(mutex_);
@@ -319,7 +320,7 @@ std::optional<RbdStorage::Prepared> RbdStorage::prepared(const InstanceName& nam
 }
 
 RootDisk RbdStorage::root_disk(const StartVm& start, const Image& image) const {
-  const DiskSet disks = prepared(start.instance.name).value().disks;
+  const ImageSet disks = prepared(start.instance.name).value().disks;
   RootDisk disk{config_.pool + "/" + disks.root.name, "raw",
                 files_.root_disk(start, image).nvram_path, disks.fresh};
   for (const auto& [name, volume] : start.instance.volumes)
@@ -356,17 +357,17 @@ void RbdStorage::arrived(const InstanceName& name, const std::string& /*disk_id*
 void RbdStorage::retain(Retained retained) {
   DiskInventory known;
   list(known);
-  retained.at = next_retention_time(known.retained, retained.instance, retention_clock());
+  retained.at = next_retention_time(known.retained, retained.instance, environment_.wall_time());
   set(retained_key + retained.disks.id, encode(retained));
 }
 
 // Retains the volumes of `disks`, if it has any, without the root disk.
-void RbdStorage::retain_volumes(const InstanceName& name, bool stateful, const DiskSet& disks,
+void RbdStorage::retain_volumes(const InstanceName& name, bool stateful, const ImageSet& disks,
                                 const std::string& reason) {
   if (disks.volumes.empty()) return;
   retain({name,
-          {random_hex(8), disks.image, {}, disks.volumes},
-          Cause::switched,
+          {environment_.random_id(), disks.image, {}, disks.volumes},
+          RetentionCause::switched,
           stateful,
           0,
           only_volumes(disks.volumes, reason)});
@@ -375,15 +376,15 @@ void RbdStorage::retain_volumes(const InstanceName& name, bool stateful, const D
 // Keeps a new resource of the same name from starting on the retained disks of a deleted one.
 void RbdStorage::prevent_reuse(const Index& index, const InstanceName& name) {
   for (auto [id, retained] : index.retained) {
-    if (retained.instance != name || retained.cause == Cause::switched) continue;
-    retained.cause = Cause::switched;
+    if (retained.instance != name || !may_return(retained.cause)) continue;
+    retained.cause = RetentionCause::switched;
     set(retained_key + id, encode(retained));
     monitor_->changed();
   }
 }
 
 // Removes the entry that has these disks. Their images are deleted in the background.
-void RbdStorage::discard(const DiskSet& disks, const std::string& key) {
+void RbdStorage::discard(const ImageSet& disks, const std::string& key) {
   for (const std::string& image : images_of(disks)) set(trash_key + image, "yes");
   unset(key);
 }
@@ -415,8 +416,8 @@ Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& re
       unset(retained_key + current->second.id);  // An interrupted change may have left it.
       discard(current->second, keys.back());
     } else {
-      retain({name, current->second, Cause::unused, disposal == Disposal::retain_stateful, 0,
-              reason.text});
+      retain({name, current->second, RetentionCause::unused, disposal == Disposal::retain_stateful,
+              0, reason.text});
       unset(keys.back());
     }
     monitor_->changed();
@@ -437,23 +438,27 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   Index index;
   const Retained wanted = find_retained(name, restore.id, index);
   require_newest(index, name, restore.incarnation);
+  const DiskRestorePlan plan = plan_restore(name, describe(index, name).current, describe(wanted));
+  require_ok(plan.refusal);
   fence(index, name);
-  DiskSet disks = wanted.disks;
+  ImageSet old = index.disks.contains(name) ? index.disks.at(name) : ImageSet{};
+  ImageSet disks = wanted.disks;
   disks.fresh = false;
-  if (const auto current = index.disks.find(name); current != index.disks.end()) {
-    // The current volumes stay, except for those that the retained disk brings along.
-    DiskSet replaced = current->second;
-    disks.volumes.merge(replaced.volumes);
-    if (disks.root.name.empty()) {
-      disks = {replaced.id, replaced.image, replaced.root, disks.volumes, replaced.fresh};
-      retain_volumes(name, wanted.stateful, replaced, switched_to_disk(restore.id));
-    } else {
-      retain({name, replaced, Cause::switched, wanted.stateful, 0, switched_to_disk(restore.id)});
-    }
-  } else if (disks.root.name.empty()) {
-    refuse("disk " + restore.id + " has only volumes; start " + name.value +
-           " once, and try again");
+  if (plan.root == StartPlan::Root::create) {
+    Instance instance;
+    instance.name = name;
+    instance.image = disks.image;
+    disks = clone_root(instance, bases_->find_or_import(find_image(instance.image),
+                                                        monitor_->owner().host, import_wait));
+  } else if (plan.root == StartPlan::Root::keep) {
+    retain_volumes(name, wanted.stateful, take_volumes(old, plan.displaced),
+                   plan.superseded.reason);
+    disks = old;
   }
+  disks.volumes = wanted.disks.volumes;
+  disks.volumes.insert(old.volumes.begin(), old.volumes.end());
+  if (plan.root == StartPlan::Root::bring_back && !old.id.empty())
+    retain(supersede(name, old, disks, wanted.stateful, plan.superseded));
   commit(index, name, restore.incarnation, disks);
   unset(retained_key + restore.id);
   monitor_->changed();
@@ -473,7 +478,7 @@ void RbdStorage::adopt(const Instance& instance, const std::string& id,
         fmt::format("the Ceph pool {} has {} free, but the disks need {}; free space in the pool",
                     config_.pool, format_bytes(*available), format_bytes(needed)));
   }
-  DiskSet disks{id, instance.image, {}, {}};
+  ImageSet disks{id, instance.image, {}, {}};
   const Outcome written = guarded([&] {
     for (const auto& [volume, file] : files) {
       Device& device = volume.empty() ? disks.root : disks.volumes[volume];
@@ -486,7 +491,7 @@ void RbdStorage::adopt(const Instance& instance, const std::string& id,
     }
   });
   if (written.ok()) {
-    retain({instance.name, disks, Cause::switched, true, 0, reason});
+    retain({instance.name, disks, RetentionCause::switched, true, 0, reason});
   } else {
     for (const std::string& image : images_of(disks)) (void)guarded([&] { pool_->remove(image); });
   }

@@ -2,6 +2,8 @@
 // empty images. Before a VM starts, Ceph blocklists every earlier VM of the instance that may still
 // exist. docs/design/STORAGE.md, "Ceph RBD", has the rules.
 #pragma once
+#include <functional>
+#include <future>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -9,16 +11,26 @@
 #include <string>
 
 #include "resources/storage/driver.hpp"
+#include "resources/storage/local/retention_area.hpp"
 #include "resources/storage/rbd/base_images.hpp"
 #include "resources/storage/rbd/pool_monitor.hpp"
 
 namespace cierzo::rbd {
 
+// The sources of nondeterminism, which a simulation replaces.
+struct Environment {
+  // With `deferred`, the driver has no thread, and identify() and list() read the index.
+  std::launch launch = std::launch::async;
+  std::function<std::string()> random_id = [] { return random_hex(8); };  // 8 hexadecimal digits.
+  std::function<std::int64_t()> wall_time = retention_clock;
+};
+
 class RbdStorage : public StorageDriver {
  public:
   // `files` keeps what stays on the host: seeds, UEFI variables and the marks of live migrations.
   // It must outlive this object. Without a `pool`, the driver starts no thread and no program.
-  RbdStorage(CephConfig config, std::unique_ptr<Pool> pool, StorageDriver& files);
+  RbdStorage(CephConfig config, std::unique_ptr<Pool> pool, StorageDriver& files,
+             Environment environment = {});
 
   void set_owner(const StorageOwner& owner) override;
   std::string identify(const std::string& source, bool mark) override;
@@ -56,7 +68,7 @@ class RbdStorage : public StorageDriver {
  private:
   // The disks that a VM is about to open, and the clients that cannot be that VM's.
   struct Prepared {
-    DiskSet disks;
+    ImageSet disks;
     std::set<std::string> opened;  // Image names.
     Clients former;
   };
@@ -72,27 +84,29 @@ class RbdStorage : public StorageDriver {
   void fence(const Index& index, const InstanceName& name);
   void forget_local_writer(const Index& index, const InstanceName& name);
   void require_space(const Instance& instance) const;
-  void provide_devices(const Instance& instance, const std::optional<Device>& base, DiskSet& disks);
+  [[nodiscard]] ImageSet clone_root(const Instance& instance, const Device& base);
+  void provide_devices(const Instance& instance, ImageSet& disks);
   void retain(Retained retained);
-  void retain_volumes(const InstanceName& name, bool stateful, const DiskSet& disks,
+  void retain_volumes(const InstanceName& name, bool stateful, const ImageSet& disks,
                       const std::string& reason);
   void prevent_reuse(const Index& index, const InstanceName& name);
-  void discard(const DiskSet& disks, const std::string& key);
-  void remember(const Instance& instance, DiskSet disks, Clients former);
+  void discard(const ImageSet& disks, const std::string& key);
+  void remember(const Instance& instance, ImageSet disks, Clients former);
   [[nodiscard]] std::optional<Prepared> prepared(const InstanceName& name) const;
   void set(const std::string& key, const std::string& value);
   void unset(const std::string& key);
   void write_fallback(const Index& index, const InstanceName& name, const Incarnation& incarnation);
   void commit(const Index& index, const InstanceName& name, const Incarnation& incarnation,
-              const DiskSet& disks);
+              const ImageSet& disks);
 
   const CephConfig config_;
+  const Environment environment_;
   const std::unique_ptr<Pool> pool_;
   StorageDriver& files_;
   mutable std::mutex mutex_;
   std::map<InstanceName, Prepared> prepared_;
   std::optional<BaseImages> bases_;
-  std::optional<PoolMonitor> monitor_;  // It ends first, and cancels a running import.
+  mutable std::optional<PoolMonitor> monitor_;  // It ends first, and cancels a running import.
 };
 
 }  // namespace cierzo::rbd

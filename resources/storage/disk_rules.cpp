@@ -1,0 +1,99 @@
+#include "resources/storage/disk_rules.hpp"
+
+#include <algorithm>
+
+#include "resources/common/units.hpp"
+#include "resources/storage/reasons.hpp"
+
+namespace cierzo {
+namespace {
+
+// `base` narrows the search if it is given.
+const DiskSet* find_newest_retained(const InstanceDisks& disks, RetentionCause cause,
+                                    const std::string* base = nullptr) {
+  const auto found = std::find_if(
+      disks.retained.rbegin(), disks.retained.rend(),
+      [&](const DiskSet& one) { return one.cause == cause && (!base || one.base == *base); });
+  return found == disks.retained.rend() ? nullptr : &*found;
+}
+
+// Returns why a start on these disks would lose data of the instance, or an empty string.
+std::string find_data_loss(const DiskSet& disks, const Instance& instance,
+                           const std::string& base) {
+  if (!instance.stateful || disks.unused) return {};
+  const std::string abandon = " with: agentctl disk abandon " + instance.name.value;
+  for (const auto& [volume, path] : disks.missing) {
+    if (instance.volumes.contains(volume))
+      return path + " is missing; restore it, or give up the data" + abandon;
+  }
+  const bool other_image = !disks.image.empty() && disks.image != instance.image;
+  if (other_image && disks.stateful && disks.volumes.empty() && !instance.volumes.empty()) {
+    return "the data is not on volumes yet; start the VM once with its volumes and the image " +
+           disks.image + ", or give up the data" + abandon;
+  }
+  if (disks.image != instance.image || disks.base == base) return {};
+  // The manifest names the same image, so the disk is damaged or the image was replaced.
+  return disks.root + " is based on " + (disks.base.empty() ? "no image" : disks.base) +
+         ", not on " + base + "; repair it, or give up its data" + abandon;
+}
+
+}  // namespace
+
+StartPlan plan_start(const InstanceDisks& disks, const StartVm& start, const std::string& base) {
+  const Instance& instance = start.instance;
+  StartPlan plan;
+  const DiskSet* current = disks.current ? &*disks.current : nullptr;
+  if (!current && instance.stateful) {
+    current = find_newest_retained(disks, RetentionCause::unused);
+    if (current) plan.resumed = current->id;
+  }
+  if (!current && start.existing_disk)
+    return {{FailureKind::not_found, "the disk of " + instance.name.value + " is missing"}};
+  if (!current || start.new_disk) {
+    if (current) plan.superseded = {RetentionCause::replaced, "the VM was restarted on a new disk"};
+    plan.keeps_volumes = false;
+    plan.root = StartPlan::Root::create;
+    plan.fresh = start.new_disk;
+    return plan;
+  }
+  if (std::string loss = find_data_loss(*current, instance, base); !loss.empty())
+    return {{FailureKind::other, std::move(loss)}};
+  for (const auto& [volume, path] : current->volumes) {
+    if (!instance.volumes.contains(volume)) plan.removed_volumes.insert(volume);
+  }
+  if (current->base == base) return plan;
+
+  plan.superseded = {RetentionCause::image_changed, "the image was changed to " + instance.image};
+  const DiskSet* earlier = find_newest_retained(disks, RetentionCause::image_changed, &base);
+  plan.root = earlier ? StartPlan::Root::bring_back : StartPlan::Root::create;
+  plan.fresh = !earlier;
+  if (earlier) plan.earlier = earlier->id;
+  return plan;
+}
+
+Outcome check_root_size(const Instance& instance, const StartPlan& plan,
+                        std::uint64_t image_bytes) {
+  if (plan.fresh || instance.disk_bytes == 0 || instance.disk_bytes >= image_bytes) return {};
+  return {FailureKind::other, "disk_size is " + print_disk_size(instance.disk_bytes) +
+                                  ", but the image " + instance.image + " has " +
+                                  print_disk_space(image_bytes) +
+                                  " and cannot shrink; raise or remove disk_size"};
+}
+
+DiskRestorePlan plan_restore(const InstanceName& name, const std::optional<DiskSet>& current,
+                             const DiskSet& wanted) {
+  const bool has_data = current && !current->unused;
+  if (!has_data && wanted.volumes.empty() && !wanted.missing.empty()) {
+    return {{FailureKind::other, "disk " + wanted.id + " is only a root disk, and the volumes of " +
+                                     name.value + " are not on this host"}};
+  }
+  DiskRestorePlan plan;
+  plan.superseded = {RetentionCause::switched, switched_to_disk(wanted.id)};
+  if (wanted.root.empty()) plan.root = has_data ? StartPlan::Root::keep : StartPlan::Root::create;
+  for (const auto& [volume, path] : wanted.volumes) {
+    if (has_data && current->volumes.contains(volume)) plan.displaced.insert(volume);
+  }
+  return plan;
+}
+
+}  // namespace cierzo
