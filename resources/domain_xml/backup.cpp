@@ -78,9 +78,8 @@ std::map<std::string, std::string> backup_targets(const std::string& xml,
     const std::string name = disk.child("source").attribute("name").value();
     if (volume != metadata.volumes.end()) {
       targets[volume->first] = target;
-    } else if (storage_traits(metadata.disk).pooled
-                   ? name.find("." + metadata.instance.value + ".") != name.npos
-                   : has_file(disk, root_path)) {
+    } else if (root_path.empty() ? name.find("." + metadata.instance.value + ".") != name.npos
+                                 : has_file(disk, root_path)) {
       targets.emplace("", target);
     }
   }

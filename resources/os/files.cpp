@@ -8,6 +8,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <sys/stat.h>
 
 #include "resources/os/unique_fd.hpp"
 
@@ -66,6 +67,12 @@ void write_whole_file(const std::string& path, const std::string& text) {
 void sync_directory(const std::string& path) {
   const UniqueFd directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!directory || fsync(directory.get()) != 0) refuse_errno(path);
+}
+
+void sync_with_mode(const std::string& path, std::uint32_t mode) {
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file || ::fchmod(file.get(), mode) != 0 || ::fsync(file.get()) != 0) refuse_errno(path);
+  sync_directory(std::filesystem::path(path).parent_path());
 }
 
 }  // namespace cierzo

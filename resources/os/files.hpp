@@ -1,5 +1,6 @@
 // File operations for the drivers. They throw Refused with the path and the system's error text.
 #pragma once
+#include <cstdint>
 #include <string>
 #include <system_error>
 
@@ -28,5 +29,8 @@ void make_qemu_directory(const std::string& path);
 void write_whole_file(const std::string& path, const std::string& text);
 // Makes the creations, renames and removals in the directory durable.
 void sync_directory(const std::string& path);
+
+// Gives a finished file its mode, and makes it and its name durable.
+void sync_with_mode(const std::string& path, std::uint32_t mode);
 
 }  // namespace cierzo

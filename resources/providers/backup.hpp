@@ -15,23 +15,19 @@
 #include "resources/model/instance.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/os/task_control.hpp"
+#include "resources/storage/driver.hpp"
 
 namespace cierzo {
 
 // The disks of an instance as they were at one instant, for as long as this object exists.
 class DiskCapture {
  public:
-  struct Source {
-    std::string volume;  // Empty for the root disk.
-    std::uint64_t bytes = 0;
-    std::vector<std::string> reader;  // A command that prints the raw disk.
-  };
   virtual ~DiskCapture() = default;
   // Throws if the capture must end, because the host is short of space or the VM has ended. Call it
   // several times a second.
   virtual void check() = 0;
 
-  std::vector<Source> disks;
+  std::vector<DiskReader> disks;
   bool frozen = false;        // The file systems were frozen, or the VM was stopped.
   std::string nvram;          // A copy of the UEFI variables; empty if there are none.
   std::string disk_id;        // DiskOwner::id; empty if the disk has none.
@@ -41,13 +37,6 @@ class DiskCapture {
 // The `pre_backup` and `post_backup` scripts of an instance, in the order in which they run.
 struct BackupScripts {
   std::vector<GuestCommand> before, after;
-};
-
-// The disks of an instance from a backup, as raw files in a work directory. Without a root disk,
-// only the volumes are restored.
-struct FetchedDisks {
-  std::map<std::string, std::string> files;   // By volume. The root disk has the empty name.
-  std::string nvram, disk_id, shared_format;  // As in DiskCapture.
 };
 
 // Test VMs that can reach each other and nothing else. They end with this object, and with

@@ -16,6 +16,8 @@
 
 namespace cierzo {
 
+class TaskControl;
+
 // Prefix of the identity of a file whose directory has no marker yet. It is good for finding two
 // names of one file on one host, but no VM is started on it.
 inline constexpr const char* unmarked_identity = "unmarked:";
@@ -40,6 +42,28 @@ struct RootDisk {
   std::optional<CephLogin> ceph{};    // With it, the paths are "POOL/IMAGE".
   std::string ceph_key{};             // Never log it.
   std::vector<BackingFile> backing{};  // The files below the root disk, nearest first.
+};
+
+// One disk that a backup reads.
+struct DiskReader {
+  std::string volume;  // Empty for the root disk.
+  std::uint64_t bytes = 0;
+  std::vector<std::string> reader;  // A command that prints the raw disk.
+};
+
+// What a backup needs to know about an instance's disks, apart from their content.
+struct BackupSource {
+  std::string root_file;      // Empty if the root disk is not a file.
+  std::string shared_format;  // The format of a shared disk; otherwise empty.
+  std::string disk_id;        // DiskOwner::id; empty if the disk has none.
+  std::string nvram_path;     // The file need not exist.
+};
+
+// The disks of an instance from a backup, as raw files in a work directory. Without a root disk,
+// only the volumes are restored.
+struct FetchedDisks {
+  std::map<std::string, std::string> files;   // By volume. The root disk has the empty name.
+  std::string nvram, disk_id, shared_format;  // As in BackupSource.
 };
 
 // Identifies a host in storage that several clusters may share.
@@ -122,6 +146,20 @@ class StorageDriver : public HostStorage {
                       const RetentionReason& reason) = 0;
   // Exchanges the disk for a retained one. Refuses with `not_found` when that is not this driver's.
   virtual void restore(const InstanceName& name, const RestoreDisk& restore) = 0;
+
+  // Describes the disks of a VM for a backup. Only the name, kind, image and format are read.
+  [[nodiscard]] virtual BackupSource backup_source(const Instance& instance) const = 0;
+  // Describes how to read the disks of an instance that has no VM. Returns none unless they are on
+  // this host, because another host could otherwise start a VM on them meanwhile.
+  [[nodiscard]] virtual std::vector<DiskReader> open_for_reading(const Instance&) const {
+    return {};
+  }
+  // Makes the files a retained disk with this ID, which only restore() puts into use. It changes
+  // nothing else, and succeeds if that disk exists. It may consume the files, and blocks for as
+  // long as the copy takes. `directory` is scratch space on the file system of the disks.
+  virtual void adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,
+                     const std::string& reason, const std::string& directory,
+                     TaskControl& control) = 0;
 
   // The source of a live migration: the size of the disk that is copied, as the guest sees it, and
   // its path. The size is zero when this driver has no such disk.

@@ -95,7 +95,7 @@ class PartWriter {
     const auto capture =
         context_.driver.capture(instance, task_.part().running(), scripts_of(desired_, instance),
                                 directory_.path, context_.control);
-    for (const DiskCapture::Source& source : capture->disks) {
+    for (const DiskReader& source : capture->disks) {
       context_.control.begin_step("storing " + describe_disk(part_.instance, source.volume),
                                   source.bytes);
       const std::string name =

@@ -47,7 +47,7 @@ struct Host {
   LibvirtMigration migration{hypervisor, compute, storage, config.migration_directory};
   AgentChannel agent_channel{hypervisor};
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
-  LibvirtBackup backup{config, hypervisor, disks, ceph, guests};
+  LibvirtBackup backup{config, hypervisor, storage, guests};
   bridge::BridgeProbe network{config.networks};
   const HostDrivers drivers{
       compute,      storage,    images,

@@ -91,6 +91,12 @@ class LocalStorage : public StorageDriver {
     disks_.restore(name, restore);
   }
 
+  BackupSource backup_source(const Instance& instance) const override;
+  std::vector<DiskReader> open_for_reading(const Instance& instance) const override;
+  void adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,
+             const std::string& reason, const std::string& directory,
+             TaskControl& control) override;
+
   std::uint64_t copied_size(const InstanceName& name) const override { return disks_.size(name); }
   std::string copied_path(const InstanceName& name) const override {
     return disks_.overlay_path(name);

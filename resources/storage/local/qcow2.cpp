@@ -261,7 +261,7 @@ std::map<std::string, std::string> Disks::images() const {
 
 Image Disks::find_shared(const Instance& instance) const {
   const std::string& name = instance.image;
-  const std::string path = name.starts_with('/') ? name : images_directory_ + "/" + name;
+  const std::string path = image_path(name);
   const std::string& declared = instance.disk_format;
   if (declared == "raw" || declared == "qcow2") {
     // The record only serves other uses of the file, so a read-only directory is no obstacle.
@@ -276,18 +276,21 @@ Image Disks::find_shared(const Instance& instance) const {
   return image;
 }
 
-Image Disks::find(const std::string& name, const std::string& format) const {
-  const bool absolute = !name.empty() && name.front() == '/';
-  if (!absolute && (name.empty() || name.find('/') != std::string::npos)) {
+std::string Disks::image_path(const std::string& name) const {
+  if (name.starts_with('/')) return name;
+  if (name.empty() || name.find('/') != std::string::npos)
     refuse("image '" + name + "' must be a file name or an absolute path");
-  }
-  const std::string path = absolute ? name : images_directory_ + "/" + name;
+  return images_directory_ + "/" + name;
+}
+
+Image Disks::find(const std::string& name, const std::string& format) const {
+  const std::string path = image_path(name);
   if (const std::string problem = image_file_problem(path); !problem.empty() && format != "raw")
     refuse("cannot use the image " + name + ": " + problem);
   std::error_code error;
   if (!fs::is_regular_file(path, error)) {
     refuse(FailureKind::not_found,
-           "image " + name + " not found" + (absolute ? "" : " in " + images_directory_));
+           "image " + name + " not found" + (path == name ? "" : " in " + images_directory_));
   }
   Image image;
   image.path = fs::absolute(path).lexically_normal().string();

@@ -43,7 +43,9 @@ class Disks {
   // sidecar of `web.qcow2` is `web.qcow2.yaml`, and may set `kernel`, `initrd` (relative paths) and
   // `cmdline`. An empty `format` stands for format_of() the file.
   [[nodiscard]] Image find(const std::string& name, const std::string& format = {}) const;
-  // The same for the shared disk that an instance is about to write to. It records the format.
+  // The file that find() looks for, which need not exist.
+  [[nodiscard]] std::string image_path(const std::string& name) const;
+  // Like find(), for the shared disk that an instance is about to write to. It records the format.
   [[nodiscard]] Image find_shared(const Instance& instance) const;
 
   // Lists all overlays or throws, because a disk that is not listed counts as missing.
@@ -91,6 +93,8 @@ class Disks {
   // overlay, as with a shared disk, the ID is the same on every host.
   [[nodiscard]] std::string disk_id(const InstanceName& name) const;
 
+  [[nodiscard]] DiskOwner owner_of(const InstanceName& name) const;
+
   // The sample_of() the image when the overlay was created on it; empty if that is not known.
   [[nodiscard]] std::string image_sample(const InstanceName& name) const;
 
@@ -117,7 +121,6 @@ class Disks {
   [[nodiscard]] std::vector<InstanceName> named(std::string_view suffix) const;
   void make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
                     const std::string& path) const;
-  [[nodiscard]] DiskOwner owner_of(const InstanceName& name) const;
   // Reads the owner file, and writes what `change` makes of it.
   void change_owner(const InstanceName& name, const std::function<void(DiskOwner&)>& change) const;
   [[nodiscard]] InstanceDisks describe(const InstanceName& name) const;

@@ -464,14 +464,15 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   monitor_->changed();
 }
 
-void RbdStorage::adopt(const Instance& instance, const std::string& id,
-                       const std::map<std::string, std::string>& files, const std::string& reason) {
+void RbdStorage::adopt(const Instance& instance, const std::string& id, const FetchedDisks& fetched,
+                       const std::string& reason, const std::string& /*directory*/,
+                       TaskControl& /*control*/) {
   const Index index = read_index();
   const auto current = index.disks.find(instance.name);
   if (index.retained.contains(id) || (current != index.disks.end() && current->second.id == id))
     return;
   std::uint64_t needed = 0;
-  for (const auto& [volume, file] : files) needed += allocated_size(file);
+  for (const auto& [volume, file] : fetched.files) needed += allocated_size(file);
   if (const auto available = monitor_->free_bytes(); available && *available < needed) {
     refuse(
         FailureKind::no_capacity,
@@ -480,7 +481,7 @@ void RbdStorage::adopt(const Instance& instance, const std::string& id,
   }
   ImageSet disks{id, instance.image, {}, {}};
   const Outcome written = guarded([&] {
-    for (const auto& [volume, file] : files) {
+    for (const auto& [volume, file] : fetched.files) {
       Device& device = volume.empty() ? disks.root : disks.volumes[volume];
       device = {config_.prefix + "." + instance.name.value + "." +
                     (volume.empty() ? "" : volume + ".") + id,

@@ -53,10 +53,13 @@ class RbdStorage : public StorageDriver {
                         const RetentionReason& reason) override;
   void restore(const InstanceName& name, const RestoreDisk& restore) override;
   Outcome purge(const InstanceName& instance, const std::string& id) override;
-  // Copies raw files into new images, and makes them a retained disk with this ID. `files` maps
-  // each volume to its file, and the empty name to the root disk. It succeeds if that disk exists.
-  void adopt(const Instance& instance, const std::string& id,
-             const std::map<std::string, std::string>& files, const std::string& reason);
+
+  BackupSource backup_source(const Instance& instance) const override {
+    return {{}, {}, {}, files_.backup_source(instance).nvram_path};
+  }
+  void adopt(const Instance& instance, const std::string& id, const FetchedDisks& fetched,
+             const std::string& reason, const std::string& directory,
+             TaskControl& control) override;
 
   std::uint64_t copied_size(const InstanceName& /*name*/) const override { return 0; }
   std::string copied_path(const InstanceName& /*name*/) const override { return {}; }

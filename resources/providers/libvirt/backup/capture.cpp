@@ -14,7 +14,6 @@
 #include "resources/os/files.hpp"
 #include "resources/providers/libvirt/agent_channel.hpp"
 #include "resources/providers/libvirt/replication/block_graph.hpp"
-#include "resources/storage/local/snapshots.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -121,13 +120,26 @@ class Capturer::Capture final : public DiskCapture {
     const auto domain = hypervisor_.find(connection, name_);
     if (domain ? !domain->metadata || run_state(domain->handle) != RunState::running : running)
       refuse(name_.value + " is not running on this host");
-    domain ? begin_running(connection, *domain, scripts, instance.disk_format)
-           : begin_stopped(instance);
-    const std::string id = owner_.disks_.disk_id(name_);
-    disk_id = id.substr(std::min(id.size(), name_.value.size() + 1));
-    if (const std::string variables = owner_.disks_.nvram_path(name_); path_exists(variables)) {
+    // The VM may have been started with other settings than are declared now.
+    Instance own = instance;
+    if (domain) {
+      own.disk = domain->metadata->disk;
+      own.image = domain->metadata->spec.image;
+    }
+    const StorageDriver& storage = owner_.storage_.of(own.disk);
+    const BackupSource source = storage.backup_source(own);
+    if (domain) {
+      begin_running(connection, *domain, scripts, source.root_file);
+    } else {
+      disks = storage.open_for_reading(own);
+      if (disks.empty()) refuse(name_.value + " has neither a VM nor a disk on this host");
+      frozen = true;
+    }
+    disk_id = source.disk_id;
+    shared_format = source.shared_format;
+    if (path_exists(source.nvram_path)) {
       nvram = directory_ + "/nvram.fd";
-      write_whole_file(nvram, file_text(variables));
+      write_whole_file(nvram, file_text(source.nvram_path));
     }
   }
 
@@ -140,28 +152,10 @@ class Capturer::Capture final : public DiskCapture {
   }
 
  private:
-  // QEMU's lock keeps a VM away from each file while it is read, and await_end() from all of them.
-  void begin_stopped(const Instance& instance) {
-    const std::string root = owner_.disks_.overlay_path(name_);
-    if (storage_traits(instance.disk).survives_host_loss || !path_exists(root) ||
-        owner_.disks_.is_expected(name_))
-      refuse(name_.value + " has neither a VM nor a disk on this host");
-    std::map<std::string, std::string> paths = owner_.disks_.volumes(name_);
-    paths[""] = root;
-    for (const auto& [volume, path] : paths) {
-      if (!snapshots_on(path).empty())
-        refuse(name_.value + " has an external snapshot; start it before the backup");
-      disks.push_back({volume,
-                       virtual_size(path),
-                       {"nbdcopy", "--", "[", "qemu-nbd", "-r", "-f", "qcow2", path, "]", "-"}});
-    }
-    frozen = true;
-  }
-
   void begin_running(const Connection& connection, const DomainFound& domain,
-                     const BackupScripts& scripts, const std::string& format) {
+                     const BackupScripts& scripts, const std::string& root_file) {
     require_free_space(directory_);
-    const std::string job = describe_job(connection, domain, format);
+    const std::string job = describe_job(connection, domain, root_file);
     if (is_guest_frozen(domain) == true) refuse(name_.value + ": " + frozen_guest_error(name_));
     marker_ = {domain.name.uuid, domain.name.id};
     start_watchdog();
@@ -240,16 +234,10 @@ class Capturer::Capture final : public DiskCapture {
 
   // Fills in `disks`, and returns the XML of the job.
   std::string describe_job(const Connection& connection, const DomainFound& domain,
-                           const std::string& format) {
+                           const std::string& root_file) {
     const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
     if (!xml) hypervisor_.refuse_last(connection, "reading the XML of " + name_.value);
-    std::string root = owner_.disks_.overlay_path(name_);
-    if (!storage_traits(domain.metadata->disk).managed) {
-      const Image image = owner_.disks_.find(domain.metadata->spec.image, format);
-      root = image.path;
-      shared_format = image.format;
-    }
-    const auto targets = backup_targets(xml.get(), *domain.metadata, root);
+    const auto targets = backup_targets(xml.get(), *domain.metadata, root_file);
     const std::string socket = private_directory(domain.handle.get()) + "/backup.sock";
     for (const auto& [volume, target] : targets) {
       virDomainBlockInfo info{};
@@ -280,11 +268,11 @@ class Capturer::Capture final : public DiskCapture {
   std::optional<Child> watchdog_;
 };
 
-Capturer::Capturer(const LibvirtConfig& config, Hypervisor& hypervisor, const Disks& disks,
-                   GuestChannel& guests)
+Capturer::Capturer(const LibvirtConfig& config, Hypervisor& hypervisor,
+                   const StorageDrivers& storage, GuestChannel& guests)
     : config_(config),
       hypervisor_(hypervisor),
-      disks_(disks),
+      storage_(storage),
       guests_(guests),
       markers_(config.state_directory + "/backup/captures") {
   hypervisor.captures.set_unfinished_check([markers = markers_](const InstanceName& name) {

@@ -12,14 +12,13 @@
 #include "resources/guest/channel.hpp"
 #include "resources/providers/backup.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
-#include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo::libvirt {
 
 class Capturer {
  public:
   // All arguments must outlive this object and its captures.
-  Capturer(const LibvirtConfig& config, Hypervisor& hypervisor, const Disks& disks,
+  Capturer(const LibvirtConfig& config, Hypervisor& hypervisor, const StorageDrivers& storage,
            GuestChannel& guests);
 
   [[nodiscard]] std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
@@ -37,7 +36,7 @@ class Capturer {
 
   const LibvirtConfig& config_;
   Hypervisor& hypervisor_;
-  const Disks& disks_;
+  const StorageDrivers& storage_;
   GuestChannel& guests_;
   const std::string markers_;
 };

@@ -1,6 +1,5 @@
 #include "resources/providers/libvirt/backup/driver.hpp"
 
-#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <filesystem>
@@ -9,33 +8,12 @@
 #include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
 #include "resources/providers/libvirt/backup/sandbox.hpp"
-#include "resources/storage/local/shared_restore.hpp"
+#include "resources/storage/local/retention_area.hpp"
 
 namespace cierzo::libvirt {
 namespace {
 
 std::string parent_of(const std::string& path) { return std::filesystem::path(path).parent_path(); }
-
-// Gives a finished file its mode, and makes it durable.
-void sync_with_mode(const std::string& path, std::uint32_t mode) {
-  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file || ::fchmod(file.get(), mode) != 0 || ::fsync(file.get()) != 0) refuse_errno(path);
-  sync_directory(parent_of(path));
-}
-
-void convert_raw(const std::string& from, const std::string& format, const std::string& to,
-                 const TaskControl& control) {
-  require_free_space(parent_of(to), allocated_size(from));
-  write_whole_file(to, "");  // It is private from the start.
-  const Outcome outcome = guarded([&] {
-    run_to_end({"qemu-img", "convert", "-f", "raw", "-O", format, from, to}, control,
-               parent_of(to));
-    sync_with_mode(to, 0600);
-  });
-  if (outcome.ok()) return;
-  remove_file(to);
-  throw Refused{outcome};
-}
 
 // The copy appears complete or not at all, and never replaces a file.
 void install_file(const std::string& from, const std::string& to, std::uint32_t mode,
@@ -55,12 +33,11 @@ void install_file(const std::string& from, const std::string& to, std::uint32_t 
 }  // namespace
 
 LibvirtBackup::LibvirtBackup(const LibvirtConfig& config, Hypervisor& hypervisor,
-                             const Disks& disks, rbd::RbdStorage& ceph, GuestChannel& guests)
+                             const StorageDrivers& storage, GuestChannel& guests)
     : config_(config),
       hypervisor_(hypervisor),
-      disks_(disks),
-      ceph_(ceph),
-      capturer_(config, hypervisor, disks, guests),
+      storage_(storage),
+      capturer_(config, hypervisor, storage, guests),
       work_(config.state_directory + "/disks/backup") {}
 
 void LibvirtBackup::clear_work_directories() {
@@ -78,7 +55,7 @@ void LibvirtBackup::recover() {
 std::string LibvirtBackup::make_work_directory(const std::string& name) {
   clear_work_directories();
   if (!is_file_name(name)) refuse("'" + name + "' is not a valid name");
-  (void)disks_.overlays();  // It refuses while the file system of the disks is not mounted.
+  (void)storage_.list();  // It refuses while the file system of the disks is not mounted.
   make_qemu_directory(work_);
   const std::string path = work_ + "/" + name;
   if (::mkdir(path.c_str(), 0700) != 0) {
@@ -117,68 +94,6 @@ void LibvirtBackup::install_image(const std::string& name, const Image& files, s
     sync_with_mode(sidecar, mode);
   }
   if (!files.path.empty()) install_file(files.path, path, mode, control);
-}
-
-// The root disk becomes an overlay of the image again, as live migration and replication require.
-// The rebase compares the content, so it is correct even if the image differs from the backup's.
-void LibvirtBackup::convert_local(const Instance& instance, const FetchedDisks& disks,
-                                  const std::string& to, DiskOwner& owner,
-                                  TaskControl& control) const {
-  const Image image = disks_.find(instance.image);
-  owner.samples[image.path] = sample_of(image.path);
-  owner.sized = instance.disk_bytes != 0;
-  for (const auto& [volume, file] : disks.files) {
-    if (volume.empty()) {
-      const std::string root = to + "/disk.qcow2";
-      require_free_space(to, allocated_size(file));
-      run_to_end({"qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", file, root},
-                 control);
-      run_to_end({"qemu-img", "rebase", "-f", "qcow2", "-F", image.format, "-b", image.path, root},
-                 control, to);
-      sync_with_mode(root, 0600);
-    } else {
-      make_qemu_directory(to + "/volumes");
-      convert_raw(file, "qcow2", to + "/volumes/" + volume + ".qcow2", control);
-      owner.volumes.insert(volume);
-    }
-    remove_file(file);
-  }
-  owner.volumes_only = !disks.files.contains("");
-  if (owner.volumes_only) write_whole_file(to + "/disk.qcow2", "");  // As in add_volumes().
-  if (!disks.nvram.empty()) write_whole_file(to + "/nvram.fd", file_text(disks.nvram));
-}
-
-void LibvirtBackup::retain(const Instance& instance, const std::string& id,
-                           const FetchedDisks& disks, const std::string& reason,
-                           const std::string& directory, TaskControl& control) {
-  const StorageTraits storage = storage_traits(instance.disk);
-  if (storage.pooled) return ceph_.adopt(instance, id, disks.files, reason);
-  if (std::ranges::count(disks_.retention().list(), id, &RetainedDisk::id) > 0) return;
-  const std::string entry = directory + "/retained";
-  if (::mkdir(entry.c_str(), 0700) != 0) refuse_errno(entry);
-  DiskOwner owner;
-  // With the same ID, cloud-init does not set the guest up again. It must do that to authorize the
-  // SSH key of another host.
-  const bool needs_new_key = !instance.ssh.user.empty() && instance.ssh.key.empty();
-  owner.id = disks.disk_id.empty() || needs_new_key ? random_hex(16) : disks.disk_id;
-  owner.image = instance.image;
-  owner.stateful = true;
-  owner.switched = true;  // `disk restore` takes it only by its ID.
-  if (storage.managed) {
-    convert_local(instance, disks, entry, owner, control);
-  } else {
-    // The disk may be a symbolic link, which must stay one.
-    const std::string shared = std::filesystem::weakly_canonical(image_path(instance.image));
-    // The disk keeps its format, because the record cannot change together with the file.
-    std::string format =
-        instance.disk_format.empty() ? recorded_format(shared) : instance.disk_format;
-    if (format.empty())
-      record_format(shared, format = disks.shared_format == "raw" ? "raw" : "qcow2");
-    convert_raw(disks.files.at(""), format, restored_shared_path(shared, id), control);
-    point_to_shared_disk(entry, shared);
-  }
-  write_owner(entry + "/owner", instance.name, owner);
-  disks_.retention().adopt(instance.name, id, entry, reason);
 }
 
 std::unique_ptr<Sandbox> LibvirtBackup::make_sandbox(const std::string& directory,

@@ -4,15 +4,14 @@
 #include <string>
 
 #include "resources/providers/libvirt/backup/capture.hpp"
-#include "resources/storage/rbd/rbd_storage.hpp"
 
 namespace cierzo::libvirt {
 
 class LibvirtBackup final : public BackupDriver {
  public:
   // All arguments must outlive this object.
-  LibvirtBackup(const LibvirtConfig& config, Hypervisor& hypervisor, const Disks& disks,
-                rbd::RbdStorage& ceph, GuestChannel& guests);
+  LibvirtBackup(const LibvirtConfig& config, Hypervisor& hypervisor, const StorageDrivers& storage,
+                GuestChannel& guests);
 
   void recover() override;
   std::string make_work_directory(const std::string& name) override;
@@ -21,25 +20,26 @@ class LibvirtBackup final : public BackupDriver {
                                        TaskControl& control) override {
     return capturer_.capture(instance, running, scripts, directory, control);
   }
-  Image find_image(const std::string& name) const override { return disks_.find(name); }
+  Image find_image(const std::string& name) const override {
+    return storage_.of(Disk::local).find_image(name);
+  }
   void install_image(const std::string& name, const Image& files, std::uint32_t mode,
                      TaskControl& control) override;
   void retain(const Instance& instance, const std::string& id, const FetchedDisks& disks,
               const std::string& reason, const std::string& directory,
-              TaskControl& control) override;
+              TaskControl& control) override {
+    storage_.of(instance.disk).adopt(instance, id, disks, reason, directory, control);
+  }
   std::unique_ptr<Sandbox> make_sandbox(const std::string& directory,
                                         TaskControl& control) override;
 
  private:
   void clear_work_directories();
   [[nodiscard]] std::string image_path(const std::string& name) const;
-  void convert_local(const Instance& instance, const FetchedDisks& disks, const std::string& to,
-                     DiskOwner& owner, TaskControl& control) const;
 
   const LibvirtConfig& config_;
   Hypervisor& hypervisor_;
-  const Disks& disks_;
-  rbd::RbdStorage& ceph_;
+  const StorageDrivers& storage_;
   Capturer capturer_;
   const std::string work_;  // The parent of the work directories.
   std::once_flag cleared_;

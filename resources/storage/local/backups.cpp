@@ -1,0 +1,118 @@
+// The part of LocalStorage that backups use.
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "resources/os/child.hpp"
+#include "resources/os/files.hpp"
+#include "resources/storage/local/local_storage.hpp"
+#include "resources/storage/local/snapshots.hpp"
+
+namespace cierzo {
+namespace {
+
+void convert_raw(const std::string& from, const std::string& format, const std::string& to,
+                 const TaskControl& control) {
+  const std::string directory = std::filesystem::path(to).parent_path();
+  require_free_space(directory, allocated_size(from));
+  write_whole_file(to, "");  // It is private from the start.
+  const Outcome outcome = guarded([&] {
+    run_to_end({"qemu-img", "convert", "-f", "raw", "-O", format, from, to}, control, directory);
+    sync_with_mode(to, 0600);
+  });
+  if (outcome.ok()) return;
+  remove_file(to);
+  throw Refused{outcome};
+}
+
+// The root disk becomes an overlay of the image again, as live migration and replication require.
+// The rebase compares the content, so it is correct even if the image differs from the backup's.
+void convert_to_overlay(const Image& image, const Instance& instance, const FetchedDisks& disks,
+                        const std::string& to, DiskOwner& owner, TaskControl& control) {
+  owner.samples[image.path] = sample_of(image.path);
+  owner.sized = instance.disk_bytes != 0;
+  for (const auto& [volume, file] : disks.files) {
+    if (volume.empty()) {
+      const std::string root = to + "/disk.qcow2";
+      require_free_space(to, allocated_size(file));
+      run_to_end({"qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", file, root},
+                 control);
+      run_to_end({"qemu-img", "rebase", "-f", "qcow2", "-F", image.format, "-b", image.path, root},
+                 control, to);
+      sync_with_mode(root, 0600);
+    } else {
+      make_qemu_directory(to + "/volumes");
+      convert_raw(file, "qcow2", to + "/volumes/" + volume + ".qcow2", control);
+      owner.volumes.insert(volume);
+    }
+    remove_file(file);
+  }
+  owner.volumes_only = !disks.files.contains("");
+  if (owner.volumes_only) write_whole_file(to + "/disk.qcow2", "");  // As in add_volumes().
+  if (!disks.nvram.empty()) write_whole_file(to + "/nvram.fd", file_text(disks.nvram));
+}
+
+}  // namespace
+
+BackupSource LocalStorage::backup_source(const Instance& instance) const {
+  const InstanceName& name = instance.name;
+  BackupSource source{
+      disks_.overlay_path(name), {}, disks_.owner_of(name).id, disks_.nvram_path(name)};
+  if (storage_traits(instance.disk).managed) return source;
+  const Image image = disks_.find(instance.image, instance.disk_format);
+  source.root_file = image.path;
+  source.shared_format = image.format;
+  return source;
+}
+
+// QEMU's lock keeps a VM away from each file while it is read.
+std::vector<DiskReader> LocalStorage::open_for_reading(const Instance& instance) const {
+  const InstanceName& name = instance.name;
+  VolumePaths paths = disks_.volumes(name);
+  paths[""] = disks_.overlay_path(name);
+  if (!storage_traits(instance.disk).managed || !path_exists(paths[""]) || is_expected(name))
+    return {};
+  std::vector<DiskReader> readers;
+  for (const auto& [volume, path] : paths) {
+    if (!snapshots_on(path).empty())
+      refuse(name.value + " has an external snapshot; start it before the backup");
+    readers.push_back({volume,
+                       virtual_size(path),
+                       {"nbdcopy", "--", "[", "qemu-nbd", "-r", "-f", "qcow2", path, "]", "-"}});
+  }
+  return readers;
+}
+
+void LocalStorage::adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,
+                         const std::string& reason, const std::string& directory,
+                         TaskControl& control) {
+  if (std::ranges::count(disks_.retention().list(), id, &RetainedDisk::id) > 0) return;
+  const std::string entry = directory + "/retained";
+  if (::mkdir(entry.c_str(), 0700) != 0) refuse_errno(entry);
+  DiskOwner owner;
+  // With the same ID, cloud-init does not set the guest up again. It must do that to authorize the
+  // SSH key of another host.
+  const bool needs_new_key = !instance.ssh.user.empty() && instance.ssh.key.empty();
+  owner.id = disks.disk_id.empty() || needs_new_key ? random_hex(16) : disks.disk_id;
+  owner.image = instance.image;
+  owner.stateful = true;
+  owner.switched = true;  // `disk restore` takes it only by its ID.
+  if (storage_traits(instance.disk).managed) {
+    convert_to_overlay(disks_.find(instance.image), instance, disks, entry, owner, control);
+  } else {
+    // The disk may be a symbolic link, which must stay one.
+    const std::string shared = std::filesystem::weakly_canonical(disks_.image_path(instance.image));
+    // The disk keeps its format, because the record cannot change together with the file.
+    std::string format =
+        instance.disk_format.empty() ? recorded_format(shared) : instance.disk_format;
+    if (format.empty())
+      record_format(shared, format = disks.shared_format == "raw" ? "raw" : "qcow2");
+    convert_raw(disks.files.at(""), format, restored_shared_path(shared, id), control);
+    point_to_shared_disk(entry, shared);
+  }
+  write_owner(entry + "/owner", instance.name, owner);
+  disks_.retention().adopt(instance.name, id, entry, reason);
+}
+
+}  // namespace cierzo
