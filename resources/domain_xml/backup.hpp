@@ -11,7 +11,7 @@
 namespace cierzo {
 
 // Maps the volumes of a running domain to their target names ("vdb"). The root disk has the empty
-// name. `root_path` is its file, unless it is in the Ceph pool.
+// name. `root_path` is its file, or empty if it is in the Ceph pool.
 [[nodiscard]] std::map<std::string, std::string> backup_targets(const std::string& xml,
                                                                 const VmMetadata& metadata,
                                                                 const std::string& root_path);

@@ -9,8 +9,8 @@
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/host_info.hpp"
-#include "resources/providers/libvirt/agent_channel.hpp"
 #include "resources/providers/libvirt/guest/activity.hpp"
+#include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/storage/image_format.hpp"
 
 namespace cierzo::libvirt {
@@ -302,7 +302,7 @@ Outcome LibvirtCompute::create(const StartVm& start) {
     if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid VM name");
     const auto connection = hypervisor_.link.get();
     wait_for_name(connection, name, until);  // The old domain may still have the disk open.
-    hypervisor_.captures.await_end(name, "the start");
+    hypervisor_.block_jobs.release_disks(name, "the start");
     StorageDriver& storage = storage_.of(start.instance.disk);
     const auto image = storage.image_to_start(start.instance);
     storage.prepare(start, image);
@@ -473,7 +473,7 @@ void LibvirtCompute::require_no_domain(const InstanceName& name) {
   if (hypervisor_.find(hypervisor_.link.get(), name)) {
     refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
   }
-  hypervisor_.captures.await_end(name, "a change of the disk");
+  hypervisor_.block_jobs.release_disks(name, "a change of the disk");
 }
 
 Outcome LibvirtCompute::remove_disk(const InstanceName& name, Disposal disposal,

@@ -4,9 +4,9 @@
 
 #include "resources/guest/ssh/channel.hpp"
 #include "resources/providers/bridge/probe.hpp"
-#include "resources/providers/libvirt/agent_channel.hpp"
 #include "resources/providers/libvirt/backup/driver.hpp"
 #include "resources/providers/libvirt/compute.hpp"
+#include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/storage/local/file_image_store.hpp"
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/rbd/ceph_tools.hpp"

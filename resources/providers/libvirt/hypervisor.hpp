@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "resources/providers/libvirt/backup/captures.hpp"
+#include "resources/providers/libvirt/block_jobs.hpp"
 #include "resources/providers/libvirt/connection.hpp"
 #include "resources/providers/libvirt/domains.hpp"
 #include "resources/providers/libvirt/factory.hpp"
@@ -47,8 +47,7 @@ struct Hypervisor {
   const std::shared_ptr<VmEventSink> events;
   DomainList domains;
   ProcessWatch processes;
-  Migrations migrations;
-  Captures captures;
+  BlockJobs block_jobs;
   Link link;  // It is last so that it ends first, and nothing calls back into a destroyed member.
 };
 

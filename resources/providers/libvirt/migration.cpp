@@ -276,17 +276,16 @@ Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& i
           "--metadata " +
           name.value + " NAME");
     }
-    hypervisor_.captures.await_end(name, "the live migration");
-    hypervisor_.captures.require_finished(name);
     const StorageDriver& storage = storage_.of(found.metadata->disk);
     const bool copied = storage_traits(found.metadata->disk).copied_on_migration;
-    hypervisor_.migrations.begin(connection, std::move(found), sockets, destination,
-                                 {copied ? storage.copied_path(name) : "", storage.disk_id(name)});
+    hypervisor_.block_jobs.begin_migration(
+        connection, std::move(found), sockets, destination,
+        {copied ? storage.copied_path(name) : "", storage.disk_id(name)});
   });
 }
 
 MigrationProgress LibvirtMigration::progress(const InstanceName& name) {
-  return hypervisor_.migrations.progress(hypervisor_.link, name);
+  return hypervisor_.block_jobs.migration_progress(hypervisor_.link, name);
 }
 
 void LibvirtMigration::abort(const InstanceName& name) {

@@ -54,7 +54,7 @@ TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {
   const auto is_connected = [&] { return guarded([&] { (void)hypervisor.link.get(); }).ok(); };
   ASSERT_TRUE(host->wait(is_connected, 10));
   TaskControl backup;
-  hypervisor.captures.add(name, backup);
+  hypervisor.block_jobs.register_backup(name, backup);
 
   // A bound socket refuses connections until it listens.
   const UniqueFd server(socket(AF_INET, SOCK_STREAM, 0));

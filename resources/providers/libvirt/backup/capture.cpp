@@ -12,7 +12,7 @@
 #include "resources/model/spec.hpp"
 #include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
-#include "resources/providers/libvirt/agent_channel.hpp"
+#include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/replication/block_graph.hpp"
 
 namespace cierzo::libvirt {
@@ -106,12 +106,12 @@ class Capturer::Capture final : public DiskCapture {
         name_(name),
         directory_(std::move(directory)),
         control_(control) {
-    hypervisor_.captures.add(name_, control_);
+    hypervisor_.block_jobs.register_backup(name_, control_);
   }
   ~Capture() override {
     (void)guarded([&] { owner_.undo(name_); });  // Otherwise recover() tries again.
     watchdog_.reset();
-    hypervisor_.captures.remove(name_);
+    hypervisor_.block_jobs.unregister_backup(name_);
   }
 
   void begin(const Instance& instance, bool running, const BackupScripts& scripts) {
@@ -180,7 +180,7 @@ class Capturer::Capture final : public DiskCapture {
     frozen = why_not.empty();
     if (!frozen) thaw(domain);
     control_.check();
-    if (virDomainBackupBegin(domain.handle.get(), job.c_str(), nullptr, 0) != 0)
+    if (!BlockJobs::begin_backup(domain.handle.get(), job))
       hypervisor_.refuse_last(connection, "starting the backup of " + name_.value);
     thaw(domain);
     control_.check();
@@ -275,7 +275,7 @@ Capturer::Capturer(const LibvirtConfig& config, Hypervisor& hypervisor,
       storage_(storage),
       guests_(guests),
       markers_(config.state_directory + "/backup/captures") {
-  hypervisor.captures.set_unfinished_check([markers = markers_](const InstanceName& name) {
+  hypervisor.block_jobs.set_unfinished_check([markers = markers_](const InstanceName& name) {
     const std::string path = markers + "/" + name.value;
     std::error_code error;
     const auto written = std::filesystem::last_write_time(path, error);
@@ -309,7 +309,7 @@ void Capturer::undo(const InstanceName& name) {
     // A thaw writes to the disks, which may need the space of the job, so neither waits for the
     // other.
     const bool thawed = !marker.thaw || thaw_guest(*domain);
-    const bool ended = end_backup_job(domain->handle.get());
+    const bool ended = BlockJobs::end_backup(domain->handle.get());
     if (!thawed || !ended) refuse("an earlier backup of " + name.value + " could not be ended yet");
     for (const GuestCommand& script : marker.scripts) {
       const Outcome outcome = run_in_guest(guests_, name, script, [] {}).outcome;

@@ -5,9 +5,9 @@
 #include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
-#include "resources/providers/libvirt/agent_channel.hpp"
 #include "resources/providers/libvirt/backup/capture.hpp"
 #include "resources/providers/libvirt/backup/frame_switch.hpp"
+#include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 

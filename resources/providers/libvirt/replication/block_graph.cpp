@@ -91,7 +91,7 @@ struct BlockGraph::Impl {
     return call_monitor(domain, command, std::move(arguments));
   }
 
-  void read_disks(const DiskPaths& paths) {
+  void read_disks(const VolumePaths& paths) {
     std::map<std::string, Json> devices;  // By libvirt's node.
     for (const Json& device : call("query-block")) {
       if (!device.contains("inserted") || !device.contains("qdev")) continue;
@@ -213,7 +213,7 @@ struct BlockGraph::Impl {
   std::string credentials{};
 };
 
-BlockGraph::BlockGraph(virDomainPtr domain, const DiskPaths& paths) : impl_(new Impl{domain}) {
+BlockGraph::BlockGraph(virDomainPtr domain, const VolumePaths& paths) : impl_(new Impl{domain}) {
   impl_->read_disks(paths);
   impl_->read_credentials();
   impl_->read_jobs();

@@ -15,11 +15,9 @@
 
 #include "resources/model/storage/replication.hpp"
 #include "resources/providers/libvirt/handle.hpp"
+#include "resources/storage/disk_rules.hpp"
 
 namespace cierzo::libvirt {
-
-// The files of an instance's disks, by volume. The root disk has no name.
-using DiskPaths = std::map<std::string, std::string>;
 
 struct GraphState {
   ReplicaLink link;        // Of its layout, only the sizes are set.
@@ -28,8 +26,9 @@ struct GraphState {
 
 class BlockGraph {
  public:
-  // Reads the graph. The domain must outlive this object.
-  BlockGraph(virDomainPtr domain, const DiskPaths& paths);
+  // Reads the graph. The domain must outlive this object. In `paths`, the root disk has the empty
+  // name.
+  BlockGraph(virDomainPtr domain, const VolumePaths& paths);
   ~BlockGraph();
 
   // A step that was interrupted gives a link that has `failed`.

@@ -61,8 +61,8 @@ LibvirtReplication::LibvirtReplication(const LibvirtConfig& config, Hypervisor& 
           {config.replication.address, config.replication.first_port, config.replication.last_port,
            std::bind_front(&Firewall::admit_replica, &firewall)}) {}
 
-DiskPaths LibvirtReplication::paths_of(const VmMetadata& vm) const {
-  DiskPaths paths = disks_.volumes(vm.instance);
+VolumePaths LibvirtReplication::paths_of(const VmMetadata& vm) const {
+  VolumePaths paths = disks_.volumes(vm.instance);
   std::erase_if(paths, [&](const auto& entry) { return !vm.volumes.contains(entry.first); });
   paths[""] = disks_.overlay_path(vm.instance);
   return paths;
@@ -103,23 +103,20 @@ void LibvirtReplication::change_link(const InstanceName& name, const Replicate& 
   if (!domain || !domain->metadata || !storage_traits(domain->metadata->disk).replicated) {
     refuse(FailureKind::not_found, "this host has no VM " + name.value + " with a replicated disk");
   }
-  const auto end_backup = [&] {
-    hypervisor_.captures.abort(name, domain->handle.get(), "a change of the replica");
-  };
+  BlockJobs& jobs = hypervisor_.block_jobs;
   // A sync that cannot connect is retried forever, and must not cancel a backup each time.
-  if (step.step == Replicate::Step::copy && hypervisor_.captures.contains(name)) {
+  if (step.step == Replicate::Step::copy && jobs.has_backup(name)) {
     probe_replica_server(replica_host(step.address), step.port);
   }
-  if (step.step != Replicate::Step::detach) end_backup();
-  const DiskPaths paths = paths_of(*domain->metadata);
-  BlockGraph graph(domain->handle.get(), paths);
+  const VolumePaths paths = paths_of(*domain->metadata);
+  BlockGraph graph = step.step == Replicate::Step::detach ? BlockGraph(domain->handle.get(), paths)
+                                                          : jobs.graph_to_change(*domain, paths);
   const ReplicaLink before = graph.state().link;
   const bool is_linked = before.state != LinkIs::none;
   const Outcome outcome = guarded([&] {
     if (step.step == Replicate::Step::detach) {
       if (!is_linked || before.generation >= step.generation) return;  // rule 25.2
-      graph.yank();
-      end_backup();  // It needs the monitor, which only the yank is sure to free.
+      jobs.cut_off_replica(*domain, graph);
       if (!graph.needs_pause_to_detach()) return graph.detach();
       return with_vm_paused(*domain, [&] { graph.detach(); });
     }

@@ -47,7 +47,7 @@ class LibvirtReplication : public Replication {
   void with_vm_paused(const DomainFound& domain, const std::function<void()>& work);
   void remember(const DomainFound& domain, GraphState graph);
   void check_link(const PolledVm& vm, Known& known);
-  [[nodiscard]] DiskPaths paths_of(const VmMetadata& vm) const;
+  [[nodiscard]] VolumePaths paths_of(const VmMetadata& vm) const;
 
   const LibvirtConfig& config_;
   Hypervisor& hypervisor_;

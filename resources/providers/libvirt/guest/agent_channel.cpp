@@ -1,4 +1,4 @@
-#include "resources/providers/libvirt/agent_channel.hpp"
+#include "resources/providers/libvirt/guest/agent_channel.hpp"
 
 #include <libvirt/libvirt-qemu.h>
 #include <libvirt/virterror.h>

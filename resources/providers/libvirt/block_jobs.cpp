@@ -1,4 +1,4 @@
-#include "resources/providers/libvirt/backup/captures.hpp"
+#include "resources/providers/libvirt/block_jobs.hpp"
 
 #include <optional>
 #include <thread>
@@ -23,7 +23,11 @@ std::optional<bool> has_backup_job(virDomainPtr domain) {
 
 }  // namespace
 
-bool end_backup_job(virDomainPtr domain) {
+bool BlockJobs::begin_backup(virDomainPtr domain, const std::string& job_xml) {
+  return virDomainBackupBegin(domain, job_xml.c_str(), nullptr, 0) == 0;
+}
+
+bool BlockJobs::end_backup(virDomainPtr domain) {
   const auto until = std::chrono::steady_clock::now() + backup_job_end_limit;
   std::optional<bool> runs = has_backup_job(domain);
   if (runs == true) virDomainAbortJob(domain);  // The job's state decides, not the result.
@@ -34,24 +38,24 @@ bool end_backup_job(virDomainPtr domain) {
   return runs == false;
 }
 
-void Captures::add(const InstanceName& name, TaskControl& control) {
+void BlockJobs::register_backup(const InstanceName& name, TaskControl& control) {
   const std::lock_guard lock(mutex_);
   if (!controls_.emplace(name, &control).second)
     refuse("an earlier backup of " + name.value + " has not ended yet; try again");
 }
 
-void Captures::remove(const InstanceName& name) {
+void BlockJobs::unregister_backup(const InstanceName& name) {
   const std::lock_guard lock(mutex_);
   controls_.erase(name);
   removed_.notify_all();
 }
 
-bool Captures::contains(const InstanceName& name) const {
+bool BlockJobs::has_backup(const InstanceName& name) const {
   const std::lock_guard lock(mutex_);
   return controls_.contains(name);
 }
 
-bool Captures::cancel(const InstanceName& name, const std::string& cause) {
+bool BlockJobs::cancel_backup(const InstanceName& name, const std::string& cause) {
   const std::lock_guard lock(mutex_);
   const auto found = controls_.find(name);
   if (found == controls_.end()) return false;
@@ -59,21 +63,38 @@ bool Captures::cancel(const InstanceName& name, const std::string& cause) {
   return true;
 }
 
-void Captures::abort(const InstanceName& name, virDomainPtr domain, const std::string& cause) {
-  if (cancel(name, cause)) end_backup_job(domain);
+void BlockJobs::abort_backup_for_replica(const DomainFound& domain) {
+  if (cancel_backup(domain.metadata->instance, "a change of the replica"))
+    end_backup(domain.handle.get());
 }
 
-void Captures::await_end(const InstanceName& name, const std::string& cause) {
-  if (!cancel(name, cause)) return;
+BlockGraph BlockJobs::graph_to_change(const DomainFound& domain, const VolumePaths& paths) {
+  abort_backup_for_replica(domain);
+  return {domain.handle.get(), paths};
+}
+
+void BlockJobs::cut_off_replica(const DomainFound& domain, BlockGraph& graph) {
+  graph.yank();
+  abort_backup_for_replica(domain);
+}
+
+void BlockJobs::release_disks(const InstanceName& name, const std::string& cause) {
+  if (!cancel_backup(name, cause)) return;
   std::unique_lock lock(mutex_);
   if (!removed_.wait_for(lock, capture_end_limit, [&] { return !controls_.contains(name); }))
     refuse(FailureKind::timeout, "the backup of " + name.value + " has not ended yet");
 }
 
-void Captures::require_finished(const InstanceName& name) const {
-  if (!is_unfinished_ || !is_unfinished_(name)) return;
-  refuse(FailureKind::timeout, "a backup has yet to thaw " + name.value +
-                                   " or to run its `post_backup`; check its guest agent");
+void BlockJobs::begin_migration(const Connection& connection, DomainFound domain,
+                                const MigrationSockets& sockets, const std::string& destination,
+                                const LeavingDisk& disk) {
+  const InstanceName name = domain.metadata->instance;
+  release_disks(name, "the live migration");
+  if (is_unfinished_ && is_unfinished_(name)) {
+    refuse(FailureKind::timeout, "a backup has yet to thaw " + name.value +
+                                     " or to run its `post_backup`; check its guest agent");
+  }
+  migrations_.begin(connection, std::move(domain), sockets, destination, disk);
 }
 
 }  // namespace cierzo::libvirt
