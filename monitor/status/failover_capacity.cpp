@@ -27,8 +27,6 @@ struct Placed {
   const Instance* instance = nullptr;
 };
 
-bool is_replicated(const Instance& instance) { return storage_traits(instance.disk).replicated; }
-
 class LossSimulation {
  public:
   explicit LossSimulation(ClusterState& cluster)
@@ -198,7 +196,7 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
   if (!on) return;
   put(placed, *on, 1);
   if (fails_over(*placed.instance)) placed_[*on].push_back(placed);
-  if (is_replicated(instance)) add_replicated(placed, *on, false);
+  if (needs_standby_host(instance)) add_replicated(placed, *on, false);
 }
 
 bool LossSimulation::settle() {
@@ -234,7 +232,7 @@ bool LossSimulation::settle() {
     ledger_.take(host->id, *placed.instance);
     put(placed, host->id, 1);
     if (fails_over(*placed.instance)) placed_[host->id].push_back(placed);
-    if (is_replicated(*placed.instance)) add_replicated(placed, host->id, true);
+    if (needs_standby_host(*placed.instance)) add_replicated(placed, host->id, true);
   }
   return true;
 }
@@ -283,7 +281,7 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts) {
     if (overflow_of(placed)) continue;
     // The result is unknown until all hosts have reported on the image.
     if (!has_choice(*placed.instance) || !awaited(*placed.instance, ledger_).empty()) continue;
-    if (is_replicated(*placed.instance)) {
+    if (needs_standby_host(*placed.instance)) {
       const Reason why = promote(*placed.instance, for_promotions);
       if (!why.empty() && unplaced.empty()) reason = why;
       if (!why.empty()) unplaced.push_back(placed);
@@ -408,7 +406,7 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
       if (!has_local_data(instance) || has_copy) continue;
       effect.kind = LossEffect::Kind::unavailable;
       effect.reason = "it is stopped, and no other host has a current copy of its disk";
-    } else if (is_replicated(instance)) {
+    } else if (needs_standby_host(instance)) {
       fail_over_to_replica(placed, for_promotions, effect);
       if (effect.kind == LossEffect::Kind::restart) promoted.push_back(&instance);
     } else {
@@ -461,7 +459,7 @@ Reason LossSimulation::describe_shortage(const std::vector<HostView*>& hosts,
                              (sent || host.images.contains(instance.image));
                     });
     // The hosts may have the capacity, but no access to Ceph.
-    if (storage_traits(instance.disk).pooled && reason.code != ReasonCode::insufficient_capacity) {
+    if (uses_pool(instance) && reason.code != ReasonCode::insufficient_capacity) {
       only_capacity = false;
     }
   }

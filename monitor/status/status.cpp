@@ -17,6 +17,7 @@
 #include "resources/reconciler/steps/storage/ceph_faults.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
 #include "resources/scheduler/affinity.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo {
 namespace {
@@ -232,7 +233,7 @@ class Reporter {
       append(status.reason,
              {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
-    if (storage_traits(instance.disk).replicated) add_redundancy(copy, status);
+    if (needs_standby_host(instance)) add_redundancy(copy, status);
     if (copies.launch || (!status.host && find_launch(cluster_, instance.name))) add_launch(status);
     return status;
   }

@@ -1,5 +1,6 @@
 // A desired VM. Resources expand into instances, and hosts know only instances.
 #pragma once
+#include <algorithm>
 #include <map>
 #include <string>
 #include <string_view>
@@ -40,13 +41,18 @@ struct Instance : VmSettings {
   bool operator==(const Instance&) const = default;
 };
 
+// True when the Ceph pool is among the storage that the instance's host must have.
+[[nodiscard]] inline bool uses_pool(const Instance& instance) {
+  return std::ranges::count(instance.external_disks, pool_source, &ExternalDisk::source) > 0;
+}
+
 // True when a VM with a local disk is restarted elsewhere and finds its external disks there. It is
 // then fenced like a VM on a shared disk: pausing it does not release them. (rule 14)
 [[nodiscard]] inline bool fails_over_with_external_disks(const Instance& instance) {
   const StorageTraits storage = storage_traits(instance.disk);
-  if (storage.pooled) return instance.external_disks.size() > 1;  // Ceph fences pool_source.
-  return storage.managed && (!instance.stateful || storage.replicated) &&
-         !instance.external_disks.empty();
+  const std::size_t fenced_by_ceph = uses_pool(instance) ? 1 : 0;
+  return storage.managed && (!instance.stateful || storage.redundant) &&
+         instance.external_disks.size() > fenced_by_ceph;
 }
 
 // An instance in one of its roles, as `join` and `leave` see it.

@@ -302,7 +302,7 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
             "add the host to `pool` in the manifest first"};
   }
   const StorageTraits storage = storage_traits(instance.disk);
-  const bool same_kind = storage.managed && storage.pooled == disk.pooled;
+  const bool same_kind = storage.managed && storage.survives_host_loss == disk.pooled;
   if (!same_kind || !is_based_on(disk, instance.image)) {
     return {Verdict::refused,
             subject + (disk.pooled ? " is an RBD" : " is a local") + " disk based on " +

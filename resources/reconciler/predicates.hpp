@@ -11,8 +11,7 @@ namespace cierzo {
 // True when the instance may be restarted on an empty disk: it is stateless, and Cierzo creates its
 // disk on its host.
 [[nodiscard]] inline bool may_be_replaced(const Instance& instance) {
-  const StorageTraits storage = storage_traits(instance.disk);
-  return storage.managed && !storage.pooled && !instance.stateful;
+  return !storage_traits(instance.disk).survives_host_loss && !instance.stateful;
 }
 
 // True when the instance starts elsewhere after the loss of its host, rather than waiting for it.

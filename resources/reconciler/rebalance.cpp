@@ -7,6 +7,7 @@
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/migration/live_migration.hpp"
 #include "resources/scheduler/placement.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo {
 namespace {
@@ -235,7 +236,7 @@ class Balance {
       why += ", " + to.host->name + " runs " + std::to_string(siblings[there]);
     if (aim == Aim::fullness)
       why += ", " + to.host->name + " is " + percent(fullness(to)) + " full";
-    if (storage_traits(placed.instance->disk).replicated) {
+    if (needs_standby_host(*placed.instance)) {
       why += "; its replica is synced again afterward";
     }
     moves_.push_back({{placed.instance->name, placed.copy, placed.on, there},

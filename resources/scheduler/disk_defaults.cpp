@@ -10,6 +10,7 @@
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/scheduler/replica_placement.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo {
 namespace {
@@ -105,12 +106,10 @@ std::map<InstanceName, Disk> existing_disk_kinds(const ResourceName& resource,
 std::optional<Disk> find_kept_kind(const RoleName& role, const RoleVms& vms,
                                    const DesiredResource* before,
                                    const std::map<InstanceName, Disk>& existing) {
-  const auto is_kept = [](Disk disk) {
-    return storage_traits(disk).pooled || !storage_traits(disk).survives_host_loss;
-  };
+  const auto is_kept = [](Disk disk) { return storage_traits(disk).managed; };
   if (before && before->resource->roles.contains(role)) {
     const Disk own = vm_settings_of({role}, *before->resource).disk;
-    if (storage_traits(own).replicated || storage_traits(own).pooled) return own;
+    if (is_kept(own) && storage_traits(own).redundant) return own;
   }
   for (const Instance* vm : vms) {
     const auto found = existing.find(vm->name);
@@ -255,8 +254,8 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
   if (resource.ensure == Ensure::absent) return problems;
   std::map<HostId, std::uint64_t> free;
   for (const RoleDisk& role : disks) {
-    if (!storage_traits(role.disk).replicated) continue;
     for (const Instance* vm : vms_of_role(after.instances, resource.role(role.role).slots)) {
+      if (!needs_standby_host(*vm)) continue;
       const Instance* earlier = find_earlier(before, vm->name);
       const bool is_new = !earlier || earlier->disk != vm->disk;
       const ReplicationPool pool = find_replication_pool(*vm, cluster);

@@ -284,7 +284,7 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
   for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->ensure != Ensure::running) continue;
     for (const Instance& instance : desired.instances) {
-      if (!storage_traits(instance.disk).replicated) continue;
+      if (!needs_standby_host(instance)) continue;
       const DiskRecord& record = records_.of(instance);
       const ReplicationState state = record.replication.state;
       // A VM that is to leave its host may need that memory for its live migration.

@@ -16,8 +16,6 @@ namespace {
 constexpr const char* replica_memory_advice =
     ". A replica reserves its VM's memory on a second host; `disk: local` needs none";
 
-bool is_replicated(const Instance& instance) { return storage_traits(instance.disk).replicated; }
-
 class SeatSimulation {
  public:
   explicit SeatSimulation(const ClusterState& cluster)
@@ -39,7 +37,7 @@ class SeatSimulation {
     result.fitting = result.seats - incomplete.size();
     if (result.problem.empty()) {
       result.problem = replica_problem_;
-    } else if (std::ranges::any_of(resource.instances, is_replicated)) {
+    } else if (std::ranges::any_of(resource.instances, needs_standby_host)) {
       result.problem += replica_memory_advice;
     }
     return result;
@@ -78,7 +76,8 @@ class SeatSimulation {
   }
 
   void reserve_replica(const Instance& instance, const HostView& primary) {
-    if (!is_replicated(instance) || has_replica(ledger_.records().of(instance).replication)) return;
+    if (!needs_standby_host(instance) || has_replica(ledger_.records().of(instance).replication))
+      return;
     const ReplicaPlacement replica = place_replica(
         {&instance, &primary, instance.image, declared_disk_bytes(instance)}, ledger_);
     if (replica.host) return ledger_.reserve_for_promotion(replica.host->id, instance);

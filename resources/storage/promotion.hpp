@@ -17,6 +17,11 @@ namespace cierzo {
   return record.state == ReplicationState::syncing || record.state == ReplicationState::in_sync;
 }
 
+// True when the instance fails over by a promotion, and so needs a second host with memory for it.
+[[nodiscard]] inline bool needs_standby_host(const Instance& instance) {
+  return storage_traits(instance.disk).replicated;
+}
+
 // True when a test has disabled this clause of rule 25, to show that the simulator notices.
 [[nodiscard]] inline bool ignores_clause(const ClusterState& cluster, int clause) {
   return cluster.disabled_clause == clause;

@@ -44,7 +44,7 @@ ImageClaim stored_claim(const election::Catalog& catalog, const std::string& ima
 std::string find_dependent_disk(const ClusterState& cluster, const std::string& image) {
   for (const DesiredResource& desired : cluster.desired) {
     for (const Instance& instance : desired.instances) {
-      if (instance.image != image || storage_traits(instance.disk).pooled) continue;
+      if (instance.image != image || storage_traits(instance.disk).survives_host_loss) continue;
       const auto record = cluster.disk_records.find(instance.name);
       const auto has_disk = [&](const Observed& seen) {
         return seen.name == instance.name && seen.overlay;

@@ -297,9 +297,9 @@ std::map<std::string, std::string> disks_on_drained_hosts(const ClusterState& cl
     const bool stopped = desired && desired->resource->name == resource &&
                          desired->resource->ensure == Ensure::stopped;
     if (!stopped || seen.presence != Presence::absent || !seen.overlay) continue;
-    // A replicated instance starts on its disk or on its replica.
+    // Such an instance does not depend on this disk.
     const auto instance = std::ranges::find(desired->instances, seen.name, &Instance::name);
-    if (storage_traits(instance->disk).replicated) continue;
+    if (storage_traits(instance->disk).redundant) continue;
     for (const HostView& host : cluster.hosts) {
       if (host.id == seen.host && host.drain == HostDrain::all) left[host.name] = seen.name.value;
     }

@@ -177,7 +177,8 @@ Assignment check_root_disk(const StateIndex& index, const DiskRecord& record,
                            const Instance& instance, HostId chosen) {
   const Observed* vm = index.copies(instance).right();
   const HostId home = vm ? vm->host : record.abandoned ? HostId{} : record.host;
-  if (storage_traits(instance.disk).pooled || home == HostId{} || home == chosen) return {};
+  if (storage_traits(instance.disk).survives_host_loss || home == HostId{} || home == chosen)
+    return {};
   const std::string name = index.host_name(home);
   const std::string text = "only the volumes of " + instance.name.value +
                            " can be restored, and its root disk is on " + name + ", which ";
@@ -185,7 +186,7 @@ Assignment check_root_disk(const StateIndex& index, const DiskRecord& record,
   if (host == nullptr || !StateIndex::answers(*host)) {
     // The host may be back soon, or the replica may be promoted.
     const bool may_pass =
-        storage_traits(instance.disk).replicated || (host && host->state != HostState::lost);
+        storage_traits(instance.disk).redundant || (host && host->state != HostState::lost);
     const std::string advice = text +
                                "is offline; bring that host back, or stop the resource and give up "
                                "the root disk: agentctl disk abandon " +

@@ -13,12 +13,19 @@ struct StorageTraits {
   std::string_view name;  // As in manifests and in a domain's metadata.
   // Cierzo creates the disk from the image, and retains or deletes it when it is superseded.
   bool managed;
-  // Another host can start the VM on the same data when the VM's host is lost.
+  // The disk is located in the cluster and not on a host, so another host can start the VM on the
+  // same data when the VM's host is lost.
   bool survives_host_loss;
+  // No host has the only copy of the data, although a failover may need a promotion first.
+  bool redundant;
   // A paused VM still holds the disk, so it must be destroyed before another one starts. (rule 14)
   bool needs_fencing;
   // A live migration copies the disk to the destination.
   bool copied_on_migration;
+
+  // Each of the next two is true for one kind. Outside the code of that kind, ask for a property
+  // above, or for the data that the question is about, such as has_replica() of the record.
+
   // A second host keeps a replica, which can be promoted to become the disk there. (rule 25)
   bool replicated = false;
   // The disk is in the Ceph pool and belongs to no host. A start fences the earlier VMs there.
@@ -31,12 +38,14 @@ struct StorageTraits {
       return {.name = "local",
               .managed = true,
               .survives_host_loss = false,
+              .redundant = false,
               .needs_fencing = false,
               .copied_on_migration = true};
     case Disk::replicated:
       return {.name = "replicated",
               .managed = true,
               .survives_host_loss = false,  // Only by way of a promotion.
+              .redundant = true,
               .needs_fencing = false,
               .copied_on_migration = true,
               .replicated = true};
@@ -44,6 +53,7 @@ struct StorageTraits {
       return {.name = "rbd",
               .managed = true,
               .survives_host_loss = true,
+              .redundant = true,
               .needs_fencing = false,
               .copied_on_migration = false,
               .pooled = true};
@@ -53,6 +63,7 @@ struct StorageTraits {
   return {.name = "shared",
           .managed = false,
           .survives_host_loss = true,
+          .redundant = true,
           .needs_fencing = true,
           .copied_on_migration = false};
 }

@@ -184,7 +184,7 @@ std::string LibvirtCompute::identity_of(const Instance& instance) const {
   const StorageTraits traits = storage_traits(instance.disk);
   if (!traits.managed) return storage_.cluster_id() + instance.image;
   const std::string id = storage_.of(instance.disk).disk_id(instance.name);
-  return traits.pooled || id == instance.name.value ? storage_.cluster_id() + id : id;
+  return traits.survives_host_loss || id == instance.name.value ? storage_.cluster_id() + id : id;
 }
 
 std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& image) {

@@ -155,7 +155,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
     reason = "the last start failed: " + brief(disk.start.error);
   }
   StartVm start{s.instance, {}};
-  start.replaces = storage_traits(s.instance.disk).replicated && s.copies.lost_seen;
+  start.replaces = storage_traits(s.instance.disk).redundant && s.copies.lost_seen;
   start.existing_disk = s.instance.stateful && !disk.disk_unused;
   start.replica = samples_for_start(ctx, s, disk);
   return run_vm(ctx, s, disk.host, std::move(start), std::move(reason));
@@ -240,8 +240,9 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   const bool replaces = !reason.empty();
   if (!replaces) reason = first_start_reason(ctx, s, failure);
   const StorageTraits storage = storage_traits(s.instance.disk);
-  const bool new_disk = storage.pooled ? ctx.ledger().records().of(s.instance).abandoned
-                                       : replaces && !storage.survives_host_loss;
+  const bool new_disk = storage.survives_host_loss
+                            ? storage.managed && ctx.ledger().records().of(s.instance).abandoned
+                            : replaces;
   return run_vm(ctx, s, host.id, StartVm{s.instance, {}, new_disk, replaces}, std::move(reason));
 }
 

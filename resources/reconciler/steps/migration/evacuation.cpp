@@ -8,6 +8,7 @@
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/stop.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -76,7 +77,7 @@ std::string evacuation_reason(const Context& ctx, const Subject& s, const Observ
 
 std::string why_disk_binds(const Context& ctx, const Subject& s, const Observed& there) {
   if (storage_traits(there.disk).survives_host_loss) return {};
-  if (storage_traits(s.instance.disk).replicated) return "it has no replica that could take over";
+  if (needs_standby_host(s.instance)) return "it has no replica that could take over";
   if (s.instance.stateful) return "it is stateful and has a local disk";
   const HostView* home = ctx.index.host(there.host);
   const bool keeps = home != nullptr && home->drain == HostDrain::keep_disks;
@@ -118,14 +119,14 @@ void note_evacuation(Context& ctx, const Subject& s, const Action& command) {
   if (!s.vm || evacuation_reason(ctx, s, *s.vm).empty()) return;
   const auto* migrate = std::get_if<MigrateVm>(&command.work);
   const StorageTraits storage = storage_traits(s.vm->disk);
-  const bool loses_disk = !migrate && !storage.survives_host_loss && !storage.replicated;
+  const bool loses_disk = !migrate && !storage.redundant;
   Leaving leaving{s.name,     s.vm->host, Leaving::State::in_progress,
                   loses_disk, {},         migrate != nullptr};
   if (migrate) {
     leaving.reason = describe_migration(ctx, s, *migrate);
   } else if (!ends_service(command.work)) {
     leaving.reason = ctx.ledger().why_storage_binds(s.instance, s.vm->host);
-    if (leaving.reason.empty() && !storage.replicated) {
+    if (leaving.reason.empty() && !storage.redundant) {
       leaving.reason = why_disk_binds(ctx, s, *s.vm);
     }
     leaving.state = leaving.reason.empty() ? Leaving::State::waiting : Leaving::State::blocked;

@@ -32,8 +32,7 @@ std::string replica_advice(const Context& ctx, const Subject& s) {
 
 std::string storage_advice(const Instance& instance, const Reason& refusal) {
   if (refusal.code != ReasonCode::storage_mismatch) return {};
-  const bool only_pool =
-      storage_traits(instance.disk).pooled && instance.external_disks.size() == 1;
+  const bool only_pool = uses_pool(instance) && instance.external_disks.size() == 1;
   return std::string(
              only_pool ? ". Give all hosts the same ceph.pool and ceph.prefix"
                        : ". If it is the same storage, list it under storage.shared on all hosts") +

@@ -205,7 +205,7 @@ Decision ImageDistribution::send_ahead(const Subject& s, const PlacementRequest&
 
 Decision ImageDistribution::spread(const Subject& s) {
   const std::string& image = s.instance.image;
-  if (storage_traits(s.instance.disk).replicated && may_copy_image(s.instance)) {
+  if (needs_standby_host(s.instance) && may_copy_image(s.instance)) {
     // A failover starts the declared image, which may be newer than that of the replica.
     const ReplicationRecord& record = ctx_.ledger().records().of(s.instance).replication;
     const HostView* to = has_replica(record) ? ctx_.index.host(record.replica) : nullptr;
