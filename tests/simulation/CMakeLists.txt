@@ -9,7 +9,7 @@ if(CIERZO_PURE_ONLY)
 endif()
 
 # The production agents on simulated hosts.
-cierzo_library(cluster_simulation cluster cluster/cloud DEPENDS agent fake_provider EXCEPT cluster/main.cpp)
+cierzo_library(cluster_simulation cluster cluster/cloud cluster/storage DEPENDS agent fake_ceph EXCEPT cluster/main.cpp)
 target_compile_definitions(cierzo_cluster_simulation PRIVATE CIERZO_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 add_executable(cluster_simulation cluster/main.cpp)
 target_compile_options(cluster_simulation PRIVATE ${cierzo_light_optimization})

@@ -1,9 +1,12 @@
 #include "resources/providers/fake/disks.hpp"
 
 #include <algorithm>
+#include <fstream>
+#include <iterator>
 #include <utility>
 
 #include "resources/common/digest.hpp"
+#include "resources/os/error.hpp"
 #include "resources/storage/reasons.hpp"
 
 namespace cierzo {
@@ -13,7 +16,25 @@ Outcome no_such_disk(const InstanceName& name, const std::string& id) {
   return {FailureKind::not_found, name.value + " has no retained disk " + id + " on this host"};
 }
 
+DiskSet describe_overlay(const FakeDisks::Overlay& overlay) {
+  DiskSet disks{.root = overlay.has_root ? "the root disk" : "",
+                .image = overlay.image,
+                .base = overlay.image,
+                .stateful = overlay.stateful,
+                .unused = overlay.use.unused};
+  for (const auto& [name, volume] : overlay.volumes) disks.volumes[name] = name;
+  for (const std::string& name : overlay.attached) {
+    if (!overlay.volumes.contains(name)) disks.missing[name] = name;
+  }
+  return disks;
+}
+
 }  // namespace
+
+std::vector<std::uint64_t> read_fake_writes(const std::string& path) {
+  std::ifstream in(path);
+  return {std::istream_iterator<std::uint64_t>(in), {}};
+}
 
 DiskSample FakeDisks::Overlay::sample() const {
   return {data.size(), std::to_string(data.empty() ? 0 : data.back())};
@@ -25,10 +46,9 @@ std::int64_t FakeDisks::wall_time() const {
          std::chrono::duration_cast<std::chrono::seconds>(now()).count();
 }
 
-DiskInventory FakeDisks::list() const {
-  DiskInventory disks;
+void FakeDisks::list(DiskInventory& disks) const {
   for (const auto& [name, overlay] : overlays) {
-    if (!expected.contains(name)) disks.overlays[name] = overlay.use;
+    if (!is_expected(name)) disks.overlays[name] = overlay.use;
   }
   for (const Retained& one : retained) disks.retained.push_back(one.listed);
   disks.space = {disk_space_bytes,
@@ -36,51 +56,93 @@ DiskInventory FakeDisks::list() const {
   disks.wall_time = wall_time();
   disks.retention_ages = retention_ages;
   disks.pool.access = pool_access;
+}
+
+std::string FakeDisks::identify(const std::string& source, bool /*mark*/) {
+  const auto found = identities.find(source);
+  return found == identities.end() ? "shared:" + source : found->second;
+}
+
+InstanceDisks FakeDisks::describe(const InstanceName& name) const {
+  InstanceDisks disks;
+  if (overlays.contains(name) && !is_expected(name))
+    disks.current = describe_overlay(overlays.at(name));
+  for (const Retained& one : retained) {
+    if (one.listed.instance != name) continue;
+    DiskSet& set = disks.retained.emplace_back(describe_overlay(one.overlay));
+    set.id = one.listed.id;
+    set.cause = one.cause;
+  }
   return disks;
 }
 
-// Follows Disks::prepare().
-Outcome FakeDisks::prepare(const StartVm& start) {
-  const Instance& instance = start.instance;
-  const auto found = overlays.find(instance.name);
-  const bool present = found != overlays.end();
-  if (!present && start.existing_disk) return {FailureKind::not_found, "its disk is missing"};
-  if (present && start.replica.contains("") &&
-      is_behind(found->second.sample(), start.replica.at(""))) {
-    return {FailureKind::unfit, "the disk lacks writes that its replica has"};
-  }
-  const bool image_changed = present && !start.new_disk;
-  if (image_changed && found->second.image == instance.image) {
-    found->second.stateful = instance.stateful;
-    return {};
-  }
-  Overlay next{instance.image, 0, start.new_disk || present, {{}, true}, instance.stateful};
-  const auto earlier = std::find_if(retained.rbegin(), retained.rend(), [&](const Retained& one) {
-    return image_changed && one.image_changed && one.listed.instance == instance.name &&
-           one.overlay.image == instance.image;
-  });
-  if (earlier != retained.rend()) {
-    next = earlier->overlay;
-    next.fresh = false;
-    retained.erase(std::next(earlier).base());
-  } else {
-    if (full) return {FailureKind::other, "no space is left for the disk"};
-    next.number = ++made;
-    next.id = instance.name.value + "-" + std::to_string(start.incarnation.term.counter) + "." +
-              std::to_string(start.incarnation.sequence);
-  }
-  if (image_changed && !found->second.use.unused) next.use = found->second.use;
-  set_aside(instance.name, instance.stateful,
-            {image_changed ? "the image was changed to " + instance.image
-                           : "the VM was restarted on a new disk"},
-            image_changed);
-  overlays[instance.name] = std::move(next);
-  return {};
+FakeDisks::Overlay FakeDisks::make_root(const InstanceName& name, const std::string& image,
+                                        const Incarnation& incarnation) {
+  if (full) refuse("no space is left for the disk");
+  return {.image = image,
+          .number = ++made,
+          .use = {{}, true},
+          .id = name.value + "-" + std::to_string(incarnation.term.counter) + "." +
+                std::to_string(incarnation.sequence)};
 }
 
-void FakeDisks::set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
-                          bool image_changed) {
-  const bool incomplete = expected.erase(name) > 0;
+FakeDisks::Overlay FakeDisks::take_retained(const InstanceName& name, const std::string& id) {
+  const auto found = std::ranges::find_if(retained, [&](const Retained& one) {
+    return one.listed.instance == name && one.listed.id == id;
+  });
+  Overlay overlay = std::move(found->overlay);
+  retained.erase(found);
+  return overlay;
+}
+
+void FakeDisks::prepare(const StartVm& start, const Image& /*image*/) {
+  const Instance& instance = start.instance;
+  const InstanceName& name = instance.name;
+  if (arriving.erase(name) > 0) overlays.erase(name);
+  if (!storage_traits(instance.disk).managed || storage_traits(instance.disk).survives_host_loss)
+    return;
+  if (overlays.contains(name) && start.replica.contains("") &&
+      is_behind(overlays.at(name).sample(), start.replica.at(""))) {
+    refuse(FailureKind::unfit, "the disk lacks writes that its replica has");
+  }
+  const StartPlan plan = plan_start(describe(name), start, instance.image);
+  require_ok(plan.refusal);
+  if (plan.root != StartPlan::Root::keep) {
+    const bool creates = plan.root == StartPlan::Root::create;
+    if (creates) require_ok(check_root_size(instance, plan, image_bytes));
+    Overlay next = creates ? make_root(name, instance.image, start.incarnation)
+                           : take_retained(name, plan.earlier);
+    next.fresh = plan.fresh;
+    if (plan.keeps_volumes) {
+      Overlay& old = overlays.at(name);
+      next.volumes = std::exchange(old.volumes, {});
+      if (!old.use.unused) next.use = old.use;
+    }
+    if (plan.superseded) set_aside(name, instance.stateful, *plan.superseded);
+    overlays[name] = std::move(next);
+  }
+  Overlay& overlay = overlays.at(name);
+  overlay.stateful = instance.stateful;
+  retain_volumes(name, plan.removed_volumes, removed_volume_reason);
+  overlay.attached.clear();
+  for (const auto& [volume, declared] : instance.volumes) {
+    overlay.volumes[volume].bytes = std::max(overlay.volumes[volume].bytes, declared.bytes);
+    overlay.attached.insert(volume);
+  }
+}
+
+RootDisk FakeDisks::root_disk(const StartVm& start, const Image& /*image*/) const {
+  const auto found = overlays.find(start.instance.name);
+  const bool is_own = !storage_traits(start.instance.disk).survives_host_loss;
+  return {{}, {}, {}, is_own && found != overlays.end() ? found->second.fresh : start.new_disk};
+}
+
+std::string FakeDisks::disk_id(const InstanceName& name) const {
+  return overlays.contains(name) ? overlays.at(name).id : name.value;
+}
+
+void FakeDisks::set_aside(const InstanceName& name, bool stateful, const Supersession& why) {
+  const bool incomplete = arriving.erase(name) > 0;
   auto entry = overlays.extract(name);
   if (incomplete || entry) ++changes;
   if (incomplete || !entry || entry.mapped().use.unused) return;
@@ -90,10 +152,44 @@ void FakeDisks::set_aside(const InstanceName& name, bool stateful, const Retenti
   const std::string id =
       sha256_of({name.value, std::to_string(overlay.number), std::to_string(last.term.counter),
                  std::to_string(last.sequence)});
-  retained.push_back({{id.substr(0, 8), name, overlay.image, stateful || overlay.stateful, last,
-                       retained_bytes, wall_time(), 0, reason.text, reason.switched},
-                      std::move(overlay),
-                      image_changed});
+  RetainedDisk listed{id.substr(0, 8),
+                      name,
+                      overlay.image,
+                      stateful || overlay.stateful,
+                      last,
+                      retained_bytes,
+                      wall_time(),
+                      0,
+                      why.reason,
+                      why.cause == RetentionCause::switched};
+  listed.partial = overlay.volumes.empty() && !overlay.attached.empty();
+  retained.push_back({std::move(listed), std::move(overlay), why.cause});
+}
+
+void FakeDisks::retain_volumes(const InstanceName& name, const std::set<std::string>& volumes,
+                               const std::string& reason) {
+  if (volumes.empty()) return;
+  Overlay& from = overlays.at(name);
+  const Overlay taken{.image = from.image,
+                      .stateful = from.stateful,
+                      .volumes = select_volumes(from.volumes, volumes),
+                      .has_root = false};
+  for (const std::string& volume : volumes) from.volumes.erase(volume);
+  if (from.use.unused) return;
+  const std::string id = sha256_of({from.id, std::to_string(++made)}).substr(0, 8);
+  retained.push_back({{id,
+                       name,
+                       from.image,
+                       from.stateful,
+                       {},
+                       retained_bytes,
+                       wall_time(),
+                       0,
+                       only_volumes(taken.volumes, reason),
+                       true},
+                      taken,
+                      RetentionCause::switched});
+  retained.back().listed.partial = true;
 }
 
 void FakeDisks::note_use(const InstanceName& name, const Incarnation& incarnation) {
@@ -103,22 +199,61 @@ void FakeDisks::note_use(const InstanceName& name, const Incarnation& incarnatio
 
 void FakeDisks::remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) {
   if (disposal == Disposal::erase) changes += overlays.erase(name);
-  set_aside(name, disposal == Disposal::retain_stateful, reason, false);
+  set_aside(name, disposal == Disposal::retain_stateful,
+            {reason.switched ? RetentionCause::switched : RetentionCause::replaced, reason.text});
 }
 
-Outcome FakeDisks::restore(const InstanceName& name, const RestoreDisk& restore) {
-  const auto found = std::find_if(retained.begin(), retained.end(), [&](const Retained& one) {
-    return one.listed.instance == name && one.listed.id == restore.id;
-  });
-  if (found == retained.end()) return no_such_disk(name, restore.id);
-  Overlay overlay = std::move(found->overlay);
-  retained.erase(found);
-  set_aside(name, overlay.stateful, {switched_to_disk(restore.id), true}, false);
-  overlay.use = {restore.incarnation, false};
-  overlay.fresh = false;
-  overlays[name] = std::move(overlay);
+void FakeDisks::restore(const InstanceName& name, const RestoreDisk& restore) {
+  const InstanceDisks disks = describe(name);
+  const auto wanted = std::ranges::find(disks.retained, restore.id, &DiskSet::id);
+  if (wanted == disks.retained.end()) require_ok(no_such_disk(name, restore.id));
+  const DiskRestorePlan plan = plan_restore(name, disks.current, *wanted);
+  require_ok(plan.refusal);
+  std::optional<Overlay> root;
+  if (plan.root == StartPlan::Root::create)
+    root = make_root(name, wanted->image, restore.incarnation);
+  Overlay restored = take_retained(name, restore.id);
+  if (plan.root == StartPlan::Root::keep) {
+    retain_volumes(name, plan.displaced, plan.superseded.reason);
+    overlays.at(name).volumes.merge(restored.volumes);
+  } else {
+    if (disks.current && !disks.current->unused) restored.volumes.merge(overlays.at(name).volumes);
+    set_aside(name, restored.stateful, plan.superseded);
+    if (root) root->volumes = std::move(restored.volumes);
+    overlays[name] = root ? std::move(*root) : std::move(restored);
+    overlays.at(name).fresh = false;
+  }
+  note_use(name, restore.incarnation);
   ++changes;
-  return {};
+}
+
+void FakeDisks::adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,
+                      const std::string& reason, const std::string& /*directory*/,
+                      TaskControl& /*control*/) {
+  if (std::ranges::count(describe(instance.name).retained, id, &DiskSet::id) > 0) return;
+  Overlay overlay{.image = instance.image,
+                  .number = ++made,
+                  .stateful = true,
+                  .id = instance.name.value + "-" + id,
+                  .has_root = disks.files.contains("")};
+  for (const auto& [volume, file] : disks.files)
+    (volume.empty() ? overlay.data : overlay.volumes[volume].data) = read_fake_writes(file);
+  retained.push_back(
+      {{id, instance.name, instance.image, true, {}, retained_bytes, wall_time(), 0, reason, true},
+       overlay,
+       RetentionCause::switched});
+  retained.back().listed.partial = !overlay.has_root;
+}
+
+void FakeDisks::expect(const Instance& instance, const Image& /*image*/, std::uint64_t bytes) {
+  const InstanceName& name = instance.name;
+  if (!is_expected(name) && overlays.contains(name))
+    refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
+  if (bytes > 0) {
+    if (full) refuse("no space is left for the disk");
+    overlays[name] = {instance.image, ++made, false, {}, instance.stateful};
+  }
+  arriving.insert(name);
 }
 
 Outcome FakeDisks::purge(const InstanceName& instance, const std::string& id) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/os/error.hpp"
 #include "resources/providers/fake/call.hpp"
 
 namespace cierzo {
@@ -14,22 +15,16 @@ Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
   const Instance& instance = like.instance;
   const Call call(host_, "expect", instance.name.value);
   if (call.failed()) return call.failure();
-  const bool marked = host_.disks_.expected.contains(instance.name);
   if (host_.find(instance.name) != nullptr || host_.names_taken_.contains(instance.name)) {
     return {FailureKind::already_exists, "a VM named " + instance.name.value + " already exists"};
-  }
-  if (!marked && host_.disks_.overlays.contains(instance.name)) {
-    return {FailureKind::already_exists, "a disk of " + instance.name.value + " already exists"};
   }
   if (!host_.has(instance.image)) {
     return {FailureKind::not_found, "image " + instance.image + " not found"};
   }
-  if (disk_bytes > 0) {
-    if (host_.disks_.full) return {FailureKind::other, "no space is left for the disk"};
-    host_.disks_.overlays[instance.name] = {
-        instance.image, ++host_.disks_.made, false, {}, instance.stateful};
-  }
-  host_.disks_.expected.insert(instance.name);
+  const Outcome outcome =
+      guarded([&] { host_.driver_of(instance.disk).expect(instance, {}, disk_bytes); });
+  if (!outcome.ok()) return outcome;
+  expected_.insert_or_assign(instance.name, like);
   destination = "simulated";
   ++host_.changes_;
   return {};
@@ -38,7 +33,7 @@ Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
 Outcome FakeMigration::disk_size(const InstanceName& name, std::uint64_t& bytes) {
   const Call call(host_, "disk_size", name.value);
   if (call.failed()) return call.failure();
-  bytes = host_.disks_.overlays.contains(name) ? host_.config_.image_bytes : 0;
+  bytes = host_.disks_.copied_size(name);
   return {};
 }
 
@@ -149,7 +144,7 @@ Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
                                      const std::shared_ptr<bool>& active) {
   const Call call(host_, "begin_arrival", name.value);
   if (call.failed()) return call.failure();
-  if (host_.find(name) != nullptr || !host_.disks_.expected.contains(name)) {
+  if (host_.find(name) != nullptr || !host_.disks_.arriving.contains(name)) {
     return {FailureKind::already_exists, name.value + " is not expected on the destination"};
   }
   Vm coming;
@@ -159,6 +154,7 @@ Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
   coming.process.pid = host_.next_process_++;
   coming.arrival = Arrival::coming;
   coming.active = active;
+  coming.pool_client = host_.open_disks(expected_.at(name));
   host_.vms_[name] = std::move(coming);
   host_.queue_event(What::started, name);
   return {};
@@ -183,6 +179,8 @@ Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time 
       disk != nullptr && copy != host_.disks_.overlays.end()) {
     copy->second.data = disk->data;
     copy->second.id = disk->id;
+    copy->second.volumes = disk->volumes;
+    copy->second.attached = disk->attached;
   }
   host_.queue_event(What::paused, name);
   return {};

@@ -44,6 +44,7 @@ class FakeMigration : public Migration {
                                     const FakeDisks::Overlay* disk);
 
   FakeProvider& host_;
+  std::map<InstanceName, StartVm> expected_;  // The last expect() of each instance.
   std::map<InstanceName, Transfer> migrations_;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "resources/guest/qemu_agent_protocol.hpp"
+#include "resources/os/error.hpp"
 #include "resources/providers/fake/call.hpp"
 #include "resources/providers/fake/migration.hpp"
 #include "resources/providers/fake/replication.hpp"
@@ -18,7 +19,9 @@ FakeProvider::FakeProvider(FakeConfig config, std::function<Time()> now)
       now_(std::move(now)),
       images_(config_.images, config_.image_bytes),
       migration_(std::make_unique<FakeMigration>(*this)),
-      replication_(std::make_unique<FakeReplication>(*this)) {}
+      replication_(std::make_unique<FakeReplication>(*this)) {
+  if (config_.make_pool_driver) pool_ = config_.make_pool_driver(disks_);
+}
 
 FakeProvider::~FakeProvider() = default;
 
@@ -167,10 +170,11 @@ HostPoll FakeProvider::poll() {
   const Call call(*this, "poll", {});
   HostPoll poll;
   poll.outcome = call.failure();
-  poll.disks = disks_.list();
+  disks_.list(poll.disks);
+  if (pool_) pool_->list(poll.disks);
   poll.disks_known = true;
   if (call.failed()) return poll;
-  for (const InstanceName& name : disks_.expected) {
+  for (const InstanceName& name : disks_.arriving) {
     if (!vms_.contains(name)) poll.unarrived.push_back(name);
   }
   if (config_.reach) poll.host.capabilities[Capability::live_migration] = "";
@@ -213,12 +217,14 @@ Outcome FakeProvider::create(const StartVm& start) {
   if (!has(instance.image)) {
     return {FailureKind::not_found, "image " + instance.image + " not found"};
   }
-  bool fresh = start.new_disk;
-  if (disks_.expected.erase(instance.name) > 0) disks_.overlays.erase(instance.name);
-  if (storage_traits(instance.disk).managed && !storage_traits(instance.disk).pooled) {
-    if (Outcome prepared = disks_.prepare(start); !prepared.ok()) return prepared;
-    fresh = disks_.overlays.at(instance.name).fresh;
-  }
+  bool fresh = false;
+  const Outcome prepared = guarded([&] {
+    StorageDriver& storage = driver_of(instance.disk);
+    const Image image = storage.image_to_start(instance);
+    storage.prepare(start, image);
+    fresh = storage.root_disk(start, image).fresh;
+  });
+  if (!prepared.ok()) return prepared;
   Vm vm;
   vm.metadata = {instance.name,
                  start.instance.resource,
@@ -234,9 +240,30 @@ Outcome FakeProvider::create(const StartVm& start) {
   vm.memory_kib = instance.memory_kib;
   vm.vcpus = instance.vcpus;
   vm.process.pid = next_process_++;
+  vm.pool_client = open_disks(start);
   vms_[instance.name] = std::move(vm);
   queue_event(What::started, instance.name);
-  return {};
+  return claim_disks(instance.name, start.incarnation, Claim::created);
+}
+
+StorageDriver& FakeProvider::driver_of(Disk kind) {
+  return pool_ && kind == Disk::rbd ? *pool_ : disks_;
+}
+
+std::shared_ptr<void> FakeProvider::open_disks(const StartVm& start) {
+  if (&driver_of(start.instance.disk) != pool_.get()) return nullptr;
+  return config_.open_pooled(pool_->root_disk(start, {}));
+}
+
+// Follows LibvirtCompute::claim_disks().
+Outcome FakeProvider::claim_disks(const InstanceName& name, const Incarnation& incarnation,
+                                  Claim claim) {
+  return guarded([&] {
+    if (driver_of(vms_.at(name).metadata.disk).claim(name, incarnation, claim)) return;
+    vms_.erase(name);
+    queue_event(What::stopped, name);
+    refuse(FailureKind::not_found, "the VM no longer had access to its disks, and was destroyed");
+  });
 }
 
 Outcome FakeProvider::find_process(const InstanceName& name, const Incarnation& incarnation,
@@ -282,9 +309,12 @@ Outcome FakeProvider::renew(const InstanceName& name, const Resume& resume) {
   const bool renewed = vm != nullptr && vm->metadata.incarnation == resume.incarnation;
   if (!renewed) vm = find(name, resume.paused, outcome);
   if (vm == nullptr) return outcome;
+  outcome = claim_disks(name, resume.incarnation,
+                        disks_.is_expected(name) ? Claim::arrived : Claim::paused);
+  if (!outcome.ok()) return outcome;
   vm->metadata.incarnation = resume.incarnation;
   vm->arrival = Arrival::no;
-  disks_.expected.erase(name);
+  disks_.arriving.erase(name);
   disks_.note_use(name, resume.incarnation);
   ++changes_;
   return {};
@@ -347,6 +377,7 @@ Outcome FakeProvider::remove_disk(const InstanceName& name, Disposal disposal,
     return {FailureKind::already_exists, "VM " + name.value + " still exists"};
   }
   disks_.remove(name, disposal, reason);
+  if (pool_) pool_->remove(name, disposal, reason);
   return {};
 }
 
@@ -356,19 +387,32 @@ Outcome FakeProvider::restore_disk(const InstanceName& name, const RestoreDisk& 
   if (find(name) != nullptr) {
     return {FailureKind::already_exists, "VM " + name.value + " still exists"};
   }
-  return disks_.restore(name, restore);
+  const Outcome outcome = guarded([&] { disks_.restore(name, restore); });
+  if (!pool_ || outcome.kind != FailureKind::not_found) return outcome;
+  return guarded([&] { pool_->restore(name, restore); });
+}
+
+Outcome FakeProvider::remove_pooled(const InstanceName& name, const RemoveDisk& removal,
+                                    const RetentionReason& reason) {
+  const Call call(*this);
+  return pool_ ? pool_->remove_pooled(name, removal, reason) : Outcome{};
+}
+
+void FakeProvider::set_owner(const StorageOwner& owner) {
+  const std::lock_guard lock(mutex_);
+  if (pool_) pool_->set_owner(owner);
 }
 
 Outcome FakeProvider::purge(const InstanceName& instance, const std::string& id) {
   const Call call(*this, "purge", instance.value);
   if (call.failed()) return call.failure();
-  return disks_.purge(instance, id);
+  const Outcome outcome = disks_.purge(instance, id);
+  return pool_ && outcome.kind == FailureKind::not_found ? pool_->purge(instance, id) : outcome;
 }
 
-std::string FakeProvider::identify(const std::string& source, bool /*mark*/) {
+std::string FakeProvider::identify(const std::string& source, bool mark) {
   const Call call(*this);
-  const auto found = disks_.identities.find(source);
-  return found == disks_.identities.end() ? "shared:" + source : found->second;
+  return driver_of(source == pool_source ? Disk::rbd : Disk::shared).identify(source, mark);
 }
 
 void FakeProvider::store_retention_ages(const RetentionAges& ages) {
@@ -553,7 +597,7 @@ void FakeProvider::lose_disks() {
   disks_.overlays.clear();
   disks_.retained.clear();
   replication_->lose_disks();
-  disks_.expected.clear();
+  disks_.arriving.clear();
   ++changes_;
 }
 
@@ -561,6 +605,7 @@ void FakeProvider::lose_power() {
   const Call call(*this);
   ++changes_;
   vms_.clear();
+  if (pool_) pool_ = config_.make_pool_driver(disks_);
   migration_->lose_power();
   replication_->lose_power();
   for (auto& [name, overlay] : disks_.overlays) overlay.lose_unflushed();
@@ -673,7 +718,8 @@ std::map<InstanceName, FakeProvider::VmSnapshot> FakeProvider::vms() const {
                     vm.source_kept_running,
                     overlay != disks_.overlays.end() && overlay->second.was_replica,
                     stalled,
-                    vm.link.state == ReplicaLink::State::attached ? vm.link.generation : 0};
+                    vm.link.state == ReplicaLink::State::attached ? vm.link.generation : 0,
+                    vm.pool_client};
   }
   return copies;
 }
@@ -682,7 +728,7 @@ std::map<InstanceName, std::uint64_t> FakeProvider::overlays() const {
   const std::lock_guard lock(mutex_);
   std::map<InstanceName, std::uint64_t> numbers;
   for (const auto& [name, overlay] : disks_.overlays) {
-    if (!disks_.expected.contains(name)) numbers[name] = overlay.number;
+    if (!disks_.arriving.contains(name)) numbers[name] = overlay.number;
   }
   return numbers;
 }

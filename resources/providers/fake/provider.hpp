@@ -50,6 +50,10 @@ struct FakeConfig {
   // Resolves the address of a replica's host, or returns null if no packet gets through. If empty,
   // the host does not replicate. If set, use one thread only.
   std::function<FakeProvider*(const std::string& address)> reach_replica{};
+  // Makes the driver for `disk: rbd` at each boot. Without it, such disks hold no data.
+  std::function<std::unique_ptr<StorageDriver>(StorageDriver& files)> make_pool_driver{};
+  // Opens the disks of that driver as QEMU would. The VM keeps the result for as long as it exists.
+  std::function<std::shared_ptr<void>(const RootDisk& disk)> open_pooled{};
   int disabled_clause = 0;  // A mutation: the driver breaks this clause of rule 25 (4, 5 or 7).
 };
 
@@ -63,6 +67,9 @@ class FakeProvider : public ComputeDriver,
 
   [[nodiscard]] HostDrivers drivers();
   [[nodiscard]] FakeImageStore& image_store() { return images_; }
+  // The next two bypass the mutex, so they are only for tests with one thread.
+  [[nodiscard]] FakeDisks& disks() { return disks_; }
+  [[nodiscard]] StorageDriver& driver_of(Disk kind);
   [[nodiscard]] FakeReplication& replication() const { return *replication_; }
 
   // ---- The drivers. Each call first advances the host to the current time.
@@ -152,6 +159,7 @@ class FakeProvider : public ComputeDriver,
     bool on_replica = false;           // Its disk is a promoted replica.
     bool stalled = false;              // A write waits for its replica.
     std::uint64_t attached = 0;        // The generation of its replica, if it is attached.
+    std::shared_ptr<void> pool_client{};  // From FakeConfig::open_pooled.
   };
   [[nodiscard]] std::map<InstanceName, VmSnapshot> vms() const;
   // The number of each instance's disk, without the disks of incomplete migrations.
@@ -212,6 +220,7 @@ class FakeProvider : public ComputeDriver,
     Link link;
     std::optional<ReplicaLink> known_link;  // What the agent has last read.
     bool write_failed = false;              // It is paused because of its replica.
+    std::shared_ptr<void> pool_client;
   };
   struct Faults {
     bool silent = false, ignores_shutdown = false, disk_fails = false;
@@ -226,6 +235,12 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id) override;
   void store_retention_ages(const RetentionAges& ages) override;
   [[nodiscard]] std::string identify(const std::string& source, bool mark) override;
+  void set_owner(const StorageOwner& owner) override;
+  [[nodiscard]] Outcome remove_pooled(const InstanceName& name, const RemoveDisk& removal,
+                                      const RetentionReason& reason) override;
+  [[nodiscard]] std::shared_ptr<void> open_disks(const StartVm& start);
+  [[nodiscard]] Outcome claim_disks(const InstanceName& name, const Incarnation& incarnation,
+                                    Claim claim);
   void boot(Vm& vm);
   void end_command(Guest& guest, Command& command);
   void queue_event(VmEvent::What what, const InstanceName& name,
@@ -257,7 +272,8 @@ class FakeProvider : public ComputeDriver,
   int foreign_vcpus_ = 0;
   bool hypervisor_answers_ = true;
   std::uint64_t boots_ = 0, changes_ = 0;
-  FakeDisks disks_{now_, changes_};
+  FakeDisks disks_{now_, changes_, config_.image_bytes};
+  std::unique_ptr<StorageDriver> pool_;
   std::int64_t next_pid_ = 100;  // For commands in guests.
   std::int64_t next_process_ = 1000;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/common/digest.hpp"
+#include "resources/os/error.hpp"
 #include "resources/providers/fake/call.hpp"
 #include "resources/storage/reasons.hpp"
 
@@ -314,7 +315,8 @@ Outcome FakeReplication::change_replica(const InstanceName& name, const Replicat
     if (keeps_serving) stored.listed.generation = 0;  // It is no longer listed.
     if (!keeps_serving && step.step != ReplicaStep::stop && !inspects) replicas_.erase(found);
   }
-  return promotes && !halfway ? host_.disks_.restore(name, {id, step.incarnation}) : Outcome{};
+  if (!promotes || halfway) return {};
+  return guarded([&] { host_.disks_.restore(name, {id, step.incarnation}); });
 }
 
 std::vector<Replica> FakeReplication::replicas() const {

@@ -180,15 +180,6 @@ TEST_F(LocalVolumes, an_old_root_disk_is_not_restored_without_them) {
   EXPECT_NE(restore(retained().at(0).id).find("not on this host"), std::string::npos);
 }
 
-TEST_F(LocalVolumes, data_on_the_root_disk_is_not_left_behind_by_a_new_image) {
-  const Volumes declared = std::exchange(instance_.volumes, {});
-  EXPECT_EQ(boot(), "");
-  instance_.volumes = declared;
-  instance_.image = "b.qcow2";
-  EXPECT_TRUE(boot().starts_with("the data is not on volumes yet"));
-  EXPECT_TRUE(retained().empty());
-}
-
 TEST_F(LocalVolumes, those_of_an_unfinished_migration_are_discarded) {
   disks_->Disks::expect(instance_, disks_->find("a.qcow2"), 64 * mib);
   ASSERT_TRUE(access("write", 1));

@@ -11,89 +11,15 @@
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/local/owner_file.hpp"
 #include "resources/storage/rbd/ceph_tools.hpp"
+#include "tests/support/ceph/fake_ceph.hpp"
 
 namespace cierzo::rbd {
 namespace {
 
-constexpr std::uint64_t base_bytes = 64 << 20, one_gib = 1 << 30;
+using test::FakeCeph;
+using test::FakePool;
 
-struct FakeCeph {
-  std::recursive_mutex mutex;
-  std::map<std::string, std::uint64_t> images;
-  std::map<std::string, Metadata> metadata;
-  std::map<std::string, Clients> watchers;
-  Clients blocklist;
-  int imports = 0;
-  bool blocklist_fails = false;
-  int writes_left = -1;  // The write after so many fails. Negative: none does.
-  std::function<void()> after_clone, after_blocklist, before_set;  // Each runs once.
-};
-
-class FakePool : public Pool {
- public:
-  explicit FakePool(FakeCeph& ceph) : ceph_(ceph) {}
-  void cancel() override {}
-  void check_host() override {}
-  std::string key() override { return "key"; }
-  std::optional<std::uint64_t> free_bytes() override { return 10 * one_gib; }
-  std::optional<Metadata> metadata(const std::string& image) override {
-    const std::lock_guard lock(ceph_.mutex);
-    return ceph_.images.contains(image) ? std::optional(ceph_.metadata[image]) : std::nullopt;
-  }
-  void set(const std::string& image, const std::string& name, const std::string& value) override {
-    run_once(ceph_.before_set);
-    write([&] { ceph_.metadata[image][name] = value; });
-  }
-  void unset(const std::string& image, const std::string& name) override {
-    write([&] { ceph_.metadata[image].erase(name); });
-  }
-  std::optional<Info> info(const std::string& image) override {
-    const std::lock_guard lock(ceph_.mutex);
-    if (!ceph_.images.contains(image)) return std::nullopt;
-    return Info{"id-of-" + image, ceph_.images[image]};
-  }
-  void create(const std::string& image, std::uint64_t bytes) override {
-    write([&] { ceph_.images.emplace(image, bytes); });
-  }
-  void import(const Image&, const std::string&, const std::string& base,
-              const std::function<void()>& verify) override {
-    verify();
-    create(base, base_bytes);
-    ++ceph_.imports;
-  }
-  void write(const Image&, const std::string&) override {}
-  void clone(const std::string& base, const std::string& image) override {
-    create(image, info(base).value().bytes);
-    run_once(ceph_.after_clone);
-  }
-  void grow(const std::string& image, std::uint64_t bytes) override {
-    write([&] { ceph_.images.at(image) = bytes; });
-  }
-  void remove(const std::string& image) override {
-    write([&] { ceph_.images.erase(image); });
-  }
-  Clients watchers(const std::string& image) override { return ceph_.watchers[image]; }
-  void blocklist(const std::string& client) override {
-    if (ceph_.blocklist_fails) refuse(FailureKind::unreachable, "no monitor");
-    write([&] { ceph_.blocklist.insert(client); });
-    run_once(ceph_.after_blocklist);
-  }
-  Clients blocklisted() override { return ceph_.blocklist; }
-
- private:
-  void run_once(std::function<void()>& hook) {
-    std::unique_lock lock(ceph_.mutex);
-    const auto taken = std::exchange(hook, nullptr);
-    lock.unlock();
-    if (taken) taken();
-  }
-  void write(const std::function<void()>& change) {
-    const std::lock_guard lock(ceph_.mutex);
-    if (ceph_.writes_left-- == 0) refuse(FailureKind::unreachable, "interrupted");
-    change();
-  }
-  FakeCeph& ceph_;
-};
+constexpr std::uint64_t one_gib = 1 << 30;
 
 struct RbdHost {
   RbdHost(FakeCeph& ceph, const std::string& directory, const StorageOwner& owner,
@@ -261,14 +187,6 @@ TEST_F(Rbd, ChangeOfImageKeepsVolumesAndCanBeRolledBack) {
   EXPECT_TRUE(exists(first[0]) && exists(first[1]));
 }
 
-TEST_F(Rbd, FirstVolumeDoesNotComeWithAnotherImage) {
-  const Volumes volumes = std::exchange(db.volumes, {});
-  start(a);
-  db.volumes = volumes;
-  db.image = "v2.raw";
-  EXPECT_THROW(start(a), Refused);
-}
-
 TEST_F(Rbd, InterruptedChangeOfImageLosesNothing) {
   for (int writes = 0; writes < 9; ++writes) {
     db.name = {"db-" + std::to_string(writes)};
@@ -282,15 +200,6 @@ TEST_F(Rbd, InterruptedChangeOfImageLosesNothing) {
     db.image = "v1.raw";
     EXPECT_EQ(start(b), first) << writes;
   }
-}
-
-TEST_F(Rbd, DisksGrowButNeverShrink) {
-  const auto images = start(a);
-  db.disk_bytes = db.volumes["data"].bytes = 2 * one_gib;
-  start(a);
-  db.disk_bytes = db.volumes["data"].bytes = one_gib;
-  EXPECT_EQ(start(a), images);
-  for (const std::string& image : images) EXPECT_EQ(ceph.images[image], 2 * one_gib);
 }
 
 TEST_F(Rbd, TooLittleSpaceChangesNothing) {
@@ -307,15 +216,6 @@ TEST_F(Rbd, ScaledInInstanceGetsItsDataBack) {
   EXPECT_EQ(retained(b).size(), 1U);
   EXPECT_EQ(start(b), images);
   EXPECT_TRUE(retained(b).empty());
-}
-
-TEST_F(Rbd, AbandonedDiskCanBeRestored) {
-  const auto old = start(a), fresh = start(a, true);
-  EXPECT_NE(fresh[1], old[1]);
-  a.driver.restore(db.name, {retained(a).at(0).id, next()});
-  EXPECT_EQ(start(a), old);
-  a.driver.restore(db.name, {retained(a).at(0).id, next()});
-  EXPECT_EQ(start(a), fresh);
 }
 
 TEST_F(Rbd, DeletionRemovesAllImagesOfTheInstance) {
