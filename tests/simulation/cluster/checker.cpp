@@ -71,7 +71,9 @@ void ClusterChecker::update_vms(Time now, const HostSnapshot& snapshot) {
   for (const auto& [name, vm] : vms) {
     const auto ran = host.has_run.find(name);
     const bool has_run = ran != host.has_run.end() && ran->second == vm.process;
-    if (vm.disk == 0 && vm.arrival == Arrival::no && has_run) host.shares.insert(name);
+    // Ceph fences an old VM that still has its disk open. VolumeChecker tests that.
+    if (vm.disk == 0 && !vm.pool_client && vm.arrival == Arrival::no && has_run)
+      host.shares.insert(name);
   }
   // A migrated VM is resumed under a new incarnation, which counts as a start.
   std::map<InstanceName, Incarnation> arrived;

@@ -11,6 +11,7 @@
 #include "tests/simulation/cluster/directed.hpp"
 #include "tests/simulation/cluster/recovery.hpp"
 #include "tests/simulation/cluster/scenario.hpp"
+#include "tests/simulation/cluster/storage/storage_run.hpp"
 #include "tests/simulation/election/seeds.hpp"
 
 namespace {
@@ -30,6 +31,7 @@ constexpr const char* usage =
     "  --hit-leaders 1    Run small clusters whose leader fails during an operation\n"
     "  --recoveries 1     Run small clusters that lose quorum and are recovered\n"
     "  --clouds 1         Run small clusters that overflow to a faulty cloud\n"
+    "  --storage 1        Run small clusters whose local and RBD disks are changed\n"
     "  --mutations 1      Run the directed schedule of each mutation\n"
     "  --crowd INSTANCES  Run a scale test with this many instances, ten per host\n";
 
@@ -99,6 +101,12 @@ Tally overflow(std::uint64_t seed, const Arguments& arguments) {
   return judge(schedule, run(schedule), arguments.single);
 }
 
+Tally change_disks(std::uint64_t seed, const Arguments& arguments) {
+  StorageRun schedule = storage_run_of(seed);
+  configure(schedule.cluster, arguments);
+  return judge(schedule, run(schedule), arguments.single);
+}
+
 int run_scale_test(const Arguments& arguments) {
   const std::uint64_t instances = arguments.numbers.at("--crowd");
   Crowd crowd;
@@ -115,21 +123,26 @@ int run_scale_test(const Arguments& arguments) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const Arguments arguments =
-      parse_arguments(argc, argv, usage, 500,
-                      {"--clouds", "--crowd", "--hit-leaders", "--recoveries", "--mutations"},
-                      [](const std::string& rule) {
-                        return rule == mass_failure_rule || rule == arrival_rule ||
-                               guard::mutation_named(rule).has_value();
-                      });
+  const Arguments arguments = parse_arguments(
+      argc, argv, usage, 500,
+      {"--clouds", "--crowd", "--hit-leaders", "--recoveries", "--storage", "--mutations"},
+      [](const std::string& rule) {
+        return rule == mass_failure_rule || rule == arrival_rule ||
+               guard::mutation_named(rule).has_value();
+      });
   log::start(log::Level::error);  // The trace has the agents' events, with virtual times.
   if (arguments.numbers.contains("--crowd")) return run_scale_test(arguments);
   if (arguments.numbers.contains("--mutations")) return show_cluster_mutations() ? 0 : 2;
   const bool leaders = arguments.numbers.contains("--hit-leaders");
   const bool recoveries = arguments.numbers.contains("--recoveries");
   const bool clouds = arguments.numbers.contains("--clouds");
+  const bool storage = arguments.numbers.contains("--storage");
   const auto began = std::chrono::steady_clock::now();
-  const auto schedule = leaders ? hit_leader : recoveries ? recover : clouds ? overflow : live;
+  const auto schedule = leaders      ? hit_leader
+                        : recoveries ? recover
+                        : clouds     ? overflow
+                        : storage    ? change_disks
+                                     : live;
   const Tally totals =
       run_seeds(arguments, [&](std::uint64_t seed) { return schedule(seed, arguments); });
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;

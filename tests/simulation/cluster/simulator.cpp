@@ -94,6 +94,8 @@ Simulator::Simulator(ClusterOptions options)
     if (options_.replicates) {
       hypervisor.reach_replica = std::bind_front(&Simulator::reach_replica, this, std::cref(*host));
     }
+    if (options_.make_pool_driver)
+      hypervisor.make_pool_driver = std::bind_front(options_.make_pool_driver, host->id);
     host->hypervisor = std::make_unique<FakeProvider>(
         std::move(hypervisor),
         [this, &machine = host->machine] { return machine.vm_time(timeline_.now()); });

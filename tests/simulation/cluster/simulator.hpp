@@ -70,6 +70,8 @@ struct ClusterOptions {
   std::function<ProgramCount(const std::string& json)> scaling_program{};
   // Returns the seconds that a host's wall clock is ahead.
   std::function<std::int64_t(HostId)> clock_error{};
+  // FakeConfig::make_pool_driver of each host.
+  std::function<std::unique_ptr<StorageDriver>(HostId, StorageDriver& files)> make_pool_driver{};
   RetentionPolicy retention{};
   bool measure_cpu = false;  // Measure each agent's CPU time.
   double mass_failure_share = 0.5;
@@ -116,6 +118,8 @@ class Simulator {
                   const std::string& name = "aws", const std::string& gateway = {});
 
   // ---- Inspection
+  void trace(const std::string& line) const;  // Prints it if ClusterOptions::trace is set.
+  [[nodiscard]] bool is_frozen(HostId host) const { return host_of(host).machine.frozen; }
   [[nodiscard]] std::optional<HostId> leader() const;                // The ready leader.
   [[nodiscard]] std::size_t hosts() const { return hosts_.size(); }  // Includes the spares.
   // Returns the public key of the machine that currently has this ID.
@@ -229,7 +233,6 @@ class Simulator {
   [[nodiscard]] LinkRedundancy& redundancy(Host& host, HostId peer);
   [[nodiscard]] PeerLinks links_between(const Host& from, HostId to) const;
   [[nodiscard]] Config config(const Host& host) const;
-  void trace(const std::string& line) const;
 
   void boot(Host& host);
   void power_cut(Host& host);
