@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
+#include <tuple>
 
 #include "resources/os/error.hpp"
 
@@ -44,20 +45,34 @@ Writer read_writer(const json& from) {
           from.at("clients").get<Clients>()};
 }
 
+// The version with the highest rank is current. The command's incarnation counts before the number,
+// so that whatever a lost host writes late loses against every later start. Incarnations of a
+// cluster that this one has replaced cannot be compared, so its versions come first.
+std::tuple<bool, std::string, std::string> rank_of_version(const Index& index,
+                                                           const std::string& key) {
+  const std::string version = key.substr(key.rfind('/') + 1);
+  const bool is_own = std::ranges::any_of(
+      index.clusters, [&](const auto& cluster) { return version.ends_with("." + cluster.first); });
+  return {is_own, version.substr(version.find('.') + 1), version};
+}
+
 void read_entry(const std::string& key, const std::string& value, Index& index) {
   const std::string name = key.substr(key.find('/') + 1);
   if (key.starts_with(cluster_key)) index.clusters[name] = value;
-  if (key.starts_with(disks_key)) {  // The keys come in order.
+  if (key.starts_with(disks_key)) {  // The clusters have been read, because the keys come in order.
     const InstanceName instance{name.substr(0, name.find('/'))};
-    index.disks[instance] = json::parse(value).get<ImageSet>();
-    index.disks_keys[instance].push_back(key);
+    const ImageSet disks = json::parse(value).get<ImageSet>();
+    std::vector<std::string>& keys = index.disks_keys[instance];
+    const auto rank = [&](const std::string& one) { return rank_of_version(index, one); };
+    keys.insert(std::ranges::upper_bound(keys, rank(key), {}, rank), key);
+    if (keys.back() == key) index.disks[instance] = disks;
   }
   if (key.starts_with(retained_key)) index.retained[name] = read_retained(json::parse(value));
   if (key.starts_with(writer_key)) index.writers[name] = read_writer(json::parse(value));
   if (key.starts_with(trash_key)) index.trash.insert(name);
 }
 
-// The numbers have a fixed width, so that the order of the keys is that of the versions.
+// The numbers have a fixed width, so that they can be compared as text.
 std::string version_key(const InstanceName& name, std::uint64_t number, const Author& author) {
   const auto& [term, sequence] = author.incarnation;
   return fmt::format("{}{}/{:08x}.{:016x}.{:08x}.{:016x}.{}", disks_key, name.value, number,

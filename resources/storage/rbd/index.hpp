@@ -2,7 +2,7 @@
 // image PREFIX.index. Pure. (docs/design/STORAGE.md, "Ceph RBD")
 //
 //   cluster/ID        the cluster that owns the prefix; the value identifies the index
-//   disks/INSTANCE/V  an ImageSet of the instance; the one with the highest version V is current
+//   disks/INSTANCE/V  an ImageSet of the instance; the version V of the latest command is current
 //   retained/ID       a Retained disk set
 //   writer/ID         the Writer of a VM that may exist
 //   trash/IMAGE       an image that is deleted once no disk set has it
@@ -81,12 +81,12 @@ struct Author {
 };
 
 // Returns the key for the instance's next ImageSet. Ceph's tools have no compare-and-swap, so a
-// host that was lost during a start can write long after its successor. Its version then has the
-// same number, and its lower incarnation loses.
+// host that was lost during a start can write long after its successor. Its version then loses,
+// because it has the lower incarnation.
 [[nodiscard]] std::string next_disks_key(const Index& index, const InstanceName& name,
                                          const Author& author);
 
-// Returns a key with the number 0, which is current only if the other versions have been removed.
+// Returns a key with the number 0, which yields to the other versions of the same command.
 [[nodiscard]] std::string fallback_disks_key(const InstanceName& name, const Author& author);
 
 // True when a later command of the author's cluster has written a version.

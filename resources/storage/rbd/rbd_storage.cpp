@@ -119,8 +119,8 @@ void RbdStorage::commit(const Index& index, const InstanceName& name,
   for (const std::string& key : index.disks_keys.at(name)) unset(key);
 }
 
-// Writes a fallback version of the disks, and removes the previous one. A removal that is still
-// under way on a slow or lost host does not know the new version, so the disks stay.
+// Writes the disks again as a version of this start, and removes older versions. A removal or a
+// restore that is still in progress on a slow or lost host then changes nothing.
 void RbdStorage::write_fallback(const Index& index, const InstanceName& name,
                                 const Incarnation& incarnation) {
   if (!index.disks.contains(name)) return;
@@ -460,6 +460,8 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   if (plan.root == StartPlan::Root::bring_back && !old.id.empty())
     retain(supersede(name, old, disks, wanted.stateful, plan.superseded));
   commit(index, name, restore.incarnation, disks);
+  require_newest(read_index(), name,
+                 restore.incarnation);  // If it has lost, the disk is not in use.
   unset(retained_key + restore.id);
   monitor_->changed();
 }

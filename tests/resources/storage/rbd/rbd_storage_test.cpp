@@ -310,6 +310,16 @@ TEST_F(Rbd, LateRestartDoesNotBringBackDeletedDisks) {
   EXPECT_EQ(start(b), with_data);
 }
 
+TEST_F(Rbd, LateRestoreDoesNotExchangeTheDisksOfANewerVm) {
+  const auto old = start(a), current = start(a, true);
+  const std::string id = retained(a).at(0).id;
+  ceph.before_set = [&] { EXPECT_EQ(start(b), current); };
+  EXPECT_THROW(a.driver.restore(db.name, {id, next()}), Refused);
+  EXPECT_EQ(start(b), current);
+  b.driver.restore(db.name, {id, next()});
+  EXPECT_EQ(start(b), old);
+}
+
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   const auto images = start(a);
   start(a, true);
