@@ -46,13 +46,14 @@ struct DesiredDigests {
   std::map<std::pair<RoleName, RoleName>, std::string> join_digests;
 };
 
-// Made by make_desired.
+// A resource with what follows from it. Only make_desired() makes one, so its members agree.
 struct DesiredResource {
-  std::shared_ptr<const Resource> resource;
-  std::shared_ptr<const Type> type;
+  std::shared_ptr<const Resource> resource;  // Never null.
+  std::shared_ptr<const Type> type;          // Never null. It is the version that `resource` names.
   std::vector<Instance> instances;     // The cached result of expand().
   std::vector<DesiredDigests> wanted;  // Parallel to `instances`.
-  // The instances that were scaled in or removed from the manifest. Their VMs must be stopped.
+  // The instances that were scaled in or removed from the manifest. None is also in `instances`.
+  // Their VMs must be stopped.
   std::map<InstanceName, Instance> surplus;
   std::string hosts_file;              // The guests' /etc/hosts, including surplus instances.
   std::map<RoleKey, Outputs> outputs;  // From the catalog. Scripts get them as inputs.
@@ -104,35 +105,45 @@ struct CloudState {
   std::map<InstanceName, Observed> vms;
 };
 
+// Everything that plan() may know. The same state always gives the same plan.
 struct ClusterState {
-  std::vector<DesiredResource> desired;  // Ordered by name.
-  // Declared resources that this version cannot read. Their VMs and disks are left alone.
+  // Ordered by name, without duplicates. No two resources have an instance of the same name. A
+  // deleted resource stays here, with `ensure: absent`, until its VMs and disks are gone.
+  std::vector<DesiredResource> desired;
+  // Declared resources that this version cannot read. They are not in `desired`, and their VMs and
+  // disks are left alone.
   std::set<ResourceName> unreadable;
+  // From the catalog. Each key is the instance and the role of its value.
   std::map<CircuitBreakerKey, CircuitBreaker> breakers;
-  std::map<InstanceName, DiskRecord> disk_records;  // From the catalog.
+  // From the catalog, so a quorum has each of them. The hosts' reports may be ahead of a record;
+  // DiskRecords (records.hpp) combines both.
+  std::map<InstanceName, DiskRecord> disk_records;
   std::map<ActionKey, Failure> action_failures;     // Counted by this leader (backoff.hpp).
   std::optional<Recovered> recovered;               // None if the cluster was never recovered.
+  // At most one entry for each instance and host. A missing entry proves that the host has neither
+  // a VM nor a disk only if that host is online and its `inventory_known` is set.
   std::vector<Observed> observed;
-  std::vector<HostView> hosts;  // Every host of the cluster, by id.
+  std::vector<HostView> hosts;  // Every host of the cluster, ordered by ID, even a lost one.
+  // Each of these may still take effect, although `observed` does not show it yet.
   std::vector<InFlight> in_flight;
   // Recently requested image paths, and until when placement waits for all hosts to report on them.
   // The first host to report would otherwise get more than its share of VMs.
   std::map<std::string, Time> images_awaited;
   // The sources of external disks, and until when placement waits for every host to report on them.
   std::map<std::string, Time> storage_awaited;
-  std::map<Requirement, Time> requirements_awaited;  // Likewise.
+  std::map<Requirement, Time> requirements_awaited;  // The same for templates.
   // The hosts that Ceph does not answer while it answers another one, and since when.
   std::map<HostId, Time> cut_from_ceph;
-  double mass_failure_share =
-      0.5;             // Failover is suspended if a larger share of the hosts is away. (rule 19)
+  // Failover is suspended if a larger share of the hosts is away. From 0 to 1. (rule 19)
+  double mass_failure_share = 0.5;
   int starts_max = 0;  // The limit of VMs that start or boot at once; 0 means no limit.
   // The number of host losses that the failover capacity must cover (failover_capacity.hpp). None
   // selects the default for the cluster's size.
   std::optional<int> failover_hosts;
-  std::optional<Move> move;
-  std::optional<FullOutage> outage;
+  std::optional<Move> move;          // Rebalancing moves one VM at a time.
+  std::optional<FullOutage> outage;  // None unless hosts may still be booting after one.
   bool maintenance = false;  // The whole cluster is in maintenance.
-  Time now{};                // The leader's clock.
+  Time now{};                // The leader's monotonic clock. Every Time in this struct is on it.
   int disabled_clause = 0;   // For tests only: the planner breaks this clause of rule 25.
   CloudState cloud{};
   bool shutting_down = false;  // `agentctl cluster shutdown` has stopped the resources.

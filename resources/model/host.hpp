@@ -103,6 +103,7 @@ enum class HostDrain { no, keep_disks, all };
 struct HostFacts {
   HostId id;
   std::string name, address;
+  // `lost` means that its lease has certainly expired. While it is `unreachable`, its VMs may run.
   HostState state = HostState::unreachable;
   // The instances that had a VM or disk on the host when its agent stopped. For a host that was
   // lost in maintenance, those that it had when the maintenance began.

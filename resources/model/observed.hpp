@@ -95,16 +95,20 @@ struct DiskUse {
 struct Observed {
   InstanceName name;
   HostId host;  // Zero for an entry of CloudState::vms.
-  ResourceName resource;
+  ResourceName resource;  // From the VM's metadata, so it may be undeclared, or empty.
+  // That of the VM, and not of its disk. If it is `unknown`, the other members are the last known
+  // state and prove nothing.
   Presence presence = Presence::unknown;
-  RunState run = RunState::running;
+  RunState run = RunState::running;  // It has no meaning unless the VM is present.
   std::uint64_t paused_under = 0;  // The number of the self-fencing pause, or 0.
   bool overlay = false;        // The host has a local disk of the instance, with or without a VM.
   bool new_disk = false;       // It was started on a new disk.
   bool guest_answers = false;  // The guest agent or sshd has responded recently.
   bool disk_unused = false;    // DiskUse::unused, if there is no VM.
   std::string guest_error;     // Why the guest refuses commands; usually empty.
-  Incarnation incarnation;     // DiskUse::last, if there is no VM.
+  // Of two VMs of an instance, the one with the higher incarnation was started or resumed later.
+  // It is DiskUse::last if there is no VM.
+  Incarnation incarnation;
   VmSpec spec;                 // That of the VM; unknown if there is none.
   // The Configure that was applied in this boot of the guest, or empty.
   std::string network_digest;
