@@ -80,9 +80,15 @@ Outcome check_root_size(const Instance& instance, const StartPlan& plan,
                                   " and cannot shrink; raise or remove disk_size"};
 }
 
-DiskRestorePlan plan_restore(const InstanceName& name, const std::optional<DiskSet>& current,
+DiskRestorePlan plan_restore(const InstanceName& name, const InstanceDisks& disks,
                              const DiskSet& wanted) {
+  const std::optional<DiskSet>& current = disks.current;
   const bool has_data = current && !current->unused;
+  // A new root disk would take the place of the disks that the next start gets back.
+  if (!current && wanted.root.empty() && find_newest_retained(disks, RetentionCause::unused)) {
+    return {{FailureKind::other, "disk " + wanted.id + " has only volumes; start " + name.value +
+                                     " once, and try again"}};
+  }
   if (!has_data && wanted.volumes.empty() && !wanted.missing.empty()) {
     return {{FailureKind::other, "disk " + wanted.id + " is only a root disk, and the volumes of " +
                                      name.value + " are not on this host"}};

@@ -91,8 +91,7 @@ struct DiskRestorePlan {
   Supersession superseded{};
 };
 
-[[nodiscard]] DiskRestorePlan plan_restore(const InstanceName& name,
-                                           const std::optional<DiskSet>& current,
+[[nodiscard]] DiskRestorePlan plan_restore(const InstanceName& name, const InstanceDisks& disks,
                                            const DiskSet& wanted);
 
 // True when plan_start() may take such a disk. Once its resource is deleted, the cause must change

@@ -207,7 +207,7 @@ void FakeDisks::restore(const InstanceName& name, const RestoreDisk& restore) {
   const InstanceDisks disks = describe(name);
   const auto wanted = std::ranges::find(disks.retained, restore.id, &DiskSet::id);
   if (wanted == disks.retained.end()) require_ok(no_such_disk(name, restore.id));
-  const DiskRestorePlan plan = plan_restore(name, disks.current, *wanted);
+  const DiskRestorePlan plan = plan_restore(name, disks, *wanted);
   require_ok(plan.refusal);
   std::optional<Overlay> root;
   if (plan.root == StartPlan::Root::create)

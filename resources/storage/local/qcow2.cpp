@@ -594,10 +594,11 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
     refuse(FailureKind::already_exists,
            overlay_path(name) + " was not created by Cierzo; move it away");
   }
-  const std::optional<DiskSet> current = describe(name).current;
-  const DiskRestorePlan plan = plan_restore(name, current, wanted);
+  const InstanceDisks disks = describe(name);
+  const DiskRestorePlan plan = plan_restore(name, disks, wanted);
   require_ok(plan.refusal);
-  if (!current || current->unused) retain(name, wanted.stateful, {plan.superseded.reason, true});
+  if (!disks.current || disks.current->unused)
+    retain(name, wanted.stateful, {plan.superseded.reason, true});
   if (plan.root != StartPlan::Root::bring_back) return restore_volumes(name, restore, plan);
   set_aside(name, wanted.stateful, plan.superseded);
   remove_root_disk(name);

@@ -94,7 +94,17 @@ Index read_index(const Metadata& metadata) {
       refuse("the entry " + key + " of the index is damaged; repair it with: rbd image-meta set");
     }
   }
-  // A change writes the new entry before it removes the old one, and may be interrupted.
+  // The entry of a retained set stays when the set becomes current, so that the set is still listed
+  // if that version loses against the version of a later command.
+  std::erase_if(index.retained, [&](const auto& entry) {
+    const auto& [id, retained] = entry;
+    const auto current = index.disks.find(retained.instance);
+    if (!retained.disks.root.name.empty() || current == index.disks.end() ||
+        !std::ranges::includes(images_of(current->second), images_of(retained.disks)))
+      return false;
+    index.restored_volumes[id] = retained.instance;
+    return true;
+  });
   for (const auto& [instance, disks] : index.disks) {
     index.retained.erase(disks.id);
     for (const std::string& image : images_of(disks)) index.trash.erase(image);

@@ -67,6 +67,8 @@ struct Index {
   std::map<InstanceName, ImageSet> disks;
   std::map<InstanceName, std::vector<std::string>> disks_keys;  // The current one is last.
   std::map<std::string, Retained> retained;  // Without entries that are also current.
+  // The entries of `retained/` that have only volumes, all of which are current again.
+  std::map<std::string, InstanceName> restored_volumes;
   std::map<std::string, Writer> writers;
   std::set<std::string> trash;  // Without the images of any disk set.
 };

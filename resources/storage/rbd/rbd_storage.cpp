@@ -130,6 +130,13 @@ void RbdStorage::write_fallback(const Index& index, const InstanceName& name,
   for (const std::string& key : keys) {
     if (key != keys.back() && key != fallback) unset(key);
   }
+  forget_restored_volumes(index, name);
+}
+
+void RbdStorage::forget_restored_volumes(const Index& index, const InstanceName& name) {
+  for (const auto& [id, instance] : index.restored_volumes) {
+    if (instance == name) unset(retained_key + id);
+  }
 }
 
 // ---- Fencing
@@ -294,7 +301,6 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
   if (current == index.disks.end() || current->second != disks) {
     if (superseded) retain(*superseded);
     commit(index, instance.name, start.incarnation, disks);
-    if (index.retained.contains(disks.id)) unset(retained_key + disks.id);
     monitor_->changed();
   }
   remember(instance, disks, recorded_clients(index, instance.name));
@@ -407,13 +413,14 @@ Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& re
     const auto current = index.disks.find(name);
     if (current == index.disks.end()) return;
     fence(index, name);
+    forget_restored_volumes(index, name);
     // The current entry goes last, so that an older one never takes its place.
     const std::vector<std::string>& keys = index.disks_keys.at(name);
     for (const std::string& key : keys) {
       if (key != keys.back()) unset(key);
     }
     if (disposal == Disposal::erase) {
-      unset(retained_key + current->second.id);  // An interrupted change may have left it.
+      unset(retained_key + current->second.id);  // It stays when a set becomes current again.
       discard(current->second, keys.back());
     } else {
       retain({name, current->second, RetentionCause::unused, disposal == Disposal::retain_stateful,
@@ -438,7 +445,7 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   Index index;
   const Retained wanted = find_retained(name, restore.id, index);
   require_newest(index, name, restore.incarnation);
-  const DiskRestorePlan plan = plan_restore(name, describe(index, name).current, describe(wanted));
+  const DiskRestorePlan plan = plan_restore(name, describe(index, name), describe(wanted));
   require_ok(plan.refusal);
   fence(index, name);
   ImageSet old = index.disks.contains(name) ? index.disks.at(name) : ImageSet{};
@@ -462,7 +469,6 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   commit(index, name, restore.incarnation, disks);
   require_newest(read_index(), name,
                  restore.incarnation);  // If it has lost, the disk is not in use.
-  unset(retained_key + restore.id);
   monitor_->changed();
 }
 
@@ -471,7 +477,8 @@ void RbdStorage::adopt(const Instance& instance, const std::string& id, const Fe
                        TaskControl& /*control*/) {
   const Index index = read_index();
   const auto current = index.disks.find(instance.name);
-  if (index.retained.contains(id) || (current != index.disks.end() && current->second.id == id))
+  if (index.retained.contains(id) || index.restored_volumes.contains(id) ||
+      (current != index.disks.end() && current->second.id == id))
     return;
   std::uint64_t needed = 0;
   for (const auto& [volume, file] : fetched.files) needed += allocated_size(file);

@@ -99,6 +99,7 @@ class RbdStorage : public StorageDriver {
   void set(const std::string& key, const std::string& value);
   void unset(const std::string& key);
   void write_fallback(const Index& index, const InstanceName& name, const Incarnation& incarnation);
+  void forget_restored_volumes(const Index& index, const InstanceName& name);
   void commit(const Index& index, const InstanceName& name, const Incarnation& incarnation,
               const ImageSet& disks);
 

@@ -320,6 +320,30 @@ TEST_F(Rbd, LateRestoreDoesNotExchangeTheDisksOfANewerVm) {
   EXPECT_EQ(start(b), old);
 }
 
+TEST_F(Rbd, LateRollbackLeavesItsRootDiskRetained) {
+  const auto first = start(a);
+  db.image = "v2.raw";
+  const auto second = start(a);
+  db.image = "v1.raw";
+  const StartVm late{db, next()};
+  db.image = "v2.raw";
+  ceph.before_set = [&] { EXPECT_EQ(start(b), second); };
+  a.driver.prepare(late, a.driver.find_image(late.instance.image));
+  EXPECT_EQ(start(b), second);
+  db.image = "v1.raw";
+  EXPECT_EQ(start(b), first);
+}
+
+TEST_F(Rbd, VolumesAreNotRestoredInPlaceOfTheDisksOfAScaledInInstance) {
+  start(a);
+  db.volumes.clear();
+  const auto images = start(a);
+  const std::string id = retained(a).at(0).id;
+  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
+  EXPECT_THROW(a.driver.restore(db.name, {id, next()}), Refused);
+  EXPECT_EQ(start(a), images);
+}
+
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   const auto images = start(a);
   start(a, true);

@@ -258,6 +258,7 @@ class StorageWorld {
     if (!adopted.ok()) return fail("the backup is not adopted: " + adopted.text);
     pass(35s);  // Until the hosts have reported it.
     volumes_.expect_next(instance.name, backup);
+    if (random_.chance(0.4)) writes_until_freeze_ = 1 + random_.below(3);
     ask("POST", "/v1/disks/restore", api::to_json(request));
     inject_fault();
     // The leader gives up a restore whose host is lost, and the VM continues on its own disk.
