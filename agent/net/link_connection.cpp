@@ -5,6 +5,7 @@
 #include "agent/config/address.hpp"
 #include "agent/net/sockets.hpp"
 #include "agent/proto/codec.hpp"
+#include "resources/common/backoff.hpp"
 
 namespace cierzo {
 namespace {
@@ -13,8 +14,7 @@ using std::chrono::milliseconds;
 
 // The backoff between reconnects while Hello is unanswered. Recreating the socket loses nothing,
 // because `immediate` queues nothing for a disconnected peer.
-constexpr milliseconds pause_min{1000};
-constexpr milliseconds pause_max{8000};
+constexpr Backoff hello_backoff{milliseconds(1000), milliseconds(8000)};
 // The minimum time between reconnects that a peer's Hello triggers.
 constexpr milliseconds pause_after_hello{300};
 constexpr milliseconds hello_every{5000};    // While the link is up.
@@ -30,11 +30,7 @@ zmq::socket_t TransportContext::socket_to(const std::string& endpoint, const std
 
 LinkConnection::LinkConnection(TransportContext& shared, const Peer& peer, std::uint32_t number,
                                Instant now)
-    : shared_(shared),
-      peer_(peer),
-      number_(number),
-      address_(peer.addresses.at(number)),
-      pause_(pause_min) {
+    : shared_(shared), peer_(peer), number_(number), address_(peer.addresses.at(number)) {
   connect(now);
 }
 
@@ -59,15 +55,15 @@ void LinkConnection::tick(Instant now) {
   const bool silent = asked_ && now - *asked_ >= answer_within;
   if (up_ && (ticks_unconnected_ >= ticks_until_down || silent)) {
     set_up(false);
-    pause_ = pause_min;
+    connects_ = 0;
     // If disconnected, libzmq is already reconnecting.
-    next_connect_ = silent ? now : now + pause_;
+    next_connect_ = silent ? now : now + hello_backoff.first;
     next_hello_ = now;
   }
   if (!up_ && now >= next_connect_) connect(now);
   if (now >= next_hello_ && send_hello(false, number_)) {
     if (!asked_) asked_ = now;
-    next_hello_ = now + (up_ ? hello_every : pause_min);
+    next_hello_ = now + (up_ ? hello_every : hello_backoff.first);
   }
 }
 
@@ -80,7 +76,7 @@ void LinkConnection::on_question(bool peer_restarted, Instant now) {
 
 void LinkConnection::on_answer() {
   asked_.reset();
-  pause_ = pause_min;
+  connects_ = 0;
   set_up(true);
 }
 
@@ -113,8 +109,7 @@ void LinkConnection::connect(Instant now) {
     }
   }
   connected_at_ = now;
-  next_connect_ = now + pause_;
-  pause_ = std::min(pause_ * 2, pause_max);
+  next_connect_ = now + hello_backoff.after(++connects_);
   next_hello_ = now;
 }
 

@@ -84,7 +84,7 @@ class LinkConnection {
   Instant next_hello_{};
   Instant next_connect_{};             // Used while the link is down.
   std::optional<Instant> asked_;       // When the first unanswered Hello was sent.
-  std::chrono::milliseconds pause_{};  // The backoff before the next reconnect.
+  std::int64_t connects_ = 0;          // The attempts since the backoff was last reset.
   int ticks_unconnected_ = 0;
   bool refusal_logged_ = false;  // Since the link was last up.
   bool connect_error_logged_ = false;

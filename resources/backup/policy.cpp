@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manifests/ascii.hpp"
+#include "resources/common/backoff.hpp"
 
 namespace cierzo {
 
@@ -65,7 +66,9 @@ bool is_run_due(std::int64_t every, std::int64_t first_retry, const ScheduleStat
   // A time far in the future was written by a leader with a wrong clock.
   if (now >= state.scheduled_at + every || state.scheduled_at > now + every) return true;
   if (state.failures == 0) return false;
-  return now >= state.failed_at + (first_retry << std::min(state.failures - 1, 16U));
+  const std::chrono::seconds first(first_retry);
+  const Backoff retries{first, first * 65536};
+  return now >= state.failed_at + retries.after(state.failures) / std::chrono::seconds(1);
 }
 
 }  // namespace cierzo

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/cloud/user_data.hpp"
+#include "resources/common/backoff.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/restart_policy.hpp"
 
@@ -13,8 +14,9 @@ using Cause = LaunchUpdate::Cause;
 using State = CloudInstance::State;
 
 // An instance that is billed and never serves is tried again after 1 min, 4 min, 16 min and so on.
-constexpr Duration useless_retry_first = std::chrono::minutes(1);
-constexpr int useless_retry_steps = 4;
+// For instances that were launched and then halted themselves: 1, 4, 16, 64 and 256 minutes.
+constexpr Backoff halted_backoff{std::chrono::minutes(1), std::chrono::minutes(256), 4};
+constexpr Backoff failed_call_backoff{std::chrono::seconds(1), std::chrono::minutes(1)};
 
 LaunchUpdate end_launch(CloudLaunch launch, LaunchPhase phase, Cause cause, std::string text,
                         std::int64_t wall_seconds) {
@@ -163,10 +165,9 @@ void note_launch_end(LaunchHistory& history, const LaunchUpdate& update, std::si
         "no instance type has capacity in any " + std::string(placement_noun) + ": " + update.text;
   }
   if (update.cause != Cause::halted) {
-    history.retry_at = now + backoff(history.failures);
+    history.retry_at = now + restart_backoff.after(history.failures);
   } else if (history.failures > 1) {
-    const int steps = std::min(history.failures - 2, useless_retry_steps);
-    history.retry_at = now + useless_retry_first * (1 << (2 * steps));
+    history.retry_at = now + halted_backoff.after(history.failures - 1);
   }
 }
 
@@ -185,8 +186,7 @@ std::vector<CloudInstance> find_orphans(const std::vector<CloudInstance>& listed
 }
 
 Duration call_backoff(int errors, double jitter) {
-  const Duration full = std::min<Duration>(std::chrono::seconds(1 << std::clamp(errors - 1, 0, 6)),
-                                           std::chrono::minutes(1));
+  const Duration full = failed_call_backoff.after(std::max(errors, 1));
   return std::chrono::duration_cast<Duration>(full * (1 - jitter / 2));
 }
 

@@ -10,12 +10,12 @@
 // A flapping role is reported but not repaired, because it serves some of the time.
 #pragma once
 
+#include "resources/common/backoff.hpp"
 #include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
 
-inline constexpr Duration backoff_first = std::chrono::seconds(5);
-inline constexpr Duration backoff_longest = std::chrono::minutes(5);
+inline constexpr Backoff restart_backoff{std::chrono::seconds(5), std::chrono::minutes(5)};
 inline constexpr int restarts_max = 3;  // Service restarts before the VM is reset.
 inline constexpr int resets_max = 1;    // VM resets before the VM is replaced.
 inline constexpr int stops_max = 3;     // Failed `stop` scripts before the VM is stopped anyway.
@@ -44,24 +44,16 @@ inline constexpr const char* forced_off_text =
 // How long all other instances must be healthy before a rolling update restarts the next VM.
 inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
 
-// Returns the delay after consecutive failures: 5 s, 10 s, 20 s, up to 5 min; 0 without a failure.
-[[nodiscard]] constexpr Duration backoff(int failures) {
-  if (failures <= 0) return Duration::zero();
-  Duration wait = backoff_first;
-  for (int i = 1; i < failures && wait < backoff_longest; ++i) wait *= 2;
-  return wait < backoff_longest ? wait : backoff_longest;
-}
-
 // Returns how long a role must be healthy before its restart count is cleared: twice its backoff,
 // and at least a minute.
 [[nodiscard]] constexpr Duration settled_after(int restarts) {
-  const Duration wait = 2 * backoff(restarts);
+  const Duration wait = 2 * restart_backoff.after(restarts);
   return wait < std::chrono::minutes(1) ? std::chrono::minutes(1) : wait;
 }
 
 // Returns when a failed operation may be retried.
 [[nodiscard]] inline Time due(const Failure& failure) {
-  return failure.last + backoff(failure.count);
+  return failure.last + restart_backoff.after(failure.count);
 }
 
 // True when the restart policy is exhausted for this VM or disk. Hosts keep the counts across

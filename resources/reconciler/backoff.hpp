@@ -2,28 +2,26 @@
 // from command results, and Context::emit() enforces the delay. The restart policy
 // (restart_policy.hpp) adds longer delays for the failures that hosts count themselves. Pure.
 #pragma once
-#include <algorithm>
 #include <map>
 
+#include "resources/common/backoff.hpp"
 #include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
 
-inline constexpr Duration retry_delay_first = std::chrono::milliseconds(500);
-inline constexpr Duration retry_delay_max = std::chrono::seconds(30);
+inline constexpr Backoff action_backoff{std::chrono::milliseconds(500), std::chrono::seconds(30)};
 
 // When an action may be sent again. The first retry is immediate, because a single failure is
 // usually a race that the next report resolves. After that: 0.5 s, 1 s, 2 s, up to 30 s.
 [[nodiscard]] inline Time retry_at(const Failure& failure) {
-  if (failure.count < 2) return failure.last;
-  const Duration delay = retry_delay_first * (1 << std::min(failure.count - 2, 16));
-  return failure.last + std::min(delay, retry_delay_max);
+  return failure.last + action_backoff.after(failure.count - 1);
 }
 
 // Forgets the failures of actions that have not failed for twice the longest delay.
 inline void expire_failures(std::map<ActionKey, Failure>& failures, Time now) {
-  std::erase_if(failures,
-                [now](const auto& entry) { return entry.second.last + 2 * retry_delay_max < now; });
+  std::erase_if(failures, [now](const auto& entry) {
+    return entry.second.last + 2 * action_backoff.longest < now;
+  });
 }
 
 }  // namespace cierzo

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/common/backoff.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/subprocess.hpp"
 
@@ -20,7 +21,7 @@ using namespace std::chrono_literals;
 constexpr Duration off_limit = 60s, status_limit = 20s;
 // The exit status for "off". 0 means on, and any other value unknown.
 constexpr int status_off = 2;
-constexpr Duration first_pause = 5s, longest_pause = 5min;
+constexpr Backoff fence_backoff{5s, 5min};
 
 // Hides the secret, since devices often echo their input.
 std::string redact(std::string text, const std::string& secret) {
@@ -74,11 +75,7 @@ FenceResult run_fence(const FenceDevice& device) {
   return {false, failure_message(device, "status", status, password)};
 }
 
-Duration fence_pause(int tries) {
-  Duration pause = first_pause;
-  for (int i = 1; i < tries && pause < longest_pause; ++i) pause *= 2;
-  return std::min<Duration>(pause, longest_pause);
-}
+Duration fence_pause(int tries) { return fence_backoff.after(std::max(tries, 1)); }
 
 Fencer::Fencer(Executor& executor, FenceTargets& targets, FenceRun run)
     : executor_(executor), targets_(targets), run_(std::move(run)) {}
@@ -122,7 +119,7 @@ void Fencer::end(HostId host, const FenceResult& how) {
   if (how.off) {
     tried = {};
     // The host is fenced again only if its fencing record cannot be stored in that time.
-    tried.next = executor_.now() + first_pause;
+    tried.next = executor_.now() + fence_backoff.first;
     targets_.fencing_succeeded(host);
   } else {
     ++tried.failed;

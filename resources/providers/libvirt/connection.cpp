@@ -9,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "resources/common/backoff.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/event_loop.hpp"
 
@@ -19,7 +20,7 @@ using namespace std::chrono_literals;
 
 constexpr int keepalive_seconds = 2, keepalive_count = 3;  // Detects a hung daemon after 8 s.
 constexpr int hung_seconds = 1, hung_count = 1;            // Ends the blocked calls 2 s later.
-constexpr auto retry_first = 100ms, retry_most = 2000ms;
+constexpr Backoff reconnect_backoff{100ms, 2s};
 // A connection needs two descriptors. The rest is for other threads that open some meanwhile.
 constexpr int descriptor_headroom = 64;
 
@@ -234,17 +235,17 @@ bool serve(const State& state) {
 // The reconnecting thread. Its state may outlive the Link. The event loop outlives its connections.
 void keep(const State& state) {
   const auto loop = event_loop();
-  auto pause = std::chrono::milliseconds(retry_first);
+  std::int64_t failures = 0;
   std::unique_lock lock(state->mutex);
   while (!state->stop) {
     lock.unlock();
     const bool served = serve(state);
     lock.lock();
     if (served) {
-      pause = retry_first;
+      failures = 0;
     } else {
-      state->changed.wait_for(lock, pause, [&] { return state->stop; });
-      pause = std::min<std::chrono::milliseconds>(pause * 2, retry_most);
+      state->changed.wait_for(lock, reconnect_backoff.after(++failures),
+                              [&] { return state->stop; });
     }
   }
   // Keepalive bounds the closing of idle connections, in case the daemon hangs.

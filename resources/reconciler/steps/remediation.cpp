@@ -43,7 +43,7 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   if (!restarts_left && seen.restarts >= role.max_attempts) {
     return trip_breaker(ctx, s, i, restarted + " without success" + on_new_disk);
   }
-  const Time next = seen.last_restart + backoff(seen.restarts);
+  const Time next = seen.last_restart + restart_backoff.after(seen.restarts);
   if (seen.restarts > 0 && next > ctx.cluster.now) {
     ctx.requeue(next);
     return ctx.wait(s.name, ReasonCode::health_check_failed,
