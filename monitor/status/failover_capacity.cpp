@@ -467,12 +467,10 @@ Reason LossSimulation::describe_shortage(const std::vector<HostView*>& hosts,
   for (const HostView* host : hosts) lost += (lost.empty() ? "" : " and ") + host->name;
   std::string text =
       "insufficient failover capacity for the loss of " + lost + ": " +
-      std::to_string(unplaced.size()) + (unplaced.size() == 1 ? " instance (" : " instances (") +
-      names + ") could not be restarted elsewhere; " +
-      (only_capacity
-           ? (unplaced.size() == 1 ? "it needs " : "they need ") + memory_in_words(memory) +
-                 " of memory and " + std::to_string(cpus) + (cpus == 1 ? " CPU" : " CPUs")
-           : brief(reason.text));
+      counted(unplaced.size(), "instance") + " (" + names + ") could not be restarted elsewhere; " +
+      (only_capacity ? (unplaced.size() == 1 ? "it needs " : "they need ") +
+                           memory_in_words(memory) + " of memory and " + counted(cpus, "CPU")
+                     : brief(reason.text));
   return {only_capacity ? ReasonCode::insufficient_capacity : reason.code, std::move(text)};
 }
 

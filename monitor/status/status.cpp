@@ -356,7 +356,7 @@ class Reporter {
     const auto add_failure = [&](const std::string& what, const Failure& failure) {
       if (failure.count == 0 || std::exchange(failure_described, false)) return false;
       add(ReasonCode::start_failed,
-          what + " failed " + times(failure.count) + ": " + brief(failure.error));
+          what + " failed " + counted(failure.count, "time") + ": " + brief(failure.error));
       return true;
     };
     // A failure is not reported if the guest has reached the desired state anyway.

@@ -86,6 +86,4 @@ std::string format_duration(Duration duration) {
   return std::to_string(ceil<hours>(whole).count()) + " h";
 }
 
-std::string times(int count) { return std::to_string(count) + (count == 1 ? " time" : " times"); }
-
 }  // namespace cierzo

@@ -21,7 +21,10 @@ inline constexpr std::size_t brief_lines = 3, brief_line_bytes = 160;
 // Returns "12 s", "3 min" or "2 h". It rounds up, so that a wait is never understated.
 [[nodiscard]] std::string format_duration(Duration duration);
 
-// "1 time", "3 times".
-[[nodiscard]] std::string times(int count);
+// Returns "1 host", "3 hosts" or "2 addresses".
+template <class Integer>
+[[nodiscard]] std::string counted(Integer count, const std::string& noun) {
+  return std::to_string(count) + " " + noun + (count == 1 ? "" : noun.ends_with('s') ? "es" : "s");
+}
 
 }  // namespace cierzo

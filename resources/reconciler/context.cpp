@@ -20,8 +20,8 @@ int lowest_priority_of(const ClusterState& cluster) {
 }
 
 std::string describe_failure(const std::string& what, const Failure& failure, Duration delay) {
-  return what + " failed " + times(failure.count) + ", retrying in " + format_duration(delay) +
-         ": " + brief(failure.error);
+  return what + " failed " + counted(failure.count, "time") + ", retrying in " +
+         format_duration(delay) + ": " + brief(failure.error);
 }
 
 // Makes an isolated VM that is about to be created block the seats of the other labs too.

@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
@@ -28,10 +29,6 @@ std::string listed(const Texts& texts) {
   }
   if (count > named_max) out += " and " + std::to_string(count - named_max) + " more";
   return out.empty() ? "none" : out;
-}
-
-std::string many(std::size_t number, const std::string& one) {
-  return std::to_string(number) + " " + one + (number == 1 ? "" : one.ends_with('s') ? "es" : "s");
 }
 
 std::set<std::string> values_of(const std::vector<Slot>& slots, std::string Slot::*member) {
@@ -74,7 +71,7 @@ class Details {
     const auto come = without(now, old), gone = without(old, now);
     if (old != now) {
       std::string text =
-          role + ": " + many(old.size(), "address") + " -> " + std::to_string(now.size());
+          role + ": " + counted(old.size(), "address") + " -> " + std::to_string(now.size());
       if (!come.empty()) text += ", added: " + listed(come);
       if (!gone.empty()) text += ", removed: " + listed(gone);
       lines.push_back(text);
@@ -134,7 +131,7 @@ std::vector<std::string> details_of_new(const Resource& resource) {
   });
   lines.push_back((overridden ? "each VM, unless its role sets a size: " : "each VM: ") +
                   print_memory(resource.memory_kib) + " of memory, " +
-                  many(static_cast<std::size_t>(resource.vcpus), "CPU"));
+                  counted(resource.vcpus, "CPU"));
   for (const std::string name : {"disk_size", "volumes", "backup"}) {
     const std::string text = find_built_in(name)->print(resource);
     if (!text.empty()) lines.push_back(name + ": " + text);
@@ -251,7 +248,7 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   if (before.resource->ensure == Ensure::absent) return;
   const bool shared = !storage_traits(before.resource->disk).managed;
   if (after.resource->ensure == Ensure::absent) {
-    const std::string all = many(before.instances.size(), "VM");
+    const std::string all = counted(before.instances.size(), "VM");
     to.effects.push_back(shared
                              ? all + " will be stopped; shared disks are not deleted"
                              : all + " will be stopped and permanently deleted, including disks");
@@ -333,7 +330,7 @@ void add_cloud_effects(const Resource* before, const Resource& after, Difference
     }
     const Overflow& overflow = *spec.overflow;
     const std::size_t most = std::min(static_cast<std::size_t>(overflow.max), spec.slots.size());
-    to.effects.push_back("Up to " + many(most, "instance") + " of " + role.value +
+    to.effects.push_back("Up to " + counted(most, "instance") + " of " + role.value +
                          " will be launched and billed in cloud " + overflow.cloud +
                          (overflow.only ? "" : " when the hosts are full"));
   }

@@ -6,6 +6,7 @@
 
 #include "manifests/source.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/common/text.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/affinity_rules.hpp"
@@ -34,10 +35,6 @@ struct Word {
 };
 
 std::string shown(const Word& word) { return manifests::shown(Value{word.text, word.at}); }
-
-std::string counted(std::size_t count, const std::string& what, const std::string& plural) {
-  return std::to_string(count) + " " + what + (count == 1 ? "" : plural);
-}
 
 // An absolute path, or the name of a file in the host's image directory.
 bool is_image(const std::string& text) {
@@ -285,8 +282,8 @@ class Reader {
       }
     }
     if (addresses.empty() || images.empty()) return;  // Already reported.
-    const std::string counts = "has " + counted(addresses.size(), "address", "es") + " but " +
-                               counted(images.size(), "image", "s");
+    const std::string counts =
+        "has " + counted(addresses.size(), "address") + " but " + counted(images.size(), "image");
     if (images.size() != 1 && images.size() < addresses.size()) {
       error(images_at, where_, counts + "; specify one image for all addresses, or one for each");
       return;

@@ -110,8 +110,7 @@ void Auditor::end_repeats(const Client& client) {
   const auto ended = latest_.extract(client);
   if (!ended || ended.mapped().repeats == 0) return;
   log_->add(client.first, client.second,
-            ended.mapped().action + " (repeated " +
-                times(static_cast<int>(ended.mapped().repeats)) + ")");
+            ended.mapped().action + " (repeated " + counted(ended.mapped().repeats, "time") + ")");
 }
 
 void list_audit_entries(const Call& call) {

@@ -98,7 +98,8 @@ class Describer {
   void failure(const std::string& about, const std::string& what, const Failure& failed) {
     if (failed.count == 0) return;
     fact(about, what + " failed",
-         times(failed.count) + ", last " + ago(failed.last, cluster_.now) + ": " + failed.error);
+         counted(failed.count, "time") + ", last " + ago(failed.last, cluster_.now) + ": " +
+             failed.error);
   }
   [[nodiscard]] std::string host_name(HostId id) const {
     for (const HostView& one : cluster_.hosts) {
@@ -239,7 +240,7 @@ class Describer {
            seen.guest_answers ? "responding" : "not responding");
       if (seen.paused_under != 0)
         fact(on, "guard", "has paused the VM because the host lease expired");
-      if (seen.resets > 0) fact(on, "reset", times(seen.resets));
+      if (seen.resets > 0) fact(on, "reset", counted(seen.resets, "time"));
     }
     failure(on, "start", seen.start);
     failure(on, "network", seen.configure);
@@ -260,11 +261,13 @@ class Describer {
           role.error.empty() || role.health == Health::passing ? "" : ": " + brief(role.error);
       fact(about, "health check",
            to_string(role.health) +
-               (role.failures > 0 ? ", failed " + times(role.failures) + " in a row" : "") + why);
+               (role.failures > 0 ? ", failed " + counted(role.failures, "time") + " in a row"
+                                  : "") +
+               why);
     }
     if (role.restarts > 0) {
       fact(about, "restarted",
-           times(role.restarts) + ", last " + ago(role.last_restart, cluster_.now));
+           counted(role.restarts, "time") + ", last " + ago(role.last_restart, cluster_.now));
     }
     failure(about, "start", role.start);
     failure(about, "stop", role.stop);

@@ -123,10 +123,6 @@ void add_link(api::HostRow& row, const HostLink& link, const election::Members& 
   row.set_healthy(false);
 }
 
-std::string count_of(std::size_t count, const std::string& what) {
-  return std::to_string(count) + " " + what + (count == 1 ? "" : "s");
-}
-
 }  // namespace
 
 std::string to_string(const Incarnation& incarnation) {
@@ -253,7 +249,7 @@ void add_links(std::vector<api::HostRow>& rows, const HostLinks& links,
 std::string describe_copy(const ImageCopy& copy, const std::string& from) {
   const std::string what = "copying " + copy.image + " from " + from;
   if (copy.in_progress) return what + ", " + progress(copy.done, copy.bytes);
-  return what + " failed " + times(copy.failure.count) + ": " + copy.failure.error;
+  return what + " failed " + counted(copy.failure.count, "time") + ": " + copy.failure.error;
 }
 
 std::string describe_kept_vms(HostId host, const std::set<Kept>& all) {
@@ -394,9 +390,8 @@ api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts) {
     row.set_reason(blocked.reason.text);
     row.set_reason_code(to_string(blocked.reason.code));
   }
-  view.set_summary(count_of(plan.actions.size() + acted_on.size(), "action") + " now, " +
-                   count_of(static_cast<std::size_t>(view.blocked_size()), "instance") +
-                   " waiting");
+  view.set_summary(counted(plan.actions.size() + acted_on.size(), "action") + " now, " +
+                   counted(view.blocked_size(), "instance") + " waiting");
   if (plan.actions.empty() && plan.blocked.empty()) view.set_summary("nothing to do");
   return view;
 }

@@ -6,6 +6,7 @@
 #include "agent/ctl/output/table.hpp"
 #include "agent/proto/api.pb.h"
 #include "manifests/join.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo::ctl {
 
@@ -59,12 +60,6 @@ using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
 [[nodiscard]] bool is_on_host(const api::EvacuationRow& row);
 // Returns how an instance leaves a drained host, as a phrase without a newline: "will leave: ...".
 [[nodiscard]] std::string describe_evacuation(const api::EvacuationRow& row);
-
-// Returns "1 host" or "3 hosts".
-template <class Integer>
-[[nodiscard]] std::string counted(Integer count, const std::string& thing) {
-  return std::to_string(count) + " " + thing + (count == 1 ? "" : "s");
-}
 
 // Puts text in double quotes, with the escapes that both YAML and DOT need.
 [[nodiscard]] std::string double_quoted(const std::string& text);

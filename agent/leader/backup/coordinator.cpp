@@ -73,9 +73,8 @@ std::string describe_success(const backup::Job& job, const backup::Status& resul
       if (!job.backup().empty() && !result.backups().empty())
         return "removed backup " + job.backup() + " of " + job.resource() + " from " +
                job.repository();
-      return "removed " + std::to_string(result.backups_size()) + " expired backup" +
-             (result.backups_size() == 1 ? "" : "s") + " of " + job.resource() + " from " +
-             job.repository();
+      return "removed " + counted(result.backups_size(), "expired backup") + " of " +
+             job.resource() + " from " + job.repository();
   }
 }
 

@@ -144,7 +144,7 @@ std::string Fencer::progress(HostId host) const {
           ? "giving up"
           : "next attempt in " +
                 format_duration(std::max<Duration>(tried.next - executor_.now(), Duration::zero()));
-  return name + " failed " + times(tried.failed) + ", " + next + ": " + tried.error;
+  return name + " failed " + counted(tried.failed, "time") + ", " + next + ": " + tried.error;
 }
 
 }  // namespace cierzo

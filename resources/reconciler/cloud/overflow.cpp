@@ -122,9 +122,10 @@ Decision order_launch(Context& ctx, const Subject& s, const std::string& shortag
     const LaunchHistory& history = found->second;
     ctx.requeue(history.retry_at);
     return ctx.block(s.name, ReasonCode::cloud_error,
-                     "launch in cloud " + overflow.cloud + " failed " + times(history.failures) +
-                         ", retrying in " + format_duration(history.retry_at - ctx.cluster.now) +
-                         ": " + history.error);
+                     "launch in cloud " + overflow.cloud + " failed " +
+                         counted(history.failures, "time") + ", retrying in " +
+                         format_duration(history.retry_at - ctx.cluster.now) + ": " +
+                         history.error);
   }
   if (!ctx.plan.cloud.gateway_problem.empty()) {
     return ctx.block(s.name, ReasonCode::cloud_error, ctx.plan.cloud.gateway_problem);

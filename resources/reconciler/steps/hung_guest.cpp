@@ -37,7 +37,7 @@ std::string describe_hang(const Context& ctx, const Subject& s) {
            format_duration(ctx.cluster.now - silence.since);
   }
   const int resets = s.vm->hangs.count;
-  return resets == 0 ? text : text + "; it was already reset " + times(resets);
+  return resets == 0 ? text : text + "; it was already reset " + counted(resets, "time");
 }
 
 }  // namespace

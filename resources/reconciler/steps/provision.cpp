@@ -42,9 +42,9 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
     if (const Decision decision = await_network(ctx, s, failure)) return decision;
   }
   if (seen.start.count >= role.max_attempts) {
-    return trip_breaker(
-        ctx, s, i,
-        "start script failed " + times(seen.start.count) + ": " + brief(seen.start.error));
+    return trip_breaker(ctx, s, i,
+                        "start script failed " + counted(seen.start.count, "time") + ": " +
+                            brief(seen.start.error));
   }
   if (const Decision decision =
           ctx.back_off(s.name, "start script of " + role.name.value, seen.start))

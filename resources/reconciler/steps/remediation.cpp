@@ -19,10 +19,10 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   }
   const RoleObserved& seen = role_of(vm, role.name);
   const std::string detail = brief(seen.error);
-  const std::string failing = check_of(role.name) + " failed " + times(seen.failures) +
+  const std::string failing = check_of(role.name) + " failed " + counted(seen.failures, "time") +
                               (detail.empty() ? "" : ": " + detail);
   if (const Decision decision = await_network(ctx, s, failing)) return decision;
-  const std::string restarted = failing + "; restarted " + times(seen.restarts);
+  const std::string restarted = failing + "; restarted " + counted(seen.restarts, "time");
   const char* const on_new_disk = vm.new_disk ? ", also on a new disk" : "";
   const bool restarts_left = role.start && seen.restarts < restarts_max;
   // A cloud instance is replaced without a reset, which would take about as long.
@@ -72,10 +72,11 @@ Decision report_flapping(Context& ctx, const Subject& s) {
     const RoleObserved& seen = role_of(*s.vm, role);
     if (seen.health != Health::flapping) continue;
     const std::string detail = brief(seen.error);
-    return ctx.block(s.name, ReasonCode::health_check_flapping,
-                     check_of(role) + " is flapping" +
-                         (seen.restarts > 0 ? "; restarted " + times(seen.restarts) : "") +
-                         (detail.empty() ? "" : "; last error: " + detail));
+    return ctx.block(
+        s.name, ReasonCode::health_check_flapping,
+        check_of(role) + " is flapping" +
+            (seen.restarts > 0 ? "; restarted " + counted(seen.restarts, "time") : "") +
+            (detail.empty() ? "" : "; last error: " + detail));
   }
   return Decision::pass();
 }

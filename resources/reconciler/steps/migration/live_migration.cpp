@@ -36,7 +36,7 @@ std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   const Failure& failure = vm.leave.failure;
   if (failure.count >= migrations_max &&
       (why_disk_binds(ctx, s, vm).empty() || can_restart_on_replica(ctx, s))) {
-    return "it failed " + times(failure.count) + ": " + brief(failure.error);
+    return "it failed " + counted(failure.count, "time") + ": " + brief(failure.error);
   }
   return std::nullopt;
 }
