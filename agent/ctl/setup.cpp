@@ -14,6 +14,7 @@
 #include "agent/config/config.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "manifests/join.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
 
 namespace cierzo::ctl {
@@ -22,6 +23,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* default_listen = "tcp://*:7400";
+constexpr Duration service_start_limit = std::chrono::minutes(10);
 constexpr const char* start_command = "systemctl enable --now cierzo-guard agentd";
 constexpr const char* config_header =
     R"(# Configuration of the Cierzo agent on this host. See man agentd.yaml.
@@ -146,10 +148,12 @@ bool start_units(const SetupOptions& setup, Warnings& warnings) {
                  start_command);
     return false;
   }
-  // The command contains no outside input.
-  if (std::system((std::string(start_command) + " >&2").c_str()) == 0) return true;
-  throw Refusal{exit_failed, setup.config + " is in place, but the agent failed to start",
-                "see: systemctl status agentd; journalctl -u agentd"};
+  const ProgramResult started = run_program({"sh", "-c", start_command}, service_start_limit);
+  if (started.ok) return true;
+  throw Refusal{exit_failed,
+                setup.config + " is in place, but the agent failed to start",
+                "see: systemctl status agentd; journalctl -u agentd",
+                {started.output}};
 }
 
 void print_setup(Context& context, const api::SetupView& view) {

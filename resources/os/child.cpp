@@ -2,7 +2,9 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <spawn.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
@@ -10,88 +12,165 @@
 #include <array>
 #include <csignal>
 #include <cstring>
-#include <filesystem>
 #include <fstream>
+#include <tuple>
 
-#include "resources/common/text.hpp"
-#include "resources/common/units.hpp"
 #include "resources/os/files.hpp"
-#include "resources/os/subprocess.hpp"
+
+extern char** environ;
 
 namespace cierzo {
 namespace {
 
-constexpr int pipe_wait_ms = 100;
 constexpr int pipe_bytes = 1 << 20;
 constexpr auto interrupt_grace = std::chrono::seconds(3);
 
 // Returns the end for reading and the end for writing.
-std::pair<UniqueFd, UniqueFd> make_pipe() {
+std::pair<UniqueFd, UniqueFd> make_pipe(bool is_large) {
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) refuse_errno("pipe");
-  ::fcntl(ends[0], F_SETPIPE_SZ, pipe_bytes);
+  if (is_large) ::fcntl(ends[0], F_SETPIPE_SZ, pipe_bytes);
   return {UniqueFd(ends[0]), UniqueFd(ends[1])};
 }
 
-bool is_ready(int fd, short events, int milliseconds) {
+int to_poll_timeout(Duration limit) {
+  return static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(limit).count());
+}
+
+bool is_ready(int fd, short events, Duration limit = {}) {
   pollfd asked{fd, events, 0};
-  return ::poll(&asked, 1, milliseconds) > 0;
+  return ::poll(&asked, 1, to_poll_timeout(limit)) > 0;
+}
+
+// Returns a file that is never on a disk, because an input may contain secrets. Unlike a pipe, it
+// never blocks its writer.
+UniqueFd memory_file(const std::string& text) {
+  UniqueFd file(memfd_create("child", MFD_CLOEXEC));
+  const auto size = static_cast<ssize_t>(text.size());
+  if (!file || pwrite(file.get(), text.data(), text.size(), 0) != size) refuse_errno("memfd");
+  return file;
+}
+
+std::vector<char*> pointers(const std::vector<std::string>& words) {
+  std::vector<char*> made;
+  for (const auto& word : words) made.push_back(const_cast<char*>(word.c_str()));
+  made.push_back(nullptr);
+  return made;
+}
+
+// Returns 0 or an errno.
+int spawn_program(pid_t& pid, const std::array<int, 3>& streams,
+                  const std::vector<std::string>& words,
+                  const std::vector<std::string>& environment) {
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  posix_spawn_file_actions_adddup2(&actions, streams[0], 0);
+  posix_spawn_file_actions_adddup2(&actions, streams[1], 1);
+  posix_spawn_file_actions_adddup2(&actions, streams[2], 2);
+  posix_spawn_file_actions_addclosefrom_np(&actions, 3);
+  posix_spawnattr_t attributes;
+  posix_spawnattr_init(&attributes);
+  posix_spawnattr_setflags(&attributes,
+                           POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK);
+  posix_spawnattr_setpgroup(&attributes, 0);
+  sigset_t none, all;
+  sigemptyset(&none);
+  sigfillset(&all);
+  posix_spawnattr_setsigmask(&attributes, &none);
+  posix_spawnattr_setsigdefault(&attributes, &all);
+  const std::vector<char*> arguments = pointers(words), variables = pointers(environment);
+  const int error =
+      posix_spawnp(&pid, words.front().c_str(), &actions, &attributes, arguments.data(),
+                   environment.empty() ? environ : variables.data());
+  posix_spawnattr_destroy(&attributes);
+  posix_spawn_file_actions_destroy(&actions);
+  return error;
+}
+
+void lower_priority(pid_t pid) {
+  constexpr int nice = 10;
+  setpriority(PRIO_PROCESS, static_cast<id_t>(pid), nice);
+  std::ofstream("/proc/" + std::to_string(pid) + "/oom_score_adj") << 1000;
 }
 
 }  // namespace
 
-Child::Child(const std::vector<std::string>& words, const std::vector<std::string>& environment)
-    : errors_(::memfd_create("errors", MFD_CLOEXEC)) {
-  if (!errors_) refuse_errno("memfd");
-  // A write to a program that has ended must not end this process.
-  sigset_t broken_pipe;
-  sigemptyset(&broken_pipe);
-  sigaddset(&broken_pipe, SIGPIPE);
-  pthread_sigmask(SIG_BLOCK, &broken_pipe, nullptr);
-  auto [its_input, input] = make_pipe();
-  auto [output, its_output] = make_pipe();
-  ::fcntl(input.get(), F_SETFL, O_NONBLOCK);
-  const int error =
-      spawn_program(pid_, {its_input.get(), its_output.get(), errors_.get()}, words, environment);
-  if (error == ENOENT) refuse(FailureKind::not_found, words.front() + " is not installed");
-  if (error != 0) refuse(words.front() + ": " + std::strerror(error));
-  lower_priority(pid_);
-  input_ = std::move(input);
-  output_ = std::move(output);
+Child::Child(const std::vector<std::string>& words, const ChildOptions& options)
+    : use_(options.use) {
+  const bool is_stream = use_ == ChildOptions::Use::stream;
+  UniqueFd its_input;
+  if (options.input) {
+    its_input = memory_file(*options.input);
+  } else {
+    // A write to a program that has ended must not end this process.
+    sigset_t broken_pipe;
+    sigemptyset(&broken_pipe);
+    sigaddset(&broken_pipe, SIGPIPE);
+    pthread_sigmask(SIG_BLOCK, &broken_pipe, nullptr);
+    std::tie(its_input, input_) = make_pipe(is_stream);
+    ::fcntl(input_.get(), F_SETFL, O_NONBLOCK);
+  }
+  UniqueFd its_output;
+  std::tie(output_, its_output) = make_pipe(is_stream);
+  if (use_ == ChildOptions::Use::background) ::fcntl(its_output.get(), F_SETFL, O_NONBLOCK);
+  if (is_stream) errors_ = memory_file("");
+  const int its_errors = (is_stream ? errors_ : its_output).get();
+  const int error = spawn_program(pid_, {its_input.get(), its_output.get(), its_errors}, words,
+                                  options.environment);
+  if (error == ENOENT && is_stream)
+    refuse(FailureKind::not_found, words.front() + " is not installed");
+  if (error != 0) {
+    refuse(error == ENOENT ? FailureKind::not_found : FailureKind::other,
+           words.front() + ": " + std::strerror(error));
+  }
+  if (options.low_priority) lower_priority(pid_);
   process_ = UniqueFd(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
   if (process_) return;
-  ::kill(-pid_, SIGKILL);
+  kill();
   ::waitpid(pid_, nullptr, 0);
   refuse("cannot watch " + words.front() + ": too many open files");
 }
 
 Child::~Child() {
   if (status_) return;
-  output_ = UniqueFd();
-  ::kill(pid_, SIGINT);
-  if (wait(interrupt_grace)) return;
-  ::kill(-pid_, SIGKILL);
-  (void)wait(interrupt_grace);  // A process that hangs on dead storage is left behind.
+  if (use_ == ChildOptions::Use::stream) {
+    output_ = UniqueFd();
+    ::kill(pid_, SIGINT);
+    if (wait(interrupt_grace)) return;
+    kill();
+    (void)wait(interrupt_grace);  // A process that hangs on dead storage is left behind.
+    return;
+  }
+  // The caller may rely on its end: a command that has timed out must not take effect later.
+  kill();
+  while (!wait(interrupt_grace)) {
+  }
 }
 
-std::optional<std::size_t> Child::read(std::span<char> buffer) {
-  if (!is_ready(output_.get(), POLLIN, pipe_wait_ms)) return 0;
+bool Child::is_running() const { return !is_ready(process_.get(), POLLIN); }
+
+void Child::kill() const { ::kill(-pid_, SIGKILL); }
+
+std::optional<std::size_t> Child::read(std::span<char> buffer, Duration limit) {
+  const int process = use_ == ChildOptions::Use::stream ? -1 : process_.get();
+  std::array<pollfd, 2> waiting{{{output_.get(), POLLIN, 0}, {process, POLLIN, 0}}};
+  if (::poll(waiting.data(), waiting.size(), to_poll_timeout(limit)) <= 0) return 0;
+  if (!is_ready(output_.get(), POLLIN)) return std::nullopt;  // It has ended, and all is read.
   const ssize_t count = ::read(output_.get(), buffer.data(), buffer.size());
   if (count < 0 && errno == EINTR) return 0;
   return count > 0 ? std::optional(static_cast<std::size_t>(count)) : std::nullopt;
 }
 
 std::optional<std::size_t> Child::write(std::span<const char> bytes) {
-  if (!is_ready(input_.get(), POLLOUT, pipe_wait_ms)) return 0;
+  if (!is_ready(input_.get(), POLLOUT, pipe_wait)) return 0;
   const ssize_t count = ::write(input_.get(), bytes.data(), bytes.size());
   if (count < 0 && (errno == EINTR || errno == EAGAIN)) return 0;
   return count >= 0 ? std::optional(static_cast<std::size_t>(count)) : std::nullopt;
 }
 
 std::optional<int> Child::wait(Duration limit) {
-  const auto milliseconds = std::chrono::ceil<std::chrono::milliseconds>(limit).count();
-  if (status_ || !is_ready(process_.get(), POLLIN, static_cast<int>(milliseconds))) return status_;
-  ::kill(-pid_, SIGKILL);  // Its children, while the pid cannot be reused.
+  if (status_ || !is_ready(process_.get(), POLLIN, limit)) return status_;
+  kill();  // Its children, while the pid cannot be reused.
   int status = 0;
   while (::waitpid(pid_, &status, 0) < 0 && errno == EINTR) {
   }
@@ -112,31 +191,6 @@ std::uint64_t Child::io_bytes() const {
   std::uint64_t input = 0, output = 0;  // rchar and wchar
   std::ifstream("/proc/" + std::to_string(pid_) + "/io") >> key >> input >> key >> output;
   return input + output;
-}
-
-void run_to_end(const std::vector<std::string>& words, const TaskControl& control,
-                const std::string& directory) {
-  Child program(words);
-  program.close_input();
-  for (std::array<char, 1024> ignored{}; program.read(ignored);) {
-    control.check();
-    if (!directory.empty()) require_free_space(directory);
-  }
-  std::optional<int> status;
-  while (!(status = program.wait(std::chrono::milliseconds(pipe_wait_ms)))) control.check();
-  if (*status != 0) refuse(words.front() + " failed: " + brief(program.errors()));
-}
-
-void require_free_space(const std::string& directory, std::uint64_t bytes) {
-  std::error_code error;
-  const std::filesystem::space_info space = std::filesystem::space(directory, error);
-  check_error(error, directory);
-  const std::uint64_t reserve = std::min<std::uint64_t>(space.capacity / 20, 2ULL << 30);
-  if (space.available >= bytes + reserve) return;
-  refuse(FailureKind::no_capacity,
-         "not enough space in " + directory + ": " + print_disk_space(space.available) +
-             " is free" + (bytes == 0 ? "" : ", " + print_disk_space(bytes) + " is needed") +
-             ", and " + print_disk_space(reserve) + " is reserved for the VMs; free space there");
 }
 
 }  // namespace cierzo

@@ -1,5 +1,9 @@
-// A running program with pipes for its standard input and output, for streams that are too large
-// for run_program(). It has its own process group and a low priority. One thread uses it.
+// A running program, with pipes for its standard input and output. Every subprocess of the agent
+// except the guard is one; subprocess.hpp has the common uses. It runs without a shell, in its own
+// process group, with default signals and only three descriptors.
+//
+// One thread uses it. Other threads may call pid(), is_running() and kill() as long as nobody calls
+// wait().
 #pragma once
 #include <sys/types.h>
 
@@ -8,48 +12,57 @@
 #include <string>
 #include <vector>
 
-#include "resources/os/task_control.hpp"
+#include "resources/common/ids.hpp"
 #include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 
+struct ChildOptions {
+  enum class Use {
+    stream,      // Its output is data. Its standard error is kept apart, for errors().
+    command,     // Its output is text, and includes its standard error.
+    background,  // The same, but its writes fail instead of blocking once nobody reads them.
+  };
+  Use use = Use::stream;
+  std::vector<std::string> environment{};  // "NAME=value"; if empty, it is inherited.
+  bool low_priority = true;                // See ProgramOptions::low_priority.
+  std::optional<std::string> input{};      // Its whole standard input, instead of the pipe.
+};
+
 class Child {
  public:
-  // An empty `environment` is inherited. Throws Refused, with `not_found` for a missing program.
-  explicit Child(const std::vector<std::string>& words,
-                 const std::vector<std::string>& environment = {});
+  static constexpr Duration pipe_wait = std::chrono::milliseconds(100);
+
+  // `words` are the program, searched in PATH, and its arguments. Throws Refused, with `not_found`
+  // for a missing program.
+  explicit Child(const std::vector<std::string>& words, const ChildOptions& options = {});
   Child(const Child&) = delete;
   Child& operator=(const Child&) = delete;
-  // Interrupts a program that still runs, and kills it after 3 s. Its input stays open until then,
-  // so it never takes a truncated stream for a complete one.
+  // Kills a program that still runs. A stream's is interrupted first, and has 3 s to end. Its input
+  // stays open until then, so it never takes a truncated stream for a complete one.
   ~Child();
 
-  // These wait up to 0.1 s, and return the number of bytes, which may be 0. They return none once
-  // the program has closed its end.
-  [[nodiscard]] std::optional<std::size_t> read(std::span<char> buffer);
+  // These wait up to `limit` or 0.1 s, and return the number of bytes, which may be 0. They return
+  // none once the program has closed its end. Only a stream waits for the program's children too.
+  [[nodiscard]] std::optional<std::size_t> read(std::span<char> buffer, Duration limit = pipe_wait);
   [[nodiscard]] std::optional<std::size_t> write(std::span<const char> bytes);
   void close_input() { input_ = UniqueFd(); }
 
   // Returns the exit status, or -1 after a signal. Returns none if it still runs after `limit`.
   [[nodiscard]] std::optional<int> wait(Duration limit);
+  [[nodiscard]] pid_t pid() const { return pid_; }  // It is not reused until wait() has a status.
+  [[nodiscard]] bool is_running() const;
+  void kill() const;  // Kills the whole process group.
   // The last 4 KiB of its standard error.
   [[nodiscard]] std::string errors() const;
   // How much it has read and written so far, in files, pipes and sockets.
   [[nodiscard]] std::uint64_t io_bytes() const;
 
  private:
+  const ChildOptions::Use use_;
   UniqueFd input_, output_, errors_, process_;
   pid_t pid_ = 0;
   std::optional<int> status_;
 };
-
-// Runs a program to its end, however long that takes. Throws Refused if it fails or the task is
-// canceled, or if `directory` is given and require_free_space() fails for it.
-void run_to_end(const std::vector<std::string>& words, const TaskControl& control,
-                const std::string& directory = {});
-
-// Throws Refused (`no_capacity`) unless the directory's file system can take `bytes` and keep a
-// reserve for the running VMs. The reserve is 5 % of its size, and at most 2 GiB.
-void require_free_space(const std::string& directory, std::uint64_t bytes = 0);
 
 }  // namespace cierzo

@@ -1,8 +1,10 @@
 #include "resources/os/files.hpp"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -10,6 +12,7 @@
 #include <fstream>
 #include <sys/stat.h>
 
+#include "resources/common/units.hpp"
 #include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
@@ -73,6 +76,18 @@ void sync_with_mode(const std::string& path, std::uint32_t mode) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file || ::fchmod(file.get(), mode) != 0 || ::fsync(file.get()) != 0) refuse_errno(path);
   sync_directory(std::filesystem::path(path).parent_path());
+}
+
+void require_free_space(const std::string& directory, std::uint64_t bytes) {
+  std::error_code error;
+  const std::filesystem::space_info space = std::filesystem::space(directory, error);
+  check_error(error, directory);
+  const std::uint64_t reserve = std::min<std::uint64_t>(space.capacity / 20, 2ULL << 30);
+  if (space.available >= bytes + reserve) return;
+  refuse(FailureKind::no_capacity,
+         "not enough space in " + directory + ": " + print_disk_space(space.available) +
+             " is free" + (bytes == 0 ? "" : ", " + print_disk_space(bytes) + " is needed") +
+             ", and " + print_disk_space(reserve) + " is reserved for the VMs; free space there");
 }
 
 }  // namespace cierzo

@@ -33,4 +33,8 @@ void sync_directory(const std::string& path);
 // Gives a finished file its mode, and makes it and its name durable.
 void sync_with_mode(const std::string& path, std::uint32_t mode);
 
+// Throws Refused (`no_capacity`) unless the directory's file system can take `bytes` and keep a
+// reserve for the running VMs. The reserve is 5 % of its size, and at most 2 GiB.
+void require_free_space(const std::string& directory, std::uint64_t bytes = 0);
+
 }  // namespace cierzo

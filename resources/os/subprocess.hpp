@@ -1,13 +1,12 @@
-// Runs a program without a shell, in its own process group and with a timeout.
+// Runs a program to its end. The functions block, and use a Child (child.hpp).
 #pragma once
-#include <sys/types.h>
-
-#include <array>
+#include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "resources/common/ids.hpp"
-#include "resources/os/unique_fd.hpp"
+#include "resources/os/task_control.hpp"
 
 namespace cierzo {
 
@@ -33,35 +32,18 @@ struct ProgramOptions {
                                         const std::string& input = {},
                                         const ProgramOptions& options = {});
 
-// Starts a program in its own process group, with default signals and only these three descriptors.
-// Returns 0 or an errno. See also Child (child.hpp).
-[[nodiscard]] int spawn_program(pid_t& pid, const std::array<int, 3>& streams,
-                                const std::vector<std::string>& words,
-                                const std::vector<std::string>& environment);
-void lower_priority(pid_t pid);  // See ProgramOptions::low_priority.
+// Runs a program with a low priority, however long it takes. `consume` gets its standard output in
+// pieces, and an empty one ten times a second while there is none. An exception from it ends the
+// program. The result's `output` is the end of the standard error. Throws Refused if it cannot
+// start.
+[[nodiscard]] ProgramResult stream_program(const std::vector<std::string>& words,
+                                           const std::function<void(std::string_view)>& consume,
+                                           const std::string& input = {});
 
-// A program that runs beside this process. Its standard input is a pipe that stays open and empty
-// until this object or this process ends. Its methods may be called from any thread.
-class BackgroundProgram {
- public:
-  // Throws Refused if the program cannot be started.
-  explicit BackgroundProgram(const std::vector<std::string>& words,
-                             const std::vector<std::string>& environment = {});
-  ~BackgroundProgram();  // Kills the program and waits for its end.
-  BackgroundProgram(const BackgroundProgram&) = delete;
-  BackgroundProgram& operator=(const BackgroundProgram&) = delete;
-
-  [[nodiscard]] int pid() const { return pid_; }  // It is not reused while this object exists.
-  [[nodiscard]] bool is_running() const;
-  void kill() const;
-  // Returns what the program has printed since the last call. Waits up to `limit` if that is
-  // nothing.
-  [[nodiscard]] std::string read_output(Duration limit) const;
-
- private:
-  int pid_ = 0;
-  UniqueFd process_, input_, output_;
-};
+// The same for a program whose output does not matter. Throws Refused if it fails or the task is
+// canceled, or if `directory` is given and require_free_space() fails for it.
+void run_to_end(const std::vector<std::string>& words, const TaskControl& control,
+                const std::string& directory = {});
 
 // True when the file is missing, or a user other than root and this process's user can change it.
 // Such a user could become root through a program that the agent runs.

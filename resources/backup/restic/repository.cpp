@@ -117,7 +117,7 @@ std::unique_ptr<Child> Restic::start(const Words& arguments) const {
   Words words{"restic"};
   words.insert(words.end(), arguments.begin(), arguments.end());
   try {
-    return std::make_unique<Child>(words, environment);
+    return std::make_unique<Child>(words, ChildOptions{.environment = environment});
   } catch (const Refused& refused) {
     if (refused.outcome.kind != FailureKind::not_found) throw;
     refuse("restic is not installed; install the package restic");

@@ -11,6 +11,8 @@
 
 #include "resources/backup/inventory.hpp"
 #include "resources/os/child.hpp"
+#include "resources/os/files.hpp"
+#include "resources/os/subprocess.hpp"
 
 namespace cierzo {
 

@@ -17,6 +17,7 @@
 #include "resources/common/text.hpp"
 #include "resources/guest/ssh/guests.hpp"
 #include "resources/os/bridges.hpp"
+#include "resources/os/child.hpp"
 #include "resources/os/error.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
@@ -73,6 +74,15 @@ void check_peer(const GatewayPeer& peer) {
   }
 }
 
+const ChildOptions in_background{.use = ChildOptions::Use::background, .low_priority = false};
+
+// Returns what the program has printed since the last call. Waits up to `limit` if that is nothing.
+std::string read_output(Child& program, Duration limit) {
+  std::string text(1024, '\0');
+  text.resize(program.read(text, limit).value_or(0));
+  return text;
+}
+
 // One run of the gateway: the namespace with all that is in it. Throws Refused.
 class Router {
  public:
@@ -80,7 +90,7 @@ class Router {
     if (!run_program({"wg", "--version"}, command_limit).ok) {
       refuse("the program wg is missing; install wireguard-tools");
     }
-    const std::string greeting = holder_.read_output(command_limit);
+    const std::string greeting = read_output(holder_, command_limit);
     if (greeting != "ready\n") refuse("cannot create a network namespace: " + brief(greeting));
     add_tunnel();
     // A WireGuard interface keeps its socket in the namespace in which it was created.
@@ -105,7 +115,7 @@ class Router {
                     tunnel_, router_address, host_address, icmp_table));
   }
 
-  [[nodiscard]] const BackgroundProgram& holder() const { return holder_; }
+  [[nodiscard]] const Child& holder() const { return holder_; }
   [[nodiscard]] bool is_running() const {
     return holder_.is_running() && (!userspace_ || userspace_->is_running());
   }
@@ -179,14 +189,15 @@ class Router {
   void add_tunnel() {
     if (run_program({"ip", "link", "add", tunnel_, "type", "wireguard"}, command_limit).ok) return;
     try {
-      userspace_.emplace(std::vector<std::string>{"wireguard-go", "--foreground", tunnel_});
+      userspace_.emplace(std::vector<std::string>{"wireguard-go", "--foreground", tunnel_},
+                         in_background);
     } catch (const Refused& refused) {
       refuse("the kernel has no WireGuard; install wireguard-go (" + refused.outcome.text + ")");
     }
     std::string output;
     const auto give_up = std::chrono::steady_clock::now() + command_limit;
     while (!std::filesystem::exists("/var/run/wireguard/" + tunnel_ + ".sock")) {
-      output += userspace_->read_output(5ms);
+      output += read_output(*userspace_, 5ms);
       if (userspace_->is_running() && std::chrono::steady_clock::now() < give_up) continue;
       refuse("wireguard-go did not start: " + brief(output));
     }
@@ -227,10 +238,10 @@ class Router {
                        peer.address, tunnel_, number, first_peer_table + number));
   }
 
-  const BackgroundProgram holder_{
-      {"unshare", "--net", "--mount-proc", "sh", "-c", namespace_script}};
+  // Its input stays open and empty until this object or this process ends.
+  Child holder_{{"unshare", "--net", "--mount-proc", "sh", "-c", namespace_script}, in_background};
   const std::string tunnel_ = fmt::format("cierzo{}", holder_.pid());
-  std::optional<BackgroundProgram> userspace_;  // It ends when its interface is deleted.
+  std::optional<Child> userspace_;              // It ends when its interface is deleted.
   std::map<int, GatewayPeer> ports_;            // By the number in the names of the veths.
 };
 

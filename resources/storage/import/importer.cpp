@@ -16,7 +16,6 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/json.hpp"
 #include "resources/common/text.hpp"
-#include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/qcow2.hpp"
@@ -79,37 +78,28 @@ std::string last_percentage(std::string_view output) {
 }  // namespace
 
 // The sink is also called while the program prints nothing.
-ImageImporter::Ended ImageImporter::run(std::vector<std::string> words, const Sink& sink,
-                                        const std::string& input,
-                                        const std::string& input_file) const {
+ProgramResult ImageImporter::run(std::vector<std::string> words, const Sink& sink,
+                                 const std::string& input, const std::string& input_file) const {
   const std::string name = words.front();
   if (!input_file.empty())
     words.insert(words.begin(), {"sh", "-c", R"(exec "$@" <"$0")", input_file});
   // The program has a process group of its own, and would outlive a killed caller.
   words.insert(words.begin(), {"setpriv", "--no-new-privs", "--pdeathsig", "KILL"});
-  Child program(words);
-  for (std::string_view rest = input; !rest.empty();) {
-    rest.remove_prefix(program.write(rest).value_or(rest.size()));
-  }
-  program.close_input();
-  std::string piece(import_piece_bytes, '\0');
-  while (const auto count = program.read(piece)) sink(std::string_view(piece).substr(0, *count));
-  std::optional<int> status;
-  while (!(status = program.wait(std::chrono::milliseconds(100)))) sink({});
+  ProgramResult ended = stream_program(words, sink, input);
   constexpr int not_found = 127;
-  if (*status == not_found) refuse(FailureKind::not_found, name + " is not installed");
-  return {*status, brief(program.errors())};
+  if (ended.status == not_found) refuse(FailureKind::not_found, name + " is not installed");
+  return ended;
 }
 
 std::string ImageImporter::output_of(const std::vector<std::string>& words,
                                      const std::string& step) const {
   std::string output;
-  const Ended ended = run(words, [&](std::string_view bytes) {
+  const ProgramResult ended = run(words, [&](std::string_view bytes) {
     output += bytes;
     if (output.size() > listing_bytes_max) refuse(words.front() + " printed too much");
     observer_(step, {});
   });
-  if (ended.status != 0) refuse(step + " failed: " + ended.errors);
+  if (ended.status != 0) refuse(step + " failed: " + ended.output);
   return output;
 }
 
@@ -122,8 +112,8 @@ HashedFile ImageImporter::capture(const std::vector<std::string>& words, const s
     hash.add(bytes);
     observer_(step, format_bytes(file.size()));
   };
-  const Ended ended = run(words, keep, input, input_file);
-  if (ended.status != 0) refuse(step + " failed: " + ended.errors);
+  const ProgramResult ended = run(words, keep, input, input_file);
+  if (ended.status != 0) refuse(step + " failed: " + ended.output);
   return {std::move(file), hash.end()};
 }
 
@@ -204,10 +194,10 @@ void ImageImporter::verify(const StagedFile& file, const std::string& format) co
   // qemu-img would read the missing end of a truncated image as zeros.
   if (format == "vdi" && is_truncated_vdi(file)) refuse("it is incomplete: its end is missing");
   constexpr int only_leaks = 3, no_checks = 63;
-  const Ended checked = run({"qemu-img", "check", "-f", format, file.path()},
-                            [&](std::string_view) { observer_(step, {}); });
+  const ProgramResult checked = run({"qemu-img", "check", "-f", format, file.path()},
+                                    [&](std::string_view) { observer_(step, {}); });
   if (checked.status == 0 || checked.status == only_leaks || checked.status == no_checks) return;
-  refuse("it is damaged or truncated; fetch it again. qemu-img reports: " + checked.errors);
+  refuse("it is damaged or truncated; fetch it again. qemu-img reports: " + checked.output);
 }
 
 HashedFile ImageImporter::to_qcow2(HashedFile source) const {
@@ -240,14 +230,14 @@ HashedFile ImageImporter::flatten(const std::string& path, const std::string& fo
   const std::string step =
       format == "qcow2" ? "copying the disk" : "converting " + format + " to qcow2";
   std::string done;
-  const Ended ended =
+  const ProgramResult ended =
       run({"qemu-img", "convert", "-p", "-f", format, "-O", "qcow2", path, file.path()},
           [&](std::string_view output) {
             if (std::string now = last_percentage(output); !now.empty()) done = now;
             require_free_space(directory_);
             observer_(step, done);
           });
-  if (ended.status != 0) refuse(step + " failed: " + ended.errors);
+  if (ended.status != 0) refuse(step + " failed: " + ended.output);
   Sha256 hash;
   read(file.path(), "computing the checksum", [&](std::string_view bytes) { hash.add(bytes); });
   return {std::move(file), hash.end()};

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "resources/model/image.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/storage/import/staged_file.hpp"
 
 namespace cierzo {
@@ -51,15 +52,11 @@ class ImageImporter {
                const std::optional<DirectKernel>& kernel = {}) const;
 
  private:
-  struct Ended {
-    int status = 0;
-    std::string errors;
-  };
   using Sink = std::function<void(std::string_view)>;
 
   // The standard input of the program is `input`, or the content of `input_file`.
-  Ended run(std::vector<std::string> words, const Sink& sink, const std::string& input = {},
-            const std::string& input_file = {}) const;
+  ProgramResult run(std::vector<std::string> words, const Sink& sink, const std::string& input = {},
+                    const std::string& input_file = {}) const;
   [[nodiscard]] std::string output_of(const std::vector<std::string>& words,
                                       const std::string& step) const;
   [[nodiscard]] HashedFile capture(const std::vector<std::string>& words, const std::string& step,

@@ -8,7 +8,6 @@
 #include <cstdlib>
 #include <utility>
 
-#include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
 
 namespace cierzo {

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/local/snapshots.hpp"
 

@@ -16,6 +16,7 @@
 #include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/snapshots.hpp"
 
 namespace cierzo {

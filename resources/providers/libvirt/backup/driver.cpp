@@ -5,8 +5,8 @@
 #include <filesystem>
 
 #include "resources/common/json.hpp"
-#include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/providers/libvirt/backup/sandbox.hpp"
 #include "resources/storage/local/retention_area.hpp"
 

@@ -2,9 +2,9 @@
 
 #include "resources/domain_xml/backup.hpp"
 #include "resources/guest/nocloud_seed.hpp"
-#include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/providers/libvirt/backup/capture.hpp"
 #include "resources/providers/libvirt/backup/frame_switch.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"

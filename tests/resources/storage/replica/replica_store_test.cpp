@@ -11,6 +11,7 @@
 
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 namespace {
