@@ -6,7 +6,7 @@ target_compile_definitions(cierzo_options INTERFACE CIERZO_VERSION="${PROJECT_VE
 include(proto/wire.cmake)
 cierzo_library(config config DEPENDS election storage LINKS PkgConfig::ZMQ)
 target_compile_definitions(cierzo_config PRIVATE CIERZO_TYPES="${CMAKE_SOURCE_DIR}/resources/types")
-cierzo_library(proto proto DEPENDS config events inventory wire)
+cierzo_library(proto proto proto/jobs DEPENDS config events inventory wire)
 
 if(CIERZO_PURE_ONLY)
   return()
@@ -37,14 +37,14 @@ cierzo_library(store store DEPENDS proto runtime LINKS SQLiteCpp)
 cierzo_library(cluster cluster DEPENDS proto runtime schema)
 cierzo_library(links links DEPENDS metrics proto)
 cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
-cierzo_library(worker worker DEPENDS health proto runtime storage)
+cierzo_library(worker worker worker/jobs DEPENDS health proto runtime storage)
 cierzo_library(backup_tasks worker/backup DEPENDS cluster local_storage restic worker)
-cierzo_library(leader leader leader/backup leader/controllers DEPENDS autoscale cluster ec2 os
-  LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
+cierzo_library(leader leader leader/backup leader/controllers leader/jobs
+  DEPENDS autoscale cluster ec2 os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)
 cierzo_library(telemetry telemetry DEPENDS leader metrics)
 add_subdirectory(ui)
-cierzo_library(api api api/access api/handlers api/views DEPENDS leader links metrics status ui worker
-  SEPARATE api/type_list.cpp)
+cierzo_library(api api api/access api/handlers api/jobs api/views
+  DEPENDS leader links metrics status ui worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
 cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http libvirt net store telemetry wireguard
   EXCEPT main.cpp SEPARATE daemon.cpp)

@@ -7,7 +7,7 @@
 #include "agent/api/token_auth.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/cluster/join_tokens.hpp"
-#include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
 
@@ -213,8 +213,8 @@ void Agent::received(HostId from, PeerMessage message) {
     router_.forward_answered(from, *answer);
   } else if (const auto* replicated = std::get_if<ReplicatedEvents>(&message)) {
     (replicated->audit ? audit_replication_ : event_replication_).receive(from, *replicated);
-  } else if (const auto* status = std::get_if<BackupMessage>(&message)) {
-    if (leader != nullptr) leader->backups().received(from, *status);
+  } else if (const auto* status = std::get_if<JobMessage>(&message)) {
+    if (leader != nullptr) leader->jobs().received(from, *status);
   } else if (const auto* failures = std::get_if<LinkReport>(&message)) {
     links_.received(from, *failures);
   } else if (const auto* test = std::get_if<AddressTest>(&message)) {

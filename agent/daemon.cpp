@@ -22,7 +22,8 @@
 #include "agent/store/event_store.hpp"
 #include "agent/store/sqlite_store.hpp"
 #include "agent/telemetry/event_hooks.hpp"
-#include "agent/worker/backup/runner.hpp"
+#include "agent/worker/backup/performer.hpp"
+#include "agent/worker/jobs/runner.hpp"
 #include "agent/worker/socket_tunnel.hpp"
 #include "resources/guest/ssh/session.hpp"
 #include "resources/os/host_info.hpp"
@@ -120,7 +121,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
         transport_config_(transport_config(config)),
         transport_(std::in_place, io, transport_config_, transport_events()),
         tunnel_(io, tunnel_config(config), *this, log_),
-        backups_(executor_, *drivers_->backup, *this, config.state + "/backup"),
+        backups_(*drivers_->backup, config.state + "/backup"),
+        tasks_(executor_, *this, [this](RunningTask& task) { backups_.perform(task); }),
         server_(std::make_unique<api::Server>(
             io, config.socket,
             api::find_groups(config.operators, !config.operators_given, config.readers,
@@ -230,9 +232,9 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
               if (auto* part = std::get_if<TunnelPart>(&message)) {
                 return tunnel_.received(from, std::move(*part));
               }
-              if (const auto* task = std::get_if<BackupMessage>(&message)) {
+              if (const auto* task = std::get_if<JobMessage>(&message)) {
                 const auto leader = agent_.node().leader();
-                if (leader && leader->owner == from) backups_.received(from, *task);
+                if (leader && leader->owner == from) tasks_.received(from, *task);
               }
               agent_.received(from, std::move(message));
             },
@@ -278,7 +280,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   std::set<std::string> invited_;
   LogSink log_;
   SocketTunnel tunnel_;
-  BackupRunner backups_;
+  BackupPerformer backups_;
+  TaskRunner tasks_;
   std::unique_ptr<api::Server> server_;
   std::unique_ptr<TcpListener> web_;
   std::vector<Peer> peers_;  // The members of the last set_members().

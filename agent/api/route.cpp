@@ -45,7 +45,8 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
     const std::string_view text = part.substr(std::min(equals + 1, part.size()));
     const bool of_events = target.route->query == Query::events;
     const bool known = (key == "wait" && (of_events || target.route->query == Query::wait)) ||
-                       (of_events && (key == "after" || key == "since" || key == "subject"));
+                       (key == "after" && (of_events || target.route->query == Query::after)) ||
+                       (of_events && (key == "since" || key == "subject"));
     if (!known) return usage("unknown parameter '" + std::string(key) + "'");
     if (key == "subject") {
       const auto about = decode_percent(text);

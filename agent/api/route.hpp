@@ -36,12 +36,13 @@ enum class Mutates : bool { no, yes };
 enum class Query {
   none,
   wait,    // wait=SECONDS, at most exec_wait_max
+  after,   // after=N
   events,  // after=N, since=UNIX-TIME, subject=NAME, and wait=SECONDS, at most events_wait_max
 };
 
 struct Route {
   std::string_view method;
-  // It may have one parameter: {resource} or {instance} for a segment, or {name} for all the rest.
+  // It may have one parameter: {name} for all the rest, or another word for one segment.
   std::string_view path;
   std::string_view summary;  // One line for docs/reference/http-api.md.
   Role role;

@@ -76,12 +76,11 @@ std::optional<InstanceHost> locate_retained_disk(const Call&, Leader&);
 void list_repositories(const Call&, Leader&);
 void change_repository(const Call&, Leader&, const RepositoryChange&);
 void list_backups(const Call&, Leader&, const BackupRequest&);
-void list_backup_jobs(const Call&, Leader&);
 void create_backup(const Call&, Leader&, const BackupRequest&);
 void request_verification(const Call&, Leader&, const BackupRequest&);
 void restore_backup(const Call&, Leader&, const BackupRequest&);
 void request_pruning(const Call&, Leader&, const BackupRequest&);
-void cancel_backup_job(const Call&, Leader&, const BackupRequest&);
+
 // clouds.cpp
 void list_clouds(const Call&, Leader&);
 void verify_cloud(const Call&, Leader&, const CloudRequest&);
@@ -120,6 +119,11 @@ void admit_host(const Call&, const JoinRequest&);
 
 // recover.cpp
 void recover_from_this_host(const Call&, const RecoverRequest&);
+
+// ../jobs/jobs.cpp
+void list_jobs(const Call&, Leader&);
+void get_job(const Call&, Leader&);
+void cancel_job(const Call&, Leader&);
 
 // ../access/tokens.cpp
 void list_tokens(const Call&, Leader&);
@@ -219,8 +223,6 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<change_repository>},
     {"POST", "/v1/backups/list", "List the backups in the repositories.", Role::reader,
      ServedBy::leader, Mutates::no, adapt<list_backups>},
-    {"GET", "/v1/backups/jobs", "List the current and recent backup jobs.", Role::reader,
-     ServedBy::leader, Mutates::no, adapt<list_backup_jobs>},
     {"POST", "/v1/backups/create", "Begin a backup.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<create_backup>},
     {"POST", "/v1/backups/verify", "Begin the verification of a backup.", Role::operating,
@@ -229,8 +231,13 @@ inline constexpr Route route_table[] = {
      Mutates::yes, adapt<restore_backup>},
     {"POST", "/v1/backups/prune", "Begin to remove expired backups.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<request_pruning>},
-    {"POST", "/v1/backups/cancel", "Cancel a backup job.", Role::operating, ServedBy::leader,
-     Mutates::yes, adapt<cancel_backup_job>},
+    {"GET", "/v1/jobs", "List the current and recent jobs.", Role::reader, ServedBy::leader,
+     Mutates::no, adapt<list_jobs>},
+    // The output can come from a guest, like its logs.
+    {"GET", "/v1/jobs/{job}", "Show a job with its output.", Role::operating, ServedBy::leader,
+     Mutates::no, adapt<get_job>, Query::after},
+    {"POST", "/v1/jobs/{job}/cancel", "Cancel a job.", Role::operating, ServedBy::leader,
+     Mutates::yes, adapt<cancel_job>},
     {"GET", "/v1/clouds", "List the clouds and their use.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_clouds>},
     {"POST", "/v1/clouds", "Add or change a cloud, without verifying it.", Role::admin,

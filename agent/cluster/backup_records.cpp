@@ -8,36 +8,15 @@
 #include "resources/schema/type_parser.hpp"
 
 namespace cierzo {
-namespace {
-
-template <class Record>
-std::map<std::string, Record> records_under(const election::Catalog& catalog,
-                                            const std::string& prefix) {
-  std::map<std::string, Record> records;
-  for (const CatalogEntry& entry : entries_under(catalog, prefix)) {
-    if (Record record; record.ParseFromString(entry.value)) records[entry.name] = std::move(record);
-  }
-  return records;
-}
-
-}  // namespace
 
 std::string repository_key(const std::string& name) { return "backup/repository/" + name; }
-std::string backup_job_key(const std::string& id) { return "backup/job/" + id; }
 std::string backup_history_key(const std::string& resource) {
   return "backup/resource/" + resource;
 }
 
 BackupRecords read_backup_records(const election::Catalog& catalog) {
   return {records_under<backup::Repository>(catalog, repository_key("")),
-          records_under<backup::Job>(catalog, backup_job_key("")),
           records_under<backup::History>(catalog, backup_history_key(""))};
-}
-
-std::string kind_name(backup::Kind kind) {
-  std::string name = backup::Kind_Name(kind);
-  for (char& letter : name) letter = static_cast<char>(letter | 0x20);
-  return name;
 }
 
 backup::Declaration to_declaration(const DesiredResource& desired) {

@@ -1,36 +1,27 @@
 // The catalog's entries about backups, and the declaration that a backup includes. Pure.
 //
 //   backup/repository/NAME   backup::Repository
-//   backup/job/ID            backup::Job
 //   backup/resource/NAME     backup::History
 #pragma once
 #include <map>
 #include <optional>
 #include <string>
 
-#include "agent/proto/backup.pb.h"
+#include "agent/proto/jobs/records.hpp"
 #include "election/catalog/catalog.hpp"
 #include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
 
 [[nodiscard]] std::string repository_key(const std::string& name);
-[[nodiscard]] std::string backup_job_key(const std::string& id);
 [[nodiscard]] std::string backup_history_key(const std::string& resource);
 
 // An entry that cannot be decoded is left out.
 struct BackupRecords {
   std::map<std::string, backup::Repository> repositories;
-  std::map<std::string, backup::Job> jobs;
   std::map<std::string, backup::History> histories;
 };
 [[nodiscard]] BackupRecords read_backup_records(const election::Catalog& catalog);
-
-[[nodiscard]] inline bool has_ended(backup::State state) {
-  return state == backup::SUCCEEDED || state == backup::FAILED;
-}
-// "backup", "verify", "restore" or "prune".
-[[nodiscard]] std::string kind_name(backup::Kind kind);
 
 // The declaration has the resource's secrets.
 [[nodiscard]] backup::Declaration to_declaration(const DesiredResource& desired);
@@ -43,7 +34,7 @@ struct BackupRecords {
                                             const std::string& name);
 
 // Sets Task::keep from the policy of the resource.
-inline void set_keep_counts(backup::Task& task, const Resource& resource) {
+inline void set_keep_counts(jobs::Task& task, const Resource& resource) {
   if (resource.backup)
     task.mutable_keep()->Assign(resource.backup->keep.begin(), resource.backup->keep.end());
 }

@@ -38,6 +38,17 @@ struct CatalogEntry {
 [[nodiscard]] std::vector<CatalogEntry> entries_under(const election::Catalog& catalog,
                                                       const std::string& prefix);
 
+// The same for entries that are protobuf messages. One that cannot be decoded is left out.
+template <class Record>
+[[nodiscard]] std::map<std::string, Record> records_under(const election::Catalog& catalog,
+                                                          const std::string& prefix) {
+  std::map<std::string, Record> records;
+  for (const CatalogEntry& entry : entries_under(catalog, prefix)) {
+    if (Record record; record.ParseFromString(entry.value)) records[entry.name] = std::move(record);
+  }
+  return records;
+}
+
 [[nodiscard]] std::string resource_key(const ResourceName& name);
 [[nodiscard]] std::string type_key(const std::string& digest);
 [[nodiscard]] std::string breaker_key(const CircuitBreakerKey& key);

@@ -56,6 +56,7 @@ class Waiting {
   void print_line(const std::string& text);
   // Prints a status line that the next output replaces. Does nothing without a terminal.
   void overwrite(const std::string& text);
+  void clear();  // Removes that line.
   // Prints why there is no progress, unless it repeats the last text. An empty text resets it.
   void report_problem(const std::string& text);
 
@@ -65,7 +66,6 @@ class Waiting {
 
  private:
   [[nodiscard]] Duration poll_deadline() const;
-  void clear();
 
   const Context& context_;
   std::ostream& out_;

@@ -4,11 +4,11 @@
 #include <set>
 #include <utility>
 
-#include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/controllers/maintenance.hpp"
 #include "agent/leader/controllers/storage.hpp"
 #include "agent/leader/event_recorder.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
 #include "agent/runtime/clock.hpp"
 
 namespace cierzo {
@@ -46,10 +46,10 @@ Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& 
   storage_ = add(std::make_unique<StorageController>(desired_, deps_.executor));
   add(make_plan_results_controller(desired_, deps_.catalog));
   recorder_ = add(std::make_unique<EventRecorder>(*this, dispatcher_, deps_));
-  backups_ = add(std::make_unique<BackupCoordinator>(BackupDependencies{
-      deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer, desired_,
-      config_.cluster_id, [this] { return is_active() && knows_time(); },
-      [this] { return cluster(); }, [this] { return wall_seconds(); }, random_id}));
+  jobs_ = add(std::make_unique<JobCoordinator>(
+      JobDependencies{deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer,
+                      desired_, config_.cluster_id, [this] { return is_active() && knows_time(); },
+                      [this] { return cluster(); }, [this] { return wall_seconds(); }, random_id}));
 }
 
 void Leader::start(const election::Catalog& catalog) {
@@ -214,6 +214,8 @@ std::int64_t Leader::wall_seconds() const {
 bool Leader::knows_time() const { return clock_.is_settled(deps_.election.usable_hosts(), now()); }
 
 Duration Leader::maintenance_left(HostId host) const { return maintenance_->time_left(host); }
+
+BackupCoordinator& Leader::backups() const { return jobs_->backups(); }
 
 const std::set<Kept>& Leader::kept() const { return recorder_->kept(); }
 

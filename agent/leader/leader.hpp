@@ -31,6 +31,7 @@ namespace cierzo {
 
 class BackupCoordinator;
 class EventRecorder;
+class JobCoordinator;
 class MaintenanceController;
 class StorageController;
 
@@ -124,7 +125,8 @@ class Leader {
   // Returns the state of the autoscaled roles. Only their controller changes it.
   [[nodiscard]] const AutoscaleStatuses& autoscaling() const { return autoscaling_; }
   [[nodiscard]] AutoscaleStatuses& autoscaling() { return autoscaling_; }
-  [[nodiscard]] BackupCoordinator& backups() const { return *backups_; }
+  [[nodiscard]] JobCoordinator& jobs() const { return *jobs_; }
+  [[nodiscard]] BackupCoordinator& backups() const;
   // Returns when each temporary resource was last renewed in this term.
   [[nodiscard]] std::map<ResourceName, Time>& renewals() { return renewals_; }
 
@@ -165,7 +167,7 @@ class Leader {
   MaintenanceController* maintenance_ = nullptr;
   StorageController* storage_ = nullptr;
   EventRecorder* recorder_ = nullptr;
-  BackupCoordinator* backups_ = nullptr;
+  JobCoordinator* jobs_ = nullptr;
   bool ended_ = false;
   bool converge_pending_ = false;
   Time converged_at_{};

@@ -137,7 +137,7 @@ void describe(Table<TunnelPart>& table) {
   table.add("broken", &TunnelPart::broken);
 }
 
-void describe(Table<BackupMessage>& table) { table.add("bytes", &BackupMessage::bytes); }
+void describe(Table<JobMessage>& table) { table.add("bytes", &JobMessage::bytes); }
 
 }  // namespace cierzo::codec
 

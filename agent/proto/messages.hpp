@@ -161,14 +161,14 @@ struct TunnelPart {
 // The limit for one TunnelPart, which takes 5 ms at 100 Mbit/s.
 inline constexpr std::size_t tunnel_bytes_max = 64 * 1024;
 
-// A backup task or its status: a serialized backup::Message (backup.proto).
-struct BackupMessage {
+// A task of a job, or its status: a serialized jobs::Message (jobs/job.proto).
+struct JobMessage {
   std::string bytes;
 };
 
 using PeerMessage =
     std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
                  ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
-                 TunnelPart, BackupMessage, LinkReport, AddressTest, AddressTested>;
+                 TunnelPart, JobMessage, LinkReport, AddressTest, AddressTested>;
 
 }  // namespace cierzo

@@ -4,6 +4,7 @@
 
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/backup/coordinator.hpp"
@@ -21,7 +22,7 @@ namespace cierzo::api {
 namespace {
 
 constexpr std::uint64_t default_backup_rate = 200 << 20;  // Bytes per second.
-constexpr std::size_t repositories_max = 32, open_backup_jobs_max = 256, query_hosts_max = 3;
+constexpr std::size_t repositories_max = 32, query_hosts_max = 3;
 
 BackupAnswer backup_answer(const std::string& message) {
   BackupAnswer answer;
@@ -66,9 +67,9 @@ const DesiredResource* find_backed_up(const Call& call, const Leader& leader,
 }
 
 // The ID covers the whole task, so that one request can never get the result of another.
-backup::Task make_query(backup::Kind kind, const backup::Repository& repository,
-                        const std::string& request_id, const BackupRequest& request = {}) {
-  backup::Task task;
+jobs::Task make_query(jobs::Kind kind, const backup::Repository& repository,
+                      const std::string& request_id, const BackupRequest& request = {}) {
+  jobs::Task task;
   task.set_id(sha256_of({request_id, kind_name(kind), repository.url(), repository.password(),
                          request.resource(), request.id()})
                   .substr(0, 32));
@@ -92,42 +93,42 @@ bool lacks_dry_run(const Call& call, const BackupRequest& request) {
 
 // Returns the result once the task has ended, even if it has failed. One host may lack the mount of
 // the repository, so the next one repeats a failed task. The error names the hosts.
-std::optional<backup::Status> await_query(const Call& call, Leader& leader, backup::Task task) {
+std::optional<jobs::Status> await_query(const Call& call, Leader& leader, jobs::Task task) {
   std::vector<HostId> hosts = backup_hosts(leader.cluster());
   if (hosts.empty()) {
     call.answer(refused("no host with a hypervisor is online", {}, "see: agentctl hosts"));
     return std::nullopt;
   }
   // A second attempt to create a repository could leave two.
-  hosts.resize(std::min(hosts.size(), task.kind() == backup::INIT ? 1 : query_hosts_max));
+  hosts.resize(std::min(hosts.size(), task.kind() == jobs::INIT ? 1 : query_hosts_max));
   const std::string id = task.id();
   std::map<std::string, std::vector<std::string>> failed;  // The hosts, by their error.
   for (const HostId host : hosts) {
     task.set_id(id + "-" + std::to_string(host.value));
-    const backup::Status* result = leader.backups().query(host, task);
+    const jobs::Status* result = leader.jobs().query(host, task);
     if (result == nullptr) {
       answer_pending(call);
       return std::nullopt;
     }
-    if (result->state() == backup::SUCCEEDED) return *result;
+    if (result->state() == jobs::SUCCEEDED) return *result;
     failed[result->message()].push_back(leader.host_name(host));
   }
-  backup::Status failure;
-  failure.set_state(backup::FAILED);
+  jobs::Status failure;
+  failure.set_state(jobs::FAILED);
   failure.set_message(manifests::join(failed, ". Also ", [](const auto& entry) {
     return "on " + manifests::join(entry.second, ", ") + ": " + entry.first;
   }));
   return failure;
 }
 
-std::optional<backup::Status> await_success(const Call& call, Leader& leader, backup::Task task) {
+std::optional<jobs::Status> await_success(const Call& call, Leader& leader, jobs::Task task) {
   auto result = await_query(call, leader, std::move(task));
-  if (!result || result->state() == backup::SUCCEEDED) return result;
+  if (!result || result->state() == jobs::SUCCEEDED) return result;
   call.answer(refused(result->message(), {}));
   return std::nullopt;
 }
 
-void add_rows(const Leader& leader, const std::string& repository, const backup::Status& result,
+void add_rows(const Leader& leader, const std::string& repository, const jobs::Status& result,
               BackupAnswer& answer) {
   const auto& histories = leader.backups().records().histories;
   answer.mutable_warnings()->MergeFrom(result.warnings());
@@ -152,50 +153,23 @@ void add_rows(const Leader& leader, const std::string& repository, const backup:
   }
 }
 
-BackupJobRow job_row(const Leader& leader, const backup::Job& job) {
-  const backup::Status progress = leader.backups().progress(job);
-  BackupJobRow row;
-  row.set_id(job.id());
-  row.set_kind(kind_name(job.kind()));
-  row.set_resource(job.resource());
-  row.set_repository(job.repository());
-  row.set_backup(job.backup());
-  row.set_state(job.state() == backup::WAITING     ? BackupJobState::waiting
-                : job.state() == backup::SUCCEEDED ? BackupJobState::succeeded
-                : job.state() == backup::FAILED    ? BackupJobState::failed
-                                                   : BackupJobState::running);
-  row.set_message(has_ended(job.state()) ? job.message() : progress.message());
-  row.set_bytes(to_number(progress.bytes()));
-  row.set_done_bytes(to_number(progress.done_bytes()));
-  row.set_added_bytes(to_number(job.added_bytes()));
-  *row.mutable_warnings() = job.warnings();
-  row.set_created_at(format_wall_time(job.created_at()));
-  row.set_user(job.user());
-  return row;
-}
-
 // A repeated request gives the same ID, and so finds its job.
-backup::Job job_of(const Call& call, const Leader& leader, backup::Kind kind,
-                   const BackupRequest& request, const std::string& repository) {
+jobs::Job job_of(const Call& call, const Leader& leader, jobs::Kind kind,
+                 const BackupRequest& request, const std::string& repository) {
   const std::string seed =
       request.request_id().empty() ? call.host.random_id() : request.request_id();
-  backup::Job job = leader.backups().make_job(
-      sha256_of({seed, kind_name(kind), request.resource()}), kind, request.resource(), repository);
+  jobs::Job job = leader.backups().make_job(sha256_of({seed, kind_name(kind), request.resource()}),
+                                            kind, request.resource(), repository);
   job.set_user(call.request.user);
   return job;
 }
 
-void submit_job(const Call& call, const Leader& leader, const backup::Job& job,
-                BackupAnswer answer = {}) {
-  const auto& jobs = leader.backups().records().jobs;
-  const auto known = jobs.find(job.id());
-  *answer.mutable_job() = job_row(leader, known == jobs.end() ? job : known->second);
-  if (known != jobs.end()) return call.reply(answer);
-  const auto is_open = [](const auto& entry) { return !has_ended(entry.second.state()); };
-  if (static_cast<std::size_t>(std::ranges::count_if(jobs, is_open)) >= open_backup_jobs_max)
-    return call.answer(
-        refused("too many backup jobs are waiting", {}, "see: agentctl backup jobs"));
-  store_changes(call, {{backup_job_key(job.id()), job.SerializeAsString()}}, to_json(answer));
+void submit_backup_job(const Call& call, const Leader& leader, const jobs::Job& job,
+                       BackupAnswer answer = {}) {
+  submit_job(call, leader, job, [&](const JobRow& row) {
+    *answer.mutable_job() = row;
+    return to_json(answer);
+  });
 }
 
 // ---- Repositories
@@ -247,7 +221,7 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
   if (!stored && all.size() >= repositories_max)
     return call.answer(refused("there are too many repositories", {}, "remove one first"));
   // A repository that has vanished must not be replaced by an empty one in its mount point.
-  const backup::Kind open = stored ? backup::LIST : backup::INIT;
+  const jobs::Kind open = stored ? jobs::LIST : jobs::INIT;
   const auto opened =
       await_success(call, leader, make_query(open, repository, change.request_id()));
   if (!opened) return;
@@ -263,10 +237,10 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
   // The first host has opened a new repository, but any host may have opened a stored one.
   for (std::size_t i = stored ? 0 : 1; i < hosts.size(); ++i) {
     const std::string name = leader.host_name(hosts[i]);
-    const backup::Status* seen = leader.backups().query(
-        hosts[i], make_query(backup::LIST, repository, change.request_id() + name));
+    const jobs::Status* seen = leader.jobs().query(
+        hosts[i], make_query(jobs::LIST, repository, change.request_id() + name));
     pending = pending || seen == nullptr;
-    if (seen && seen->state() == backup::FAILED)
+    if (seen && seen->state() == jobs::FAILED)
       answer.add_warnings("backups of the VMs on " + name + " will fail: " + seen->message());
   }
   if (pending) return answer_pending(call);
@@ -375,9 +349,9 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   const std::string command = "agentctl backup restore " + request.resource() + " --repo " +
                               answer.backups(0).repository() + " --id " + listed.id();
   const std::string elsewhere = "to restore a copy: " + command + " --as NAME --first-address IP";
-  backup::Job job = job_of(call, leader, backup::RESTORE, request, answer.backups(0).repository());
-  if (leader.backups().records().jobs.contains(job.id()))
-    return submit_job(call, leader, job, answer);
+  jobs::Job job = job_of(call, leader, jobs::RESTORE, request, answer.backups(0).repository());
+  if (leader.jobs().records().contains(job.id()))
+    return submit_backup_job(call, leader, job, answer);
   const bool is_new =
       target.resource->ensure == Ensure::stopped && !has_run(leader.cluster(), target);
   if (is_copy && !is_new) {
@@ -419,7 +393,7 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
                      manifests::join(job.parts(), ", ", &backup::Part::instance) +
                      (target.resource->ensure == Ensure::running ? ", which will restart" : "") +
                      "; the current disks will be retained");
-  request.dry_run() ? call.reply(answer) : submit_job(call, leader, job, answer);
+  request.dry_run() ? call.reply(answer) : submit_backup_job(call, leader, job, answer);
 }
 
 }  // namespace
@@ -451,14 +425,14 @@ void change_repository(const Call& call, Leader& leader, const RepositoryChange&
     answer.set_password(repository->password());
     return call.reply(answer);
   }
-  for (const auto& [id, job] : leader.backups().records().jobs) {
-    if (job.repository() != name || has_ended(job.state()) || job.state() == backup::WAITING)
+  for (const auto& [id, job] : leader.jobs().records()) {
+    if (job.repository() != name || has_ended(job.state()) || job.state() == jobs::WAITING)
       continue;
     return call.answer(refused("job " + id + " is using repository " + name, {},
                                "wait for it, or run: agentctl backup cancel " + id));
   }
   if (change.action() == "unlock") {
-    if (await_success(call, leader, make_query(backup::UNLOCK, *repository, change.request_id())))
+    if (await_success(call, leader, make_query(jobs::UNLOCK, *repository, change.request_id())))
       call.reply(backup_answer("repository " + name + " is unlocked"));
     return;
   }
@@ -481,29 +455,20 @@ void list_backups(const Call& call, Leader& leader, const BackupRequest& request
   BackupAnswer answer;
   for (const auto& [name, repository] : all) {
     if (only && only != &repository) continue;
-    const backup::Task task = make_query(backup::LIST, repository, request.request_id(), request);
+    const jobs::Task task = make_query(jobs::LIST, repository, request.request_id(), request);
     const auto result = (only ? await_success : await_query)(call, leader, task);
     if (!result) return;
-    if (result->state() == backup::FAILED) answer.add_warnings(result->message());
+    if (result->state() == jobs::FAILED) answer.add_warnings(result->message());
     add_rows(leader, name, *result, answer);
   }
   call.reply(answer);
-}
-
-void list_backup_jobs(const Call& call, Leader& leader) {
-  std::vector<const backup::Job*> jobs;
-  for (const auto& [id, job] : leader.backups().records().jobs) jobs.push_back(&job);
-  std::ranges::stable_sort(jobs, {}, &backup::Job::number);
-  BackupJobsView view;
-  for (const backup::Job* job : jobs) *view.add_jobs() = job_row(leader, *job);
-  call.reply(view);
 }
 
 void create_backup(const Call& call, Leader& leader, const BackupRequest& request) {
   if (!lacks_dry_run(call, request) || !find_backed_up(call, leader, request.resource())) return;
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
-  submit_job(call, leader, job_of(call, leader, backup::BACKUP, request, repository->name()));
+  submit_backup_job(call, leader, job_of(call, leader, jobs::BACKUP, request, repository->name()));
 }
 
 // The resource need not be declared, because the backup has its declaration.
@@ -512,9 +477,9 @@ void request_verification(const Call& call, Leader& leader, const BackupRequest&
   if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
-  backup::Job job = job_of(call, leader, backup::VERIFY, request, repository->name());
+  jobs::Job job = job_of(call, leader, jobs::VERIFY, request, repository->name());
   job.set_backup(request.id());
-  submit_job(call, leader, job);
+  submit_backup_job(call, leader, job);
 }
 
 void restore_backup(const Call& call, Leader& leader, const BackupRequest& request) {
@@ -523,9 +488,9 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
   const auto found = await_query(
-      call, leader, make_query(backup::INSPECT, *repository, request.request_id(), request));
+      call, leader, make_query(jobs::INSPECT, *repository, request.request_id(), request));
   if (!found) return;
-  if (found->state() != backup::SUCCEEDED) {
+  if (found->state() != jobs::SUCCEEDED) {
     return call.answer(
         refused(found->message(), {}, whole_resource_hint(leader, request.resource())));
   }
@@ -589,14 +554,14 @@ void request_pruning(const Call& call, Leader& leader, const BackupRequest& requ
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
   if (!request.dry_run()) {
-    backup::Job job = job_of(call, leader, backup::PRUNE, request, repository->name());
+    jobs::Job job = job_of(call, leader, jobs::PRUNE, request, repository->name());
     job.set_backup(request.id());
     job.set_all_clusters(request.all_clusters());
     *job.mutable_confirmed() = request.confirmed();
-    return submit_job(call, leader, job);
+    return submit_backup_job(call, leader, job);
   }
   if (!has_request_id(call, request.request_id())) return;
-  backup::Task task = make_query(backup::PRUNE, *repository, request.request_id(), request);
+  jobs::Task task = make_query(jobs::PRUNE, *repository, request.request_id(), request);
   if (desired != nullptr) set_keep_counts(task, *desired->resource);
   task.set_all_clusters(request.all_clusters());
   task.set_dry_run(true);
@@ -604,23 +569,6 @@ void request_pruning(const Call& call, Leader& leader, const BackupRequest& requ
   if (!result) return;
   BackupAnswer answer;
   add_rows(leader, repository->name(), *result, answer);
-  call.reply(answer);
-}
-
-void cancel_backup_job(const Call& call, Leader& leader, const BackupRequest& request) {
-  if (!lacks_dry_run(call, request)) return;
-  const auto& jobs = leader.backups().records().jobs;
-  const auto found = jobs.find(request.id());
-  if (found == jobs.end())
-    return call.answer(not_found("there is no job " + request.id(), "see: agentctl backup jobs"));
-  if (found->second.state() == backup::SWITCHING) {
-    return call.answer(refused("job " + request.id() + " is already switching the disks", {},
-                               "undo it afterwards with: agentctl disk restore INSTANCE --id ID"));
-  }
-  BackupAnswer answer;
-  *answer.mutable_job() = job_row(leader, found->second);
-  if (!has_ended(found->second.state()))
-    leader.backups().cancel(request.id(), "it was canceled by " + call.request.user);
   call.reply(answer);
 }
 

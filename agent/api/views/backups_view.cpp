@@ -69,11 +69,11 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
                          "); check the hosts' clocks. Retention and restore use the order in which "
                          "the backups were made");
   }
-  for (const auto& [id, job] : records.jobs) {
-    if (job.resource() != name || has_ended(job.state())) continue;
-    if (summary.activity().empty() || job.state() != backup::WAITING) {
+  for (const auto& [id, job] : leader.jobs().records()) {
+    if (!uses_repository(job) || job.resource() != name || has_ended(job.state())) continue;
+    if (summary.activity().empty() || job.state() != jobs::WAITING) {
       summary.set_activity(kind_name(job.kind()) + " job " + id +
-                           (job.state() == backup::WAITING ? " is waiting" : " is running"));
+                           (job.state() == jobs::WAITING ? " is waiting" : " is running"));
     }
   }
   summary.set_text(describe_summary(summary, history.unfrozen()));

@@ -1,13 +1,11 @@
 // agentctl backup: repositories, and the jobs that create, verify, restore and prune backups. A job
 // belongs to the cluster, so it continues when agentctl is interrupted.
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <cstdlib>
 
+#include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/wait.hpp"
 #include "agent/runtime/clock.hpp"
 #include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
@@ -19,7 +17,6 @@ namespace {
 
 constexpr std::size_t password_bytes_max = 1024;
 constexpr Duration backup_query_limit = std::chrono::minutes(10);
-constexpr auto backup_progress_interval = std::chrono::seconds(10);  // Without a terminal.
 
 struct BackupOptions : WaitOptions {
   BackupOptions() { timeout = {}; }
@@ -62,63 +59,13 @@ api::BackupRequest backup_request(const BackupOptions& options) {
   return request;
 }
 
-std::string describe_step(const api::BackupJobRow& job) {
-  if (job.bytes() <= 0 || job.done_bytes() <= 0) return job.message();
-  return job.message() + ": " +
-         progress(api::to_integer(job.done_bytes()), api::to_integer(job.bytes()));
-}
-
-bool is_over(const api::BackupJobRow& job) {
-  return job.state() == api::BackupJobState::succeeded ||
-         job.state() == api::BackupJobState::failed;
-}
-
-// Prints the job's steps until it has ended. It waits through leader changes and restarts.
-void await_job(Context& context, const WaitOptions& options, api::BackupJobRow& job) {
-  Context polling = context;
-  Waiting waiting(polling, options.timeout);
-  std::string step, shown;
-  Duration printed{};
-  do {
-    // The end of a short job is noticed soon, and a long one is polled at the usual rate.
-    polling.poll =
-        std::clamp(std::chrono::duration_cast<std::chrono::milliseconds>(waiting.elapsed() / 100),
-                   context.poll / 10, context.poll);
-    const auto answer = waiting.ask<api::BackupJobsView>("GET", "/v1/backups/jobs");
-    const auto* refusal = std::get_if<Refusal>(&answer);
-    waiting.report_problem(refusal ? refusal->message : "");
-    if (refusal) continue;
-    const auto& jobs = std::get<api::BackupJobsView>(answer).jobs();
-    const auto found = std::ranges::find(jobs, job.id(), &api::BackupJobRow::id);
-    if (found == jobs.end())
-      throw Refusal{exit_failed, "job " + job.id() + " is no longer listed",
-                    "see: agentctl events"};
-    job = *found;
-    if (is_over(job)) return;
-    const bool is_due = !context.live && job.done_bytes() > 0 &&
-                        waiting.elapsed() - printed >= backup_progress_interval;
-    if (!job.message().empty() && (std::exchange(step, job.message()) != job.message() || is_due)) {
-      waiting.print_line(describe_step(job));
-      printed = waiting.elapsed();
-    }
-    const std::string line = describe_step(job);
-    if (job.done_bytes() > 0 && std::exchange(shown, line) != line) waiting.overwrite(line);
-  } while (waiting.again());
-  throw Refusal{exit_failed,
-                fmt::format("job {} has not ended within {} s, and continues", job.id(),
-                            options.timeout.count()),
-                "see: agentctl backup jobs"};
-}
-
 // Throws unless the job succeeds, or has been accepted with --no-wait.
 void finish_job(Context& context, const WaitOptions& options, api::BackupAnswer& answer) {
-  api::BackupJobRow& job = *answer.mutable_job();
+  api::JobRow& job = *answer.mutable_job();
   if (options.no_wait) {
     return answer.set_message("job " + job.id() + " was created; see: agentctl backup jobs");
   }
-  await_job(context, options, job);
-  print_warnings(context, job.warnings());
-  if (job.state() == api::BackupJobState::failed) throw Refusal{exit_failed, job.message()};
+  job = JobFollower(context, job, options.timeout).await_success();
   answer.set_message(job.message());
 }
 
@@ -243,16 +190,17 @@ int run_backup_prune(Context& context, const BackupOptions& options) {
 }
 
 int run_backup_jobs(Context& context) {
-  const auto view = api_get<api::BackupJobsView>(context, "/v1/backups/jobs");
+  auto view = api_get<api::JobsView>(context, "/v1/jobs");
+  erase_rows(*view.mutable_jobs(), [](const api::JobRow& job) { return job.repository().empty(); });
   std::vector<Row> rows;
-  for (const api::BackupJobRow& job : view.jobs()) {
+  for (const api::JobRow& job : view.jobs()) {
     rows.push_back({{job.id()},
                     {job.kind()},
                     {job.resource()},
                     {job.created_at()},
                     {api::word(job.state())},
                     {job.user().empty() ? "schedule" : job.user()}});
-    if (job.state() != api::BackupJobState::succeeded && !job.message().empty())
+    if (job.state() != api::JobState::succeeded && !job.message().empty())
       rows.push_back({{describe_step(job)}});
   }
   print(context, view,
@@ -263,12 +211,8 @@ int run_backup_jobs(Context& context) {
 }
 
 int run_backup_cancel(Context& context, const BackupOptions& options) {
-  api::BackupAnswer answer = ask_until_answered(context, "cancel", backup_request(options));
-  await_job(context, options, *answer.mutable_job());
-  if (answer.job().state() == api::BackupJobState::succeeded) {
-    throw Refusal{exit_failed, "job " + options.id +
-                                   " ended before it could be canceled: " + answer.job().message()};
-  }
+  api::BackupAnswer answer;
+  *answer.mutable_job() = cancel_job(context, options.id);
   answer.set_message(answer.job().message());
   return print_message(context, answer);
 }

@@ -201,7 +201,7 @@ Assignment check_root_disk(const StateIndex& index, const DiskRecord& record,
 }
 
 Assignment assign_restore(const ClusterState& cluster, const StateIndex& index,
-                          const DesiredResource& desired, const backup::Job& job) {
+                          const DesiredResource& desired, const jobs::Job& job) {
   CapacityLedger ledger(cluster, index);
   std::vector<backup::Part> parts(job.parts().begin(), job.parts().end());
   std::set<std::string> provided;
@@ -252,7 +252,7 @@ Assignment assign_verification(const ClusterState& cluster, const StateIndex& in
 // A host may lack the mount of the repository. One that makes the resource's backups has it.
 // Without such a host the jobs take turns, so that a repeated job can succeed.
 Assignment assign_pruning(const ClusterState& cluster, const StateIndex& index,
-                          const DesiredResource* desired, const backup::Job& job) {
+                          const DesiredResource* desired, const jobs::Job& job) {
   const std::vector<HostId> hosts = backup_hosts(cluster);
   if (hosts.empty()) return wait_for("no host is available");
   if (desired != nullptr) {
@@ -287,18 +287,18 @@ std::vector<HostId> backup_hosts(const ClusterState& cluster) {
   return hosts;
 }
 
-Assignment assign_job(const ClusterState& cluster, const backup::Job& job) {
+Assignment assign_job(const ClusterState& cluster, const jobs::Job& job) {
   const StateIndex index(cluster);
   const DesiredResource* desired = find_declared(cluster, job.resource());
-  if (job.kind() == backup::VERIFY) return assign_verification(cluster, index, desired);
-  if (job.kind() == backup::PRUNE && !job.backup().empty()) {
+  if (job.kind() == jobs::VERIFY) return assign_verification(cluster, index, desired);
+  if (job.kind() == jobs::PRUNE && !job.backup().empty()) {
     return desired ? give_up(job.resource() + " was declared again")
                    : assign_pruning(cluster, index, nullptr, job);
   }
   if (desired == nullptr) return give_up(job.resource() + " was deleted");
-  if (job.kind() == backup::BACKUP)
+  if (job.kind() == jobs::BACKUP)
     return assign_backup(cluster, index, *desired, !job.user().empty());
-  if (job.kind() == backup::RESTORE) return assign_restore(cluster, index, *desired, job);
+  if (job.kind() == jobs::RESTORE) return assign_restore(cluster, index, *desired, job);
   return assign_pruning(cluster, index, desired, job);
 }
 
@@ -360,17 +360,17 @@ bool empties_backed_up_disk(const ClusterState& cluster, const Action& action) {
   return desired && is_backed_up(start->instance, covered_roles(*desired));
 }
 
-bool jobs_conflict(const backup::Job& one, const backup::Job& other) {
-  const auto either_is = [&](backup::Kind kind) {
+bool jobs_conflict(const jobs::Job& one, const jobs::Job& other) {
+  const auto either_is = [&](jobs::Kind kind) {
     return one.kind() == kind || other.kind() == kind;
   };
   // Pruning locks the repository. Two verifications would count on the same free memory.
-  if (either_is(backup::PRUNE)) return one.repository() == other.repository();
-  if (either_is(backup::VERIFY)) return one.kind() == other.kind();
+  if (either_is(jobs::PRUNE)) return one.repository() == other.repository();
+  if (either_is(jobs::VERIFY)) return one.kind() == other.kind();
   return one.resource() == other.resource();
 }
 
-Switchover plan_switchover(const ClusterState& cluster, const backup::Job& job) {
+Switchover plan_switchover(const ClusterState& cluster, const jobs::Job& job) {
   const StateIndex index(cluster);
   const DesiredResource* desired = find_declared(cluster, job.resource());
   Switchover switchover;
@@ -398,7 +398,7 @@ Switchover plan_switchover(const ClusterState& cluster, const backup::Job& job) 
 
 // The planner clears a restore from the disk record when it is done, and when it is canceled. Only
 // in the second case is the disk still retained.
-Assignment check_switchover(const ClusterState& cluster, const backup::Job& job) {
+Assignment check_switchover(const ClusterState& cluster, const jobs::Job& job) {
   const StateIndex index(cluster);
   if (find_declared(cluster, job.resource()) == nullptr)
     return give_up(job.resource() + " was deleted");

@@ -23,7 +23,7 @@ struct Assignment {
 [[nodiscard]] std::vector<HostId> backup_hosts(const ClusterState& cluster);
 
 // A restore has its parts already, and gets their hosts and images.
-[[nodiscard]] Assignment assign_job(const ClusterState& cluster, const backup::Job& job);
+[[nodiscard]] Assignment assign_job(const ClusterState& cluster, const jobs::Job& job);
 
 // Returns the memory that a verification may use on the host.
 [[nodiscard]] std::uint64_t spare_memory_kib(const ClusterState& cluster, HostId host);
@@ -45,15 +45,15 @@ struct Assignment {
 [[nodiscard]] bool empties_backed_up_disk(const ClusterState& cluster, const Action& action);
 
 // True when the two jobs must not run at the same time.
-[[nodiscard]] bool jobs_conflict(const backup::Job& one, const backup::Job& other);
+[[nodiscard]] bool jobs_conflict(const jobs::Job& one, const jobs::Job& other);
 
 // The step of a restore that puts the fetched disks into use.
 struct Switchover {
   std::vector<DiskRecord> records{};
   std::string wait_reason{};
 };
-[[nodiscard]] Switchover plan_switchover(const ClusterState& cluster, const backup::Job& job);
+[[nodiscard]] Switchover plan_switchover(const ClusterState& cluster, const jobs::Job& job);
 // Returns why the switchover is not complete. A permanent wait reason means that it has failed.
-[[nodiscard]] Assignment check_switchover(const ClusterState& cluster, const backup::Job& job);
+[[nodiscard]] Assignment check_switchover(const ClusterState& cluster, const jobs::Job& job);
 
 }  // namespace cierzo

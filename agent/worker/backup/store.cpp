@@ -120,7 +120,7 @@ class PartWriter {
   }
 
   const TaskContext& context_;
-  const backup::Task& task_;
+  const jobs::Task& task_;
   const DesiredResource desired_;
   const BackupLabel label_;
   PartLabel part_;

@@ -17,7 +17,7 @@ std::vector<StoredBackup> list_stored(const TaskContext& context) {
   std::string damage;
   std::vector<StoredBackup> backups = find_backups(context.repository.snapshots(damage));
   // Pruning would take the affected backup for an incomplete or an unverified one.
-  if (!damage.empty() && context.task.kind() == backup::PRUNE) refuse(damage);
+  if (!damage.empty() && context.task.kind() == jobs::PRUNE) refuse(damage);
   if (!damage.empty()) context.control.warn(damage);
   const std::string& resource = context.task.resource();
   std::erase_if(backups, [&](const StoredBackup& one) {
@@ -39,7 +39,7 @@ void inspect_backup(const TaskContext& context) {
 }
 
 // Only the backups of a deleted resource are removed by their ID. It has no policy.
-StoredBackup find_named_backup(const std::vector<StoredBackup>& backups, const backup::Task& task) {
+StoredBackup find_named_backup(const std::vector<StoredBackup>& backups, const jobs::Task& task) {
   const auto found = std::ranges::find(backups, task.backup(), &StoredBackup::id);
   if (found != backups.end() && found->complete) return *found;
   refuse(FailureKind::not_found,
@@ -51,7 +51,7 @@ StoredBackup find_named_backup(const std::vector<StoredBackup>& backups, const b
 }
 
 void prune_backups(const TaskContext& context) {
-  const backup::Task& task = context.task;
+  const jobs::Task& task = context.task;
   const std::vector<StoredBackup> all = list_stored(context);
   std::vector<StoredBackup> backups = all;
   const PruneScope scope{task.cluster(), task.lineage(), task.scheduled(), task.all_clusters()};
@@ -84,7 +84,7 @@ void prune_backups(const TaskContext& context) {
 // Another cluster may have an unrelated resource of the same name, so the choice between two other
 // clusters is the administrator's. The result has no ID if there is no backup.
 StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskContext& context) {
-  const backup::Task& task = context.task;
+  const jobs::Task& task = context.task;
   const std::vector<StoredBackup> newest = find_newest_backups(backups, task.cluster());
   if (newest.empty()) return {};
   if (newest.size() > 1) {
@@ -99,7 +99,7 @@ StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskC
     if (one.complete && one.cluster == newest[0].cluster && one.lineage != newest[0].lineage)
       earlier = one.id;
   }
-  if (!earlier.empty() && task.kind() == backup::INSPECT) {
+  if (!earlier.empty() && task.kind() == jobs::INSPECT) {
     context.control.warn(task.resource() + " was deleted or lost a disk after backup " + earlier +
                          "; for the data from before that, use --id " + earlier);
   }
@@ -108,35 +108,34 @@ StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskC
 
 }  // namespace
 
-void perform_backup_task(const backup::Task& task, BackupDriver& driver,
-                         const std::string& directory, TaskControl& control,
-                         const std::atomic<std::uint64_t>& free_memory_kib,
-                         backup::Status& result) {
+void perform_backup_task(const jobs::Task& task, BackupDriver& driver, const std::string& directory,
+                         TaskControl& control, const std::atomic<std::uint64_t>& free_memory_kib,
+                         jobs::Status& result) {
   const backup::Repository& given = task.repository();
   Restic repository({given.name(),
                      given.url(),
                      given.password(),
                      {given.credentials().begin(), given.credentials().end()},
                      given.rate(),
-                     task.kind() == backup::VERIFY},
+                     task.kind() == jobs::VERIFY},
                     directory, control);
   const TaskContext context{task, driver, repository, control, free_memory_kib, result};
   switch (task.kind()) {
-    case backup::BACKUP:
+    case jobs::BACKUP:
       return store_part(context);
-    case backup::VERIFY:
+    case jobs::VERIFY:
       return verify_backup(context);
-    case backup::RESTORE:
+    case jobs::RESTORE:
       return restore_part(context);
-    case backup::PRUNE:
+    case jobs::PRUNE:
       return prune_backups(context);
-    case backup::INIT:
+    case jobs::INIT:
       return result.set_created(repository.open_or_create());
-    case backup::LIST:
+    case jobs::LIST:
       return list_complete(context);
-    case backup::INSPECT:
+    case jobs::INSPECT:
       return inspect_backup(context);
-    case backup::UNLOCK:
+    case jobs::UNLOCK:
       return repository.remove_locks();
     default:
       refuse("this host does not know that kind of task; upgrade its agent");
@@ -149,7 +148,7 @@ WorkDirectory::~WorkDirectory() {
 }
 
 OpenBackup::OpenBackup(const TaskContext& context) : context_(context) {
-  const backup::Task& task = context.task;
+  const jobs::Task& task = context.task;
   const std::string& id = task.backup();
   const std::string where = " of " + task.resource() + " in repository " + task.repository().name();
   const std::vector<StoredBackup> backups = list_stored(context);

@@ -12,20 +12,20 @@
 namespace cierzo {
 
 // Performs a task of any kind, and fills in the details of `result`. `directory` is for restic.
-void perform_backup_task(const backup::Task& task, BackupDriver& driver,
-                         const std::string& directory, TaskControl& control,
-                         const std::atomic<std::uint64_t>& free_memory_kib, backup::Status& result);
+void perform_backup_task(const jobs::Task& task, BackupDriver& driver, const std::string& directory,
+                         TaskControl& control, const std::atomic<std::uint64_t>& free_memory_kib,
+                         jobs::Status& result);
 
 inline constexpr std::uint32_t backup_format = 2;  // backup::Manifest::format
 inline constexpr const char* backup_manifest_name = "manifest.json";
 
 struct TaskContext {
-  const backup::Task& task;
+  const jobs::Task& task;
   BackupDriver& driver;
   Restic& repository;
   TaskControl& control;
   const std::atomic<std::uint64_t>& free_memory_kib;  // From the leader's last poll.
-  backup::Status& result;
+  jobs::Status& result;
 };
 
 void store_part(const TaskContext& context);     // store.cpp

@@ -61,15 +61,15 @@ class BackupRequests : public test::RouterTest {
           !std::get<api::BackupAnswer>(api::from_json<api::BackupAnswer>(answer.body)).pending())
         return answer;
       for (const auto& [host, sent] : std::exchange(sent_, {})) {
-        const auto* bytes = std::get_if<BackupMessage>(&sent);
-        backup::Message message, reply;
+        const auto* bytes = std::get_if<JobMessage>(&sent);
+        jobs::Message message, reply;
         if (!bytes || !message.ParseFromString(bytes->bytes) || !message.has_start()) continue;
-        backup::Status& status = *reply.mutable_status();
+        jobs::Status& status = *reply.mutable_status();
         status.set_id(message.start().id());
-        status.set_state(mounted_.contains(host) ? backup::SUCCEEDED : backup::FAILED);
+        status.set_state(mounted_.contains(host) ? jobs::SUCCEEDED : jobs::FAILED);
         if (mounted_.contains(host)) status.add_backups()->set_id("05016a91");
         if (!mounted_.contains(host)) status.set_message("repository nas is missing");
-        leader_->backups().received(host, {reply.SerializeAsString()});
+        leader_->jobs().received(host, {reply.SerializeAsString()});
       }
     }
     return {0, "still pending"};
@@ -106,7 +106,7 @@ TEST_F(BackupRequests, OnlyTheBackupOfADeletedResourceIsPrunedByItsId) {
   EXPECT_NE(query("prune", request).body.find("--id ID"), std::string::npos);
   request.set_id("05016a91");
   ASSERT_EQ(query("prune", request).status, 200);
-  backup::Job job;
+  jobs::Job job;
   job.ParseFromString(written_.at(0).at(0).value.value());
   EXPECT_EQ(job.backup(), "05016a91");
   store(plain("shop", "10.0.0.11"));

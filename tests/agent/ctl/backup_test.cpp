@@ -5,10 +5,10 @@ namespace cierzo::ctl {
 namespace {
 
 TEST_F(Ctl, BackupCancelFailsIfTheJobHasTakenEffect) {
-  script("POST /v1/backups/cancel", message<api::BackupAnswer>("job { id: 'a' state: running }"));
-  script("GET /v1/backups/jobs", message<api::BackupJobsView>("jobs { id: 'a' state: failed }"));
+  script("POST /v1/jobs/a/cancel", message<api::JobRow>("id: 'a' state: running"));
+  script("GET /v1/jobs/a", message<api::JobRow>("id: 'a' state: failed"));
   EXPECT_EQ(run({"backup", "cancel", "a"}), exit_done);
-  script("GET /v1/backups/jobs", message<api::BackupJobsView>("jobs { id: 'a' state: succeeded }"));
+  script("GET /v1/jobs/a", message<api::JobRow>("id: 'a' state: succeeded"));
   EXPECT_EQ(run({"backup", "cancel", "a"}), exit_failed);
 }
 

@@ -40,7 +40,8 @@ inline Declarations declarations_in(const std::string& body) {
 
 class Ctl : public testing::Test {
  protected:
-  // Sets the responses to a request such as "GET /v1/status". The last one repeats.
+  // Sets the responses to a request such as "GET /v1/status". The last one repeats. A request
+  // without a query also stands for those with one.
   void script(const std::string& request, std::vector<ApiResponse> answers) {
     const std::lock_guard lock(mutex_);
     answers_[request] = {answers.begin(), answers.end()};
@@ -100,7 +101,8 @@ class Ctl : public testing::Test {
   ApiResponse next(const api::ApiRequest& request) {
     const std::lock_guard lock(mutex_);
     requests_.push_back(request);
-    const auto found = answers_.find(request.method + " " + request.target);
+    const std::string key = request.method + " " + request.target;
+    const auto found = answers_.find(answers_.contains(key) ? key : key.substr(0, key.find('?')));
     if (found == answers_.end()) return api::not_found("not in the script: " + request.target);
     const ApiResponse answer = found->second.front();
     if (found->second.size() > 1) found->second.pop_front();

@@ -61,10 +61,10 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     return state;
   }
   void change_leader() {
-    leader_.emplace(BackupDependencies{executor_, *this, *this, *this, *this, desired_, "cluster",
-                                       [] { return true; }, [this] { return cluster(); },
-                                       [this] { return epoch_ + executor_.now() / 1s; },
-                                       [this] { return std::to_string(++ids_); }});
+    leader_.emplace(JobDependencies{executor_, *this, *this, *this, *this, desired_, "cluster",
+                                    [] { return true; }, [this] { return cluster(); },
+                                    [this] { return epoch_ + executor_.now() / 1s; },
+                                    [this] { return std::to_string(++ids_); }});
     commit({});
   }
   void commit(const std::vector<election::CatalogChange>& changes) {
@@ -84,28 +84,29 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
       executor_.run_for(step);
     }
   }
-  int started(backup::Kind kind) const {
-    return static_cast<int>(std::ranges::count(started_, kind, &backup::Task::kind));
+  int started(jobs::Kind kind) const {
+    return static_cast<int>(std::ranges::count(started_, kind, &jobs::Task::kind));
   }
-  backup::History history() const { return leader_->records().histories.at("shop"); }
+  backup::History history() const { return leader_->backups().records().histories.at("shop"); }
 
-  void run_by_hand(backup::Kind kind, const std::string& repository, const std::string& id = {}) {
-    backup::Job job = leader_->make_job("hand" + std::to_string(++ids_), kind, "shop", repository);
+  void run_by_hand(jobs::Kind kind, const std::string& repository, const std::string& id = {}) {
+    jobs::Job job =
+        leader_->backups().make_job("hand" + std::to_string(++ids_), kind, "shop", repository);
     job.set_user("alice");
     if (!id.empty()) job.set_backup(id);
-    commit({{backup_job_key(job.id()), job.SerializeAsString()}});
+    commit({{job_key(job.id()), job.SerializeAsString()}});
     run_for(task_takes_ + 2s);
   }
   void request_restore() {
     resource_.backup.reset();
     declare();
-    backup::Job job = leader_->make_job("restore", backup::RESTORE, "shop", "nas");
+    jobs::Job job = leader_->backups().make_job("restore", jobs::RESTORE, "shop", "nas");
     job.set_user("alice");
     for (const Observed& vm : vms_) {
       job.add_parts()->set_instance(vm.name.value);
       job.mutable_parts()->rbegin()->set_disk_id("id-" + vm.name.value);
     }
-    commit({{backup_job_key(job.id()), job.SerializeAsString()}});
+    commit({{job_key(job.id()), job.SerializeAsString()}});
   }
   void report_fetched(const std::string& instance) {
     RetainedDisk& disk = host_.retained.emplace_back();
@@ -117,7 +118,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     for (const Observed& vm : vms_) commit({{"disk/" + vm.name.value, std::nullopt}});
     run_for(2s);
   }
-  backup::Job restore_job() const { return leader_->records().jobs.at("restore"); }
+  jobs::Job restore_job() const { return leader_->records().at("restore"); }
   Ensure ensure() const { return desired_.resources().at({"shop"}).resource->ensure; }
 
   VirtualExecutor executor_;
@@ -126,11 +127,11 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
   Resource resource_;
   HostView host_;
   std::vector<Observed> vms_;
-  std::optional<BackupCoordinator> leader_;
+  std::optional<JobCoordinator> leader_;
   std::int64_t epoch_ = 100'000'000;  // The wall clock when the test begins.
   // The host.
   std::map<std::string, Time> tasks_;  // When each one ends.
-  std::vector<backup::Task> started_;
+  std::vector<jobs::Task> started_;
   std::vector<std::string> canceled_, hooks_;
   Duration task_takes_ = 20s;
   std::uint64_t free_memory_kib_ = 0;
@@ -138,23 +139,23 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
 
  private:
   bool send(HostId to, const PeerMessage& sent) override {
-    backup::Message message, reply;
-    message.ParseFromString(std::get<BackupMessage>(sent).bytes);
+    jobs::Message message, reply;
+    message.ParseFromString(std::get<JobMessage>(sent).bytes);
     if (message.has_cancel()) canceled_.push_back(message.cancel());
     free_memory_kib_ = message.free_memory_kib();
     if (silent_ || message.has_cancel()) return true;
     const std::string id = message.has_start() ? message.start().id() : message.poll();
     if (message.has_start() && tasks_.emplace(id, executor_.now() + task_takes_).second)
       started_.push_back(message.start());
-    backup::Status& status = *reply.mutable_status();
+    jobs::Status& status = *reply.mutable_status();
     status.set_id(id);
     if (tasks_.contains(id)) {
-      status.set_state(executor_.now() < tasks_[id] ? backup::RUNNING
-                       : fails_                     ? backup::FAILED
-                                                    : backup::SUCCEEDED);
+      status.set_state(executor_.now() < tasks_[id] ? jobs::RUNNING
+                       : fails_                     ? jobs::FAILED
+                                                    : jobs::SUCCEEDED);
       status.add_backups()->set_time(7);
       status.mutable_backups(0)->set_verification_failed(damaged_);
-      for (const backup::Task& task : started_) {
+      for (const jobs::Task& task : started_) {
         if (task.id() == id) status.mutable_backups(0)->set_id(task.backup());
       }
     }
@@ -178,8 +179,8 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
 
 TEST_F(BackupJobs, LeaderChangesNeitherSkipNorDoubleARun) {
   run_for(3h + 30min, true);
-  EXPECT_EQ(started(backup::BACKUP), 4);
-  EXPECT_EQ(started(backup::PRUNE), 4);
+  EXPECT_EQ(started(jobs::BACKUP), 4);
+  EXPECT_EQ(started(jobs::PRUNE), 4);
   EXPECT_TRUE(hooks_.empty());
 }
 
@@ -187,13 +188,13 @@ TEST_F(BackupJobs, RunsThatWereMissedWithoutALeaderAreMadeUpOnce) {
   run_for(1min);
   executor_.run_for(5h);
   run_for(5min, true);
-  EXPECT_EQ(started(backup::BACKUP), 2);
+  EXPECT_EQ(started(jobs::BACKUP), 2);
 }
 
 TEST_F(BackupJobs, ALineageEndsWithTheDataOfItsResource) {
   const auto lineage_after = [this](Duration duration) {
     run_for(duration);
-    EXPECT_EQ(started_.back().kind(), backup::PRUNE);
+    EXPECT_EQ(started_.back().kind(), jobs::PRUNE);
     return started_.back().lineage();
   };
   const std::string first = lineage_after(2min);
@@ -228,10 +229,10 @@ TEST_F(BackupJobs, AFailureIsReportedAndRetriedAndNeverCounts) {
   run_for(40s);
   EXPECT_EQ(hooks_.size(), 1U);
   EXPECT_EQ(history().last_at(), 0);
-  EXPECT_EQ(started(backup::PRUNE), 0);
+  EXPECT_EQ(started(jobs::PRUNE), 0);
   fails_ = false;
   run_for(1min);
-  EXPECT_EQ(started(backup::BACKUP), 2);
+  EXPECT_EQ(started(jobs::BACKUP), 2);
   EXPECT_EQ(history().backup_error(), "");
 }
 
@@ -249,17 +250,17 @@ TEST_F(BackupJobs, AJobFailsWhenItsHostForgetsItOrFallsSilent) {
 TEST_F(BackupJobs, ABackupWaitsWhileTheReplicaIsCopied) {
   vms_[0].link.state = ReplicaLink::State::copying;
   run_for(1min);
-  EXPECT_EQ(started(backup::BACKUP), 0);
+  EXPECT_EQ(started(jobs::BACKUP), 0);
   vms_[0].link.state = ReplicaLink::State::attached;
   run_for(2s);
-  EXPECT_EQ(started(backup::BACKUP), 1);
+  EXPECT_EQ(started(jobs::BACKUP), 1);
 }
 
 TEST_F(BackupJobs, AVerificationFollowsTheFirstBackupAndIsCanceledForAVm) {
   resource_.backup->verify = 7 * 86400;
   declare();
   run_for(50s);
-  ASSERT_EQ(started(backup::VERIFY), 1);
+  ASSERT_EQ(started(jobs::VERIFY), 1);
   Plan plan;
   plan.blocked.push_back({{"other-vm-1"}, false, {ReasonCode::insufficient_capacity, "no memory"}});
   leader_->after_plan(cluster(), plan);
@@ -267,7 +268,7 @@ TEST_F(BackupJobs, AVerificationFollowsTheFirstBackupAndIsCanceledForAVm) {
   EXPECT_EQ(canceled_.size(), 1U);
   EXPECT_EQ(history().verified_at(), 0);
   run_for(2h);
-  EXPECT_EQ(started(backup::VERIFY), 2);
+  EXPECT_EQ(started(jobs::VERIFY), 2);
   EXPECT_EQ(history().verified_at(), 7);
 }
 
@@ -285,25 +286,25 @@ TEST_F(BackupJobs, NoDiskIsSwitchedUntilAllAreFetchedAndThenWithAllVmsStopped) {
   EXPECT_EQ(ensure(), Ensure::stopped);
   host_.retained.clear();
   end_switchover();
-  EXPECT_EQ(restore_job().state(), backup::SUCCEEDED);
+  EXPECT_EQ(restore_job().state(), jobs::SUCCEEDED);
   EXPECT_EQ(ensure(), Ensure::running);
-  EXPECT_EQ(started(backup::RESTORE), 2);
+  EXPECT_EQ(started(jobs::RESTORE), 2);
 }
 
 TEST_F(BackupJobs, ARestoreThatThePlannerCancelsHasFailed) {
   request_restore();
   report_fetched("shop-db-1");
   run_for(30s);
-  ASSERT_EQ(restore_job().state(), backup::SWITCHING);
+  ASSERT_EQ(restore_job().state(), jobs::SWITCHING);
   end_switchover();
-  EXPECT_EQ(restore_job().state(), backup::FAILED);
+  EXPECT_EQ(restore_job().state(), jobs::FAILED);
 }
 
 TEST_F(BackupJobs, VolumesAreNotFetchedToAHostWithoutTheirRootDisk) {
   ClusterState state = cluster();
   state.hosts.emplace_back(host_).id = {2};
   state.hosts[0].maintenance = true;
-  backup::Job job = leader_->make_job("job", backup::RESTORE, "shop", "nas");
+  jobs::Job job = leader_->backups().make_job("job", jobs::RESTORE, "shop", "nas");
   job.add_parts()->set_instance("shop-db-1");
   job.mutable_parts(0)->set_volumes_only(true);
   const Assignment assignment = assign_job(state, job);
@@ -331,7 +332,7 @@ TEST_F(BackupJobs, AFailedRestoreStartsTheResourceThatItHasStopped) {
   ASSERT_EQ(ensure(), Ensure::stopped);
   host_.retained.pop_back();
   end_switchover();
-  EXPECT_EQ(restore_job().state(), backup::FAILED);
+  EXPECT_EQ(restore_job().state(), jobs::FAILED);
   EXPECT_NE(restore_job().message().find("only some of its VMs"), std::string::npos);
   EXPECT_EQ(ensure(), Ensure::running);
 }
@@ -346,9 +347,9 @@ TEST_F(BackupJobs, ALabIsBackedUpFourSeatsAtATime) {
   }
   declare();
   run_for(10s);
-  EXPECT_EQ(started(backup::BACKUP), 4);
+  EXPECT_EQ(started(jobs::BACKUP), 4);
   run_for(1min, true);
-  EXPECT_EQ(started(backup::BACKUP), 6);
+  EXPECT_EQ(started(jobs::BACKUP), 6);
   EXPECT_NE(history().last_at(), 0);
 }
 
@@ -359,7 +360,7 @@ TEST_F(BackupJobs, AVerificationPrefersAHostThatCanRunTheTemplate) {
   larger.capacity.memory_total_kib = larger.capacity.memory_free_kib = 1 << 22;
   const Requirement iso{Requirement::Kind::file, "/a.iso"};
   larger.requirements[iso] = {RequirementAnswer::Verdict::unmet, "lacks the file /a.iso"};
-  const backup::Job job = leader_->make_job("verify", backup::VERIFY, "shop", "nas");
+  const jobs::Job job = leader_->backups().make_job("verify", jobs::VERIFY, "shop", "nas");
   EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 2U);
   state.desired[0].instances[0].requirements.push_back(iso);
   EXPECT_EQ(assign_job(state, job).parts.at(0).host(), 1U);
@@ -368,7 +369,7 @@ TEST_F(BackupJobs, AVerificationPrefersAHostThatCanRunTheTemplate) {
 TEST_F(BackupJobs, AManualBackupNamesTheDisksThatItLeavesOut) {
   ClusterState state = cluster();
   state.desired[0].instances[0].external_disks.push_back({"/data.qcow2", false});
-  backup::Job job = leader_->make_job("manual", backup::BACKUP, "shop", "nas");
+  jobs::Job job = leader_->backups().make_job("manual", jobs::BACKUP, "shop", "nas");
   job.set_user("alice");
   EXPECT_NE(assign_job(state, job).warnings.at(0).find("/data.qcow2"), std::string::npos);
 }
@@ -405,14 +406,14 @@ TEST_F(BackupJobs, ALineageEndsWhenThePlannerStartsAVmOnANewDisk) {
 TEST_F(BackupJobs, ABackupThatFailsALaterVerificationIsNoLongerVerified) {
   run_for(1min);
   const std::string first = history().last_id();
-  run_by_hand(backup::VERIFY, "nas", first);
-  run_by_hand(backup::BACKUP, "nas");
+  run_by_hand(jobs::VERIFY, "nas", first);
+  run_by_hand(jobs::BACKUP, "nas");
   fails_ = true;
-  run_by_hand(backup::VERIFY, "nas", first);
+  run_by_hand(jobs::VERIFY, "nas", first);
   EXPECT_NE(history().verify_error(), "");
   EXPECT_EQ(history().verified_at(), 7) << "the fault was the host's";
   damaged_ = true;
-  run_by_hand(backup::VERIFY, "nas", first);
+  run_by_hand(jobs::VERIFY, "nas", first);
   EXPECT_EQ(history().verified_at(), 0);
 }
 
@@ -424,7 +425,7 @@ TEST_F(BackupJobs, ABackupToAnotherRepositoryDoesNotHideAFailingSchedule) {
   fails_ = true;
   run_for(1h + 10min);
   fails_ = false;
-  run_by_hand(backup::BACKUP, "usb");
+  run_by_hand(jobs::BACKUP, "usb");
   EXPECT_NE(history().backup_error(), "");
   EXPECT_EQ(history().last_id(), last);
   run_for(20min);
@@ -435,7 +436,7 @@ TEST_F(BackupJobs, ABackupToAnotherRepositoryDoesNotHideAFailingSchedule) {
 TEST_F(BackupJobs, PruningDoesNotDependOnTheFirstHost) {
   ClusterState state = cluster();
   state.hosts.emplace_back(host_).id = state.observed[0].host = {2};
-  backup::Job job = leader_->make_job("prune", backup::PRUNE, "shop", "nas");
+  jobs::Job job = leader_->backups().make_job("prune", jobs::PRUNE, "shop", "nas");
   const auto hosts_of_two_jobs = [&] {
     std::set<std::uint32_t> hosts;
     for (const int number : {1, 2}) {
@@ -452,11 +453,11 @@ TEST_F(BackupJobs, PruningDoesNotDependOnTheFirstHost) {
 TEST_F(BackupJobs, ABackupIsRemovedByItsIdOnlyWhileItsResourceIsNotDeclared) {
   resource_.backup.reset();
   declare();
-  run_by_hand(backup::PRUNE, "nas", "05016a91");
-  EXPECT_EQ(started(backup::PRUNE), 0);
+  run_by_hand(jobs::PRUNE, "nas", "05016a91");
+  EXPECT_EQ(started(jobs::PRUNE), 0);
   commit({{resource_key(resource_.name), std::nullopt}});
-  run_by_hand(backup::PRUNE, "nas", "05016a91");
-  ASSERT_EQ(started(backup::PRUNE), 1);
+  run_by_hand(jobs::PRUNE, "nas", "05016a91");
+  ASSERT_EQ(started(jobs::PRUNE), 1);
   EXPECT_EQ(started_.back().backup(), "05016a91");
 }
 
@@ -465,29 +466,29 @@ TEST_F(BackupJobs, TheImagesOfUnusedAddressesAreStoredAndRestored) {
   resource_.roles[{"db"}].count = 1;
   host_.images["b.qcow2"] = "e";
   declare();
-  const auto images = [&](backup::Kind kind) {
-    backup::Job job = leader_->make_job("job", kind, "shop", "nas");
+  const auto images = [&](jobs::Kind kind) {
+    jobs::Job job = leader_->backups().make_job("job", kind, "shop", "nas");
     job.add_parts()->set_instance("shop-db-1");
     const backup::Part part = assign_job(cluster(), job).parts.at(0);
     return std::vector<std::string>(part.images().begin(), part.images().end());
   };
   const std::vector<std::string> both{"a.qcow2", "b.qcow2"};
-  EXPECT_EQ(images(backup::BACKUP), both);
+  EXPECT_EQ(images(jobs::BACKUP), both);
   host_.images.clear();
-  EXPECT_EQ(images(backup::RESTORE), both);
+  EXPECT_EQ(images(jobs::RESTORE), both);
 }
 
 TEST_F(BackupJobs, JumpsOfTheClockChangeNeitherTheScheduleNorTheOrder) {
   constexpr std::int64_t day = 86400;
   run_for(1min);
   for (const std::int64_t jump : {365 * day, -367 * day}) {
-    const backup::Task before = started_.front();
+    const jobs::Task before = started_.front();
     started_.clear();
     epoch_ += jump;
     run_for(58min);
-    EXPECT_EQ(started(backup::BACKUP), 0);
+    EXPECT_EQ(started(jobs::BACKUP), 0);
     run_for(2min);
-    ASSERT_EQ(started(backup::BACKUP), 1);
+    ASSERT_EQ(started(jobs::BACKUP), 1);
     EXPECT_GT(started_.front().sequence(), before.sequence());
     EXPECT_NE(started_.front().clock_epoch(), before.clock_epoch());
   }

@@ -84,7 +84,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add(ExpectVm{});
   add(VmExpected{});
   add(TunnelPart{});
-  add(BackupMessage{});
+  add(JobMessage{});
   add(LinkReport{});
   add(AddressTest{});
   add(AddressTested{});

@@ -1,0 +1,110 @@
+// Lists, shows, stores and cancels jobs of all kinds.
+#include <algorithm>
+
+#include "agent/api/handlers/changes.hpp"
+#include "agent/api/jobs/submit.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/worker/storage_monitor.hpp"
+
+namespace cierzo::api {
+namespace {
+
+constexpr std::ptrdiff_t open_jobs_max = 256;
+
+void set_progress(JobRow& row, std::uint64_t done, std::uint64_t bytes) {
+  row.set_bytes(to_number(bytes));
+  row.set_done_bytes(to_number(done));
+  if (done > 0 && bytes > 0) row.set_progress(progress(done, bytes));
+}
+
+// Answers the call if there is no such job.
+const jobs::Job* find_job(const Call& call, const Leader& leader) {
+  const auto found = leader.jobs().records().find(call.target.name);
+  if (found != leader.jobs().records().end()) return &found->second;
+  call.answer(not_found("there is no job " + call.target.name, "see: agentctl jobs"));
+  return nullptr;
+}
+
+}  // namespace
+
+JobRow job_row(const Leader& leader, const jobs::Job& job) {
+  const jobs::Status current = leader.jobs().progress(job);
+  JobRow row;
+  row.set_id(job.id());
+  row.set_kind(kind_name(job.kind()));
+  row.set_subject(job.resource());
+  row.set_resource(job.resource());
+  row.set_repository(job.repository());
+  row.set_backup(job.backup());
+  if (job.parts_size() == 1 && job.parts(0).host() != 0)
+    row.set_host(leader.host_name({job.parts(0).host()}));
+  row.set_state(job.state() == jobs::WAITING     ? JobState::waiting
+                : job.state() == jobs::SUCCEEDED ? JobState::succeeded
+                : job.state() == jobs::FAILED    ? JobState::failed
+                                                 : JobState::running);
+  row.set_message(has_ended(job.state()) ? job.message() : current.message());
+  row.set_hint(job.hint());
+  row.set_progress(current.progress());
+  set_progress(row, current.done_bytes(), current.bytes());
+  row.set_added_bytes(to_number(job.added_bytes()));
+  *row.mutable_warnings() = job.warnings();
+  row.set_created_at(format_wall_time(job.created_at()));
+  row.set_user(job.user());
+  return row;
+}
+
+void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,
+                const std::function<std::string(const JobRow&)>& make_body) {
+  const JobRecords& records = leader.jobs().records();
+  if (const auto known = records.find(job.id()); known != records.end())
+    return call.answer({200, make_body(job_row(leader, known->second))});
+  const auto is_open = [](const auto& entry) { return !has_ended(entry.second.state()); };
+  if (std::ranges::count_if(records, is_open) >= open_jobs_max)
+    return call.answer(refused("too many jobs are waiting", {}, "see: agentctl jobs"));
+  store_changes(call, {{job_key(job.id()), job.SerializeAsString()}},
+                make_body(job_row(leader, job)));
+}
+
+void list_jobs(const Call& call, Leader& leader) {
+  JobsView view;
+  for (const std::string& id : leader.jobs().ordered_ids())
+    *view.add_jobs() = job_row(leader, leader.jobs().records().at(id));
+  for (const Operation& operation : leader.jobs().operations()) {
+    JobRow& row = *view.add_jobs();
+    row.set_kind(operation.kind);
+    row.set_subject(operation.subject);
+    if (operation.host != HostId{}) row.set_host(leader.host_name(operation.host));
+    row.set_state(JobState::running);
+    row.set_message(operation.step);
+    set_progress(row, operation.done, operation.bytes);
+  }
+  call.reply(view);
+}
+
+void get_job(const Call& call, Leader& leader) {
+  const jobs::Job* job = find_job(call, leader);
+  if (job == nullptr) return;
+  JobRow row = job_row(leader, *job);
+  const jobs::Output output = output_after(leader.jobs().output(*job), call.target.after);
+  *row.mutable_output() = output.lines();
+  // A new leader may not have fetched the lines that the client has.
+  row.set_output_end(to_number(std::max(output.end(), call.target.after)));
+  call.reply(row);
+}
+
+// The request is stored, so that the next leader also follows it.
+void cancel_job(const Call& call, Leader& leader) {
+  const jobs::Job* found = find_job(call, leader);
+  if (found == nullptr) return;
+  jobs::Job job = *found;
+  if (job.state() == jobs::SWITCHING) {
+    return call.answer(refused("job " + job.id() + " is already switching the disks", {},
+                               "undo it afterwards with: agentctl disk restore INSTANCE --id ID"));
+  }
+  const JobRow row = job_row(leader, job);
+  if (has_ended(job.state()) || !job.canceled().empty()) return call.reply(row);
+  job.set_canceled("it was canceled by " + call.request.user);
+  store_changes(call, {{job_key(job.id()), job.SerializeAsString()}}, to_json(row));
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,104 @@
+// agentctl jobs, and agentctl job show, wait and cancel: the long operations of the cluster.
+#include "agent/ctl/job_follower.hpp"
+#include "agent/ctl/output/format.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+struct JobOptions : WaitOptions {
+  JobOptions() { timeout = {}; }
+  std::string id;
+};
+
+std::string show_jobs(const api::JobsView& view) {
+  const auto cell = [](const std::string& text) { return Cell{text.empty() ? "-" : text}; };
+  std::vector<Row> rows;
+  for (const api::JobRow& job : view.jobs()) {
+    const char* starter = job.id().empty() ? "reconciler" : "schedule";
+    rows.push_back({cell(job.id()), cell(job.kind()), cell(job.subject()), cell(job.host()),
+                    cell(job.created_at()), cell(api::word(job.state())),
+                    cell(job.user().empty() ? starter : job.user())});
+    if (job.state() != api::JobState::succeeded && !job.message().empty())
+      rows.push_back({{describe_step(job)}});
+  }
+  if (rows.empty()) return "there are no jobs\n";
+  return table({{"JOB"}, {"KIND"}, {"SUBJECT"}, {"HOST"}, {"CREATED"}, {"STATE"}, {"BY"}}, rows,
+               false);
+}
+
+std::string show_job(const api::JobRow& job) {
+  api::JobsView view;
+  *view.add_jobs() = job;
+  std::string text = show_jobs(view);
+  if (job.state() == api::JobState::succeeded) text += job.message() + "\n";
+  for (const std::string& warning : job.warnings()) text += "warning: " + warning + "\n";
+  if (!job.hint().empty()) text += job.hint() + "\n";
+  return job.output().empty() ? text : text + "\n" + join(job.output(), "\n") + "\n";
+}
+
+std::string show_job_result(const api::JobRow& job) { return job.message() + "\n"; }
+
+int run_jobs(Context& context) {
+  return print_answer(context, api_get<api::JobsView>(context, "/v1/jobs"), show_jobs);
+}
+
+int run_job_show(Context& context, const JobOptions& options) {
+  return print_answer(context, api_get<api::JobRow>(context, job_path(options.id)), show_job);
+}
+
+int run_job_wait(Context& context, const JobOptions& options) {
+  api::JobRow job;
+  job.set_id(options.id);
+  job = JobFollower(context, job, options.timeout).await_success();
+  return print_answer(context, job, show_job_result);
+}
+
+int run_job_cancel(Context& context, const JobOptions& options) {
+  return print_answer(context, cancel_job(context, options.id), show_job_result);
+}
+
+std::vector<Option> declare_job_id(JobOptions& options) {
+  return {Option("JOB", &options.id, "ID of the job").require()};
+}
+
+std::vector<Option> declare_job_wait(JobOptions& options) {
+  return {declare_job_id(options).front(), timeout_option(options).show_default("0")};
+}
+
+const Registration jobs_subcommand({.name = "jobs",
+                                    .category = Category::monitoring,
+                                    .position = 80,
+                                    .summary = "List the current and recent long operations",
+                                    .description = R"(
+Shows each job with its user and its progress or error. Live migrations, replica
+syncs, cloud launches and image copies are listed without an ID while they run.
+)",
+                                    .examples = {"agentctl jobs"}},
+                                   run_jobs);
+
+const Registration job_group({.name = "job",
+                              .summary = "Show, wait for and cancel a job; `jobs` lists them"});
+
+const Registration job_show_subcommand({.name = "job show",
+                                        .category = Category::monitoring,
+                                        .position = 81,
+                                        .summary = "Show a job and the end of its output",
+                                        .examples = {"agentctl job show 3fa9c1d2"}},
+                                       declare_job_id, run_job_show);
+
+const Registration job_wait_subcommand({.name = "job wait",
+                                        .category = Category::monitoring,
+                                        .position = 82,
+                                        .summary = "Follow a job, and fail if it fails",
+                                        .examples = {"agentctl job wait 3fa9c1d2"}},
+                                       declare_job_wait, run_job_wait);
+
+const Registration job_cancel_subcommand({.name = "job cancel",
+                                          .category = Category::monitoring,
+                                          .position = 83,
+                                          .summary = "Cancel a job, and wait until it has ended",
+                                          .examples = {"agentctl job cancel 3fa9c1d2"}},
+                                         declare_job_id, run_job_cancel);
+
+}  // namespace
+}  // namespace cierzo::ctl

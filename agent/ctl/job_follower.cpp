@@ -1,0 +1,110 @@
+#include "agent/ctl/job_follower.hpp"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <utility>
+
+#include "agent/ctl/output/format.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+constexpr auto job_progress_interval = std::chrono::seconds(10);  // Without a terminal.
+
+std::string interruption_note;  // It does not change while the handler is installed.
+
+void print_note_and_end(int number) {
+  [[maybe_unused]] const ssize_t written =
+      ::write(STDERR_FILENO, interruption_note.data(), interruption_note.size());
+  std::signal(number, SIG_DFL);
+  std::raise(number);
+}
+
+bool is_over(const api::JobRow& job) {
+  return job.state() == api::JobState::succeeded || job.state() == api::JobState::failed;
+}
+
+}  // namespace
+
+std::string job_path(const std::string& id) { return "/v1/jobs/" + encode_path_segment(id); }
+
+std::string describe_step(const api::JobRow& job) {
+  return job.message() + prefixed(": ", job.progress());
+}
+
+JobFollower::JobFollower(Context& context, api::JobRow job, std::chrono::seconds timeout)
+    : context_(context),
+      polling_(context),
+      timeout_(timeout),
+      waiting_(polling_, timeout),
+      job_(std::move(job)) {
+  interruption_note =
+      fmt::format("\njob {0} continues; to cancel it, run: agentctl job cancel {0}\n", job_.id());
+  former_handler_ = std::signal(SIGINT, print_note_and_end);
+  if (former_handler_ == SIG_IGN) std::signal(SIGINT, SIG_IGN);
+}
+
+JobFollower::~JobFollower() { std::signal(SIGINT, former_handler_); }
+
+void JobFollower::poll() {
+  auto answer = waiting_.ask<api::JobRow>(
+      "GET", job_path(job_.id()) + "?after=" + std::to_string(api::to_integer(job_.output_end())));
+  const auto* refusal = std::get_if<Refusal>(&answer);
+  if (refusal && refusal->exit == exit_failed && !refusal->is_busy) throw *refusal;
+  waiting_.report_problem(refusal ? refusal->message : "");
+  if (refusal) return;
+  job_ = std::get<api::JobRow>(std::move(answer));
+  for (const std::string& line : job_.output()) {
+    waiting_.print_line(line);
+    if (line == job_.message()) step_ = line;
+    printed_at_ = waiting_.elapsed();
+  }
+  if (is_over(job_) || job_.message().empty()) return;
+  const std::string line = describe_step(job_);
+  const bool is_due = !context_.live && !job_.progress().empty() &&
+                      waiting_.elapsed() - printed_at_ >= job_progress_interval;
+  if (std::exchange(step_, job_.message()) != job_.message() || is_due) {
+    waiting_.print_line(line);
+    printed_at_ = waiting_.elapsed();
+  }
+  if (!job_.progress().empty() && std::exchange(shown_, line) != line) waiting_.overwrite(line);
+}
+
+void JobFollower::pause() {
+  // The end of a short job is noticed soon, and a long one is polled at the usual rate.
+  polling_.poll =
+      std::clamp(std::chrono::duration_cast<std::chrono::milliseconds>(waiting_.elapsed() / 100),
+                 context_.poll / 10, context_.poll);
+  if (waiting_.again()) return;
+  throw Refusal{
+      exit_failed,
+      fmt::format("job {} has not ended within {} s, and continues", job_.id(), timeout_.count()),
+      "see: agentctl jobs"};
+}
+
+const api::JobRow& JobFollower::await_end() {
+  for (poll(); !is_over(job_); poll()) pause();
+  waiting_.clear();
+  return job_;
+}
+
+const api::JobRow& JobFollower::await_success() {
+  print_warnings(context_, await_end().warnings());
+  if (job_.state() == api::JobState::succeeded) return job_;
+  throw Refusal{exit_failed, job_.message(), job_.hint()};
+}
+
+api::JobRow cancel_job(Context& context, const std::string& id) {
+  api::JobRow job =
+      value_or_throw(ask_view<api::JobRow>(context, "POST", job_path(id) + "/cancel"));
+  job.set_output_end(0x1p53);  // Its output is not printed.
+  job = JobFollower(context, job).await_end();
+  job.clear_output_end();
+  if (job.state() == api::JobState::failed) return job;
+  throw Refusal{exit_failed, "job " + id + " ended before it could be canceled: " + job.message()};
+}
+
+}  // namespace cierzo::ctl

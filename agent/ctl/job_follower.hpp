@@ -1,0 +1,45 @@
+// Follows a job of the cluster, and prints its steps and its output. The job does not depend on
+// this process.
+#pragma once
+#include <string>
+
+#include "agent/ctl/wait.hpp"
+
+namespace cierzo::ctl {
+
+// Returns the job's message with its progress: "downloading: 1.2 GiB".
+[[nodiscard]] std::string describe_step(const api::JobRow& job);
+
+// While one exists, Ctrl-C says that the job continues, and how to cancel it. The methods throw
+// Refusal, and wait through leader changes and restarts of the agent.
+class JobFollower {
+ public:
+  // A `timeout` of zero waits forever.
+  JobFollower(Context& context, api::JobRow job, std::chrono::seconds timeout = {});
+  ~JobFollower();
+
+  // Returns the job once it has ended.
+  const api::JobRow& await_end();
+  // The same, but prints the job's warnings, and throws its error.
+  const api::JobRow& await_success();
+
+ private:
+  void poll();
+  void pause();
+
+  Context& context_;
+  Context polling_;  // Its `poll` follows the age of the job.
+  const std::chrono::seconds timeout_;
+  Waiting waiting_;
+  api::JobRow job_;
+  std::string step_, shown_;  // The last step that got a line, and the last status line.
+  Duration printed_at_{};
+  void (*former_handler_)(int) = nullptr;
+};
+
+// Cancels the job, and returns it once it has ended. Throws Refusal if it has succeeded instead.
+[[nodiscard]] api::JobRow cancel_job(Context& context, const std::string& id);
+
+[[nodiscard]] std::string job_path(const std::string& id);  // "/v1/jobs/3fa9c1d2"
+
+}  // namespace cierzo::ctl

@@ -1,0 +1,248 @@
+#include "agent/leader/jobs/coordinator.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "agent/leader/backup/coordinator.hpp"
+#include "resources/common/text.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr Duration task_silence_limit = std::chrono::seconds(20);
+constexpr Duration task_kept_for = std::chrono::minutes(1);
+constexpr std::ptrdiff_t running_queries_max = 8;
+constexpr std::size_t ended_jobs_max = 32;
+constexpr std::uint64_t stored_lines_max = 20;  // Of a job that has ended.
+
+void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& observer) {
+  const bool failed = job.state() == jobs::FAILED;
+  events.add(failed ? "backup-failed" : "backup", job.resource(), job.message());
+  for (const std::string& warning : job.warnings()) events.add("backup", job.resource(), warning);
+  if (failed) observer.backup_failed(job.resource(), job.message());
+}
+
+}  // namespace
+
+void JobRound::put(const jobs::Job& job) {
+  changes[job_key(job.id())] = job.SerializeAsString();
+  jobs[job.id()] = job;
+}
+
+void JobRound::finish(jobs::Job job, jobs::State end, const std::string& message) {
+  job.set_state(end);
+  job.set_message(message);
+  const jobs::Output& all = coordinator.output(job);
+  *job.mutable_output() = output_after(all, all.end() - std::min(all.end(), stored_lines_max));
+  put(job);
+  ended.push_back(std::move(job));
+}
+
+JobCoordinator::JobCoordinator(JobDependencies dependencies)
+    : deps_(std::move(dependencies)), backups_(std::make_unique<BackupCoordinator>(*this, deps_)) {}
+
+JobCoordinator::~JobCoordinator() = default;
+
+void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
+  records_ = records_under<jobs::Job>(catalog, job_key(""));
+  std::erase_if(live_, [&](const auto& entry) {
+    const auto job = records_.find(entry.first);
+    return job == records_.end() || has_ended(job->second.state());
+  });
+  backups_->catalog_changed(catalog);
+  if (!records_.empty()) advance_soon();
+}
+
+void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
+  operations_ = find_operations(cluster, plan);
+  backups_->after_plan(cluster, plan);
+  for (const auto& [id, job] : records_) {
+    for (int i = 0; job.state() == jobs::RUNNING && i < job.parts_size(); ++i) {
+      const auto host =
+          std::ranges::find(cluster.hosts, HostId{job.parts(i).host()}, &HostView::id);
+      const auto task = tasks_.find(task_id(job, i));
+      const bool is_done = task != tasks_.end() && has_ended(task->second.status.state());
+      if (!is_done && host != cluster.hosts.end() && host->state == HostState::lost)
+        cancel(job, host->name + " was lost");
+    }
+  }
+}
+
+void JobCoordinator::tick() {
+  const Time now = deps_.executor.now();
+  std::erase_if(tasks_, [&](const auto& task) { return now - task.second.wanted > task_kept_for; });
+  advance();
+}
+
+void JobCoordinator::advance_soon() {
+  if (std::exchange(advance_pending_, true)) return;
+  deps_.executor.post(lifetime_.bind([this] {
+    advance_pending_ = false;
+    advance();
+  }));
+}
+
+// ---- Tasks
+
+void JobCoordinator::received(HostId from, const JobMessage& bytes) {
+  jobs::Message message;
+  if (!message.ParseFromString(bytes.bytes) || !message.has_status()) return;
+  const jobs::Status& status = message.status();
+  const auto found = tasks_.find(status.id());
+  if (found == tasks_.end() || found->second.host != from) return;
+  Tracked& task = found->second;
+  if (has_ended(task.status.state())) return;
+  const bool is_unknown = status.state() == jobs::STATE_UNSPECIFIED;
+  const bool was_running = task.status.state() == jobs::RUNNING;
+  const bool is_first = !std::exchange(task.has_answered, true);
+  task.answered = deps_.executor.now();
+  jobs::Output lines = std::move(*task.status.mutable_output());
+  merge_output(lines, status.output());
+  task.status = status;
+  *task.status.mutable_output() = std::move(lines);
+  if (is_unknown && was_running) {
+    task.status.set_state(jobs::FAILED);
+    task.status.set_message("the agent was restarted");
+  }
+  if (has_ended(task.status.state()) || (is_unknown && is_first)) advance_soon();
+}
+
+// Starts or polls the task, and returns what is known of it. Without `make_task` it only polls.
+const jobs::Status& JobCoordinator::track(const std::string& id, HostId host,
+                                          const std::function<jobs::Task()>& make_task,
+                                          std::uint64_t free_memory_kib) {
+  const Time now = deps_.executor.now();
+  Tracked& task = tasks_.try_emplace(id, Tracked{host, {}, now}).first->second;
+  task.wanted = now;
+  if (has_ended(task.status.state())) return task.status;
+  if (now - task.answered > task_silence_limit) {
+    task.status.set_state(jobs::FAILED);
+    task.status.set_message("no response for " + format_duration(task_silence_limit));
+    return task.status;
+  }
+  jobs::Message message;
+  if (make_task && task.has_answered && task.status.state() == jobs::STATE_UNSPECIFIED) {
+    *message.mutable_start() = make_task();
+  } else {
+    message.set_poll(id);
+    message.set_output_after(task.status.output().end());
+  }
+  message.set_free_memory_kib(free_memory_kib);
+  deps_.peers.send(task.host, JobMessage{message.SerializeAsString()});
+  return task.status;
+}
+
+const jobs::Status* JobCoordinator::query(HostId host, jobs::Task task) {
+  // Readers can ask for a list, and each one costs a process. Only the tasks of jobs have a dot.
+  const auto running = std::ranges::count_if(tasks_, [](const auto& entry) {
+    return entry.first.find('.') == std::string::npos && !has_ended(entry.second.status.state());
+  });
+  if (running >= running_queries_max && !tasks_.contains(task.id())) return nullptr;
+  task.set_cluster(deps_.cluster_id);
+  // No other leader has sent it, so the first poll is not needed.
+  tasks_.try_emplace(task.id(), Tracked{host, {}, deps_.executor.now(), {}, true});
+  const jobs::Status& status = track(task.id(), host, [&] { return task; });
+  return has_ended(status.state()) ? &status : nullptr;
+}
+
+void JobCoordinator::cancel_tasks(const jobs::Job& job) {
+  for (int i = 0; i < job.parts_size(); ++i) {
+    jobs::Message message;
+    message.set_cancel(task_id(job, i));
+    deps_.peers.send({job.parts(i).host()}, JobMessage{message.SerializeAsString()});
+  }
+}
+
+// ---- Jobs
+
+jobs::Job JobCoordinator::make_job(const std::string& id, jobs::Kind kind) const {
+  jobs::Job job;
+  job.set_id(id.substr(0, 8));
+  job.set_kind(kind);
+  job.set_state(jobs::WAITING);
+  job.set_created_at(deps_.wall_seconds());
+  // A plain counter would repeat if the hosts' state were restored from a copy.
+  job.set_sequence(job.created_at());
+  for (const auto& [other_id, other] : records_) {
+    job.set_number(std::max(job.number(), other.number() + 1));
+    job.set_sequence(std::max(job.sequence(), other.sequence() + 1));
+  }
+  return job;
+}
+
+jobs::Status JobCoordinator::progress(const jobs::Job& job) const {
+  jobs::Status sum;
+  for (int i = 0; job.state() == jobs::RUNNING && i < job.parts_size(); ++i) {
+    const auto task = tasks_.find(task_id(job, i));
+    if (task == tasks_.end() || task->second.status.state() != jobs::RUNNING) continue;
+    const jobs::Status& status = task->second.status;
+    if (sum.message().empty()) sum.set_message(status.message());
+    sum.set_progress(status.progress());
+    sum.set_bytes(sum.bytes() + status.bytes());
+    sum.set_done_bytes(sum.done_bytes() + std::min(status.done_bytes(), status.bytes()));
+  }
+  const auto live = live_.find(job.id());
+  if (sum.message().empty() && live != live_.end()) sum.set_message(live->second.note);
+  return sum;
+}
+
+const jobs::Output& JobCoordinator::output(const jobs::Job& job) const {
+  const auto task = tasks_.find(task_id(job, 0));
+  const bool has_lines = task != tasks_.end() && task->second.status.output().end() > 0;
+  return has_lines ? task->second.status.output() : job.output();
+}
+
+std::vector<std::string> JobCoordinator::ordered_ids() const {
+  std::vector<std::string> ids;
+  for (const auto& [id, job] : records_) ids.push_back(id);
+  std::ranges::stable_sort(ids, {},
+                           [&](const std::string& id) { return records_.at(id).number(); });
+  return ids;
+}
+
+void JobCoordinator::cancel(const jobs::Job& job, const std::string& reason) {
+  if (live(job).canceled.empty()) live(job).canceled = reason;
+  advance_soon();
+}
+
+std::string JobCoordinator::cancel_reason(const jobs::Job& job) {
+  return job.canceled().empty() ? live(job).canceled : job.canceled();
+}
+
+bool JobCoordinator::record_wait(const jobs::Job& job, const std::string& wait_reason,
+                                 Duration limit) {
+  Live& known = live(job);
+  known.note = "waiting: " + wait_reason;
+  if (!known.waiting_since) known.waiting_since = deps_.executor.now();
+  return deps_.executor.now() - *known.waiting_since > limit;
+}
+
+void JobCoordinator::advance() {
+  // Each decision rests on the committed catalog. A commit calls this function again.
+  if (!deps_.may_act() || deps_.catalog.is_writing()) return;
+  JobRound round{*this, deps_, records_};
+  backups_->advance(round);
+  expire_jobs(round);
+  if (round.changes.empty()) return;
+  std::vector<election::CatalogChange> changes;
+  for (auto& [key, value] : round.changes) changes.push_back({key, std::move(value)});
+  deps_.catalog.write(std::move(changes), [&events = deps_.events, &observer = deps_.observer,
+                                           ended = round.ended](WriteOutcome outcome, auto&) {
+    if (outcome != WriteOutcome::committed) return;
+    for (const jobs::Job& job : ended) announce_end(job, events, observer);
+  });
+}
+
+// Scheduled jobs do not push out the others, whose clients may not have seen the result yet.
+void JobCoordinator::expire_jobs(JobRound& round) const {
+  std::map<bool, std::set<std::pair<std::uint64_t, std::string>>> ended;
+  for (const auto& [id, job] : records_) {
+    if (has_ended(job.state())) ended[job.user().empty()].emplace(job.number(), id);
+  }
+  for (auto& [scheduled, kept] : ended) {
+    for (; kept.size() > ended_jobs_max; kept.erase(kept.begin()))
+      round.changes[job_key(kept.begin()->second)] = std::nullopt;
+  }
+}
+
+}  // namespace cierzo

@@ -1,0 +1,36 @@
+// The catalog's entries about jobs, and the output of a job. Pure.
+//
+//   job/ID   jobs::Job
+#pragma once
+#include <map>
+#include <string>
+
+#include "agent/proto/jobs/job.pb.h"
+
+namespace cierzo {
+
+using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
+
+[[nodiscard]] inline std::string job_key(const std::string& id) { return "job/" + id; }
+[[nodiscard]] inline std::string task_id(const jobs::Job& job, int part) {
+  return job.id() + "." + std::to_string(part);
+}
+
+[[nodiscard]] inline bool has_ended(jobs::State state) {
+  return state == jobs::SUCCEEDED || state == jobs::FAILED;
+}
+// True for a backup, a verification, a restore and a pruning.
+[[nodiscard]] inline bool uses_repository(const jobs::Job& job) {
+  return !job.repository().empty();
+}
+// Returns "backup", "verify" and so on.
+[[nodiscard]] std::string kind_name(jobs::Kind kind);
+
+// These keep the last 1,000 lines, and the first KiB of each.
+void append_line(jobs::Output& output, const std::string& line);
+// `more` may repeat lines that `output` has.
+void merge_output(jobs::Output& output, const jobs::Output& more);
+// Returns the output without its first `count` lines.
+[[nodiscard]] jobs::Output output_after(const jobs::Output& output, std::uint64_t count);
+
+}  // namespace cierzo

@@ -1,0 +1,42 @@
+#include "agent/worker/backup/performer.hpp"
+
+#include <filesystem>
+
+#include "agent/worker/backup/tasks.hpp"
+#include "resources/os/files.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr Duration recovery_interval = std::chrono::seconds(2);
+
+}  // namespace
+
+BackupPerformer::BackupPerformer(BackupDriver& driver, std::string directory)
+    : driver_(driver), directory_(std::move(directory)) {
+  if (std::error_code error; std::filesystem::exists(directory_, error)) begin_recovery();
+}
+
+BackupPerformer::~BackupPerformer() {
+  recovery_control_.cancel("the agent was stopped");
+  if (recovery_.joinable()) recovery_.join();
+}
+
+void BackupPerformer::begin_recovery() {
+  std::call_once(recovery_begun_, [this] {
+    recovery_ = std::thread([this] {
+      do {
+        driver_.recover();
+      } while (guarded([this] { recovery_control_.pause(recovery_interval); }).ok());
+    });
+  });
+}
+
+void BackupPerformer::perform(RunningTask& running) {
+  begin_recovery();
+  make_qemu_directory(directory_);
+  perform_backup_task(running.task, driver_, directory_, running.control, running.free_memory_kib,
+                      running.result);
+}
+
+}  // namespace cierzo

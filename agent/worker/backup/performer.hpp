@@ -1,0 +1,32 @@
+// Performs the backup tasks of this host, and undoes what interrupted ones have left in guests.
+#pragma once
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "agent/worker/jobs/task.hpp"
+#include "resources/providers/backup.hpp"
+
+namespace cierzo {
+
+class BackupPerformer {
+ public:
+  // `driver` must outlive it, and it must outlive the tasks. `directory` is for its own files. A
+  // host that has never had a task has no such directory, and then there is no thread.
+  BackupPerformer(BackupDriver& driver, std::string directory);
+  ~BackupPerformer();
+
+  // Runs on the task's thread, blocks, and throws Refused.
+  void perform(RunningTask& running);
+
+ private:
+  void begin_recovery();
+
+  BackupDriver& driver_;
+  const std::string directory_;
+  TaskControl recovery_control_;
+  std::once_flag recovery_begun_;
+  std::thread recovery_;
+};
+
+}  // namespace cierzo

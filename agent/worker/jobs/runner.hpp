@@ -1,0 +1,48 @@
+// Runs the leader's tasks on this host, each on a thread of its own, and answers the leader's
+// polls. A task outlives a change of the leader, but not the agent. Main loop only.
+#pragma once
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "agent/proto/peer_sender.hpp"
+#include "agent/runtime/lifetime.hpp"
+#include "resources/common/executor.hpp"
+
+namespace cierzo {
+
+class RunningTask;
+namespace jobs {
+class Task;
+}
+
+class TaskRunner {
+ public:
+  // Performs a task of any kind, on the task's thread. See RunningTask::perform().
+  using Perform = std::function<void(RunningTask&)>;
+
+  // The references must outlive the runner. It has no timer while it has no task.
+  TaskRunner(Executor& executor, PeerSender& peers, Perform perform);
+  TaskRunner(const TaskRunner&) = delete;
+  TaskRunner& operator=(const TaskRunner&) = delete;
+  ~TaskRunner();  // Cancels the tasks, and waits until they have cleaned up.
+
+  // Handles a start, a poll or a cancellation. The caller has checked that `from` leads.
+  void received(HostId from, const JobMessage& message);
+
+ private:
+  struct Entry;
+  void start(const jobs::Task& task, std::uint64_t free_memory_kib);
+  void send_status(const std::string& id);
+  void expire_tasks();
+
+  Executor& executor_;
+  PeerSender& peers_;
+  const Perform perform_;
+  HostId leader_;  // The sender of the last message.
+  std::map<std::string, std::unique_ptr<Entry>> tasks_;
+  Lifetime lifetime_;
+};
+
+}  // namespace cierzo
