@@ -616,8 +616,11 @@ std::string Scenario::agentctl(const test::Command& command) {
   }
   if (subcommand == "rebalance") {
     api::RebalanceRequest body;
-    body.set_instance(command.option("begin"));
-    if (!body.instance().empty()) cluster_->checker().may_be_replaced({body.instance()});
+    if (const std::string instance = command.option("begin"); !instance.empty()) {
+      body.set_begin(true);
+      body.add_instances(instance);
+      cluster_->checker().may_be_replaced({instance});
+    }
     return await_response(cluster_->request(at, "POST", "/v1/rebalance", api::to_json(body)),
                           subcommand);
   }

@@ -27,10 +27,10 @@ constexpr std::string_view other_audited_routes[] = {"/v1/host/cancel-migrations
 
 // No secret has one of these names. Of a command, only the program is recorded.
 const std::vector<std::string> audited_fields = {
-    "action",     "name",   "host",     "hosts",  "instance", "resource", "resources",
-    "repository", "image",  "id",       "role",   "roles",    "seats",    "seconds",
-    "address",    "voter",  "undo",     "cancel", "on",       "revoke",   "force",
-    "dry_run",    "accept", "settings", "lost",   "command"};
+    "action",    "name",       "host",   "hosts",    "instance", "instances", "resource",
+    "resources", "repository", "image",  "id",       "role",     "roles",     "seats",
+    "seconds",   "address",    "voter",  "undo",     "cancel",   "on",        "revoke",
+    "force",     "dry_run",    "accept", "settings", "lost",     "command"};
 
 std::string audited_text(const std::string& text) {
   std::string line = strip_control_characters(text.substr(0, audited_text_max));

@@ -1,8 +1,10 @@
 // Drain, rebalancing, maintenance and the handover of the leadership.
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/proto/codec.hpp"
@@ -68,42 +70,34 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   store_changes(call, std::move(changes), text);
 }
 
-// Moves one VM at a time. The next move begins only when the last VM is ready again.
 void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest& request) {
-  const std::string& wanted = request.instance();
-  ClusterState cluster = leader.cluster();
+  const ClusterState cluster = leader.cluster();
   const Plan now = cierzo::plan(cluster);
-  // During a move the best next move is unknown, and the waiting client polls often.
+  // During a move the best next move is unknown.
   const bool moves = cluster.move && !now.move_over;
-  const std::vector<RebalanceMove> better =
-      moves ? std::vector<RebalanceMove>() : cierzo::rebalance(cluster);
-  RebalanceView view = rebalance_view(cluster, now, better);
-  if (wanted.empty() || !view.current().empty()) return call.reply(view);
-  if (cluster.maintenance) {
-    return call.answer(refused("cannot rebalance while the cluster is in maintenance", {},
-                               "end the maintenance first: agentctl maintenance off"));
+  RebalanceView view = rebalance_view(
+      cluster, now, moves ? std::vector<RebalanceMove>() : cierzo::rebalance(cluster));
+  for (const auto& [id, job] : leader.jobs().records()) {
+    if (job.kind() == jobs::REBALANCE && !has_ended(job.state()))
+      *view.mutable_job() = job_row(leader, job);
   }
-  if (better.empty() || better.front().move.instance.value != wanted) {
-    return call.answer(
-        refused(wanted + " is no longer the next VM to move, because the cluster has changed", {},
-                "show the current plan with: agentctl rebalance --dry-run"));
+  if (!request.begin() || view.has_job()) return call.reply(view);
+  jobs::Job job = make_user_job(call, leader, jobs::REBALANCE);
+  jobs::Rebalance& state = *job.mutable_rebalance();
+  // Only names from the plan are stored, which bounds the record.
+  for (const std::string& name : std::set(request.instances().begin(), request.instances().end())) {
+    if (std::ranges::count(view.moves(), name, &MoveRow::instance) == 0) {
+      return call.answer(
+          refused(name + " is no longer to be moved, because the cluster has changed", {},
+                  "show the current plan with: agentctl rebalance --dry-run"));
+    }
+    state.add_approved(name);
   }
-  cluster.move = better.front().move;
-  const Plan then = cierzo::plan(cluster);
-  const auto leaving = std::find_if(then.leaving.begin(), then.leaving.end(),
-                                    [&](const auto& one) { return one.instance.value == wanted; });
-  if (leaving == then.leaving.end() || leaving->state == Leaving::State::blocked) {
-    return call.answer(
-        refused(wanted + " cannot move: " +
-                    (leaving == then.leaving.end() ? "it is not ready" : leaving->reason),
-                {}, "see: agentctl describe " + wanted));
-  }
-  if (leaving->state == Leaving::State::waiting) {
-    view.set_reason(leaving->reason);
-    return call.reply(view);
-  }
-  view.set_current(wanted);
-  store_changes(call, {{move_key, encode_move(*cluster.move)}}, to_json(view));
+  state.set_timeout_seconds(static_cast<std::int64_t>(to_integer(request.seconds())));
+  submit_job(call, leader, job, [&](const JobRow& row) {
+    *view.mutable_job() = row;
+    return to_json(view);
+  });
 }
 
 void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest& request) {

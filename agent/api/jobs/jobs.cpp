@@ -5,6 +5,7 @@
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/worker/storage_monitor.hpp"
+#include "resources/common/digest.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -51,6 +52,12 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   row.set_created_at(format_wall_time(job.created_at()));
   row.set_user(job.user());
   return row;
+}
+
+jobs::Job make_user_job(const Call& call, const Leader& leader, jobs::Kind kind) {
+  jobs::Job job = leader.jobs().make_job(sha256(call.host.random_id()), kind);
+  job.set_user(call.request.user);
+  return job;
 }
 
 void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,

@@ -13,6 +13,9 @@ class JobRow;
 // Returns the job as the list shows it, without its output.
 [[nodiscard]] JobRow job_row(const Leader& leader, const jobs::Job& job);
 
+// Returns a job of the call's user that waits to begin, with a new ID.
+[[nodiscard]] jobs::Job make_user_job(const Call& call, const Leader& leader, jobs::Kind kind);
+
 // Stores the job unless one has its ID, and then answers the call. `make_body` is called at once,
 // and turns the job's row into the response. The call is refused if too many jobs are open.
 void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,

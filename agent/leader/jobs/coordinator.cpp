@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/jobs/kinds.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo {
@@ -17,6 +18,10 @@ constexpr std::uint64_t stored_lines_max = 20;  // Of a job that has ended.
 
 void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& observer) {
   const bool failed = job.state() == jobs::FAILED;
+  if (!uses_repository(job)) {
+    const std::string kind = kind_name(job.kind());
+    return events.add("job", kind, kind + (failed ? " failed: " : ": ") + job.message());
+  }
   events.add(failed ? "backup-failed" : "backup", job.resource(), job.message());
   for (const std::string& warning : job.warnings()) events.add("backup", job.resource(), warning);
   if (failed) observer.backup_failed(job.resource(), job.message());
@@ -222,6 +227,11 @@ void JobCoordinator::advance() {
   if (!deps_.may_act() || deps_.catalog.is_writing()) return;
   JobRound round{*this, deps_, records_};
   backups_->advance(round);
+  for (const std::string& id : ordered_ids()) {
+    const jobs::Job& job = records_.at(id);
+    const auto* row = std::ranges::find(job_kinds, job.kind(), &JobKind::kind);
+    if (row != std::end(job_kinds) && !has_ended(job.state())) row->advance(round, job);
+  }
   expire_jobs(round);
   if (round.changes.empty()) return;
   std::vector<election::CatalogChange> changes;

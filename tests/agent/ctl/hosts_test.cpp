@@ -157,46 +157,24 @@ TEST_F(Ctl, DrainReportsATimeout) {
   EXPECT_NE(err_.find("agentctl drain node2 --dry-run"), std::string::npos) << err_;
 }
 
-TEST_F(Ctl, RebalancePerformsOnlyApprovedMoves) {
-  const auto one = message<api::MoveRow>(
-      R"pb(instance: "web-1" from: "node1" to: "node2" reason: "node1 is fuller")pb");
-  const auto other = message<api::MoveRow>(
-      R"pb(instance: "web-2" from: "node1" to: "node3" reason: "node1 is fuller")pb");
-  const auto view = [](const std::vector<api::MoveRow>& moves, const std::string& moving,
-                       const std::string& reason) {
-    api::RebalanceView body;
-    api::append(*body.mutable_moves(), moves);
-    body.set_current(moving);
-    body.set_reason(reason);
-    return ApiResponse{200, api::to_json(body)};
+TEST_F(Ctl, RebalanceFollowsItsJobThroughALeaderChange) {
+  const auto view = [](const std::string& text) {
+    return ApiResponse{200, api::to_json(message<api::RebalanceView>(text))};
   };
-  script("POST /v1/rebalance", {view({one}, "", ""), view({one}, "", ""), view({}, "web-1", ""),
-                                view({}, "web-1", "it boots"), api::no_leader("missing: node3"),
-                                view({}, "web-1", "it boots"), view({other}, "", "")});
-  script("GET /v1/status", message<api::StatusView>(
-                               R"pb(resources { instances { name: "web-1" host: "node2" } })pb"));
+  const auto job = [](const std::string& text) {
+    return ApiResponse{200, api::to_json(message<api::JobRow>("id: 'a' output_end: 1 " + text))};
+  };
+  script("POST /v1/rebalance", {view("moves { instance: 'web-1' }"), view("job { id: 'a' }"),
+                                view("moves { instance: 'web-2' }")});
+  script("GET /v1/jobs/a?after=0", {job("output: 'web-1 is moving from node1 to node2'")});
+  script("GET /v1/jobs/a?after=1",
+         {job("message: 'web-1: it boots'"), api::no_leader("missing: node3"),
+          job("state: succeeded message: 'moved 1 VM'")});
   EXPECT_EQ(run({"rebalance", "--yes"}), exit_done) << err_;
   EXPECT_TRUE(
       out_.starts_with("   0 s  web-1 is moving from node1 to node2\n   0 s  web-1: it boots\n"
-                       "   0 s  no leader: missing: node3; waiting\n"
-                       "   0 s  web-1: it boots\nmoved 1 VM; more moves are possible"))
+                       "   0 s  no leader: missing: node3\nmoved 1 VM; more moves are possible"))
       << out_;
-  EXPECT_EQ(last_request().target, "/v1/status") << "web-2 must not be moved";
-}
-
-TEST_F(Ctl, RebalanceFailsIfTheVmIsStillOnItsHost) {
-  const ApiResponse planned{200,
-                            api::to_json(message<api::RebalanceView>(
-                                R"pb(moves { instance: "web-1" from: "node1" to: "node2" })pb"))};
-  const ApiResponse begun{200,
-                          api::to_json(message<api::RebalanceView>(R"pb(current: "web-1")pb"))};
-  script("POST /v1/rebalance",
-         {planned, planned, begun, {200, api::to_json(api::RebalanceView{})}});
-  script("GET /v1/status", message<api::StatusView>(
-                               R"pb(resources { instances { name: "web-1" host: "node1" } })pb"));
-  EXPECT_EQ(run({"rebalance", "--yes"}), exit_failed) << out_;
-  EXPECT_NE(err_.find("web-1 did not move to node2, and is still on node1"), std::string::npos)
-      << err_;
 }
 
 TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {

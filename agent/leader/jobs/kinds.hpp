@@ -1,0 +1,21 @@
+// The kinds of jobs besides those of backups. To add one, add its name to job.proto, write its
+// step in a file of this directory, and declare the step and add its row here.
+#pragma once
+#include "agent/leader/jobs/coordinator.hpp"
+
+namespace cierzo {
+
+void advance_rebalance(JobRound& round, jobs::Job job);  // rebalance.cpp
+
+struct JobKind {
+  jobs::Kind kind;
+  // Takes the next step of an open job, twice a second and after each commit. It stores its changes
+  // with JobRound::put(), and must finish() the job soon after it has a cancel_reason().
+  void (*advance)(JobRound& round, jobs::Job job);
+};
+
+inline constexpr JobKind job_kinds[] = {
+    {jobs::REBALANCE, advance_rebalance},
+};
+
+}  // namespace cierzo
