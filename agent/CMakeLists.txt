@@ -46,15 +46,15 @@ add_subdirectory(ui)
 cierzo_library(api api api/access api/handlers api/jobs api/views
   DEPENDS leader links metrics status ui worker SEPARATE api/type_list.cpp)
 cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
-cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http libvirt net store telemetry wireguard
-  EXCEPT main.cpp SEPARATE daemon.cpp)
+cierzo_library(agent . DEPENDS backup_tasks ec2 guard_client http images libvirt net store telemetry
+  wireguard EXCEPT main.cpp SEPARATE daemon.cpp)
 add_executable(agentd main.cpp)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
 add_subdirectory(puppet)
 cierzo_library(ctl_output ctl/output DEPENDS ec2 proto)
-cierzo_library(ctl ctl ctl/guests ctl/images DEPENDS ctl_output http image_import recipe
-  LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
+cierzo_library(images images DEPENDS ctl_output http image_import recipe)
+cierzo_library(ctl ctl ctl/guests ctl/images DEPENDS images LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
 # The subcommands register themselves, so the linker would drop them from a static library.
 cierzo_library(ctl_commands ctl/commands OBJECT DEPENDS ctl net puppet)
 add_executable(agentctl ctl/main.cpp)

@@ -213,8 +213,10 @@ void Agent::received(HostId from, PeerMessage message) {
     router_.forward_answered(from, *answer);
   } else if (const auto* replicated = std::get_if<ReplicatedEvents>(&message)) {
     (replicated->audit ? audit_replication_ : event_replication_).receive(from, *replicated);
-  } else if (const auto* status = std::get_if<JobMessage>(&message)) {
-    if (leader != nullptr) leader->jobs().received(from, *status);
+  } else if (const auto* job = std::get_if<JobMessage>(&message)) {
+    if (leader != nullptr) leader->jobs().received(from, *job);
+    if (deps_.tasks != nullptr && node_.leader() && node_.leader()->owner == from)
+      deps_.tasks->received(from, *job);
   } else if (const auto* failures = std::get_if<LinkReport>(&message)) {
     links_.received(from, *failures);
   } else if (const auto* test = std::get_if<AddressTest>(&message)) {

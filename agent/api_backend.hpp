@@ -96,6 +96,11 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
   std::string reload_key() override;
   std::string key() const override { return node_.key(); }
   void cancel_migrations() override { parts_.worker.migrator().cancel_for_shutdown(); }
+  void feed_task(const std::string& id, std::uint64_t number, std::string piece,
+                 std::function<void(bool)> done) override {
+    if (parts_.dependencies.tasks == nullptr) return done(false);
+    parts_.dependencies.tasks->feed(id, number, std::move(piece), std::move(done));
+  }
   void purge_disk(const InstanceName& instance, const std::string& id,
                   std::function<void(const Outcome&)> done) override {
     parts_.worker.storage().purge(instance, id, std::move(done));

@@ -11,6 +11,7 @@
 #include "agent/api/http/tcp_listener.hpp"
 #include "agent/config/address.hpp"
 #include "agent/guard/client/client.hpp"
+#include "agent/images/tasks.hpp"
 #include "agent/net/transport.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
@@ -23,7 +24,6 @@
 #include "agent/store/sqlite_store.hpp"
 #include "agent/telemetry/event_hooks.hpp"
 #include "agent/worker/backup/performer.hpp"
-#include "agent/worker/jobs/runner.hpp"
 #include "agent/worker/socket_tunnel.hpp"
 #include "resources/guest/ssh/session.hpp"
 #include "resources/os/host_info.hpp"
@@ -122,7 +122,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
         transport_(std::in_place, io, transport_config_, transport_events()),
         tunnel_(io, tunnel_config(config), *this, log_),
         backups_(*drivers_->backup, config.state + "/backup"),
-        tasks_(executor_, *this, [this](RunningTask& task) { backups_.perform(task); }),
+        tasks_(executor_, *this, std::bind_front(&Impl::perform_task, this, config.socket)),
         server_(std::make_unique<api::Server>(
             io, config.socket,
             api::find_groups(config.operators, !config.operators_given, config.readers,
@@ -170,6 +170,18 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
     executor_.after(exit_delay, [this] { io_.stop(); });
   }
 
+  // Runs on the task's thread.
+  void perform_task(const std::string& socket, RunningTask& running) {
+    switch (running.task.kind()) {
+      case jobs::IMPORT:
+        return images::perform_import(running, socket);
+      case jobs::BUILD:
+        return images::perform_build(running, socket);
+      default:
+        return backups_.perform(running);
+    }
+  }
+
   AgentDependencies dependencies() {
     AgentDependencies made{executor_, store_,   *drivers_, *guard_, *this,
                            *this,     &tunnel_, &events_,  &hooks_, run_fence};
@@ -177,6 +189,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
     made.gateway = gateway_.get();
     made.audit_archive = &audit_;
     made.tokens = &tokens_;
+    made.tasks = &tasks_;
     return made;
   }
 
@@ -231,10 +244,6 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
     return {[this](HostId from, PeerMessage message) {
               if (auto* part = std::get_if<TunnelPart>(&message)) {
                 return tunnel_.received(from, std::move(*part));
-              }
-              if (const auto* task = std::get_if<JobMessage>(&message)) {
-                const auto leader = agent_.node().leader();
-                if (leader && leader->owner == from) tasks_.received(from, *task);
               }
               agent_.received(from, std::move(message));
             },

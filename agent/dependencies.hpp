@@ -9,6 +9,7 @@
 #include "agent/leader/controllers/fence_agent.hpp"
 #include "agent/links/link_network.hpp"
 #include "agent/store/store.hpp"
+#include "agent/worker/jobs/runner.hpp"
 #include "agent/worker/migration_tunnel.hpp"
 #include "election/membership/members.hpp"
 #include "resources/cloud/driver.hpp"
@@ -62,6 +63,7 @@ struct AgentDependencies {
   GatewayDriver* gateway = nullptr;  // Without it this host cannot be the cloud gateway.
   EventArchive* audit_archive = nullptr;  // Without it there is no audit log.
   api::TokenTable* tokens = nullptr;      // Without it no token is valid on this host.
+  TaskRunner* tasks = nullptr;            // Without it this host runs no task of a job.
 };
 
 }  // namespace cierzo

@@ -103,6 +103,12 @@ class LocalHost {
   // See Migrator::cancel_for_shutdown().
   virtual void cancel_migrations() {}
 
+  // See TaskRunner::feed().
+  virtual void feed_task(const std::string& /*id*/, std::uint64_t /*number*/, std::string /*piece*/,
+                         std::function<void(bool)> done) {
+    done(false);
+  }
+
   // Gives up the leadership in favor of another voter.
   virtual void hand_over(HostId successor) = 0;
   // Recovery of the cluster from the catalog that this host has stored. (rule 22)

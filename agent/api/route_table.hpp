@@ -50,7 +50,6 @@ void start_resource(const Call&, Leader&);
 void scale_resource(const Call&, Leader&, const ScaleRequest&);
 void retry_resource(const Call&, Leader&, const RetryRequest&);
 void get_outputs(const Call&, Leader&);
-void renew_resource(const Call&, Leader&);
 void get_history(const Call&);
 
 // labs.cpp
@@ -124,6 +123,11 @@ void recover_from_this_host(const Call&, const RecoverRequest&);
 void list_jobs(const Call&, Leader&);
 void get_job(const Call&, Leader&);
 void cancel_job(const Call&, Leader&);
+void feed_job(const Call&, Leader*);
+
+// ../jobs/image_jobs.cpp
+void begin_image_import(const Call&, Leader&, const ImageJobRequest&);
+void begin_image_build(const Call&, Leader&, const ImageJobRequest&);
 
 // ../access/tokens.cpp
 void list_tokens(const Call&, Leader&);
@@ -148,6 +152,11 @@ inline constexpr Route route_table[] = {
      Mutates::no, adapt<list_images>},
     {"POST", "/v1/images", "Claim the name of a new image.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<claim_image>},
+    // For these two, root fetches any URL and parses any file.
+    {"POST", "/v1/images/import", "Begin to import an image.", Role::admin, ServedBy::leader,
+     Mutates::yes, adapt<begin_image_import>},
+    {"POST", "/v1/images/build", "Begin to build an image.", Role::admin, ServedBy::leader,
+     Mutates::yes, adapt<begin_image_build>},
     {"GET", "/v1/host", "Show this host's name and directories.", Role::operating,
      ServedBy::any_host, Mutates::no, adapt<get_local_host>},
     {"POST", "/v1/host/reload-key", "Use the key in this host's key file, for its rotation.",
@@ -188,8 +197,6 @@ inline constexpr Route route_table[] = {
      Role::operating, ServedBy::leader, Mutates::yes, adapt<scale_resource>},
     {"POST", "/v1/resources/{resource}/retry", "Close circuit breakers and reset the backoff.",
      Role::operating, ServedBy::leader, Mutates::yes, adapt<retry_resource>},
-    {"POST", "/v1/resources/{resource}/renew", "Keep a temporary resource alive.", Role::operating,
-     ServedBy::leader, Mutates::no, adapt<renew_resource>},
     {"GET", "/v1/resources/{resource}/outputs", "List the outputs of start scripts.",
      Role::operating, ServedBy::leader, Mutates::no, adapt<get_outputs>},
     {"GET", "/v1/resources/{resource}/history", "List the revisions.", Role::reader,
@@ -238,6 +245,9 @@ inline constexpr Route route_table[] = {
      Mutates::no, adapt<get_job>, Query::after},
     {"POST", "/v1/jobs/{job}/cancel", "Cancel a job.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<cancel_job>},
+    // The pieces are numbered, so a repeated one has no effect.
+    {"PUT", "/v1/jobs/{job}/input", "Upload a piece of the input of a job on this host.",
+     Role::admin, ServedBy::any_host, Mutates::no, feed_job, Query::after},
     {"GET", "/v1/clouds", "List the clouds and their use.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_clouds>},
     {"POST", "/v1/clouds", "Add or change a cloud, without verifying it.", Role::admin,

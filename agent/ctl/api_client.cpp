@@ -8,6 +8,7 @@
 
 #include "agent/api/http/client.hpp"
 #include "resources/common/shell.hpp"
+#include "resources/os/error.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -90,6 +91,13 @@ int fail(Context& context, const Refusal& refusal) {
   if (!error.hint().empty()) context.err << error.hint() << "\n";
   print(context, error, {});
   return refusal.exit;
+}
+
+void report_file_errors(const std::string& subject, const std::function<void()>& work) {
+  const Outcome outcome = guarded(work);
+  if (outcome.ok()) return;
+  const bool names_it = outcome.text.starts_with(subject);
+  throw Refusal{exit_failed, names_it ? outcome.text : subject + ": " + outcome.text};
 }
 
 std::string quote_argument(const std::string& text) {

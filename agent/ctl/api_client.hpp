@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <ostream>
 #include <string>
 #include <variant>
@@ -79,6 +80,9 @@ template <class View = api::ApplyAnswer>
 // Prints the details, "SUBCOMMAND failed: ..." and the next step to stderr. With --output json or
 // yaml it also prints them to stdout as an object. Returns the exit code.
 int fail(Context& context, const Refusal& refusal);
+
+// Runs `work`, and turns the exceptions of file operations into a Refusal: "SUBJECT: what failed".
+void report_file_errors(const std::string& subject, const std::function<void()>& work);
 
 // Prints `view` to stdout as JSON or YAML, or `text` for the other output formats.
 void print(Context& context, const google::protobuf::Message& view, const std::string& text);

@@ -15,10 +15,11 @@ namespace {
 constexpr auto job_progress_interval = std::chrono::seconds(10);  // Without a terminal.
 
 std::string interruption_note;  // It does not change while the handler is installed.
+volatile std::sig_atomic_t is_uploading = 0;  // A job does not continue without its input.
 
 void print_note_and_end(int number) {
   [[maybe_unused]] const ssize_t written =
-      ::write(STDERR_FILENO, interruption_note.data(), interruption_note.size());
+      is_uploading ? 0 : ::write(STDERR_FILENO, interruption_note.data(), interruption_note.size());
   std::signal(number, SIG_DFL);
   std::raise(number);
 }
@@ -49,7 +50,22 @@ JobFollower::JobFollower(Context& context, api::JobRow job, std::chrono::seconds
 
 JobFollower::~JobFollower() { std::signal(SIGINT, former_handler_); }
 
+bool JobFollower::upload(const std::string& piece) {
+  is_uploading = 1;
+  const std::string target = job_path(job_.id()) + "/input?after=" + std::to_string(pieces_sent_++);
+  // The host refuses the piece until the task has started, and after it has ended.
+  while (!is_over(job_)) {
+    const bool is_taken = std::holds_alternative<std::string>(
+        ask_text(context_, "PUT", target, piece, answer_deadline));
+    if (!is_taken) pause();
+    if (!is_taken || waiting_.elapsed() - polled_at_ >= context_.poll) poll();
+    if (is_taken) return true;
+  }
+  return false;
+}
+
 void JobFollower::poll() {
+  polled_at_ = waiting_.elapsed();
   auto answer = waiting_.ask<api::JobRow>(
       "GET", job_path(job_.id()) + "?after=" + std::to_string(api::to_integer(job_.output_end())));
   const auto* refusal = std::get_if<Refusal>(&answer);
@@ -86,6 +102,7 @@ void JobFollower::pause() {
 }
 
 const api::JobRow& JobFollower::await_end() {
+  is_uploading = 0;
   for (poll(); !is_over(job_); poll()) pause();
   waiting_.clear();
   return job_;
@@ -94,7 +111,8 @@ const api::JobRow& JobFollower::await_end() {
 const api::JobRow& JobFollower::await_success() {
   print_warnings(context_, await_end().warnings());
   if (job_.state() == api::JobState::succeeded) return job_;
-  throw Refusal{exit_failed, job_.message(), job_.hint()};
+  throw Refusal{
+      exit_failed, job_.message(), job_.hint(), {job_.errors().begin(), job_.errors().end()}};
 }
 
 api::JobRow cancel_job(Context& context, const std::string& id) {

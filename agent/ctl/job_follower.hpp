@@ -18,6 +18,9 @@ class JobFollower {
   JobFollower(Context& context, api::JobRow job, std::chrono::seconds timeout = {});
   ~JobFollower();
 
+  // Sends the next piece of the input to a job of this host. Returns false if the job has ended
+  // without it, for example because the image exists.
+  [[nodiscard]] bool upload(const std::string& piece);
   // Returns the job once it has ended.
   const api::JobRow& await_end();
   // The same, but prints the job's warnings, and throws its error.
@@ -33,7 +36,8 @@ class JobFollower {
   Waiting waiting_;
   api::JobRow job_;
   std::string step_, shown_;  // The last step that got a line, and the last status line.
-  Duration printed_at_{};
+  Duration printed_at_{}, polled_at_{};
+  std::uint64_t pieces_sent_ = 0;
   void (*former_handler_)(int) = nullptr;
 };
 

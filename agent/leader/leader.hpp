@@ -127,8 +127,6 @@ class Leader {
   [[nodiscard]] AutoscaleStatuses& autoscaling() { return autoscaling_; }
   [[nodiscard]] JobCoordinator& jobs() const { return *jobs_; }
   [[nodiscard]] BackupCoordinator& backups() const;
-  // Returns when each temporary resource was last renewed in this term.
-  [[nodiscard]] std::map<ResourceName, Time>& renewals() { return renewals_; }
 
  private:
   struct NewestReport {
@@ -161,7 +159,6 @@ class Leader {
   ClusterState cluster_;                        // The input of the last plan.
   CommandDispatcher dispatcher_;
   AutoscaleStatuses autoscaling_;
-  std::map<ResourceName, Time> renewals_;
   std::vector<std::unique_ptr<Controller>> controllers_;
   // The controllers that the leader also calls directly. They are never null.
   MaintenanceController* maintenance_ = nullptr;

@@ -31,7 +31,6 @@ void Leadership::begin(Term term) {
   leader_->add(make_autoscale_controller(context_, *leader_, autoscale_));
   leader_->add(make_cloud_controller(context_, *leader_));
   leader_->add(make_lab_expiry_controller(context_, *leader_));
-  leader_->add(make_temporary_resources_controller(context_, *leader_));
   leader_->start(context_.node.committed());
 }
 

@@ -173,8 +173,8 @@ struct Resource : VmSettings {
   // capacity is reserved for failover.
   std::set<std::string> in_cloud{};
   std::optional<BackupPolicy> backup{};
-  // The leader deletes it once its client stops renewing it (controllers/temporary.cpp), and keeps
-  // no history of it. The VM of an image build is such a resource.
+  // It is the VM of an image build. The leader deletes it unless a running build names it, and
+  // keeps no history of it.
   bool temporary = false;
   // The UUID of the libvirt domain that its VM is a copy of (OriginalVm). Usually empty.
   std::string imported_from{};

@@ -18,6 +18,9 @@ namespace cierzo {
 // The files of a recipe travel through the guest channel, which is slow.
 inline constexpr std::size_t recipe_files_bytes_max = 64 * 1024 * 1024;
 
+// The role of the build VM in its resource.
+inline constexpr const char* build_role = "vm";
+
 struct RecipeFile {
   enum class Kind { file, directory, symlink };
   Kind kind = Kind::file;

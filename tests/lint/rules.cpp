@@ -81,6 +81,7 @@ const std::vector<Library>& libraries() {
       {"agent/api/http"},
       {"agent/puppet"},
       {"agent/ctl/output", true},
+      {"agent/images"},
       {"agent/ctl", false, {"guests", "images"}},
       {"agent/ctl/commands"},
       {"agent"},
@@ -124,7 +125,8 @@ constexpr Gate gate_table[] = {
     {"agent/proto/(peer|resource)\\.pb\\.h", "(tests/)?agent/proto/.*"},
     // The API messages take a second to compile, so lower libraries keep them out of their headers.
     {"agent/proto/api\\.pb\\.h",
-     "agent/.*\\.cpp|agent/(api/(handlers|views)|ctl)/.*|agent/api/route_table\\.hpp|tests/.*"},
+     "agent/.*\\.cpp|agent/(api/(handlers|views)|ctl|images)/.*|agent/api/route_table\\.hpp|"
+     "tests/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},
     {"utf8(\\.h|/.*)", "manifests/utf8\\.cpp"},
     {"tao/.*", "manifests/puppet/.*"},

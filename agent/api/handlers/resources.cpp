@@ -181,14 +181,6 @@ void retry_resource(const Call& call, Leader& leader, const RetryRequest& reques
   write_changes(call, std::move(changes), accepted);
 }
 
-void renew_resource(const Call& call, Leader& leader) {
-  const auto renewal = leader.renewals().find(ResourceName{call.target.name});
-  if (renewal == leader.renewals().end())
-    return call.answer(not_found("there is no temporary resource " + call.target.name));
-  renewal->second = call.executor.now();
-  call.reply(accepted_answer(call.target.name, ChangeKind::unchanged));
-}
-
 // The values of secret outputs are left out.
 void get_outputs(const Call& call, Leader& leader) {
   const DesiredResource* found = find_resource(call, leader);

@@ -14,7 +14,7 @@ namespace {
 namespace beast = boost::beast;
 namespace http = boost::beast::http;
 
-constexpr std::size_t discard_chunk_bytes = 64 * 1024;
+constexpr std::size_t body_chunk_bytes = 64 * 1024;
 
 ApiResponse too_large() {
   return failure(413,
@@ -80,6 +80,7 @@ void Connection::on_header(error_code error) {
   if (identity_.source.empty()) identity_.source = client_;
   active_at_ = std::chrono::steady_clock::now();
   if (parser_->is_done()) return dispatch();
+  buffer_.reserve(body_chunk_bytes);  // Beast would otherwise read 512 bytes at a time.
   on_stream([&](auto& stream) {
     http::async_read(
         stream, buffer_, *parser_,
@@ -107,7 +108,7 @@ void Connection::refuse(ApiResponse response) {
 void Connection::discard_body() {
   buffer_.clear();
   on_stream([&](auto& stream) {
-    stream.async_read_some(buffer_.prepare(discard_chunk_bytes),
+    stream.async_read_some(buffer_.prepare(body_chunk_bytes),
                            [self = shared_from_this()](error_code error, std::size_t) {
                              error ? self->close() : self->discard_body();
                            });

@@ -33,7 +33,7 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   JobRow row;
   row.set_id(job.id());
   row.set_kind(kind_name(job.kind()));
-  row.set_subject(job.resource());
+  row.set_subject(job.image().empty() ? job.resource() : job.image());
   row.set_resource(job.resource());
   row.set_repository(job.repository());
   row.set_backup(job.backup());
@@ -94,9 +94,21 @@ void get_job(const Call& call, Leader& leader) {
   JobRow row = job_row(leader, *job);
   const jobs::Output output = output_after(leader.jobs().output(*job), call.target.after);
   *row.mutable_output() = output.lines();
+  *row.mutable_errors() = job->errors();
+  if (!job->result().empty()) row.mutable_image()->ParseFromString(job->result());
   // A new leader may not have fetched the lines that the client has.
   row.set_output_end(to_number(std::max(output.end(), call.target.after)));
   call.reply(row);
+}
+
+void feed_job(const Call& call, Leader* /*leader*/) {
+  call.host.feed_task(
+      call.target.name + ".0", call.target.after, call.request.body,
+      [answer = call.answer, id = call.target.name](bool is_taken) {
+        answer(is_taken ? ApiResponse{200, "{}"}
+                        : refused("job " + id + " does not wait for this piece on this host", {},
+                                  "see: agentctl job show " + id));
+      });
 }
 
 // The request is stored, so that the next leader also follows it.

@@ -1,20 +1,21 @@
-// agentctl image build FILE: boots a base image in a temporary VM on this host, runs the steps of a
-// recipe in it, and adds its disk to this host's image directory.
+// agentctl image build FILE: reads a recipe and its files, and follows the job that builds the
+// image on this host (agent/images/build.cpp).
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
 
-#include "agent/ctl/images/build_vm.hpp"
+#include "agent/ctl/images/image_job.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/nearest.hpp"
-#include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/model/image.hpp"
 #include "resources/os/files.hpp"
+#include "resources/recipe/recipe.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/owner_file.hpp"
-#include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -86,7 +87,6 @@ Declarations declare_build_vm(const Context& context, const Recipe& recipe,
     diagnostics.push_back(std::move(found));
   }
   if (!read.resource) return {};
-  read.resource->temporary = true;
   return {
       {*read.resource}, {{"generic", read.own_type->files}}, {{declaration.title, read.places}}};
 }
@@ -138,79 +138,28 @@ Build load_build(Context& context, const ImageBuildOptions& options) {
   return build;
 }
 
-// Returns the SHA-256 digest of the base image. A host needs a moment to compute it for a new one.
-std::string await_base_checksum(const Context& context, const std::string& base,
-                                const std::string& host, Duration timeout, StepPrinter& printer) {
-  for (Waiting waiting(context, timeout);;) {
-    const auto view = api_get<api::ImagesView>(context, "/v1/images");
-    std::vector<std::string> names;
-    const api::ImageRow* found = nullptr;
-    for (const api::ImageRow& row : view.images()) {
-      names.push_back(row.image());
-      if (row.image() == base && (!found || row.host() == host)) found = &row;
+api::BuildInput to_build_input(const Build& build, std::chrono::seconds boot_timeout) {
+  api::BuildInput input;
+  input.set_base(build.recipe.base);
+  *input.mutable_vm() = to_request(build.vm);
+  input.set_steps_digest(steps_digest(build.recipe));
+  input.set_boot_timeout_s(static_cast<double>(boot_timeout.count()));
+  for (const RecipeStep& step : build.recipe.steps) {
+    api::BuildInput::Step& sent = *input.add_steps();
+    sent.set_label(step.label);
+    sent.set_location(to_string(step.at));
+    sent.set_script(step.script);
+    sent.set_timeout_s(std::ceil(std::chrono::duration<double>(step.timeout).count()));
+    for (const RecipeFile& file : step.files) {
+      api::BuildInput::File& one = *sent.add_files();
+      one.set_path(file.path);
+      one.set_mode(file.mode);
+      one.set_content(file.content);
+      one.set_directory(file.kind == RecipeFile::Kind::directory);
+      one.set_symlink(file.kind == RecipeFile::Kind::symlink);
     }
-    if (!found) {
-      const auto near = manifests::nearest(base, names);
-      throw Refusal{
-          exit_failed,
-          "no host has the base image " + base + (near ? "; did you mean '" + *near + "'?" : ""),
-          "add it with: agentctl image import --name " + default_image_name(base) + " URL"};
-    }
-    if (!found->sha256().empty()) return found->sha256();
-    const std::string state = base + " on " + found->host() + ": " + found->reason();
-    if (found->unusable() || !waiting.again()) throw Refusal{exit_failed, state};
-    printer.print("waiting for " + state);
   }
-}
-
-// Another build of the image may be running, or its VM may not have been deleted yet.
-void await_earlier_builds(const Context& context, const std::string& image, Duration timeout,
-                          StepPrinter& printer) {
-  const std::string prefix = build_name_prefix(image);
-  const auto is_build = [&](const api::ResourceRow& row) {
-    return row.name().starts_with(prefix) && row.name().size() == prefix.size() + build_id_digits;
-  };
-  for (Waiting waiting(context, timeout);;) {
-    const auto status = api_get<api::StatusView>(context, "/v1/status");
-    const auto earlier = std::ranges::find_if(status.resources(), is_build);
-    if (earlier == status.resources().end()) return;
-    printer.print("waiting for the earlier build " + earlier->name() + " to end");
-    if (waiting.again()) continue;
-    throw Refusal{exit_failed, "another build of " + image + " is still running",
-                  "to cancel it, run: agentctl delete " + earlier->name()};
-  }
-}
-
-api::ImageView build_image(Context& context, const ImageBuildOptions& options, Build build) {
-  const Recipe& recipe = build.recipe;
-  StepPrinter printer(context);
-  const ImageDirectory directory(context, [&](const std::string& step, const std::string& done) {
-    Interruption::check();
-    printer.print(step, done);
-  });
-  const api::LocalHostView& host = directory.host();
-  Resource& resource = build.vm.resources.front();
-  resource.pool = {host.name()};  // The disk is read from this host's files.
-  const std::string origin = sha256_of(
-      {await_base_checksum(context, recipe.base, host.name(), options.timeout, printer),
-       steps_digest(recipe), std::to_string(resource.disk_bytes), resource.cloud_init.user_data});
-  await_earlier_builds(context, recipe.image, options.timeout, printer);
-  if (auto existing = directory.find(recipe.image, origin)) return *existing;
-
-  const Interruption interruption;
-  BuildVm vm(context, printer, std::move(build.vm));
-  vm.boot(options.timeout);
-  for (std::size_t i = 0; i < recipe.steps.size(); ++i) {
-    printer.print("step " + std::to_string(i + 1) + " of " + std::to_string(recipe.steps.size()) +
-                  ": " + recipe.steps[i].label);
-    vm.run(recipe.steps[i], i + 1);
-  }
-  vm.seal();
-  const HashedFile disk =
-      directory.importer().flatten(overlay_path_in(host.state(), {vm.instance()}), "qcow2");
-
-  return directory.add(recipe.image, origin, disk,
-                       read_sidecar(host.images() + "/" + recipe.base + ".yaml"));
+  return input;
 }
 
 int run_image_build(Context& context, const ImageBuildOptions& options) {
@@ -218,13 +167,12 @@ int run_image_build(Context& context, const ImageBuildOptions& options) {
       !options.name.empty() && !error.empty()) {
     throw Refusal{exit_usage, "--name " + error};
   }
-  Build build = load_build(context, options);
-  api::ImageView view;
-  report_file_errors(options.file, [&] { view = build_image(context, options, std::move(build)); });
-  const bool is_new = view.change() == api::ChangeKind::created;
-  print(context, view,
-        view.image() + (is_new ? ": built on " : ": unchanged, already on ") + view.host() + "\n");
-  return exit_done;
+  const Build build = load_build(context, options);
+  api::ImageJobRequest request;
+  request.set_image(build.recipe.image);
+  request.set_resource(build.vm.resources.front().name.value);
+  request.set_host(api_get<api::LocalHostView>(context, "/v1/host").name());
+  return run_image_job(context, "build", request, to_build_input(build, options.timeout));
 }
 
 std::vector<Option> declare_image_build(ImageBuildOptions& options) {
@@ -245,8 +193,8 @@ const Registration image_build_subcommand(
 Boots the base image in a temporary VM on this host, runs the recipe's scripts
 and copies its files. It then removes the machine ID and the SSH host keys, and
 stores the disk as a new image. An unchanged recipe is not built again, and a
-changed one needs a new name. A build that fails or is interrupted leaves
-nothing behind. Needs root.
+changed one needs a new name. A build that fails or is canceled leaves nothing
+behind. It is a job, which continues after Ctrl-C. Needs the role admin.
 )",
      .examples = {"agentctl image build classroom.yaml",
                   "agentctl image build --name classroom-2.qcow2 classroom.yaml"}},

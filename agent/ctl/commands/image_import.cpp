@@ -1,13 +1,15 @@
-// agentctl image import URL|FILE: fetches an image, verifies it, converts it to qcow2 and adds it
-// to this host's image directory.
+// agentctl image import URL|FILE: opens the local files as this user, and follows the job that
+// imports the image on this host (agent/images/import.cpp).
+#include <unistd.h>
 
 #include <algorithm>
 #include <cctype>
 #include <filesystem>
 
-#include "agent/ctl/images/image_directory.hpp"
+#include "agent/ctl/images/image_job.hpp"
 #include "manifests/ascii.hpp"
 #include "resources/storage/image_format.hpp"
+#include "resources/storage/import/importer.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -54,76 +56,46 @@ ImageImportOptions checked_import_options(ImageImportOptions options) {
                 "give it with --sha256 or --sha512, or use https"};
 }
 
-void require_checksum(const std::string& source, const char* kind, const std::string& actual,
-                      const std::string& expected) {
-  if (actual == expected) return;
-  throw Refusal{exit_failed,
-                shown_source(source) + " has the wrong " + kind + " checksum; nothing was imported",
-                "check that the checksum is for this version of the file, before it is unpacked",
-                {"expected: " + expected, "actual:   " + actual}};
-}
-
 // A sidecar chooses the kernel, and no checksum covers it. It is trusted only in the image
 // directory, or on request.
-std::optional<DirectKernel> trusted_kernel(const ImageImportOptions& options,
-                                           const std::string& images, StepPrinter& printer) {
+std::optional<DirectKernel> trusted_kernel(const Context& context,
+                                           const ImageImportOptions& options,
+                                           const std::string& images) {
   namespace fs = std::filesystem;
   const std::string sidecar = options.source + ".yaml";
-  if (is_url(options.source) || !fs::exists(sidecar)) return std::nullopt;
+  if (!fs::exists(sidecar)) return std::nullopt;
   if (options.sidecar || fs::equivalent(fs::absolute(sidecar).parent_path(), images))
     return kernel_beside(options.source);
-  printer.print_line("warning: " + sidecar +
-                     " is ignored; to use its kernel, add --sidecar and another --name");
+  Waiting(context, {})
+      .print_line("warning: " + sidecar +
+                  " is ignored; to use its kernel, add --sidecar and another --name");
   return std::nullopt;
-}
-
-// An existing image never changes, so --sidecar cannot add a kernel to it.
-void require_imported_kernel(const ImageImportOptions& options, const std::string& images) {
-  namespace fs = std::filesystem;
-  if (!options.sidecar || is_url(options.source) || !fs::exists(options.source + ".yaml")) return;
-  const std::string path = images + "/" + options.name;
-  if (!fs::exists(path) || fs::exists(path + ".yaml")) return;
-  throw Refusal{exit_failed,
-                options.name + " already exists without a kernel, and is never replaced",
-                "import it with --name " + next_image_name(options.name)};
-}
-
-api::ImageView import_image(Context& context, const ImageImportOptions& options) {
-  StepPrinter printer(context);
-  const ImageDirectory directory(context, [&](const std::string& step, const std::string& done) {
-    printer.print(step, done);
-  });
-  require_imported_kernel(options, directory.host().images());
-  const std::string expected = options.sha256.empty() ? options.sha512 : options.sha256;
-  if (!expected.empty()) {
-    if (auto existing = directory.find(options.name, expected)) return *existing;
-  }
-  const ImageImporter& importer = directory.importer();
-  const std::string& source = options.source;
-  HashedFile fetched =
-      is_url(source) ? importer.download(source, !expected.empty()) : importer.copy(source);
-  if (!options.sha256.empty()) require_checksum(source, "SHA-256", fetched.sha256, options.sha256);
-  if (!options.sha512.empty())
-    require_checksum(source, "SHA-512", importer.sha512_of(fetched.file), options.sha512);
-  const std::string origin = expected.empty() ? fetched.sha256 : expected;
-  if (expected.empty()) {
-    if (is_url(source))
-      printer.print_line("warning: no checksum was given; the download has the SHA-256 " + origin);
-    if (auto existing = directory.find(options.name, origin)) return *existing;
-  }
-  const auto kernel = trusted_kernel(options, directory.host().images(), printer);
-  return directory.add(options.name, origin, importer.to_qcow2(std::move(fetched)), kernel);
 }
 
 int run_image_import(Context& context, const ImageImportOptions& given) {
   const ImageImportOptions options = checked_import_options(given);
-  api::ImageView view;
-  report_file_errors(shown_source(options.source), [&] { view = import_image(context, options); });
-  const bool is_new = view.change() == api::ChangeKind::created;
-  print(
-      context, view,
-      view.image() + (is_new ? ": imported on " : ": unchanged, already on ") + view.host() + "\n");
-  return exit_done;
+  const auto host = api_get<api::LocalHostView>(context, "/v1/host");
+  api::ImportInput input;
+  input.set_source(shown_source(options.source));
+  input.set_sha256(options.sha256);
+  input.set_sha512(options.sha512);
+  std::vector<UniqueFd> files;
+  report_file_errors(input.source(), [&] {
+    if (is_url(options.source)) return input.set_url(options.source);
+    files.push_back(open_disk_source(options.source));
+    input.set_bytes(static_cast<double>(::lseek(files.back().get(), 0, SEEK_END)));
+    const auto kernel = trusted_kernel(context, options, host.images());
+    if (!kernel) return;
+    input.set_kernel(true);
+    input.set_initrd(!kernel->initrd.empty());
+    input.set_cmdline(kernel->cmdline);
+    files.push_back(open_disk_source(kernel->kernel));
+    if (input.initrd()) files.push_back(open_disk_source(kernel->initrd));
+  });
+  api::ImageJobRequest request;
+  request.set_image(options.name);
+  request.set_host(host.name());
+  return run_image_job(context, "import", request, input, files);
 }
 
 std::vector<Option> declare_image_import(ImageImportOptions& options) {
@@ -149,7 +121,8 @@ const Registration image_import_subcommand(
 Fetches the image, verifies its checksum, unpacks it, and converts raw, VMDK,
 VDI, VHD and VHDX to qcow2. The image is stored on this host, and copied to
 other hosts when they need it. An existing image is never replaced, and an
-image that refers to other files is refused. Needs root.
+image that refers to other files is refused. The import is a job, which
+continues after Ctrl-C once a local file is uploaded. Needs the role admin.
 )",
      .examples = {"agentctl image import --name wiki.qcow2 wiki.ova",
                   "agentctl image import https://example.org/debian-12.qcow2"}},

@@ -32,6 +32,7 @@ std::string show_job(const api::JobRow& job) {
   std::string text = show_jobs(view);
   if (job.state() == api::JobState::succeeded) text += job.message() + "\n";
   for (const std::string& warning : job.warnings()) text += "warning: " + warning + "\n";
+  for (const std::string& error : job.errors()) text += error + "\n";
   if (!job.hint().empty()) text += job.hint() + "\n";
   return job.output().empty() ? text : text + "\n" + join(job.output(), "\n") + "\n";
 }

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <sstream>
 
+#include "agent/images/image_directory.hpp"
 #include "manifests/join.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/text.hpp"
@@ -74,6 +75,42 @@ std::string imported_image(const Resource& resource) {
                     ": imported_from needs one role with one address, an image "
                     "without a path, and no `disk: shared`",
                 "to scale it, apply it unchanged first, and then remove imported_from"};
+}
+
+constexpr Duration progress_in_place_every = std::chrono::milliseconds(200);
+constexpr Duration progress_line_every = std::chrono::seconds(10);
+
+// Prints the steps of a long command: a line for each, and its progress in place. Without a
+// terminal the progress gets a line now and then.
+class StepPrinter {
+ public:
+  explicit StepPrinter(const Context& context) : context_(context), lines_(context, {}) {}
+
+  void print(const std::string& step, const std::string& progress = {});
+  // Prints a line that does not begin a step.
+  void print_line(const std::string& text) { lines_.print_line(text); }
+
+ private:
+  const Context& context_;
+  Waiting lines_;
+  std::string step_;
+  Duration printed_at_{};
+};
+
+void StepPrinter::print(const std::string& step, const std::string& progress) {
+  const bool in_place = context_.live && context_.output == Output::table;
+  const Duration every = in_place ? progress_in_place_every : progress_line_every;
+  if (step != step_) {
+    step_ = step;
+    lines_.print_line(step);
+  } else if (progress.empty() || lines_.elapsed() - printed_at_ < every) {
+    return;
+  } else if (in_place) {
+    lines_.overwrite("        " + progress);
+  } else {
+    lines_.print_line(step + ": " + progress);
+  }
+  printed_at_ = lines_.elapsed();
 }
 
 }  // namespace
@@ -178,8 +215,13 @@ PendingImports::PendingImports(Context& context, const Declarations& request)
 void PendingImports::copy_disks() {
   if (imports_.empty()) return;
   (void)api_post<api::PlanView>(context_, "/v1/plan", to_request(request_));  // It may be refused.
-  for (const Import& import : imports_)
-    report_file_errors(import.original.name, [&] { copy(import); });
+  for (const Import& import : imports_) {
+    try {
+      report_file_errors(import.original.name, [&] { copy(import); });
+    } catch (const TaskError& error) {
+      throw Refusal{exit_failed, error.message, error.hint, error.details};
+    }
+  }
 }
 
 void PendingImports::copy(const Import& import) {
@@ -189,7 +231,9 @@ void PendingImports::copy(const Import& import) {
   const auto observer = [&](const std::string& step, const std::string& done) {
     printer.print(subject + ": " + step, done);
   };
-  const ImageDirectory directory(context_, observer);
+  const TaskControl uncanceled;
+  const images::AgentClient agent{context_.socket, uncanceled};
+  const images::ImageDirectory directory(agent, observer);
   std::vector<const OriginalDisk*> further;
   for (const OriginalDisk& disk : original.disks) {
     locks_.push_back(lock_against_writers(disk.path));

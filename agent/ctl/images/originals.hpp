@@ -7,9 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "agent/ctl/images/image_directory.hpp"
+#include "agent/ctl/wait.hpp"
 #include "agent/proto/declarations.hpp"
 #include "resources/domain_xml/original.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo::ctl {
 

@@ -57,9 +57,5 @@ struct ControllerContext {
 // Stops the labs whose `expires` has passed by the cluster's time.
 [[nodiscard]] std::unique_ptr<Controller> make_lab_expiry_controller(
     const ControllerContext& context, const Leader& leader);
-// Deletes the temporary resources that have not been renewed for temporary_resource_lease.
-inline constexpr Duration temporary_resource_lease = std::chrono::seconds(30);
-[[nodiscard]] std::unique_ptr<Controller> make_temporary_resources_controller(
-    const ControllerContext& context, Leader& leader);
 
 }  // namespace cierzo

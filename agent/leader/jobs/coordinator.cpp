@@ -20,7 +20,8 @@ void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& obser
   const bool failed = job.state() == jobs::FAILED;
   if (!uses_repository(job)) {
     const std::string kind = kind_name(job.kind());
-    return events.add("job", kind, kind + (failed ? " failed: " : ": ") + job.message());
+    const std::string what = job.image().empty() ? kind : kind + " of " + job.image();
+    return events.add("job", kind, what + (failed ? " failed: " : ": ") + job.message());
   }
   events.add(failed ? "backup-failed" : "backup", job.resource(), job.message());
   for (const std::string& warning : job.warnings()) events.add("backup", job.resource(), warning);
@@ -126,7 +127,7 @@ const jobs::Status& JobCoordinator::track(const std::string& id, HostId host,
     return task.status;
   }
   jobs::Message message;
-  if (make_task && task.has_answered && task.status.state() == jobs::STATE_UNSPECIFIED) {
+  if (make_task && is_unknown_to_host(id)) {
     *message.mutable_start() = make_task();
   } else {
     message.set_poll(id);
@@ -148,6 +149,11 @@ const jobs::Status* JobCoordinator::query(HostId host, jobs::Task task) {
   tasks_.try_emplace(task.id(), Tracked{host, {}, deps_.executor.now(), {}, true});
   const jobs::Status& status = track(task.id(), host, [&] { return task; });
   return has_ended(status.state()) ? &status : nullptr;
+}
+
+bool JobCoordinator::is_unknown_to_host(const std::string& id) const {
+  const Tracked& task = tasks_.at(id);
+  return task.has_answered && task.status.state() == jobs::STATE_UNSPECIFIED;
 }
 
 void JobCoordinator::cancel_tasks(const jobs::Job& job) {
@@ -232,6 +238,7 @@ void JobCoordinator::advance() {
     const auto* row = std::ranges::find(job_kinds, job.kind(), &JobKind::kind);
     if (row != std::end(job_kinds) && !has_ended(job.state())) row->advance(round, job);
   }
+  delete_unused_build_vms(round);
   expire_jobs(round);
   if (round.changes.empty()) return;
   std::vector<election::CatalogChange> changes;

@@ -103,6 +103,8 @@ class JobCoordinator final : public Controller {
   const jobs::Status& track(const std::string& id, HostId host,
                             const std::function<jobs::Task()>& make_task,
                             std::uint64_t free_memory_kib = 0);
+  // True if the host of a tracked task has answered that it has no such task.
+  [[nodiscard]] bool is_unknown_to_host(const std::string& id) const;
   // Tells the hosts to cancel all tasks of the job.
   void cancel_tasks(const jobs::Job& job);
 

@@ -6,6 +6,9 @@
 namespace cierzo {
 
 void advance_rebalance(JobRound& round, jobs::Job job);  // rebalance.cpp
+void advance_image_job(JobRound& round, jobs::Job job);  // image.cpp
+// Deletes each temporary resource that no running build uses.
+void delete_unused_build_vms(JobRound& round);
 
 struct JobKind {
   jobs::Kind kind;
@@ -16,6 +19,8 @@ struct JobKind {
 
 inline constexpr JobKind job_kinds[] = {
     {jobs::REBALANCE, advance_rebalance},
+    {jobs::IMPORT, advance_image_job},
+    {jobs::BUILD, advance_image_job},
 };
 
 }  // namespace cierzo

@@ -68,6 +68,15 @@ void TaskRunner::received(HostId from, const JobMessage& bytes) {
   send_status(id);
 }
 
+void TaskRunner::feed(const std::string& id, std::uint64_t number, std::string piece,
+                      std::function<void(bool)> done) {
+  const auto found = tasks_.find(id);
+  if (found == tasks_.end()) return done(false);
+  found->second->running.feed(number, std::move(piece), [this, done](bool is_taken) {
+    executor_.post(std::bind_front(done, is_taken));
+  });
+}
+
 void TaskRunner::start(const jobs::Task& task, std::uint64_t free_memory_kib) {
   Entry& made = *(tasks_[task.id()] = std::make_unique<Entry>(task));
   made.running.free_memory_kib = free_memory_kib;

@@ -30,6 +30,9 @@ class TaskRunner {
 
   // Handles a start, a poll or a cancellation. The caller has checked that `from` leads.
   void received(HostId from, const JobMessage& message);
+  // See RunningTask::feed(). `done` is called on the main loop.
+  void feed(const std::string& id, std::uint64_t number, std::string piece,
+            std::function<void(bool)> done);
 
  private:
   struct Entry;

@@ -1,14 +1,79 @@
 #include "agent/worker/jobs/task.hpp"
 
+#include <algorithm>
+#include <span>
+#include <utility>
+
 #include "resources/guest/qemu_agent_protocol.hpp"
 
 namespace cierzo {
+namespace {
+
+constexpr Duration input_silence_limit = std::chrono::seconds(30);
+constexpr Duration input_poll_interval = std::chrono::milliseconds(100);
+// These bound what the catalog stores of an error.
+constexpr std::size_t error_details_max = 30, error_detail_bytes_max = 512;
+
+}  // namespace
 
 void RunningTask::perform(const std::function<void(RunningTask&)>& work) {
-  const Outcome outcome = guarded([&] { work(*this); });
+  const Outcome outcome = guarded([&] {
+    try {
+      work(*this);
+    } catch (const TaskError& error) {
+      result.set_hint(readable(error.hint));
+      for (const std::string& detail :
+           std::span(error.details).last(std::min(error.details.size(), error_details_max)))
+        result.add_errors(readable(detail.substr(0, error_detail_bytes_max)));
+      refuse(error.message);
+    }
+  });
   result.set_state(outcome.ok() ? jobs::SUCCEEDED : jobs::FAILED);
   if (!outcome.ok()) result.set_message(readable(outcome.text));
+  const std::lock_guard lock(mutex_);
   ended_ = true;
+  if (const auto done = std::exchange(piece_done_, nullptr)) done(false);
+  piece_ = std::string();
+}
+
+void RunningTask::print(const std::string& line) {
+  const std::lock_guard lock(mutex_);
+  append_line(output_, line);
+}
+
+void RunningTask::report_step(const std::string& step, const std::string& progress) {
+  control.check();
+  const std::lock_guard lock(mutex_);
+  progress_ = progress;
+  if (step == control.progress().step) return;
+  control.begin_step(step);
+  append_line(output_, step);
+}
+
+void RunningTask::feed(std::uint64_t number, std::string piece, std::function<void(bool)> done) {
+  const std::lock_guard lock(mutex_);
+  if (ended_ || number != pieces_taken_) return done(number < pieces_taken_);
+  piece_ = std::move(piece);
+  // A client repeats its piece when it has given up waiting for the answer.
+  if (const auto earlier = std::exchange(piece_done_, std::move(done))) earlier(false);
+  piece_arrived_.notify_one();
+}
+
+void RunningTask::read_input(const std::function<void(std::string_view)>& consume) {
+  for (Duration silence{}; silence < input_silence_limit; silence += input_poll_interval) {
+    control.check();
+    std::unique_lock lock(mutex_);
+    if (!piece_arrived_.wait_for(lock, input_poll_interval, [this] { return bool(piece_done_); }))
+      continue;
+    const std::string piece = std::exchange(piece_, {});
+    ++pieces_taken_;
+    std::exchange(piece_done_, nullptr)(true);
+    lock.unlock();
+    if (piece.empty()) return;
+    consume(piece);
+    silence = {};
+  }
+  refuse("its upload stopped before it was complete; run the command again");
 }
 
 jobs::Status RunningTask::status(std::uint64_t lines_known) const {
@@ -21,6 +86,7 @@ jobs::Status RunningTask::status(std::uint64_t lines_known) const {
   } else {
     status.set_state(jobs::RUNNING);
     status.set_message(readable(progress.step));
+    status.set_progress(readable(progress_));
     status.set_bytes(progress.bytes);
     status.set_done_bytes(progress.done);
   }

@@ -118,11 +118,7 @@ HashedFile ImageImporter::capture(const std::vector<std::string>& words, const s
 }
 
 void ImageImporter::read(const std::string& path, const std::string& step, const Sink& sink) const {
-  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
-  struct stat status {};
-  if (!file || ::fstat(file.get(), &status) != 0) refuse_errno(path);
-  if (!S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode))
-    refuse(path + " is neither a file nor a block device");
+  const UniqueFd file = open_disk_source(path);
   const off_t size = ::lseek(file.get(), 0, SEEK_END);
   std::string piece(import_piece_bytes, '\0');
   for (off_t done = 0;;) {
@@ -145,10 +141,10 @@ HashedFile ImageImporter::download(const std::string& url, bool allow_http) cons
       "downloading", "url = " + json_string(url) + "\n");
 }
 
-HashedFile ImageImporter::copy(const std::string& path) const {
+HashedFile ImageImporter::copy(const std::string& path, const std::string& what) const {
   StagedFile file(directory_);
   Sha256 hash;
-  read(path, "copying " + fs::path(path).filename().string(), [&](std::string_view bytes) {
+  read(path, "copying the " + what, [&](std::string_view bytes) {
     file.append(bytes);
     hash.add(bytes);
   });
@@ -249,7 +245,7 @@ void ImageImporter::install(const StagedFile& disk, const std::string& name,
   if (kernel) {
     manifests::Hash sidecar;
     const auto add = [&](const std::string& key, const std::string& path) {
-      companions.emplace_back(name + "." + key, copy(path).file);
+      companions.emplace_back(name + "." + key, copy(path, key).file);
       sidecar.push_back({key, {name + "." + key, {}}, {}});
     };
     add("kernel", kernel->kernel);
@@ -273,6 +269,15 @@ void ImageImporter::install(const StagedFile& disk, const std::string& name,
     file.link_as(file_name);
   }
   disk.link_as(name);
+}
+
+UniqueFd open_disk_source(const std::string& path) {
+  UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
+  struct stat status {};
+  if (!file || ::fstat(file.get(), &status) != 0) refuse_errno(path);
+  if (!S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode))
+    refuse(path + " is neither a file nor a block device");
+  return file;
 }
 
 std::optional<DirectKernel> kernel_beside(const std::string& path) {

@@ -34,7 +34,7 @@ class ImageImporter {
   // Fetches an HTTP or HTTPS URL. It follows a redirect to HTTP only with `allow_http`.
   [[nodiscard]] HashedFile download(const std::string& url, bool allow_http) const;
   // Copies a file or a block device. Later checks apply to the copy, which nobody else can change.
-  [[nodiscard]] HashedFile copy(const std::string& path) const;
+  [[nodiscard]] HashedFile copy(const std::string& path, const std::string& what = "file") const;
   [[nodiscard]] std::string sha512_of(const StagedFile& file) const;
 
   // Unpacks and converts an untrusted file. A qcow2 image stays as it is, and so keeps its
@@ -69,6 +69,9 @@ class ImageImporter {
   std::string directory_;
   Observer observer_;
 };
+
+// Opens a file or a block device for reading, and refuses anything else.
+[[nodiscard]] UniqueFd open_disk_source(const std::string& path);
 
 // Returns the kernel that the sidecar PATH.yaml of an image names, if there is a sidecar.
 // Refuses files outside the image's own directory.

@@ -79,6 +79,38 @@ TEST_F(ImageClaimTest, AnUnusableFileIsExplainedInsteadOfCalledMissing) {
   EXPECT_NE(ask("GET", "/v1/images")->body.find("cannot be used: it is a VMDK"), plan.npos);
 }
 
+TEST_F(ImageClaimTest, ABuildIsListedAndItsCancellationIsStored) {
+  const auto commit = [this] {
+    for (const auto& changes : std::exchange(written_, {}))
+      catalog_.entries[changes.at(0).key] = changes.at(0).value.value();
+    leader_->catalog_changed(catalog_);
+  };
+  store(plain("shop", "10.0.0.5"));
+  const auto build = [this](const std::string& resource) {
+    return ask("POST", "/v1/images/build",
+               R"({"image": "a.qcow2", "host": "node1", "resource": ")" + resource + "\"}")
+        .value();
+  };
+  EXPECT_EQ(build("shop").status, 400) << "the build would replace and delete it";
+  const std::string id =
+      std::get<api::JobRow>(api::from_json<api::JobRow>(build("build-a").body)).id();
+  commit();
+  const auto listed =
+      std::get<api::JobsView>(api::from_json<api::JobsView>(ask("GET", "/v1/jobs")->body));
+  ASSERT_EQ(listed.jobs_size(), 1);
+  EXPECT_EQ(listed.jobs(0).kind() + " " + listed.jobs(0).subject(), "build a.qcow2");
+  EXPECT_EQ(ask("POST", "/v1/jobs/other/cancel")->status, 404);
+  EXPECT_EQ(ask("POST", "/v1/jobs/" + id + "/cancel")->status, 200);
+  EXPECT_NE(written_.at(0).at(0).value->find("it was canceled by"), std::string::npos);
+}
+
+TEST(ImageJobs, NeedAnAdmin) {
+  for (const auto& [method, path] : {std::pair{"POST", "/v1/images/import"},
+                                     {"POST", "/v1/images/build"},
+                                     {"PUT", "/v1/jobs/a/input"}})
+    EXPECT_EQ(std::get<api::Target>(api::parse_target(method, path)).route->role, api::Role::admin);
+}
+
 TEST(TemporaryResources, HaveNoHistory) {
   Revision revision;
   revision.resource.name = ResourceName{"build"};

@@ -32,7 +32,7 @@ TEST(RouteTable, OnlyKnownPostsAreReads) {
     EXPECT_TRUE(route.path == "/v1/plan" || route.path == "/v1/plan/host-loss" ||
                 route.path == "/v1/backups/list" || route.path == "/v1/cloud-check" ||
                 route.path == "/v1/host/cancel-migrations" ||  // It is idempotent.
-                route.path.ends_with("/logs") || route.path.ends_with("/renew"))
+                route.path.ends_with("/logs") || route.path.ends_with("/input"))
         << route.path;
   }
 }
@@ -42,10 +42,9 @@ TEST(RouteTable, SuggestsValidPathsAndMethods) {
     const auto view = from_json<ErrorView>(std::get<ApiResponse>(parse_target(method, path)).body);
     return std::get<ErrorView>(view).error() + "|" + std::get<ErrorView>(view).hint();
   };
-  EXPECT_EQ(
-      refusal("POST", "/v1/resources/a/b"),
-      "/v1/resources/a/b: no such path|valid endings: stop, start, scale, retry, renew, outputs, "
-      "history, seats, reset");
+  EXPECT_EQ(refusal("POST", "/v1/resources/a/b"),
+            "/v1/resources/a/b: no such path|valid endings: stop, start, scale, retry, outputs, "
+            "history, seats, reset");
   EXPECT_EQ(refusal("POST", "/v1/instances/a"),
             "/v1/instances/a: no such path|valid endings: exec, logs, console");
   EXPECT_EQ(refusal("GET", "/v1/resources/a/stop"),

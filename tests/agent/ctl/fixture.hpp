@@ -96,9 +96,10 @@ class Ctl : public testing::Test {
   std::string out_, err_;
   bool color_ = false;
   test::ScratchDirectory directory_;
+  // Answers the requests for which it returns a response, instead of the script.
+  std::function<std::optional<ApiResponse>(const api::ApiRequest&)> intercept_;
 
- private:
-  ApiResponse next(const api::ApiRequest& request) {
+  ApiResponse scripted_answer(const api::ApiRequest& request) {
     const std::lock_guard lock(mutex_);
     requests_.push_back(request);
     const std::string key = request.method + " " + request.target;
@@ -109,11 +110,14 @@ class Ctl : public testing::Test {
     return answer;
   }
 
+ private:
   std::mutex mutex_;
   std::map<std::string, std::deque<ApiResponse>> answers_;
   std::vector<api::ApiRequest> requests_;
-  test::ApiServer server_{
-      [this](const api::ApiRequest& request, const api::Answer& answer) { answer(next(request)); }};
+  test::ApiServer server_{[this](const api::ApiRequest& request, const api::Answer& answer) {
+    const auto intercepted = intercept_ ? intercept_(request) : std::nullopt;
+    answer(intercepted ? *intercepted : scripted_answer(request));
+  }};
 };
 
 }  // namespace cierzo::ctl

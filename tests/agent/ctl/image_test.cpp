@@ -1,5 +1,9 @@
-// `agentctl image import` and `image build` against a scripted agent, and the commands of a build
-// in this machine's shell. tests/system/storage/test_image_commands.py builds with real VMs.
+// `agentctl image import` and `image build` with their real tasks and a scripted cluster, and the
+// commands of a build in this machine's shell. tests/system/storage/test_image_commands.py builds
+// with real VMs.
+#include <future>
+
+#include "agent/images/tasks.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
@@ -19,6 +23,45 @@ class ImageCommands : public Ctl {
                                  "images {image: 'disk.qcow2' host: 'node1' sha256: 'aa'}"
                                  "images {image: 'debian-12.qcow2' host: 'node2' sha256: 'bb'}"));
     script("POST /v1/images", message<api::ImageView>("image: 'disk.qcow2' change: created"));
+    intercept_ = [this](const api::ApiRequest& request) { return serve_job(request); };
+  }
+  // Plays the leader and the runner for the job "j".
+  std::optional<ApiResponse> serve_job(const api::ApiRequest& request) {
+    const std::string& target = request.target;
+    api::JobRow row;
+    row.set_id("j");
+    if (target.starts_with("/v1/images/")) {
+      const auto asked = std::get<0>(api::from_json<api::ImageJobRequest>(request.body));
+      jobs::Task task;
+      task.set_image(asked.image());
+      task.set_resource(asked.resource());
+      thread_ = {};
+      const auto perform =
+          target.ends_with("build") ? images::perform_build : images::perform_import;
+      thread_ = std::jthread([this, perform, &running = task_.emplace(task)] {
+        running.perform([&](RunningTask&) { perform(running, tasks_server_.socket()); });
+      });
+      return ApiResponse{200, api::to_json(row)};
+    }
+    if (!target.starts_with("/v1/jobs/j")) return std::nullopt;
+    const std::uint64_t after = std::stoull(target.substr(target.find('=') + 1));
+    if (request.method == "PUT") {
+      std::promise<bool> taken;
+      task_->feed(after, request.body, [&](bool is_taken) { taken.set_value(is_taken); });
+      if (!taken.get_future().get()) return api::refused("not taken", {});
+      // The first answer to each piece is lost.
+      return answered_.insert(after).second ? api::no_leader("lost") : ApiResponse{200, "{}"};
+    }
+    const jobs::Status status = task_->status(after);
+    if (has_ended(status.state()))
+      row.set_state(status.state() == jobs::FAILED ? api::JobState::failed
+                                                   : api::JobState::succeeded);
+    row.set_message(status.message());
+    row.set_hint(status.hint());
+    *row.mutable_errors() = status.errors();
+    *row.mutable_output() = status.output().lines();
+    row.set_output_end(api::to_number(status.output().end()));
+    return ApiResponse{200, api::to_json(row)};
   }
   void expect_error(const std::string& words) {
     EXPECT_NE(err_.find(words), std::string::npos) << err_;
@@ -27,13 +70,19 @@ class ImageCommands : public Ctl {
   std::string origin_of(const std::string& recipe) {
     script("POST /v1/images",
            message<api::ImageView>("image: 'a.qcow2' change: unchanged host: 'node2'"));
-    EXPECT_EQ(run({"image", "build", recipe}), exit_done) << err_;
+    EXPECT_EQ(run({"image", "build", "--name", "a.qcow2", recipe}), exit_done) << err_;
     EXPECT_EQ(out_, "a.qcow2: unchanged, already on node2\n");
     return std::get<api::ImageClaim>(api::from_json<api::ImageClaim>(last_request().body)).origin();
   }
 
   const std::string images_ = directory_.path + "/images";
   const std::string disk_ = std::string(4096, '\1');
+  test::ApiServer tasks_server_{[this](const api::ApiRequest& request, const api::Answer& answer) {
+    answer(scripted_answer(request));
+  }};
+  std::optional<RunningTask> task_;
+  std::set<std::uint64_t> answered_;
+  std::jthread thread_;
 };
 
 TEST_F(ImageCommands, ImportVerifiesTheChecksum) {
@@ -46,6 +95,38 @@ TEST_F(ImageCommands, ImportVerifiesTheChecksum) {
   EXPECT_EQ(run({"image", "import", "--sha256", sha256(disk_), source}), exit_done) << err_;
   EXPECT_TRUE(out_.ends_with("disk.qcow2: imported on node1\n")) << out_;
   EXPECT_TRUE(file_text(images_ + "/disk.qcow2").starts_with("QFI"));
+}
+
+TEST_F(ImageCommands, AFileOfSeveralPiecesArrivesWholeWithItsKernel) {
+  std::string content;
+  for (int i = 0; content.size() < 3 << 20; ++i) content += std::to_string(i) + '\1';
+  content.resize((5 << 20) / 2);
+  file("linux", "kernel");
+  file("ram", "initrd");
+  file("disk.raw.yaml", "{kernel: linux, initrd: ram}");
+  EXPECT_EQ(
+      run({"image", "import", "--sidecar", "--sha256", sha256(content), file("disk.raw", content)}),
+      exit_done)
+      << err_;
+  EXPECT_EQ(file_text(images_ + "/disk.qcow2.kernel"), "kernel");
+  EXPECT_EQ(file_text(images_ + "/disk.qcow2.initrd"), "initrd");
+}
+
+TEST_F(ImageCommands, TheTaskOpensNoFileThatItsInputNames) {
+  const std::string secret = file("secret.raw", disk_);
+  RunningTask running({});
+  api::ImportInput input;
+  input.set_url("file://" + secret);
+  std::jthread task([&] {
+    running.perform([&](RunningTask&) { images::perform_import(running, tasks_server_.socket()); });
+  });
+  std::promise<bool> taken;
+  running.feed(0, api::to_json(input), [&](bool is_taken) { taken.set_value(is_taken); });
+  ASSERT_TRUE(taken.get_future().get());
+  running.feed(1, "", [](bool) {});
+  task.join();
+  EXPECT_NE(running.status(0).message().find("downloading failed"), std::string::npos);
+  EXPECT_TRUE(std::filesystem::is_empty(images_));
 }
 
 TEST_F(ImageCommands, AnImportIsPrivateAndIgnoresAPlantedSidecar) {

@@ -13,6 +13,7 @@ from harness.samples import images_of
 
 ADDRESS = "10.77.6.9"
 SLOW = [{"run": "echo waiting; sleep 600"}]
+WAITS_FOR_THE_TEST = [{"run": "echo waiting; until [ -e /run/go ]; do sleep 1; done"}]
 
 
 @pytest.fixture(scope="module", name="cluster")
@@ -32,13 +33,19 @@ def recipe(cluster, image, steps):
         {"image": image, "base": "base.qcow2", "ip": ADDRESS, "vm_mem": "128 MiB", "steps": steps}))
 
 
-def begin_slow_build(cluster, host):
+def begin_slow_build(cluster, host, image="slow.qcow2", steps=None):
     """Returns the agentctl process of a build whose script is running."""
-    command = cluster.agentctl_command(host, "image", "build", recipe(cluster, "slow.qcow2", SLOW))
+    command = cluster.agentctl_command(host, "image", "build", recipe(cluster, image, steps or SLOW))
     # pylint: disable-next=consider-using-with
     process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     assert any("| waiting" in line for line in process.stdout)
     return process
+
+
+def last_job(cluster):
+    """The row of the newest job in `agentctl jobs`."""
+    rows = json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "jobs"))["jobs"]
+    return [row for row in rows if row["id"]][-1]
 
 
 def kill(process, number):
@@ -132,20 +139,39 @@ def test_a_failed_build_shows_the_output_and_leaves_nothing(cluster):
     assert not leftovers(cluster, "failed")
 
 
-def test_an_interrupted_build_cleans_up_before_it_ends(cluster):
+def test_an_interrupted_build_continues_until_it_is_canceled(cluster):
     process = begin_slow_build(cluster, cluster.host(1))
     kill(process, signal.SIGINT)
-    assert "interrupted" in process.communicate(timeout=90)[0]
+    output = process.communicate(timeout=10)[0]
+    job = last_job(cluster)
+    assert f"agentctl job cancel {job['id']}" in output and job["state"] == "running"
+    assert "it was canceled by root" in cluster.agentctl(cluster.host(2), "job", "cancel", job["id"],
+                                                         seconds=90)
     assert not leftovers(cluster, "slow")
 
 
-def test_the_cluster_cleans_up_after_a_killed_build_but_not_before(cluster):
-    process = begin_slow_build(cluster, cluster.host(1))
-    with pytest.raises(subprocess.TimeoutExpired):
-        process.wait(timeout=35)  # Longer than the lease.
+def test_a_build_survives_a_killed_agentctl_and_a_leader_change(cluster):
+    host, other = cluster.host(1), cluster.host(2)
+    process = begin_slow_build(cluster, host, "kept.qcow2", WAITS_FOR_THE_TEST)
     kill(process, signal.SIGKILL)
     process.communicate(timeout=10)
-    cluster.wait_until(lambda: not leftovers(cluster, "slow"), 90, "the build is deleted", poll=1)
+    cluster.make_leader(other if cluster.leader() is not other else host)
+    job = last_job(cluster)
+    assert (job["kind"], job["subject"], job["user"]) == ("build", "kept.qcow2", "root on node1")
+    cluster.agentctl(other, "exec", f"{job['resource']}-vm-1", "--", "touch", "/run/go")
+    output = cluster.agentctl(other, "job", "wait", job["id"], seconds=120)
+    assert "| waiting" in output and output.endswith("built on node1\n")
+    assert (images_of(host) / "kept.qcow2").exists() and not leftovers(cluster, "none")
+
+
+def test_a_build_fails_and_leaves_nothing_when_its_agent_is_restarted(cluster):
+    host = cluster.host(1)
+    cluster.make_leader(host)
+    process = begin_slow_build(cluster, host)
+    cluster.restart_agent(host)
+    output = process.communicate(timeout=90)[0]
+    assert "image build failed: the agent was restarted" in output, output
+    assert not leftovers(cluster, "slow")
 
 
 def test_the_cluster_cleans_up_after_the_leader_is_lost_during_its_build(cluster):
@@ -155,5 +181,6 @@ def test_the_cluster_cleans_up_after_the_leader_is_lost_during_its_build(cluster
     host.power_cut()
     process.communicate(timeout=10)
     cluster.wait_until(lambda: not cluster.status()["resources"], 90, "the build is deleted", poll=1)
+    cluster.wait_until(lambda: last_job(cluster)["state"] == "failed", 10, "the job has failed")
     cluster.boot(host)
     cluster.wait_until(lambda: not leftovers(cluster, "slow"), 60, "its disk is collected", poll=1)

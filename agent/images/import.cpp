@@ -1,0 +1,91 @@
+// The task of `agentctl image import`: downloads or receives an image, verifies it, converts it to
+// qcow2 and adds it to this host's image directory. It opens no path that its input names.
+#include <algorithm>
+#include <filesystem>
+
+#include "agent/images/image_directory.hpp"
+#include "agent/images/tasks.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/os/files.hpp"
+#include "resources/storage/image_format.hpp"
+
+namespace cierzo::images {
+namespace {
+
+// Stores the next file of the input. `bytes` is its size, or 0 for a file that gets no step.
+HashedFile receive_file(RunningTask& running, const std::string& directory,
+                        const std::string& step = {}, std::uint64_t bytes = 0) {
+  StagedFile file(directory);
+  Sha256 hash;
+  running.read_input([&](std::string_view piece) {
+    file.append(piece);
+    hash.add(piece);
+    if (bytes > 0) running.report_step(step, progress(std::min(file.size(), bytes), bytes));
+  });
+  return {std::move(file), hash.end()};
+}
+
+void require_checksum(const api::ImportInput& input, const char* kind, const std::string& actual,
+                      const std::string& expected) {
+  if (actual == expected) return;
+  throw TaskError{input.source() + " has the wrong " + kind + " checksum; nothing was imported",
+                  "check that the checksum is for this version of the file, before it is unpacked",
+                  {"expected: " + expected, "actual:   " + actual}};
+}
+
+// An existing image never changes, so an import cannot add a kernel to it.
+void require_imported_kernel(const std::string& images, const std::string& name) {
+  const std::string path = images + "/" + name;
+  if (!path_exists(path) || path_exists(path + ".yaml")) return;
+  throw TaskError{name + " already exists without a kernel, and is never replaced",
+                  "import it with --name " + next_image_name(name)};
+}
+
+api::ImageView import_image(RunningTask& running, const api::ImportInput& input,
+                            const AgentClient& agent) {
+  const std::string& name = running.task.image();
+  const ImageDirectory directory(agent, std::bind_front(&RunningTask::report_step, &running));
+  const std::string& images = directory.host().images();
+  if (input.kernel()) require_imported_kernel(images, name);
+  const std::string expected = input.sha256().empty() ? input.sha512() : input.sha256();
+  if (!expected.empty()) {
+    if (auto existing = directory.find(name, expected)) return *existing;
+  }
+  const ImageImporter& importer = directory.importer();
+  const std::string copying =
+      "copying " + std::filesystem::path(input.source()).filename().string();
+  HashedFile fetched = input.url().empty()
+                           ? receive_file(running, images, copying, api::to_integer(input.bytes()))
+                           : importer.download(input.url(), !expected.empty());
+  // The client may end once it has sent everything, so these come before the slow steps.
+  std::optional<HashedFile> kernel_file, initrd_file;
+  if (input.kernel()) kernel_file = receive_file(running, images);
+  if (input.initrd()) initrd_file = receive_file(running, images);
+  if (!input.sha256().empty()) require_checksum(input, "SHA-256", fetched.sha256, input.sha256());
+  if (!input.sha512().empty())
+    require_checksum(input, "SHA-512", importer.sha512_of(fetched.file), input.sha512());
+  const std::string origin = expected.empty() ? fetched.sha256 : expected;
+  if (expected.empty()) {
+    if (!input.url().empty())
+      running.print("warning: no checksum was given; the download has the SHA-256 " + origin);
+    if (auto existing = directory.find(name, origin)) return *existing;
+  }
+  std::optional<DirectKernel> kernel;
+  if (kernel_file)
+    kernel = {kernel_file->file.path(), initrd_file ? initrd_file->file.path() : "",
+              input.cmdline()};
+  return directory.add(name, origin, importer.to_qcow2(std::move(fetched)), kernel);
+}
+
+}  // namespace
+
+void perform_import(RunningTask& running, const std::string& socket) {
+  api::ImportInput input;
+  read_json_input(running, input);
+  const Outcome outcome = guarded([&] {
+    set_image_result(running, import_image(running, input, {socket, running.control}), "imported");
+  });
+  if (!outcome.ok()) refuse(input.source() + ": " + outcome.text);
+}
+
+}  // namespace cierzo::images

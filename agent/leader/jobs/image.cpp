@@ -1,0 +1,94 @@
+// The jobs of `agentctl image import` and `image build`. One task does the work (agent/images). The
+// leader follows it, and deletes the VM of a build however the task ends.
+#include <algorithm>
+
+#include "agent/leader/jobs/kinds.hpp"
+#include "agent/proto/codec.hpp"
+
+namespace cierzo {
+namespace {
+
+// A VM on a lost host is deleted later, and its job does not wait for that.
+constexpr Duration build_vm_deletion_limit = std::chrono::minutes(2);
+
+void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
+  const auto& resources = round.deps.desired.resources();
+  const auto vm = resources.find({job.resource()});
+  if (vm != resources.end() && vm->second.resource->temporary) {
+    const bool is_late = round.coordinator.record_wait(job, {}, build_vm_deletion_limit);
+    round.coordinator.live(job).note =
+        "deleting the build VM; a guest that does not shut down delays this by 30 s";
+    if (job.state() != jobs::DELETING) {
+      job.set_state(jobs::DELETING);
+      return round.put(job);
+    }
+    if (!is_late) return;
+    job.add_warnings(job.resource() + " still exists; the cluster will delete it");
+  }
+  round.finish(job, job.task_failed() ? jobs::FAILED : jobs::SUCCEEDED, job.message());
+}
+
+}  // namespace
+
+void advance_image_job(JobRound& round, jobs::Job job) {
+  if (job.state() == jobs::DELETING) return finish_once_vm_is_deleted(round, std::move(job));
+  JobCoordinator& coordinator = round.coordinator;
+  const std::string canceled = coordinator.cancel_reason(job), id = task_id(job, 0);
+  // The task has the job's only input, so it is never started again once it was seen to run.
+  const bool may_start = job.state() == jobs::WAITING && canceled.empty();
+  for (const auto& [other_id, other] : round.jobs) {
+    if (may_start && other.image() == job.image() && other.number() < job.number() &&
+        !has_ended(other.state())) {
+      coordinator.live(job).note = "waiting for the earlier job " + other_id + " to end";
+      return;
+    }
+  }
+  coordinator.live(job).note.clear();
+  // A canceled task is followed to its end, because it may have installed the image.
+  if (!canceled.empty()) coordinator.cancel_tasks(job);
+  const std::function<jobs::Task()> make_task = [&] {
+    jobs::Task task;
+    task.set_id(id);
+    task.set_kind(job.kind());
+    task.set_image(job.image());
+    task.set_resource(job.resource());
+    return task;
+  };
+  jobs::Status status =
+      coordinator.track(id, {job.parts(0).host()}, may_start ? make_task : nullptr);
+  if (!may_start && coordinator.is_unknown_to_host(id)) {
+    status.set_state(jobs::FAILED);
+    status.set_message("the agent was restarted");
+  }
+  if (status.state() == jobs::RUNNING && job.state() == jobs::WAITING) {
+    job.set_state(jobs::RUNNING);
+    job.set_started_at(round.deps.wall_seconds());
+    round.put(job);
+  }
+  if (!has_ended(status.state())) return;
+  job.set_task_failed(status.state() == jobs::FAILED);
+  job.set_message(job.task_failed() && !canceled.empty() ? canceled : status.message());
+  job.set_hint(status.hint());
+  *job.mutable_errors() = status.errors();
+  job.set_result(status.result());
+  finish_once_vm_is_deleted(round, std::move(job));
+}
+
+void delete_unused_build_vms(JobRound& round) {
+  for (const auto& [name, desired] : round.deps.desired.resources()) {
+    const Resource& resource = *desired.resource;
+    const auto uses_it = [&resource](const auto& entry) {
+      const jobs::Job& job = entry.second;
+      return job.kind() == jobs::BUILD && job.resource() == resource.name.value &&
+             (job.state() == jobs::WAITING || job.state() == jobs::RUNNING);
+    };
+    if (!resource.temporary || resource.ensure == Ensure::absent ||
+        std::ranges::any_of(round.jobs, uses_it))
+      continue;
+    Resource deleted = resource;
+    deleted.ensure = Ensure::absent;
+    round.changes[resource_key(name)] = encode_resource(deleted);
+  }
+}
+
+}  // namespace cierzo

@@ -1,0 +1,241 @@
+// Tests the jobs of successive leaders against one catalog and a scripted host, in virtual time.
+#include <gtest/gtest.h>
+
+#include "agent/leader/jobs/coordinator.hpp"
+#include "agent/proto/codec.hpp"
+#include "resources/schema/type_parser.hpp"
+#include "tests/support/virtual_executor.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, LeaderObserver {
+ protected:
+  Jobs() { change_leader(); }
+
+  void declare(const std::string& name, bool temporary) {
+    const std::map<std::string, std::string> files = {
+        {"type.yaml", "type: one\nsummary: One VM\nroles:\n  vm: {count: 1}\n"}};
+    Resource resource;
+    resource.name = {name};
+    resource.type = "one";
+    resource.type_digest = read_type(files, "one").type.value().digest;
+    resource.roles[{"vm"}].slots = {{"10.0.0.1", "a.qcow2", 1}};
+    resource.temporary = temporary;
+    commit({{type_key(resource.type_digest), encode_type_files(files)},
+            {resource_key(resource.name), encode_resource(resource)}});
+  }
+  ClusterState cluster() const {
+    ClusterState state;
+    state.desired = desired_.list();
+    for (const std::uint32_t id : {1U, 2U}) {
+      HostView& host = state.hosts.emplace_back();
+      host.id = {id};
+      host.name = "node" + std::to_string(id);
+      host.state = HostState::online;
+      host.inventory_known = has_reports_;
+    }
+    state.observed = vms_;
+    return state;
+  }
+  void change_leader() {
+    leader_.emplace(JobDependencies{executor_, *this, *this, *this, *this, desired_, "cluster",
+                                    [] { return true; }, [this] { return cluster(); },
+                                    [this] { return 1000 + executor_.now() / 1s; }, nullptr});
+    commit({});
+  }
+  void commit(const std::vector<election::CatalogChange>& changes) {
+    for (const auto& change : changes) {
+      catalog_.entries.erase(change.key);
+      if (change.value) catalog_.entries[change.key] = *change.value;
+    }
+    desired_.update(catalog_);
+    leader_->catalog_changed(catalog_);
+  }
+  void run_for(Duration duration) {
+    for (const Time end = executor_.now() + duration; executor_.now() < end;) {
+      leader_->tick();
+      executor_.run_for(500ms);
+    }
+  }
+  void store(const jobs::Job& stored) {
+    commit({{job_key(stored.id()), stored.SerializeAsString()}});
+    run_for(2s);
+  }
+  void begin_build(const std::string& id) {
+    jobs::Job build = leader_->make_job(id, jobs::BUILD);
+    build.set_image("new.qcow2");
+    build.set_resource("build-" + id);
+    build.add_parts()->set_host(1);
+    store(build);
+    if (tasks_.contains(id + ".0")) declare("build-" + id, true);
+  }
+  jobs::Job job(const std::string& id) const { return leader_->records().at(id); }
+  Ensure ensure(const std::string& name) const {
+    return desired_.resources().at({name}).resource->ensure;
+  }
+  void complete_deletion(const std::string& name) {
+    commit({{resource_key({name}), std::nullopt}});
+    run_for(1s);
+  }
+
+  VirtualExecutor executor_;
+  election::Catalog catalog_;
+  Desired desired_;
+  std::vector<Observed> vms_;
+  bool has_reports_ = true;
+  std::optional<JobCoordinator> leader_;
+  std::map<std::string, jobs::Status> tasks_;  // Those of the host.
+  std::set<std::string> canceled_;
+  int starts_ = 0;
+  bool silent_ = false;
+
+ private:
+  bool send(HostId to, const PeerMessage& sent) override {
+    jobs::Message message, reply;
+    message.ParseFromString(std::get<JobMessage>(sent).bytes);
+    if (message.has_cancel()) canceled_.insert(message.cancel());
+    if (silent_ || message.has_cancel()) return true;
+    const std::string id = message.has_start() ? message.start().id() : message.poll();
+    if (message.has_start() && !tasks_.contains(id)) {
+      tasks_[id].set_state(jobs::RUNNING);
+      ++starts_;
+    }
+    jobs::Status& status = *reply.mutable_status();
+    if (tasks_.contains(id)) status = tasks_[id];
+    status.set_id(id);
+    *status.mutable_output() = output_after(status.output(), message.output_after());
+    executor_.post([this, to, reply] { leader_->received(to, {reply.SerializeAsString()}); });
+    return true;
+  }
+  void write(std::vector<election::CatalogChange> changes, WriteDone done) override {
+    commit(changes);
+    done(WriteOutcome::committed, "");
+  }
+  void change_members(std::vector<election::Member>, HostId, WriteDone) override {}
+  void confirm_lost(const std::vector<HostId>&, bool, WriteDone) override {}
+  bool is_writing() const override { return false; }
+  void add(const std::string&, const std::string&, const std::string&) override {}
+};
+
+TEST_F(Jobs, ABuildSurvivesALeaderChangeAndEndsOnlyAfterItsVm) {
+  begin_build("a");
+  append_line(*tasks_["a.0"].mutable_output(), "one");
+  run_for(1min);
+  change_leader();
+  append_line(*tasks_["a.0"].mutable_output(), "two");
+  run_for(1min);
+  EXPECT_EQ(starts_, 1);
+  EXPECT_EQ(ensure("build-a"), Ensure::running);
+  EXPECT_EQ(leader_->output(job("a")).lines_size(), 2);
+
+  tasks_["a.0"].set_state(jobs::SUCCEEDED);
+  run_for(5s);
+  EXPECT_EQ(ensure("build-a"), Ensure::absent);
+  EXPECT_FALSE(has_ended(job("a").state()));
+  change_leader();
+  complete_deletion("build-a");
+  EXPECT_EQ(job("a").state(), jobs::SUCCEEDED);
+}
+
+TEST_F(Jobs, ABuildFailsAndLosesItsVmWhenTheLeaderRestartsOnItsHost) {
+  begin_build("a");
+  tasks_.clear();
+  change_leader();
+  run_for(2s);
+  EXPECT_EQ(starts_, 1);
+  EXPECT_EQ(ensure("build-a"), Ensure::absent);
+  complete_deletion("build-a");
+  EXPECT_EQ(job("a").state(), jobs::FAILED);
+  EXPECT_EQ(job("a").message(), "the agent was restarted");
+}
+
+TEST_F(Jobs, ABuildOnASilentHostEndsEvenIfItsVmCannotBeDeleted) {
+  begin_build("a");
+  silent_ = true;
+  run_for(3min);
+  EXPECT_EQ(ensure("build-a"), Ensure::absent);
+  EXPECT_EQ(job("a").message(), "no response for 20 s");
+  EXPECT_EQ(job("a").state(), jobs::FAILED);
+  EXPECT_EQ(job("a").warnings_size(), 1);
+}
+
+TEST_F(Jobs, ACanceledTaskThatStillSucceedsIsReportedAsSucceeded) {
+  begin_build("a");
+  jobs::Job canceled = job("a");
+  canceled.set_canceled("it was canceled by alice");
+  store(canceled);
+  EXPECT_TRUE(canceled_.contains("a.0"));
+  EXPECT_EQ(job("a").state(), jobs::RUNNING);
+  tasks_["a.0"].set_state(jobs::SUCCEEDED);
+  complete_deletion("build-a");
+  EXPECT_EQ(job("a").state(), jobs::SUCCEEDED);
+}
+
+TEST_F(Jobs, TwoJobsOfOneImageRunInTurn) {
+  begin_build("b");
+  begin_build("a");
+  EXPECT_EQ(leader_->progress(job("a")).message(), "waiting for the earlier job b to end");
+  EXPECT_EQ(starts_, 1);
+  tasks_["b.0"].set_state(jobs::FAILED);
+  complete_deletion("build-b");
+  run_for(1s);
+  EXPECT_EQ(job("a").state(), jobs::RUNNING);
+}
+
+TEST_F(Jobs, OnlyATemporaryResourceIsDeletedWithoutAJob) {
+  declare("shop", false);
+  declare("build-old", true);
+  run_for(1s);
+  EXPECT_EQ(ensure("shop"), Ensure::running);
+  EXPECT_EQ(ensure("build-old"), Ensure::absent);
+}
+
+TEST_F(Jobs, RebalanceFailsIfTheVmIsStillOnItsHostButNotBeforeTheHostsHaveReported) {
+  declare("web", false);
+  jobs::Job moves = leader_->make_job("a", jobs::REBALANCE);
+  moves.mutable_rebalance()->set_moving("web-vm-1");
+  moves.mutable_rebalance()->set_from(1);
+  moves.mutable_rebalance()->set_to(2);
+  has_reports_ = false;
+  store(moves);
+  EXPECT_FALSE(has_ended(job("a").state()));
+  has_reports_ = true;
+  Observed& vm = vms_.emplace_back();
+  vm.name = {"web-vm-1"};
+  vm.resource = {"web"};
+  vm.host = {1};
+  vm.presence = Presence::present;
+  vm.incarnation = {{1, {1}}, 1};
+  run_for(1s);
+  EXPECT_TRUE(
+      job("a").message().starts_with("web-vm-1 did not move to node2, and is still on node1"))
+      << job("a").message();
+}
+
+TEST_F(Jobs, RebalanceFailsIfAnApprovedMoveIsNoLongerPlanned) {
+  jobs::Job moves = leader_->make_job("a", jobs::REBALANCE);
+  moves.mutable_rebalance()->add_approved("web-vm-1");
+  store(moves);
+  EXPECT_TRUE(job("a").message().starts_with("web-vm-1 was not moved")) << job("a").message();
+  EXPECT_FALSE(catalog_.entries.contains(move_key));
+}
+
+TEST(JobOutput, KeepsItsNumberingWhenLinesAreRepeatedOrLost) {
+  jobs::Output task, leader;
+  append_line(task, "\x1b[2Jfirst");
+  merge_output(leader, task);
+  merge_output(leader, task);
+  ASSERT_EQ(leader.lines_size(), 1);
+  EXPECT_EQ(leader.lines(0), "first");
+  for (int i = 1; i < 1500; ++i) append_line(task, std::to_string(i));
+  merge_output(leader, task);
+  EXPECT_EQ(leader.lines(0), "500");
+  EXPECT_EQ(output_after(leader, 1499).lines(0), "1499");
+  EXPECT_TRUE(output_after(leader, 2000).lines().empty());
+}
+
+}  // namespace
+}  // namespace cierzo
