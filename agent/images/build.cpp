@@ -70,7 +70,8 @@ void perform_build(RunningTask& running, const std::string& socket) {
   std::size_t number = 0;
   for (const api::BuildInput::Step& step : input.steps()) {
     running.report_step("step " + std::to_string(++number) + " of " +
-                        std::to_string(input.steps_size()) + ": " + step.label());
+                        std::to_string(input.steps_size()));
+    running.print(step.label());  // Readers see the step, but a script may contain a password.
     vm.run(step, number);
   }
   vm.seal();

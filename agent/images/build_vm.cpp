@@ -96,7 +96,9 @@ std::string BuildVm::call(const GuestCall& call) {
     if (!failure) {
       if (ended.exit_code() == 0) return ended.output();
       if (ended.exit_code() != guest_restarted_status)
-        throw TaskError{"in the build VM: " + brief(strip_control_characters(ended.errors()))};
+        throw TaskError{"a command failed in the build VM",
+                        {},
+                        {brief(strip_control_characters(ended.errors()))}};
       throw TaskError{"the build VM has restarted",
                       "a step must not reboot the guest; for other causes see: agentctl events"};
     }

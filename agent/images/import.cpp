@@ -25,6 +25,18 @@ HashedFile receive_file(RunningTask& running, const std::string& directory,
   return {std::move(file), hash.end()};
 }
 
+// Every reader sees a job's error. Credentials, a query and the directories of a share link can all
+// be secret, so only the host and the file's name are kept.
+std::string without_secrets(const std::string& url) {
+  const std::size_t scheme_end = url.find("://");
+  if (scheme_end == url.npos) return "the URL";
+  const std::string rest = url.substr(scheme_end + 3, url.find_first_of("?#") - scheme_end - 3);
+  const std::size_t path = std::min(rest.find('/'), rest.size()), name = rest.rfind('/');
+  const std::string authority = rest.substr(0, path);
+  return url.substr(0, scheme_end + 3) + authority.substr(authority.rfind('@') + 1) +
+         (name == rest.npos ? "" : (name == path ? "" : "/...") + rest.substr(name));
+}
+
 void require_checksum(const api::ImportInput& input, const char* kind, const std::string& actual,
                       const std::string& expected) {
   if (actual == expected) return;
@@ -82,6 +94,7 @@ api::ImageView import_image(RunningTask& running, const api::ImportInput& input,
 void perform_import(RunningTask& running, const std::string& socket) {
   api::ImportInput input;
   read_json_input(running, input);
+  if (!input.url().empty()) input.set_source(without_secrets(input.url()));
   const Outcome outcome = guarded([&] {
     set_image_result(running, import_image(running, input, {socket, running.control}), "imported");
   });

@@ -13,6 +13,7 @@ constexpr Duration input_silence_limit = std::chrono::seconds(30);
 constexpr Duration input_poll_interval = std::chrono::milliseconds(100);
 // These bound what the catalog stores of an error.
 constexpr std::size_t error_details_max = 30, error_detail_bytes_max = 512;
+constexpr std::size_t error_bytes_max = 2048;  // The error is stored in the catalog.
 
 }  // namespace
 
@@ -21,7 +22,7 @@ void RunningTask::perform(const std::function<void(RunningTask&)>& work) {
     try {
       work(*this);
     } catch (const TaskError& error) {
-      result.set_hint(readable(error.hint));
+      result.set_hint(readable(error.hint.substr(0, error_bytes_max)));
       for (const std::string& detail :
            std::span(error.details).last(std::min(error.details.size(), error_details_max)))
         result.add_errors(readable(detail.substr(0, error_detail_bytes_max)));
@@ -29,7 +30,7 @@ void RunningTask::perform(const std::function<void(RunningTask&)>& work) {
     }
   });
   result.set_state(outcome.ok() ? jobs::SUCCEEDED : jobs::FAILED);
-  if (!outcome.ok()) result.set_message(readable(outcome.text));
+  if (!outcome.ok()) result.set_message(readable(outcome.text.substr(0, error_bytes_max)));
   const std::lock_guard lock(mutex_);
   ended_ = true;
   if (const auto done = std::exchange(piece_done_, nullptr)) done(false);

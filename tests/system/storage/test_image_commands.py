@@ -100,6 +100,10 @@ def test_a_download_is_verified_and_fetched_only_once(cluster):
     assert digest in failed.errors and not list(images_of(host).glob("web*"))
     assert "404" in samples.expect_failure(cluster, host, "image", "import", "--sha256", digest,
                                            url + "x").errors
+    samples.expect_failure(cluster, host, "image", "import", "--sha256", digest,
+                           "http://me:secret@127.0.0.1:8099/secret/web.vdi?secret")
+    shown = cluster.agentctl(host, "jobs", "--output", "json") + cluster.agentctl(host, "events")
+    assert "127.0.0.1:8099/.../web.vdi" in shown and "secret" not in shown
     assert "imported on node2" in cluster.agentctl(host, "image", "import", "--sha256", digest, url)
     host.stop("www", signal.SIGKILL)
     assert cluster.agentctl(cluster.host(3), "image", "import", "--sha256", digest, url) == \
