@@ -383,6 +383,10 @@ Declared declared(const Declarations& request, const Desired& desired,
     report_disks(disks, was, resource, request, cluster, made);
     check_planned(request, made.changes.back(), made.errors);
     if (was) {
+      // The leader deletes a temporary resource with its disks when no build uses it.
+      if (stored->temporary != merged.temporary)
+        made.errors.push_back(merged.name.value +
+                              ": an image build and a resource cannot share a name");
       std::string original = reconciler::find_unchecked_original(*stored, merged, cluster);
       if (!original.empty()) made.errors.push_back(std::move(original));
       std::ranges::move(

@@ -16,7 +16,12 @@ void submit_image_job(const Call& call, const Leader& leader, const ImageJobRequ
   if (const std::string error = new_image_name_error(request.image()); !error.empty())
     return call.answer(usage("the name of an image " + error));
   const std::string& vm = request.resource();
-  if (vm.empty() == (kind == jobs::BUILD) || vm.size() > build_vm_name_bytes_max ||
+  jobs::Job job = make_user_job(call, leader, kind);
+  const bool is_taken = std::ranges::any_of(leader.jobs().records(), [&](const auto& other) {
+    return other.first != job.id() && !vm.empty() && other.second.resource() == vm &&
+           !has_ended(other.second.state());
+  });
+  if (is_taken || vm.empty() == (kind == jobs::BUILD) || vm.size() > build_vm_name_bytes_max ||
       leader.desired().resources().contains({vm}))
     return call.answer(usage("a build needs an unused name in `resource`, and an import has none"));
   const ClusterState cluster = leader.cluster();
@@ -25,7 +30,6 @@ void submit_image_job(const Call& call, const Leader& leader, const ImageJobRequ
     return call.answer(refused(request.host() + " is a witness or no member, and has no images", {},
                                "run the command on a host that runs VMs"));
   }
-  jobs::Job job = make_user_job(call, leader, kind);
   job.set_image(request.image());
   job.set_resource(vm);
   job.add_parts()->set_host(host->id.value);

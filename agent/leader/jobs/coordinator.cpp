@@ -35,11 +35,15 @@ void JobRound::put(const jobs::Job& job) {
   jobs[job.id()] = job;
 }
 
+void JobRound::keep_output(jobs::Job& job) const {
+  const jobs::Output& all = coordinator.output(job);
+  *job.mutable_output() = output_after(all, all.end() - std::min(all.end(), stored_lines_max));
+}
+
 void JobRound::finish(jobs::Job job, jobs::State end, const std::string& message) {
   job.set_state(end);
   job.set_message(message);
-  const jobs::Output& all = coordinator.output(job);
-  *job.mutable_output() = output_after(all, all.end() - std::min(all.end(), stored_lines_max));
+  keep_output(job);
   put(job);
   ended.push_back(std::move(job));
 }

@@ -51,6 +51,8 @@ struct JobRound {
 
   const ClusterState& cluster() { return state ? *state : state.emplace(deps.cluster()); }
   void put(const jobs::Job& job);
+  // Copies the last lines of the task's output to the record, which outlasts the task.
+  void keep_output(jobs::Job& job) const;
   // Ends the job with the state SUCCEEDED or FAILED, and with its result or its error.
   void finish(jobs::Job job, jobs::State end, const std::string& message);
 };

@@ -20,6 +20,7 @@ void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
         "deleting the build VM; a guest that does not shut down delays this by 30 s";
     if (job.state() != jobs::DELETING) {
       job.set_state(jobs::DELETING);
+      round.keep_output(job);
       return round.put(job);
     }
     if (!is_late) return;
@@ -67,6 +68,7 @@ void advance_image_job(JobRound& round, jobs::Job job) {
   }
   if (!has_ended(status.state())) return;
   job.set_task_failed(status.state() == jobs::FAILED);
+  if (job.task_failed()) coordinator.cancel_tasks(job);  // Its host may only have been silent.
   job.set_message(job.task_failed() && !canceled.empty() ? canceled : status.message());
   job.set_hint(status.hint());
   *job.mutable_errors() = status.errors();

@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 #include <sstream>
+#include <thread>
 
 #include "manifests/join.hpp"
 #include "manifests/print.hpp"
@@ -259,7 +260,10 @@ void ImageImporter::install(const StagedFile& disk, const std::string& name,
 
   // Another import of this name must not replace the kernel of an image that exists by then.
   const UniqueFd lock(::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (lock) (void)::flock(lock.get(), LOCK_EX);
+  while (lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    observer_("waiting for the lock on " + directory_, {});
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));  // flock() cannot be canceled.
+  }
   const std::string path = directory_ + "/" + name;
   if (fs::exists(fs::symlink_status(path)))
     refuse(FailureKind::already_exists, path + " already exists");
