@@ -237,5 +237,25 @@ TEST(JobOutput, KeepsItsNumberingWhenLinesAreRepeatedOrLost) {
   EXPECT_TRUE(output_after(leader, 2000).lines().empty());
 }
 
+TEST(Operations, ListsOnlyTheWorkThatIsInProgress) {
+  Plan plan;
+  plan.leaving = {{{"live"}, {1}, Leaving::State::in_progress, false, "45 %", true},
+                  {{"restarted"}, {1}, Leaving::State::in_progress, false, {}, false},
+                  {{"waiting"}, {1}, Leaving::State::waiting, false, {}, true}};
+  for (const auto state : {ReplicationState::syncing, ReplicationState::in_sync}) {
+    DiskRedundancy& disk = plan.redundancy.emplace_back();
+    disk.instance = {"db"};
+    disk.state = state;
+  }
+  ClusterState cluster;
+  cluster.hosts.emplace_back().copies = {{"new.qcow2", {1}, 8, 2, true, {}},
+                                         {"failed.qcow2", {1}, 8, 2, false, {}}};
+  cluster.cloud.launches[{"web"}].cloud = "aws";
+  std::string listed;
+  for (const Operation& one : find_operations(cluster, plan))
+    listed += one.kind + " " + one.subject + "; ";
+  EXPECT_EQ(listed, "migration live; replication db; launch web; copy new.qcow2; ");
+}
+
 }  // namespace
 }  // namespace cierzo
