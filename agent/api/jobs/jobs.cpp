@@ -22,7 +22,9 @@ void set_progress(JobRow& row, std::uint64_t done, std::uint64_t bytes) {
 const jobs::Job* find_job(const Call& call, const Leader& leader) {
   const auto found = leader.jobs().records().find(call.target.name);
   if (found != leader.jobs().records().end()) return &found->second;
-  call.answer(not_found("there is no job " + call.target.name, "see: agentctl jobs"));
+  call.answer(
+      not_found("there is no job " + call.target.name,
+                "see: agentctl jobs. An operation without an ID cannot be shown or canceled"));
   return nullptr;
 }
 

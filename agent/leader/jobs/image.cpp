@@ -8,14 +8,17 @@
 namespace cierzo {
 namespace {
 
-// A VM on a lost host is deleted later, and its job does not wait for that.
+// The job ends after this time, or at once if its host is lost. The VM is then deleted later.
 constexpr Duration build_vm_deletion_limit = std::chrono::minutes(2);
 
 void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
   const auto& resources = round.deps.desired.resources();
   const auto vm = resources.find({job.resource()});
   if (vm != resources.end() && vm->second.resource->temporary) {
-    const bool is_late = round.coordinator.record_wait(job, {}, build_vm_deletion_limit);
+    const bool is_lost = std::ranges::any_of(round.cluster().hosts, [&](const HostView& host) {
+      return host.id.value == job.parts(0).host() && host.state == HostState::lost;
+    });
+    const bool is_late = round.coordinator.record_wait(job, {}, build_vm_deletion_limit) || is_lost;
     round.coordinator.live(job).note =
         "deleting the build VM; a guest that does not shut down delays this by 30 s";
     if (job.state() != jobs::DELETING) {
@@ -24,7 +27,8 @@ void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
       return round.put(job);
     }
     if (!is_late) return;
-    job.add_warnings(job.resource() + " still exists; the cluster will delete it");
+    job.add_warnings(job.resource() + " still exists; the cluster will delete it" +
+                     (is_lost ? " when its host is back" : ""));
   }
   round.finish(job, job.task_failed() ? jobs::FAILED : jobs::SUCCEEDED, job.message());
 }
