@@ -18,7 +18,7 @@ namespace cierzo {
 enum class RetentionCause {
   replaced,       // The VM was restarted on a new disk.
   image_changed,  // A rollback to its image brings the root disk back.
-  switched,       // Only a restore brings it back.
+  switched,       // Only a restore brings it back. The disks of a deleted resource count too.
   // Its instance was scaled in, and gets it back at its next start. The planner does that for the
   // disks on hosts, because only it can compare those of several hosts.
   unused,
@@ -93,12 +93,6 @@ struct DiskRestorePlan {
 
 [[nodiscard]] DiskRestorePlan plan_restore(const InstanceName& name, const InstanceDisks& disks,
                                            const DiskSet& wanted);
-
-// True when plan_start() may take such a disk. Once its resource is deleted, the cause must change
-// to `switched`, or a new resource of the same name would start on the old one's data.
-[[nodiscard]] constexpr bool may_return(RetentionCause cause) {
-  return cause != RetentionCause::switched;
-}
 
 // Returns the entries of a map by volume whose names are in `names`.
 template <class Map>

@@ -33,7 +33,7 @@ Retained read_retained(const json& from) {
   return {{from.at("instance").get<std::string>()}, from.at("disks").get<ImageSet>(),
           from.at("cause").get<RetentionCause>(),   from.at("stateful").get<bool>(),
           from.at("at").get<std::int64_t>(),        from.at("reason").get<std::string>(),
-          from.value("left_in_use", VolumePaths{})};
+          from.value("left_in_use", VolumePaths{}), from.value("version", "")};
 }
 
 Writer read_writer(const json& from) {
@@ -56,18 +56,40 @@ std::tuple<bool, std::string, std::string> rank_of_version(const Index& index,
   return {is_own, version.substr(version.find('.') + 1), version};
 }
 
+// A lost host can write about the disks of a resource long after its deletion. A new resource of
+// the same name must not start on them.
+// Versions of different clusters cannot be compared. With `or_foreign`, a deletion by the owner of
+// the index counts as later than all versions of other clusters.
+bool predates_deletion(const Index& index, const InstanceName& name, const std::string& version,
+                       bool or_foreign) {
+  const auto keys = index.deleted_keys.find(name);
+  if (keys == index.deleted_keys.end()) return false;
+  return std::ranges::any_of(keys->second, [&](const std::string& key) {
+    const auto deletion = rank_of_version(index, key);
+    const bool same_cluster = version.ends_with(key.substr(key.rfind('.')));
+    return rank_of_version(index, version) < deletion &&
+           (same_cluster || (or_foreign && std::get<bool>(deletion)));
+  });
+}
+
+// The keys come in order, so the clusters and the deletions are known before the disks.
 void read_entry(const std::string& key, const std::string& value, Index& index) {
   const std::string name = key.substr(key.find('/') + 1);
   if (key.starts_with(cluster_key)) index.clusters[name] = value;
-  if (key.starts_with(disks_key)) {  // The clusters have been read, because the keys come in order.
-    const InstanceName instance{name.substr(0, name.find('/'))};
+  const InstanceName instance{name.substr(0, name.find('/'))};
+  if (key.starts_with(deleted_key)) index.deleted_keys[instance].push_back(key);
+  if (key.starts_with(disks_key) && !predates_deletion(index, instance, key, false)) {
     const ImageSet disks = json::parse(value).get<ImageSet>();
     std::vector<std::string>& keys = index.disks_keys[instance];
     const auto rank = [&](const std::string& one) { return rank_of_version(index, one); };
     keys.insert(std::ranges::upper_bound(keys, rank(key), {}, rank), key);
     if (keys.back() == key) index.disks[instance] = disks;
   }
-  if (key.starts_with(retained_key)) index.retained[name] = read_retained(json::parse(value));
+  if (key.starts_with(retained_key)) {
+    Retained& retained = index.retained[name] = read_retained(json::parse(value));
+    if (predates_deletion(index, retained.instance, retained.version, true))
+      retained.cause = RetentionCause::switched;
+  }
   if (key.starts_with(writer_key)) index.writers[name] = read_writer(json::parse(value));
   if (key.starts_with(trash_key)) index.trash.insert(name);
 }
@@ -126,6 +148,11 @@ std::string fallback_disks_key(const InstanceName& name, const Author& author) {
   return version_key(name, 0, author);
 }
 
+std::string version_of(const Author& author) {
+  const std::string key = version_key({}, 0, author);
+  return key.substr(key.rfind('/') + 1);
+}
+
 bool has_newer_version(const Index& index, const InstanceName& name, const Author& author) {
   const auto keys = index.disks_keys.find(name);
   if (keys == index.disks_keys.end()) return false;
@@ -144,7 +171,8 @@ std::string encode(const Retained& retained) {
                {"stateful", retained.stateful},
                {"at", retained.at},
                {"reason", retained.reason},
-               {"left_in_use", retained.left_in_use}});
+               {"left_in_use", retained.left_in_use},
+               {"version", retained.version}});
 }
 
 std::string encode(const Writer& writer) {

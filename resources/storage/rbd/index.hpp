@@ -3,6 +3,7 @@
 //
 //   cluster/ID        the cluster that owns the prefix; the value identifies the index
 //   disks/INSTANCE/V  an ImageSet of the instance; the version V of the latest command is current
+//   deleted/INSTANCE/V  its resource was deleted, so no start uses disks of a lower version
 //   retained/ID       a Retained disk set
 //   writer/ID         the Writer of a VM that may exist
 //   trash/IMAGE       an image that is deleted once no disk set has it
@@ -45,6 +46,7 @@ struct Retained {
   std::int64_t at = 0;  // Seconds since 1970.
   std::string reason;
   VolumePaths left_in_use{};  // The volumes that stayed when its root disk was retained.
+  std::string version{};      // version_of() the command that retained it, if it may return.
 };
 
 // The Ceph clients of one QEMU process.
@@ -56,6 +58,7 @@ struct Writer {
 };
 
 inline constexpr const char* cluster_key = "cluster/";
+inline constexpr const char* deleted_key = "deleted/";
 inline constexpr const char* disks_key = "disks/";
 inline constexpr const char* retained_key = "retained/";
 inline constexpr const char* writer_key = "writer/";
@@ -64,6 +67,7 @@ inline constexpr const char* trash_key = "trash/";
 // The maps are ordered by the part of the key after the slash.
 struct Index {
   std::map<std::string, std::string> clusters;
+  std::map<InstanceName, std::vector<std::string>> deleted_keys;
   std::map<InstanceName, ImageSet> disks;
   std::map<InstanceName, std::vector<std::string>> disks_keys;  // The current one is last.
   std::map<std::string, Retained> retained;  // Without entries that are also current.
@@ -90,6 +94,9 @@ struct Author {
 
 // Returns a key with the number 0, which yields to the other versions of the same command.
 [[nodiscard]] std::string fallback_disks_key(const InstanceName& name, const Author& author);
+
+// The version of a command, as the last part of a key.
+[[nodiscard]] std::string version_of(const Author& author);
 
 // True when a later command of the author's cluster has written a version.
 [[nodiscard]] bool has_newer_version(const Index& index, const InstanceName& name,

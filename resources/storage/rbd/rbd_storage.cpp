@@ -299,7 +299,10 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
   retain_volumes(instance.name, instance.stateful, take_volumes(disks, plan.removed_volumes),
                  removed_volume_reason);
   if (current == index.disks.end() || current->second != disks) {
-    if (superseded) retain(*superseded);
+    if (superseded) {
+      superseded->version = version_of({monitor_->owner().cluster, start.incarnation});
+      retain(*superseded);
+    }
     commit(index, instance.name, start.incarnation, disks);
     monitor_->changed();
   }
@@ -379,13 +382,15 @@ void RbdStorage::retain_volumes(const InstanceName& name, bool stateful, const I
           only_volumes(disks.volumes, reason)});
 }
 
-// Keeps a new resource of the same name from starting on the retained disks of a deleted one.
-void RbdStorage::prevent_reuse(const Index& index, const InstanceName& name) {
-  for (auto [id, retained] : index.retained) {
-    if (retained.instance != name || !may_return(retained.cause)) continue;
-    retained.cause = RetentionCause::switched;
-    set(retained_key + id, encode(retained));
-    monitor_->changed();
+// Keeps a new resource of the same name from starting on the disks of a deleted one.
+void RbdStorage::mark_deleted(const Index& index, const InstanceName& name,
+                              const Incarnation& incarnation) {
+  const std::string own = monitor_->owner().cluster;
+  const std::string key = deleted_key + name.value + "/" + version_of({own, incarnation});
+  set(key, "yes");
+  if (!index.deleted_keys.contains(name)) return;
+  for (const std::string& earlier : index.deleted_keys.at(name)) {
+    if (earlier < key || !earlier.ends_with("." + own)) unset(earlier);
   }
 }
 
@@ -409,9 +414,11 @@ Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& re
     const Index index = read_index();
     if (removal.incarnation != Incarnation{}) require_newest(index, name, removal.incarnation);
     const Disposal disposal = removal.disposal;
-    if (disposal == Disposal::erase) prevent_reuse(index, name);
     const auto current = index.disks.find(name);
-    if (current == index.disks.end()) return;
+    if (current == index.disks.end()) {
+      if (disposal == Disposal::erase) mark_deleted(index, name, removal.incarnation);
+      return monitor_->changed();
+    }
     fence(index, name);
     forget_restored_volumes(index, name);
     // The current entry goes last, so that an older one never takes its place.
@@ -421,10 +428,19 @@ Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& re
     }
     if (disposal == Disposal::erase) {
       unset(retained_key + current->second.id);  // It stays when a set becomes current again.
-      discard(current->second, keys.back());
+      // The mark hides the current entry, so it follows the trash entries and precedes the commit.
+      for (const std::string& image : images_of(current->second)) set(trash_key + image, "yes");
+      mark_deleted(index, name, removal.incarnation);
+      unset(keys.back());
     } else {
-      retain({name, current->second, RetentionCause::unused, disposal == Disposal::retain_stateful,
-              0, reason.text});
+      retain({name,
+              current->second,
+              RetentionCause::unused,
+              disposal == Disposal::retain_stateful,
+              0,
+              reason.text,
+              {},
+              version_of({monitor_->owner().cluster, removal.incarnation})});
       unset(keys.back());
     }
     monitor_->changed();

@@ -92,7 +92,7 @@ class RbdStorage : public StorageDriver {
   void retain(Retained retained);
   void retain_volumes(const InstanceName& name, bool stateful, const ImageSet& disks,
                       const std::string& reason);
-  void prevent_reuse(const Index& index, const InstanceName& name);
+  void mark_deleted(const Index& index, const InstanceName& name, const Incarnation& incarnation);
   void discard(const ImageSet& disks, const std::string& key);
   void remember(const Instance& instance, ImageSet disks, Clients former);
   [[nodiscard]] std::optional<Prepared> prepared(const InstanceName& name) const;

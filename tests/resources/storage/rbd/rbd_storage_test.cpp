@@ -344,6 +344,23 @@ TEST_F(Rbd, VolumesAreNotRestoredInPlaceOfTheDisksOfAScaledInInstance) {
   EXPECT_EQ(start(a), images);
 }
 
+TEST_F(Rbd, LateDeletionLeavesANewResourceItsScaledInDisk) {
+  const RemoveDisk late = removal(Disposal::erase);
+  const auto images = start(a);
+  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
+  EXPECT_TRUE(b.driver.remove_pooled(db.name, late, {}).ok());
+  EXPECT_EQ(start(a), images);
+}
+
+TEST_F(Rbd, LateScaleInOffersANewResourceNoDeletedDisk) {
+  const auto images = start(a);
+  ceph.before_set = [&] {
+    EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::erase), {}).ok());
+  };
+  EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
+  EXPECT_NE(start(b), images);
+}
+
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   const auto images = start(a);
   start(a, true);

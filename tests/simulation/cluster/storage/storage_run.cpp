@@ -226,6 +226,9 @@ class StorageWorld {
         return desired.resource->name.value == "db";
       });
     });
+    // A deletion does not wait for a lost host, and an instance is identified by its name alone.
+    // The host must therefore be back and clean before that name is used again.
+    if (schedule_.disk == cierzo::Disk::local) settle();
     for (int position = 1; position <= slots; ++position)
       volumes_.expect_next(db_instance(position), {});
   }
