@@ -72,13 +72,25 @@ bool predates_deletion(const Index& index, const InstanceName& name, const std::
   });
 }
 
-// The keys come in order, so the clusters and the deletions are known before the disks.
+// A lost host can commit the disks of its start after those of a later VM were scaled in. They must
+// not take the place of the disks that have the data.
+bool predates_scale_in(const Index& index, const InstanceName& name, const std::string& key) {
+  return std::ranges::any_of(index.retained, [&](const auto& entry) {
+    const Retained& retained = entry.second;
+    return retained.instance == name && retained.cause == RetentionCause::unused &&
+           retained.version.ends_with(key.substr(key.rfind('.'))) &&
+           rank_of_version(index, key) < rank_of_version(index, retained.version);
+  });
+}
+
+// Precondition: the entries come in the order of their keys, except that `disks/` comes last.
 void read_entry(const std::string& key, const std::string& value, Index& index) {
   const std::string name = key.substr(key.find('/') + 1);
   if (key.starts_with(cluster_key)) index.clusters[name] = value;
   const InstanceName instance{name.substr(0, name.find('/'))};
   if (key.starts_with(deleted_key)) index.deleted_keys[instance].push_back(key);
-  if (key.starts_with(disks_key) && !predates_deletion(index, instance, key, false)) {
+  if (key.starts_with(disks_key) && !predates_deletion(index, instance, key, false) &&
+      !predates_scale_in(index, instance, key)) {
     const ImageSet disks = json::parse(value).get<ImageSet>();
     std::vector<std::string>& keys = index.disks_keys[instance];
     const auto rank = [&](const std::string& one) { return rank_of_version(index, one); };
@@ -109,7 +121,10 @@ std::uint64_t version_number(const std::string& key) {
 
 Index read_index(const Metadata& metadata) {
   Index index;
-  for (const auto& [key, value] : metadata) {
+  std::vector<std::pair<std::string, std::string>> entries(metadata.begin(), metadata.end());
+  std::ranges::stable_partition(
+      entries, [](const auto& entry) { return !entry.first.starts_with(disks_key); });
+  for (const auto& [key, value] : entries) {
     try {
       read_entry(key, value, index);
     } catch (const json::exception&) {

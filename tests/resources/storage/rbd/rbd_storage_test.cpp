@@ -361,6 +361,16 @@ TEST_F(Rbd, LateScaleInOffersANewResourceNoDeletedDisk) {
   EXPECT_NE(start(b), images);
 }
 
+TEST_F(Rbd, LateFirstStartDoesNotTakeThePlaceOfAScaledInDisk) {
+  std::vector<std::string> with_data;
+  ceph.after_clone = [&] {
+    with_data = start(b);
+    EXPECT_TRUE(b.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
+  };
+  a.driver.prepare({db, next()}, a.driver.find_image(db.image));
+  EXPECT_EQ(start(b), with_data);
+}
+
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
   const auto images = start(a);
   start(a, true);
