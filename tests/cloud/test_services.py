@@ -1,6 +1,7 @@
 """Real guests in the emulated cloud serve their resource through the tunnel. The tests run in order."""
 
 import datetime
+import re
 import signal
 import socket
 import time
@@ -85,7 +86,8 @@ def gateway(cluster):
 
 def forwards(host):
     """True while the host has a port of a cloud instance on its bridge."""
-    return ": cz" in host.run("ip", "-oneline", "link", "show", "master", "br0")
+    ports = host.run("ip", "-oneline", "link", "show", "master", "br0")
+    return bool(re.search(r": cz\d+-\d+", ports))
 
 
 def seconds_between(cluster, instance, first, last):
