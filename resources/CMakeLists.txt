@@ -47,6 +47,3 @@ cierzo_library(libvirt providers/libvirt providers/libvirt/backup providers/libv
 cierzo_library(ec2 providers/ec2 DEPENDS cloud LINKS PkgConfig::CURL pugixml::pugixml
   SEPARATE providers/ec2/settings.cpp)
 cierzo_library(wireguard providers/wireguard DEPENDS cloud ssh LINKS OpenSSL::Crypto)
-if(CIERZO_TESTS)
-  cierzo_library(fake_provider providers/fake DEPENDS guest storage)
-endif()

@@ -1,5 +1,5 @@
-// The drivers of one host. providers/libvirt has the real ones, and providers/fake has scriptable
-// ones for tests.
+// The drivers of one host. providers/libvirt has the real ones, and tests/support/drivers has
+// scriptable ones for tests.
 //
 // Every call of a driver blocks, for a bounded time while the hypervisor is healthy. The agent
 // makes the calls on thread pools with deadlines of its own, and a call that overruns makes its

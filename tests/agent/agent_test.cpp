@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "resources/providers/fake/provider.hpp"
+#include "tests/support/drivers/provider.hpp"
 #include "tests/support/virtual_executor.hpp"
 
 namespace cierzo {

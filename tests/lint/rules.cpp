@@ -55,7 +55,6 @@ const std::vector<Library>& libraries() {
       {"resources/providers/ec2"},
       {"resources/providers/clouds", true},
       {"resources/providers/wireguard"},
-      {"resources/providers/fake"},
       {"election", true, {"bully", "catalog", "leases", "membership"}},
       {"monitor/inventory", true},
       {"monitor/health", true},

@@ -13,9 +13,9 @@
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
-#include "resources/providers/fake/replication.hpp"
 #include "resources/schema/type_fields.hpp"
 #include "resources/storage/reasons.hpp"
+#include "tests/support/drivers/replication.hpp"
 
 namespace cierzo::simulation {
 namespace {

@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "agent/worker/worker.hpp"
-#include "resources/providers/fake/provider.hpp"
 #include "tests/agent/worker/fake_agent.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo::test {
 

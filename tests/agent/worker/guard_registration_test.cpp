@@ -4,8 +4,8 @@
 #include <set>
 
 #include "agent/worker/worker.hpp"
-#include "resources/providers/fake/provider.hpp"
 #include "tests/agent/worker/fake_agent.hpp"
+#include "tests/support/drivers/provider.hpp"
 #include "tests/support/virtual_executor.hpp"
 
 namespace cierzo {

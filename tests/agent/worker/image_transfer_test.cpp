@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "resources/providers/fake/images.hpp"
+#include "tests/support/drivers/images.hpp"
 #include "tests/support/virtual_executor.hpp"
 
 namespace cierzo {

@@ -1,5 +1,5 @@
 // Tests the fault injection of the fake host. contract_test.cpp tests its normal behavior.
-#include "resources/providers/fake/provider.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 #include <gtest/gtest.h>
 

@@ -12,8 +12,8 @@
 #include <thread>
 
 #include "resources/os/subprocess.hpp"
-#include "resources/providers/fake/provider.hpp"
 #include "resources/providers/libvirt/factory.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo {
 namespace {

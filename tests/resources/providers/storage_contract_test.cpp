@@ -7,10 +7,10 @@
 
 #include "resources/os/subprocess.hpp"
 #include "resources/os/task_control.hpp"
-#include "resources/providers/fake/disks.hpp"
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/rbd/rbd_storage.hpp"
 #include "tests/support/ceph/fake_ceph.hpp"
+#include "tests/support/drivers/disks.hpp"
 
 namespace cierzo {
 namespace {

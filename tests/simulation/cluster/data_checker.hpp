@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
-#include "resources/providers/fake/provider.hpp"
 #include "tests/simulation/cluster/timeline.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo::simulation {
 

@@ -2,10 +2,10 @@
 #include <algorithm>
 
 #include "agent/proto/json.hpp"
-#include "resources/providers/fake/replication.hpp"
 #include "tests/simulation/cluster/directed.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
 #include "tests/support/api_messages.hpp"
+#include "tests/support/drivers/replication.hpp"
 
 namespace cierzo::simulation {
 namespace {

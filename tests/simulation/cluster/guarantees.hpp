@@ -17,8 +17,8 @@
 
 #include "agent/proto/messages.hpp"
 #include "election/catalog/catalog.hpp"
-#include "resources/providers/fake/provider.hpp"
 #include "tests/simulation/cluster/timeline.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo::simulation {
 

@@ -5,11 +5,11 @@
 #include <vector>
 
 #include "agent/guard/client/guard.hpp"
-#include "resources/providers/fake/provider.hpp"
 #include "tests/simulation/cluster/cloud/fake_cloud.hpp"
 #include "tests/simulation/cluster/process.hpp"
 #include "tests/simulation/cluster/timeline.hpp"
 #include "tests/simulation/random.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo::simulation {
 

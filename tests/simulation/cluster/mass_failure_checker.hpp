@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "agent/proto/messages.hpp"
-#include "resources/providers/fake/provider.hpp"
 #include "tests/simulation/cluster/timeline.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo::simulation {
 

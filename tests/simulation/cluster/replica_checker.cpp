@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "resources/providers/fake/replication.hpp"
+#include "tests/support/drivers/replication.hpp"
 
 namespace cierzo::simulation {
 namespace {

@@ -14,7 +14,6 @@
 #include "agent/agent.hpp"
 #include "agent/links/redundancy.hpp"
 #include "agent/proto/api.pb.h"
-#include "resources/providers/fake/provider.hpp"
 #include "tests/simulation/cluster/checker.hpp"
 #include "tests/simulation/cluster/data_checker.hpp"
 #include "tests/simulation/cluster/fault.hpp"
@@ -26,6 +25,7 @@
 #include "tests/simulation/cluster/timeline.hpp"
 #include "tests/simulation/cluster/tunnel.hpp"
 #include "tests/simulation/random.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo::simulation {
 

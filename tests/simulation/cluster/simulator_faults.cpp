@@ -5,8 +5,8 @@
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "agent/runtime/log.hpp"
-#include "resources/providers/fake/replication.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
+#include "tests/support/drivers/replication.hpp"
 
 namespace cierzo::simulation {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "resources/os/error.hpp"
-#include "resources/providers/fake/disks.hpp"
+#include "tests/support/drivers/disks.hpp"
 
 namespace cierzo::test {
 

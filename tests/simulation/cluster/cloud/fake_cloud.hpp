@@ -10,8 +10,8 @@
 
 #include "resources/cloud/driver.hpp"
 #include "resources/cloud/gateway_driver.hpp"
-#include "resources/providers/fake/provider.hpp"
 #include "tests/simulation/random.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo::simulation {
 

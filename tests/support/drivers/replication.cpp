@@ -1,11 +1,11 @@
-#include "resources/providers/fake/replication.hpp"
+#include "tests/support/drivers/replication.hpp"
 
 #include <algorithm>
 
 #include "resources/common/digest.hpp"
 #include "resources/os/error.hpp"
-#include "resources/providers/fake/call.hpp"
 #include "resources/storage/reasons.hpp"
+#include "tests/support/drivers/call.hpp"
 
 namespace cierzo {
 namespace {

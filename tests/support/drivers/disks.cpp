@@ -1,4 +1,4 @@
-#include "resources/providers/fake/disks.hpp"
+#include "tests/support/drivers/disks.hpp"
 
 #include <algorithm>
 #include <fstream>

@@ -1,10 +1,10 @@
-#include "resources/providers/fake/migration.hpp"
+#include "tests/support/drivers/migration.hpp"
 
 #include <algorithm>
 #include <utility>
 
 #include "resources/os/error.hpp"
-#include "resources/providers/fake/call.hpp"
+#include "tests/support/drivers/call.hpp"
 
 namespace cierzo {
 

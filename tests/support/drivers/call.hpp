@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "resources/providers/fake/provider.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo {
 

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "resources/providers/fake/provider.hpp"
 #include "resources/providers/replication.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo {
 

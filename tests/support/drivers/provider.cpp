@@ -1,4 +1,4 @@
-#include "resources/providers/fake/provider.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 #include <algorithm>
 #include <sstream>
@@ -6,9 +6,9 @@
 
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/error.hpp"
-#include "resources/providers/fake/call.hpp"
-#include "resources/providers/fake/migration.hpp"
-#include "resources/providers/fake/replication.hpp"
+#include "tests/support/drivers/call.hpp"
+#include "tests/support/drivers/migration.hpp"
+#include "tests/support/drivers/replication.hpp"
 
 namespace cierzo {
 

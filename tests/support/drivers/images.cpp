@@ -1,4 +1,4 @@
-#include "resources/providers/fake/images.hpp"
+#include "tests/support/drivers/images.hpp"
 
 #include <algorithm>
 

@@ -17,8 +17,8 @@
 
 #include "resources/guest/scripts.hpp"
 #include "resources/providers/drivers.hpp"
-#include "resources/providers/fake/disks.hpp"
-#include "resources/providers/fake/images.hpp"
+#include "tests/support/drivers/disks.hpp"
+#include "tests/support/drivers/images.hpp"
 
 namespace cierzo {
 
@@ -155,10 +155,10 @@ class FakeProvider : public ComputeDriver,
     bool new_disk = false;   // Its metadata says that it started on a new disk.
     std::uint64_t disk = 0;  // The number of its disk; 0 for a shared disk.
     Arrival arrival = Arrival::no;
-    bool source_kept_running = false;  // It was migrated here, but also ran on at the source.
-    bool on_replica = false;           // Its disk is a promoted replica.
-    bool stalled = false;              // A write waits for its replica.
-    std::uint64_t attached = 0;        // The generation of its replica, if it is attached.
+    bool source_kept_running = false;     // It was migrated here, but also ran on at the source.
+    bool on_replica = false;              // Its disk is a promoted replica.
+    bool stalled = false;                 // A write waits for its replica.
+    std::uint64_t attached = 0;           // The generation of its replica, if it is attached.
     std::shared_ptr<void> pool_client{};  // From FakeConfig::open_pooled.
   };
   [[nodiscard]] std::map<InstanceName, VmSnapshot> vms() const;

@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "resources/providers/fake/provider.hpp"
 #include "resources/providers/migration.hpp"
+#include "tests/support/drivers/provider.hpp"
 
 namespace cierzo {
 
