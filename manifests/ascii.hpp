@@ -1,6 +1,7 @@
 // Character classes and case conversion for ASCII, independent of the locale. Pure.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 
@@ -19,6 +20,23 @@ inline constexpr std::string_view decimal_digits = "0123456789", octal_digits = 
 // True if `text` is not empty and has only these characters.
 [[nodiscard]] constexpr bool consists_of(std::string_view text, std::string_view characters) {
   return !text.empty() && text.find_first_not_of(characters) == text.npos;
+}
+
+// True if `text` is not empty and has only letters, digits and these further characters.
+[[nodiscard]] constexpr bool is_alnum_or(std::string_view text, std::string_view further) {
+  const auto is_allowed = [&](char c) { return is_alnum(c) || further.find(c) != further.npos; };
+  return !text.empty() && std::ranges::all_of(text, is_allowed);
+}
+
+// Puts a backslash before each of these characters.
+[[nodiscard]] inline std::string backslash_escaped(std::string_view text,
+                                                   std::string_view characters) {
+  std::string out;
+  for (const char c : text) {
+    if (characters.find(c) != characters.npos) out += '\\';
+    out += c;
+  }
+  return out;
 }
 
 [[nodiscard]] inline std::string to_lowercase(std::string text) {

@@ -10,16 +10,23 @@
 
 namespace cierzo::manifests {
 
-// Parses all of `text` as digits of a base from 2 to 16. Returns none on overflow or a bad digit.
+// Parses all of `text` as an integer of this type, in a base from 2 to 16. Returns none on overflow
+// or a bad digit. Only a signed type accepts a minus.
+template <class Integer>
+[[nodiscard]] std::optional<Integer> parse_number(std::string_view text, int base = 10) {
+  Integer value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
+  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
+  return value;
+}
+
+// The same for digits whose sign is given apart.
 [[nodiscard]] inline std::optional<std::int64_t> parse_integer(std::string_view text, int base,
                                                                bool negative) {
-  std::uint64_t magnitude = 0;
-  const auto [end, error] =
-      std::from_chars(text.data(), text.data() + text.size(), magnitude, base);
-  if (error != std::errc{} || end != text.data() + text.size() || text.empty()) return std::nullopt;
+  const auto magnitude = parse_number<std::uint64_t>(text, base);
   constexpr auto most = static_cast<std::uint64_t>(INT64_MAX);
-  if (magnitude > most + (negative ? 1 : 0)) return std::nullopt;
-  return static_cast<std::int64_t>(negative ? 0 - magnitude : magnitude);
+  if (!magnitude || *magnitude > most + (negative ? 1 : 0)) return std::nullopt;
+  return static_cast<std::int64_t>(negative ? 0 - *magnitude : *magnitude);
 }
 
 // Parses all of `text` as a finite, unsigned decimal number.

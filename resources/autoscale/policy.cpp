@@ -2,8 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
-
 #include "manifests/ascii.hpp"
 
 namespace cierzo {
@@ -11,11 +9,7 @@ namespace cierzo {
 std::string to_string(const MetricRef& metric) { return metric.role.value + "." + metric.name; }
 
 bool is_program_name(const std::string& name) {
-  const auto is_allowed = [](char c) {
-    return manifests::is_alnum(c) || c == '.' || c == '_' || c == '-';
-  };
-  return !name.empty() && name.size() <= 64 && manifests::is_alnum(name[0]) &&
-         std::ranges::all_of(name, is_allowed);
+  return manifests::is_alnum_or(name, "._-") && name.size() <= 64 && manifests::is_alnum(name[0]);
 }
 
 std::string to_string(const AutoscalePolicy& policy) {

@@ -8,9 +8,7 @@
 namespace cierzo {
 
 bool is_repository_name(const std::string& name) {
-  const auto is_allowed = [](char c) { return manifests::is_alnum(c) || c == '-' || c == '_'; };
-  return !name.empty() && name.size() <= 40 && name[0] != '-' &&
-         std::ranges::all_of(name, is_allowed);
+  return manifests::is_alnum_or(name, "-_") && name.size() <= 40 && name[0] != '-';
 }
 
 std::string normalize_repository_url(const std::string& url, std::string& error) {

@@ -64,8 +64,7 @@ std::string rename_resource(Resource& resource, const Type& type, const Renaming
   }
   const std::string& name = renaming.name;
   if (name.empty() || name == resource.name.value) return {};
-  const auto is_allowed = [](char c) { return manifests::is_alnum(c) || c == '-'; };
-  if (name.size() > 40 || name[0] == '-' || !std::ranges::all_of(name, is_allowed))
+  if (name.size() > 40 || name[0] == '-' || !manifests::is_alnum_or(name, "-"))
     return "a name must consist of at most 40 letters, digits and hyphens, got '" + name + "'";
   resource.name = {name};
   resource.first_mac.clear();

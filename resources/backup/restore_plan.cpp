@@ -4,16 +4,13 @@
 #include <map>
 
 #include "manifests/join.hpp"
+#include "resources/common/lookup.hpp"
+#include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/scaling.hpp"
 
 namespace cierzo {
 namespace {
-
-const Instance* find_named(const std::vector<Instance>& instances, const InstanceName& name) {
-  const auto found = std::ranges::find(instances, name, &Instance::name);
-  return found == instances.end() ? nullptr : &*found;
-}
 
 // Returns the command that brings all of `saved` back, or an empty string if scaling cannot.
 std::string find_scale_command(const DesiredResource& target,
@@ -22,12 +19,11 @@ std::string find_scale_command(const DesiredResource& target,
   std::vector<Instance> instances = target.instances;
   std::map<std::string, int> counts;
   for (const InstanceName& name : saved) {
-    while (!find_named(instances, name)) {
+    while (!find_by(instances, &Instance::name, name)) {
       const auto surplus = target.surplus.find(name);
       if (surplus == target.surplus.end()) return {};
       const RoleName& role = surplus->second.roles.front();
-      const auto current = std::ranges::count_if(
-          instances, [&](const Instance& one) { return std::ranges::count(one.roles, role) > 0; });
+      const std::size_t current = members(instances, role).size();
       counts[role.value] = std::max(counts[role.value], static_cast<int>(current)) + 1;
       if (!scale(resource, *target.type, counts, {}).empty()) return {};
       instances = expand(resource, *target.type);
@@ -75,7 +71,7 @@ std::vector<std::string> find_left_out(const DesiredResource& source, const Desi
                                        const std::vector<InstanceName>& saved, bool is_new) {
   std::vector<std::string> left_out, unsaved;
   for (const Instance& now : target.instances) {
-    const Instance* was = find_named(source.instances, now.name);
+    const Instance* was = find_by(source.instances, &Instance::name, now.name);
     if (std::ranges::count(saved, now.name) == 0) unsaved.push_back(now.name.value);
     std::set<std::string> external;
     for (const Instance* one : {was ? was : &now, &now}) {
@@ -111,8 +107,8 @@ RestorePlan plan_restore(const DesiredResource& source, const DesiredResource& t
   }
   RestorePlan plan{.left_out = find_left_out(source, target, saved, is_new)};
   for (const InstanceName& name : saved) {
-    const Instance* was = find_named(source.instances, name);
-    const Instance* now = find_named(target.instances, name);
+    const Instance* was = find_by(source.instances, &Instance::name, name);
+    const Instance* now = find_by(target.instances, &Instance::name, name);
     if (!was || !now) {
       const std::string command = was ? find_scale_command(target, saved) : "";
       if (command.empty()) return {"the backup has " + name.value + ", which is not declared"};

@@ -31,21 +31,19 @@ std::string sha256(std::string_view bytes) {
   return digest.end();
 }
 
-Sha256::Sha256() : context_(EVP_MD_CTX_new()) {
+Sha256::Sha256() : context_(EVP_MD_CTX_new(), EVP_MD_CTX_free) {
   require(context_ != nullptr && algorithm() != nullptr &&
-          EVP_DigestInit_ex(context_, algorithm(), nullptr) == 1);
+          EVP_DigestInit_ex(context_.get(), algorithm(), nullptr) == 1);
 }
 
-Sha256::~Sha256() { EVP_MD_CTX_free(context_); }
-
 void Sha256::add(std::string_view bytes) {
-  require(EVP_DigestUpdate(context_, bytes.data(), bytes.size()) == 1);
+  require(EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size()) == 1);
 }
 
 std::string Sha256::end() {
   std::array<unsigned char, EVP_MAX_MD_SIZE> raw{};
   unsigned int size = 0;
-  require(EVP_DigestFinal_ex(context_, raw.data(), &size) == 1);
+  require(EVP_DigestFinal_ex(context_.get(), raw.data(), &size) == 1);
   constexpr const char* digits = "0123456789abcdef";
   std::string text;
   text.reserve(std::size_t{size} * 2);
@@ -60,6 +58,15 @@ void append_part(std::string& bytes, std::string_view part) {
   bytes += std::to_string(part.size());
   bytes += ':';
   bytes += part;
+}
+
+std::string as_parts(const std::map<std::string, std::string>& entries) {
+  std::string bytes;
+  for (const auto& [key, value] : entries) {
+    append_part(bytes, key);
+    append_part(bytes, value);
+  }
+  return bytes;
 }
 
 std::string sha256_of(std::initializer_list<std::string_view> parts) {

@@ -2,9 +2,10 @@
 #pragma once
 
 #include <initializer_list>
+#include <map>
+#include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 
 struct evp_md_ctx_st;
 
@@ -17,17 +18,11 @@ namespace cierzo {
 class Sha256 {
  public:
   Sha256();
-  ~Sha256();
-  Sha256(Sha256&& other) noexcept : context_(std::exchange(other.context_, nullptr)) {}
-  Sha256& operator=(Sha256&& other) noexcept {
-    std::swap(context_, other.context_);
-    return *this;
-  }
   void add(std::string_view bytes);
   [[nodiscard]] std::string end();  // Call it only once.
 
  private:
-  evp_md_ctx_st* context_;
+  std::unique_ptr<evp_md_ctx_st, void (*)(evp_md_ctx_st*)> context_;
 };
 
 // Hashes each part with a length prefix, so that {"ab", "c"} and {"a", "bc"} differ.
@@ -35,5 +30,7 @@ class Sha256 {
 
 // Appends one part with its length prefix, for lists of variable length.
 void append_part(std::string& bytes, std::string_view part);
+// Returns each key and each value as such a part.
+[[nodiscard]] std::string as_parts(const std::map<std::string, std::string>& entries);
 
 }  // namespace cierzo

@@ -2,28 +2,17 @@
 
 #include <fmt/core.h>
 
-#include <charconv>
+#include "manifests/number.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo {
 namespace {
 
-// Parses all of `text` as an unsigned number.
-std::optional<std::uint64_t> whole_number(std::string_view text, int base) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
-  if (text.empty() || error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
-std::string_view trimmed(std::string_view text) {
-  const std::size_t first = text.find_first_not_of(" \t");
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
-}
+using manifests::parse_number;
 
 std::optional<std::uint32_t> parse_byte(std::string_view text) {
   if (text.size() > 3 || (text.size() > 1 && text.front() == '0')) return std::nullopt;
-  const auto value = whole_number(text, 10);
+  const auto value = parse_number<std::uint64_t>(text);
   if (!value || *value > 255) return std::nullopt;
   return static_cast<std::uint32_t>(*value);
 }
@@ -99,22 +88,11 @@ std::string_view range_error(std::string_view text) {
   return "must be an IPv4 address or a range such as 10.0.0.11-18";
 }
 
-bool in_network(std::string_view address, std::string_view cidr) {
-  const std::size_t slash = cidr.find('/');
-  if (slash == std::string_view::npos) return false;
-  const auto network = parse_ipv4(cidr.substr(0, slash));
-  const auto prefix = whole_number(cidr.substr(slash + 1), 10);
-  const auto inside = parse_ipv4(address);
-  if (!network || !prefix || *prefix > 32 || !inside) return false;
-  const std::uint32_t mask = *prefix == 0 ? 0 : ~std::uint32_t{0} << (32U - *prefix);
-  return (*network & mask) == (*inside & mask);
-}
-
 std::optional<std::uint64_t> parse_mac(std::string_view text) {
   if (text.size() != 17) return std::nullopt;
   std::uint64_t mac = 0;
   for (std::size_t i = 0; i < 6; ++i) {
-    const auto byte = whole_number(text.substr(3 * i, 2), 16);
+    const auto byte = parse_number<std::uint64_t>(text.substr(3 * i, 2), 16);
     if (!byte || (i > 0 && text[3 * i - 1] != ':')) return std::nullopt;
     mac = mac << 8U | *byte;
   }
@@ -131,7 +109,7 @@ std::string print_mac(std::uint64_t mac) {
 std::optional<std::uint64_t> parse_memory_kib(std::string_view text) {
   text = trimmed(text);
   const std::size_t digits = text.find_first_not_of("0123456789");
-  const auto number = whole_number(text.substr(0, digits), 10);
+  const auto number = parse_number<std::uint64_t>(text.substr(0, digits));
   if (!number) return std::nullopt;
   std::uint64_t unit = 1;
   if (digits != std::string_view::npos) {

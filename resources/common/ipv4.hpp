@@ -1,4 +1,4 @@
-// Parses and prints IPv4 addresses, ranges, networks, MAC addresses and memory sizes. The parsers
+// Parses and prints IPv4 addresses, ranges, MAC addresses and memory sizes. The parsers
 // return none for malformed input. Pure.
 #pragma once
 
@@ -24,9 +24,6 @@ inline constexpr std::uint32_t range_max = 4096;
 [[nodiscard]] std::optional<std::vector<std::string>> parse_range(std::string_view text);
 // Explains why parse_range() rejects the text.
 [[nodiscard]] std::string_view range_error(std::string_view text);
-
-// True if the address is in a network such as "10.0.0.0/24". False if either is malformed.
-[[nodiscard]] bool in_network(std::string_view address, std::string_view cidr);
 
 // Parses "52:54:00:01:00:00". Rejects multicast addresses, which no interface can have.
 [[nodiscard]] std::optional<std::uint64_t> parse_mac(std::string_view text);

@@ -78,6 +78,22 @@ std::string brief(std::string_view text) {
   return out;
 }
 
+std::string redact(std::string text, const std::string& secret) {
+  constexpr std::string_view hidden = "***";
+  if (secret.empty()) return text;
+  // The search continues after the replacement, since a secret may consist of asterisks.
+  for (std::size_t at = text.find(secret); at != text.npos;
+       at = text.find(secret, at + hidden.size())) {
+    text.replace(at, secret.size(), hidden);
+  }
+  return text;
+}
+
+std::string_view trimmed(std::string_view text, std::string_view blanks) {
+  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
+  return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
 std::string format_duration(Duration duration) {
   using namespace std::chrono;
   const auto whole = ceil<seconds>(duration);

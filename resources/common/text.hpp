@@ -18,6 +18,12 @@ inline constexpr std::size_t brief_lines = 3, brief_line_bytes = 160;
 // valid UTF-8 becomes '?'.
 [[nodiscard]] std::string strip_control_characters(std::string_view bytes);
 
+// Replaces each occurrence of the secret with "***". An empty secret has none.
+[[nodiscard]] std::string redact(std::string text, const std::string& secret);
+
+// Removes these characters from both ends.
+[[nodiscard]] std::string_view trimmed(std::string_view text, std::string_view blanks = " \t");
+
 // Returns "12 s", "3 min" or "2 h". It rounds up, so that a wait is never understated.
 [[nodiscard]] std::string format_duration(Duration duration);
 

@@ -14,12 +14,6 @@ namespace {
 
 constexpr std::uint64_t cluster_addresses_max = 10'000, expanded_mib_max = 64;
 
-bool is_plain_name(const std::string& name) {
-  return !name.empty() && name.front() != '-' && std::ranges::all_of(name, [](char c) {
-    return manifests::is_alnum(c) || c == '-' || c == '_';
-  });
-}
-
 std::uint64_t bytes_of_settings(const VmSettings& vm) {
   std::uint64_t bytes =
       vm.domain_template.size() + vm.cloud_init.user_data.size() + vm.ssh.key.size();
@@ -69,7 +63,8 @@ bool is_large_cluster(const ClusterState& cluster) {
 std::string find_unsafe_name(const DesiredResource& desired) {
   std::string found;
   const auto check = [&](const std::string& name) {
-    if (!is_plain_name(name)) found = json_string(name.substr(0, 80)) + " is not a valid name";
+    if (!manifests::is_alnum_or(name, "-_") || name.front() == '-')
+      found = json_string(name.substr(0, 80)) + " is not a valid name";
   };
   const auto check_instance = [&](const Instance& instance) {
     check(instance.name.value);

@@ -6,22 +6,18 @@
 #include "manifests/join.hpp"
 #include "manifests/value.hpp"
 #include "resources/common/base64.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo {
 namespace {
 
-constexpr std::string_view separators = ",;\t";
+constexpr std::string_view separators = ",;\t", padding = " \r";
 constexpr std::size_t full_name_max = 100, ssh_key_max = 4096;
 
 // Accounts that most images have. The login script refuses any other system account.
 constexpr std::string_view system_users[] = {
     "root", "daemon", "bin",  "sys",   "sync",   "games", "man",      "lp",    "mail",
     "news", "uucp",   "list", "proxy", "backup", "sshd",  "www-data", "nobody"};
-
-std::string_view trimmed(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(" \r"), text.size()));
-  return text.substr(0, text.find_last_not_of(" \r") + 1);
-}
 
 bool starts_like_key(std::string_view text) {
   return text.starts_with("ssh-") || text.starts_with("ecdsa-") || text.starts_with("sk-ssh-") ||
@@ -42,7 +38,7 @@ std::string take_field(std::string_view line, std::size_t& at) {
     }
   }
   ++at;
-  return std::string(trimmed(field));
+  return std::string(trimmed(field, padding));
 }
 
 std::string user_error(const std::string& user) {
@@ -60,7 +56,7 @@ std::string user_error(const std::string& user) {
 bool is_public_key(std::string_view key) {
   const std::size_t space = key.find(' ');
   if (space == key.npos || key.size() > ssh_key_max) return false;
-  const std::string_view rest = trimmed(key.substr(space));
+  const std::string_view rest = trimmed(key.substr(space), padding);
   const auto bytes = decode_base64(rest.substr(0, rest.find(' ')));
   return bytes && bytes->size() > space + 32 && bytes->compare(4, space, key, 0, space) == 0 &&
          std::ranges::none_of(key, manifests::is_control);
@@ -99,7 +95,7 @@ RosterLine parse_roster_line(std::string_view line) {
   RosterLine read;
   const std::size_t first = std::min(line.find_first_not_of(' '), line.size());
   std::size_t at = std::min(line.find(' ', first), line.size());
-  if (at < line.find_first_of(separators) && starts_like_key(trimmed(line.substr(at)))) {
+  if (at < line.find_first_of(separators) && starts_like_key(trimmed(line.substr(at), padding))) {
     read.seat.user = line.substr(first, at - first);
   } else {
     at = first;

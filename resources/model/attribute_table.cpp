@@ -7,6 +7,7 @@
 #include "manifests/join.hpp"
 #include "manifests/number.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/network/ip_prefix.hpp"
 
@@ -114,12 +115,11 @@ ValueError parse_first_mac(Resource& to, const std::string& text) {
 }
 
 ValueError parse_priority(Resource& to, const std::string& text) {
-  const bool negative = text.starts_with('-');
-  const auto number = manifests::parse_integer(text.substr(negative ? 1 : 0), 10, negative);
+  const auto number = manifests::parse_number<int>(text);
   if (!number || *number < -1000 || *number > 1000) {
     return "must be an integer from -1000 to 1000";
   }
-  to.priority = static_cast<int>(*number);
+  to.priority = *number;
   return {};
 }
 
@@ -308,8 +308,7 @@ const std::vector<std::string>& BuiltInAttribute::choices() const {
 }
 
 const BuiltInAttribute* find_built_in(std::string_view name) {
-  const auto found = std::ranges::find(built_in_attributes(), name, &BuiltInAttribute::name);
-  return found == built_in_attributes().end() ? nullptr : &*found;
+  return find_by(built_in_attributes(), &BuiltInAttribute::name, name);
 }
 
 bool is_vm_attribute(std::string_view name) {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/cloud/launch.hpp"
 #include "resources/model/host.hpp"
@@ -50,8 +51,8 @@ struct DesiredDigests {
 struct DesiredResource {
   std::shared_ptr<const Resource> resource;  // Never null.
   std::shared_ptr<const Type> type;          // Never null. It is the version that `resource` names.
-  std::vector<Instance> instances;     // The cached result of expand().
-  std::vector<DesiredDigests> wanted;  // Parallel to `instances`.
+  std::vector<Instance> instances;           // The cached result of expand().
+  std::vector<DesiredDigests> wanted;        // Parallel to `instances`.
   // The instances that were scaled in or removed from the manifest. None is also in `instances`.
   // Their VMs must be stopped.
   std::map<InstanceName, Instance> surplus;
@@ -59,6 +60,13 @@ struct DesiredResource {
   std::map<RoleKey, Outputs> outputs;  // From the catalog. Scripts get them as inputs.
   // The surplus instances that the warm pools keep booted and paused, the next one first.
   std::vector<InstanceName> warm{};
+
+  [[nodiscard]] std::vector<const Instance*> instances_and_surplus() const {
+    std::vector<const Instance*> all;
+    for (const Instance& instance : instances) all.push_back(&instance);
+    for (const auto& [name, instance] : surplus) all.push_back(&instance);
+    return all;
+  }
 };
 
 // Set if the cluster was recovered from one host's catalog, which may lack the latest changes.
@@ -118,8 +126,8 @@ struct ClusterState {
   // From the catalog, so a quorum has each of them. The hosts' reports may be ahead of a record;
   // DiskRecords (records.hpp) combines both.
   std::map<InstanceName, DiskRecord> disk_records;
-  std::map<ActionKey, Failure> action_failures;     // Counted by this leader (backoff.hpp).
-  std::optional<Recovered> recovered;               // None if the cluster was never recovered.
+  std::map<ActionKey, Failure> action_failures;  // Counted by this leader (backoff.hpp).
+  std::optional<Recovered> recovered;            // None if the cluster was never recovered.
   // At most one entry for each instance and host. A missing entry proves that the host has neither
   // a VM nor a disk only if that host is online and its `inventory_known` is set.
   std::vector<Observed> observed;
@@ -142,13 +150,30 @@ struct ClusterState {
   std::optional<int> failover_hosts;
   std::optional<Move> move;          // Rebalancing moves one VM at a time.
   std::optional<FullOutage> outage;  // None unless hosts may still be booting after one.
-  bool maintenance = false;  // The whole cluster is in maintenance.
-  Time now{};                // The leader's monotonic clock. Every Time in this struct is on it.
-  int disabled_clause = 0;   // For tests only: the planner breaks this clause of rule 25.
+  bool maintenance = false;          // The whole cluster is in maintenance.
+  Time now{};               // The leader's monotonic clock. Every Time in this struct is on it.
+  int disabled_clause = 0;  // For tests only: the planner breaks this clause of rule 25.
   CloudState cloud{};
   bool shutting_down = false;  // `agentctl cluster shutdown` has stopped the resources.
   // The cluster has no quorum without the hosts that are shutting down, so nothing moves or starts.
   bool losing_quorum = false;
+
+  // Returns the entry of `desired`, or nullptr.
+  [[nodiscard]] const DesiredResource* find_desired(const ResourceName& name) const {
+    return find_by(
+        desired, [](const DesiredResource& one) -> auto& { return one.resource->name; }, name);
+  }
+  // Returns the failures that this leader has counted for the action, or nullptr.
+  [[nodiscard]] const Failure* failure_of(const InstanceName& name, HostId on,
+                                          const ActionSpec& work) const {
+    // Building the key would allocate.
+    return action_failures.empty() ? nullptr
+                                   : find_value(action_failures, action_key(name, on, work));
+  }
+  // True if the hosts may know more of the resource than the recovered catalog does. (rule 22)
+  [[nodiscard]] bool may_be_newer_than_catalog(const ResourceName& resource) const {
+    return recovered && !recovered->settled.contains(resource);
+  }
 };
 
 }  // namespace cierzo

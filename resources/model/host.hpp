@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/capacity.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/observed.hpp"
@@ -79,12 +80,15 @@ struct HostInventory {
   }
   // Returns why the host lacks the capability. It is empty if it has it, or gives no reason.
   [[nodiscard]] std::string problem_with(Capability capability) const {
-    const auto found = capabilities.find(capability);
-    return found == capabilities.end() ? "" : found->second;
+    return value_or(capabilities, capability);
   }
 };
 
 enum class HostState { online, unreachable, lost, stopped };
+[[nodiscard]] inline std::string to_string(HostState state) {
+  constexpr const char* names[] = {"online", "unreachable", "lost", "stopped"};
+  return names[static_cast<int>(state)];
+}
 
 // Which VMs of a lost host have certainly stopped. (rule 14)
 enum class FencingStatus {

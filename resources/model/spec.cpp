@@ -7,6 +7,7 @@
 
 #include "manifests/join.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/instance.hpp"
@@ -35,11 +36,6 @@ const auto& spec_attributes() {
   return table;
 }
 
-std::string setting_of(const VmSpec& spec, std::string_view key, const std::string& omitted = {}) {
-  const auto found = spec.settings.find(std::string(key));
-  return found == spec.settings.end() ? omitted : found->second;
-}
-
 }  // namespace
 
 VmSpec spec_of(const Instance& instance) {
@@ -58,13 +54,13 @@ VmSpec spec_of(const Instance& instance) {
 }
 
 bool has_same_volumes(const VmSpec& running, const VmSpec& wanted) {
-  return setting_of(running, "volumes") == setting_of(wanted, "volumes");
+  return value_or(running.settings, "volumes") == value_or(wanted.settings, "volumes");
 }
 
 bool has_same_disks(const VmSpec& running, const VmSpec& wanted) {
   // The image of an unmanaged disk is that external disk itself.
   return running.is_known() && running.disk == wanted.disk &&
-         setting_of(running, "template") == setting_of(wanted, "template") &&
+         value_or(running.settings, "template") == value_or(wanted.settings, "template") &&
          (storage_traits(wanted.disk).managed || running.image == wanted.image);
 }
 
@@ -81,10 +77,11 @@ std::string spec_difference(const VmSpec& running, const VmSpec& wanted) {
   compare("vcpus", std::to_string(running.vcpus), std::to_string(wanted.vcpus));
   compare("disk", storage_traits(running.disk).name, storage_traits(wanted.disk).name);
   for (const auto& [attribute, omitted] : spec_attributes()) {
-    const std::string_view key = attribute->restart_key;
-    compare(key, setting_of(running, key, omitted), setting_of(wanted, key, omitted));
+    const std::string key(attribute->restart_key);
+    compare(key, value_or(running.settings, key, omitted), value_or(wanted.settings, key, omitted));
   }
-  compare("isolation", setting_of(running, "isolation"), setting_of(wanted, "isolation"));
+  compare("isolation", value_or(running.settings, "isolation"),
+          value_or(wanted.settings, "isolation"));
   compare("image", running.image, wanted.image);
   return manifests::join(changes, ", ");
 }

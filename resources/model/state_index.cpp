@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "resources/common/lookup.hpp"
+
 namespace cierzo {
 namespace {
 
@@ -177,10 +179,7 @@ StateIndex::StateIndex(const ClusterState& cluster)
   }
 }
 
-const HostView* StateIndex::host(HostId id) const {
-  const auto found = hosts_.find(id.value);
-  return found == hosts_.end() ? nullptr : found->second;
-}
+const HostView* StateIndex::host(HostId id) const { return value_or(hosts_, id.value); }
 
 std::string StateIndex::host_name(HostId id) const {
   const HostView* found = host(id);
@@ -204,8 +203,7 @@ std::vector<const Observed*> StateIndex::undeclared() const {
 }
 
 const Observed* StateIndex::may_run(const InstanceName& name) const {
-  const auto& in_cloud = cluster_.cloud.vms;
-  if (const auto vm = in_cloud.find(name); vm != in_cloud.end()) return &vm->second;
+  if (const Observed* vm = find_value(cluster_.cloud.vms, name)) return vm;
   for (std::size_t i = by_name_.first(name.value); i != npos; i = by_name_.next(i)) {
     const Observed& seen = cluster_.observed[i];
     const HostView* on = host(seen.host);
@@ -224,8 +222,7 @@ std::vector<const Observed*> StateIndex::observed(const InstanceName& name) cons
 }
 
 const InFlight* StateIndex::in_flight(const InstanceName& name) const {
-  const auto found = in_flight_.find(name.value);
-  return found == in_flight_.end() ? nullptr : found->second;
+  return value_or(in_flight_, name.value);
 }
 
 const Action* StateIndex::replicating(const InstanceName& name, HostId on) const {
@@ -301,11 +298,9 @@ void StateIndex::add_unreported_hosts(const Instance& instance, Copies& copies) 
   for (const HostView* unreported : unreported_) {
     if (unreported->fencing_due != Time{}) copies.unfenced = unreported;
   }
-  if (const auto stopped = stopped_with_.find(instance.name.value);
-      stopped != stopped_with_.end()) {
-    const HostView& host = *stopped->second;
-    copies.unknown =
-        host.state == HostState::lost ? lost_in_maintenance(host) : on_stopped_host("the VM", host);
+  if (const HostView* host = value_or(stopped_with_, instance.name.value)) {
+    copies.unknown = host->state == HostState::lost ? lost_in_maintenance(*host)
+                                                    : on_stopped_host("the VM", *host);
   }
   for (const HostView* lost : unreported_lost_) {
     if (!copies.lost) copies.lost = lost;

@@ -4,9 +4,16 @@
 
 namespace cierzo {
 
-const RoleType* Type::role(const RoleName& wanted) const {
-  const auto found = std::ranges::find(roles, wanted, &RoleType::name);
-  return found == roles.end() ? nullptr : &*found;
+bool Type::starts_after(std::vector<RoleName> later, const std::vector<RoleName>& earlier) const {
+  for (std::size_t i = 0; i < later.size(); ++i) {
+    const RoleType* found = role(later[i]);
+    if (found == nullptr) continue;
+    for (const RoleName& needed : found->after) {
+      if (std::ranges::count(earlier, needed) > 0) return true;
+      if (std::ranges::count(later, needed) == 0) later.push_back(needed);
+    }
+  }
+  return false;
 }
 
 }  // namespace cierzo

@@ -11,6 +11,7 @@
 #include "manifests/diagnostic.hpp"
 #include "manifests/value.hpp"
 #include "resources/common/ids.hpp"
+#include "resources/common/lookup.hpp"
 
 namespace cierzo {
 
@@ -18,17 +19,16 @@ enum class AttributeKind { string, integer, boolean, strings };
 
 struct AttributeType {
   AttributeKind kind = AttributeKind::string;
-  std::optional<std::int64_t> least, most;  // Optional bounds of an integer.
-  std::vector<std::string> choices;         // The allowed strings. Empty allows any.
-  std::optional<RoleName>
-      max_from_role;                    // Limits an integer to the number of this role's instances.
-  std::optional<std::string> fallback;  // The default value, as text.
+  std::optional<std::int64_t> least{}, most{};  // Optional bounds of an integer.
+  std::vector<std::string> choices{};           // The allowed strings. Empty allows any.
+  std::optional<RoleName> max_from_role{};      // Limits an integer to this role's instance count.
+  std::optional<std::string> fallback{};        // The default value, as text.
   bool required = false;
   // Kept in the state database and on the wire only; redacted everywhere else.
   bool secret = false;
   // The secret is generated once per resource if the manifest omits it (secrets.hpp).
   bool generate = false;
-  std::string summary;
+  std::string summary{};
 };
 
 // A script that runs on demand. `script` is a key of Type::scripts.
@@ -127,7 +127,12 @@ struct Type {
       // All files of the directory, including `type.yaml`. They are what is stored and sent, and
       // read_type() parses them.
       files;
-  [[nodiscard]] const RoleType* role(const RoleName& name) const;
+  [[nodiscard]] const RoleType* role(const RoleName& wanted) const {
+    return find_by(roles, &RoleType::name, wanted);
+  }
+  // True if one of `later` starts after one of `earlier`, directly or through further roles.
+  [[nodiscard]] bool starts_after(std::vector<RoleName> later,
+                                  const std::vector<RoleName>& earlier) const;
 };
 
 inline constexpr const char* roles_file = "roles.yaml";  // See Type::roles_in_manifest.

@@ -16,12 +16,9 @@ using manifests::YamlNode;
 
 constexpr std::size_t label_bytes_max = 60;
 
-const std::vector<std::string>& build_vm_keys() {
-  static const std::vector<std::string> keys = {"network",   "vm_mem",    "vm_ncpu",
+const std::vector<std::string> build_vm_keys = {"network",   "vm_mem",    "vm_ncpu",
                                                 "disk_size", "vm_domain", "user_data",
                                                 "channel",   "ssh_user",  "ssh_key"};
-  return keys;
-}
 
 // Returns the first command of a script, shortened.
 std::string script_label(const std::string& script) {
@@ -42,7 +39,7 @@ class RecipeReader {
 
   RecipeRead read(const YamlNode& root) {
     std::vector<std::string> keys = {"image", "base", "ip", "steps"};
-    keys.insert(keys.end(), build_vm_keys().begin(), build_vm_keys().end());
+    keys.insert(keys.end(), build_vm_keys.begin(), build_vm_keys.end());
     fields_.known_keys(root, "", keys);
     Recipe recipe;
     recipe.image = required_text(root, "", "image");
@@ -57,7 +54,7 @@ class RecipeReader {
     }
     for (const YamlEntry& entry : root.entries) {
       if (entry.key == "ip") recipe.ip = yaml_value(entry.value, fields_.diagnostics);
-      if (std::ranges::count(build_vm_keys(), entry.key) == 0) continue;
+      if (std::ranges::count(build_vm_keys, entry.key) == 0) continue;
       recipe.vm.push_back({entry.key, yaml_value(entry.value, fields_.diagnostics), entry.at});
     }
     const YamlNode* steps = root.find("steps");

@@ -9,7 +9,6 @@
 
 #include "manifests/ascii.hpp"
 #include "resources/common/ipv4.hpp"
-#include "resources/desired/role_overrides.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/state_index.hpp"
 
 namespace cierzo {
@@ -25,9 +26,9 @@ bool may_be_connected(const ClusterState& cluster, const InstanceName& name) {
 Observed observe_launch(const CloudLaunch& launch, const HostView* gateway) {
   Observed vm;
   if (gateway && StateIndex::answers(*gateway) && !launch.is_ending()) {
-    const auto& guests = gateway->gateway.guests;
-    const auto found = std::ranges::find(guests, launch.incarnation, &Observed::incarnation);
-    if (found != guests.end()) vm = *found;
+    const auto* found =
+        find_by(gateway->gateway.guests, &Observed::incarnation, launch.incarnation);
+    if (found) vm = *found;
   }
   vm.name = launch.instance;
   vm.host = HostId{};
@@ -63,8 +64,7 @@ void derive_cloud_vms(ClusterState& cluster) {
 }
 
 const CloudLaunch* find_launch(const ClusterState& cluster, const InstanceName& name) {
-  const auto found = cluster.cloud.launches.find(name);
-  return found == cluster.cloud.launches.end() ? nullptr : &found->second;
+  return find_value(cluster.cloud.launches, name);
 }
 
 const RoleName* find_overflow_role(const Resource& resource, const Instance& instance) {

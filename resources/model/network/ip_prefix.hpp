@@ -3,9 +3,10 @@
 #include <arpa/inet.h>
 
 #include <array>
-#include <charconv>
 #include <optional>
 #include <string>
+
+#include "manifests/number.hpp"
 
 namespace cierzo {
 
@@ -37,10 +38,8 @@ struct IpPrefix {
     return std::nullopt;
   }
   if (slash == text.npos) return prefix;
-  const char* end = text.data() + text.size();
-  const auto read = std::from_chars(text.data() + slash + 1, end, prefix.length);
-  if (read.ec != std::errc{} || read.ptr != end || prefix.length < 1 || prefix.length > bits)
-    return std::nullopt;
+  prefix.length = manifests::parse_number<int>(text.substr(slash + 1)).value_or(0);
+  if (prefix.length < 1 || prefix.length > bits) return std::nullopt;
   for (int bit = prefix.length; bit < bits; ++bit) {
     if ((prefix.bytes[static_cast<std::size_t>(bit / 8)] & (0x80 >> bit % 8)) != 0)
       return std::nullopt;

@@ -92,6 +92,12 @@ struct Cidr {
 // is none or the address is malformed.
 [[nodiscard]] const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
                                               std::string_view address);
+[[nodiscard]] const std::string* cidr_of(const std::vector<std::string>& cidrs,
+                                         std::string_view address);
+// True if the address is in a network such as "10.0.0.0/24". False if either is malformed.
+[[nodiscard]] inline bool in_network(std::string_view address, const std::string& cidr) {
+  return cidr_of({cidr}, address) != nullptr;
+}
 
 // Like network_of(). The result has no fault if no element contains the address.
 [[nodiscard]] const NetworkState& state_of_network(const std::vector<NetworkState>& states,

@@ -1,8 +1,6 @@
 #include "resources/model/storage/backup_policy.hpp"
 
-#include <algorithm>
-
-#include "manifests/ascii.hpp"
+#include "manifests/number.hpp"
 
 namespace cierzo {
 namespace {
@@ -26,11 +24,11 @@ std::optional<std::int64_t> parse_backup_interval(const std::string& text) {
     if (text == word) return seconds;
   }
   if (text.size() < 2 || text.size() > 7) return std::nullopt;
-  const std::string number = text.substr(0, text.size() - 1);
-  if (!std::ranges::all_of(number, manifests::is_digit) || std::stol(number) == 0)
-    return std::nullopt;
+  const std::int64_t number =
+      manifests::parse_number<unsigned>(text.substr(0, text.size() - 1)).value_or(0);
+  if (number == 0) return std::nullopt;
   for (const auto& [unit, length] : interval_units) {
-    if (text.back() == unit) return std::stol(number) * length;
+    if (text.back() == unit) return number * length;
   }
   return std::nullopt;
 }

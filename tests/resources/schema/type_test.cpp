@@ -8,6 +8,7 @@
 
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/model/network/network.hpp"
 #include "resources/schema/type_loader.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/resources/read.hpp"
