@@ -18,4 +18,12 @@ namespace cierzo::manifests {
 [[nodiscard]] std::optional<std::string> nearest(std::string_view name,
                                                  const std::vector<std::string>& known);
 
+// Returns "did you mean 'NEAREST'?", or `otherwise` if no name is near.
+[[nodiscard]] inline std::string did_you_mean(std::string_view name,
+                                              const std::vector<std::string>& known,
+                                              const std::string& otherwise = {}) {
+  const auto near = nearest(name, known);
+  return near ? "did you mean '" + *near + "'?" : otherwise;
+}
+
 }  // namespace cierzo::manifests

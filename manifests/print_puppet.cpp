@@ -17,12 +17,7 @@ bool needs_no_quotes(std::string_view text) {
 }
 
 std::string single_quoted(std::string_view text) {
-  std::string out = "'";
-  for (const char c : text) {
-    if (c == '\'' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out + "'";
+  return "'" + backslash_escaped(text, "'\\") + "'";
 }
 
 std::string double_quoted(std::string_view text) {

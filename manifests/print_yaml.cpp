@@ -14,11 +14,9 @@ namespace {
 
 constexpr std::size_t flow_width_max = 80;  // A longer collection is printed in block style.
 
-// True for characters that need no quotes anywhere in YAML. A string of them can still look like a
-// number, a boolean or a date.
-bool is_safe_character(char c) {
-  return is_alnum(c) || std::string_view("_-./@+").find(c) != std::string_view::npos;
-}
+// With letters and digits, these need no quotes anywhere in YAML. A string of them can still look
+// like a number, a boolean or a date.
+constexpr std::string_view safe_characters = "_-./@+";
 
 bool looks_like_boolean(const std::string& text) {
   const std::string lower = to_lowercase(text);
@@ -29,7 +27,7 @@ bool looks_like_boolean(const std::string& text) {
 }
 
 bool is_plain(const std::string& text) {
-  if (text.empty() || !std::ranges::all_of(text, is_safe_character)) return false;
+  if (!is_alnum_or(text, safe_characters)) return false;
   const char first = text.front();
   // An IP address has too many dots to be a number, but 1_000 and 2012-06-14 need quotes.
   if (is_digit(first) && std::count(text.begin(), text.end(), '.') < 2) return false;

@@ -179,38 +179,25 @@ Scalar read_plain_scalar(std::string_view text) {
 }
 
 Value yaml_value(const YamlNode& node, std::vector<Diagnostic>& diagnostics) {
-  Value value{{}, node.at};
-  switch (node.kind) {
-    case YamlNode::Kind::null:
-      break;
-    case YamlNode::Kind::scalar: {
-      if (node.quoted) {
-        value.data = node.text;
-        break;
-      }
-      Scalar scalar = read_plain_scalar(node.text);
-      if (!scalar.error.empty()) {
-        diagnostics.push_back(error_at(node.at, "'" + node.text + "'", scalar.error));
-      }
-      value.data = std::move(scalar.value.data);
-      break;
-    }
-    case YamlNode::Kind::sequence: {
-      Array array;
-      for (const YamlNode& child : node.children) array.push_back(yaml_value(child, diagnostics));
-      value.data = std::move(array);
-      break;
-    }
-    case YamlNode::Kind::mapping: {
-      Hash hash;
-      for (const YamlEntry& entry : node.entries) {
-        hash.push_back(Entry{entry.key, yaml_value(entry.value, diagnostics), entry.at});
-      }
-      value.data = std::move(hash);
-      break;
-    }
+  if (node.kind == YamlNode::Kind::null) return {{}, node.at};
+  if (node.kind == YamlNode::Kind::sequence) {
+    Array array;
+    for (const YamlNode& child : node.children) array.push_back(yaml_value(child, diagnostics));
+    return {std::move(array), node.at};
   }
-  return value;
+  if (node.kind == YamlNode::Kind::mapping) {
+    Hash hash;
+    for (const YamlEntry& entry : node.entries) {
+      hash.push_back(Entry{entry.key, yaml_value(entry.value, diagnostics), entry.at});
+    }
+    return {std::move(hash), node.at};
+  }
+  if (node.quoted) return {node.text, node.at};
+  Scalar scalar = read_plain_scalar(node.text);
+  if (!scalar.error.empty()) {
+    diagnostics.push_back(error_at(node.at, "'" + node.text + "'", scalar.error));
+  }
+  return {std::move(scalar.value.data), node.at};
 }
 
 Parsed parse_yaml(std::string_view text, std::string file_name) {

@@ -242,7 +242,8 @@ class TreeBuilder : public YAML::EventHandler {
     } else if (key.text.size() > name_max) {
       diagnostics_.push_back(name_too_long(key.at, "key", key.text));
     } else if (!parent.keys.insert(key.text).second) {
-      const Position first = first_place(parent.node, key.text);
+      const auto entry = std::ranges::find(parent.node.entries, key.text, &YamlEntry::key);
+      const Position& first = entry == parent.node.entries.end() ? parent.node.at : entry->at;
       report(key.at, "'" + key.text + "'",
              "duplicate key, first on line " + std::to_string(first.line));
     } else if (key.text == "<<" && !key.quoted) {
@@ -252,13 +253,6 @@ class TreeBuilder : public YAML::EventHandler {
       parent.key = std::move(key.text);
       parent.key_at = std::move(key.at);
     }
-  }
-
-  static Position first_place(const YamlNode& mapping, const std::string& key) {
-    for (const YamlEntry& entry : mapping.entries) {
-      if (entry.key == key) return entry.at;
-    }
-    return mapping.at;
   }
 
   const Source& source_;
@@ -301,10 +295,8 @@ Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception
 }  // namespace
 
 const YamlNode* YamlNode::find(std::string_view key) const {
-  for (const YamlEntry& entry : entries) {
-    if (entry.key == key) return &entry.value;
-  }
-  return nullptr;
+  const auto entry = std::ranges::find(entries, key, &YamlEntry::key);
+  return entry == entries.end() ? nullptr : &entry->value;
 }
 
 YamlTree parse_yaml_tree(std::string_view text, std::string file_name) {

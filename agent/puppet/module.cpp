@@ -39,12 +39,7 @@ constexpr std::string_view puppet_parameters[] = {
     "subscribe", "stage", "tag",    "provider", "title", "attributes", "delete_disks", "wait"};
 
 std::string ruby_string(std::string_view text) {
-  std::string out = "'";
-  for (const char c : text) {
-    if (c == '\'' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out + "'";
+  return "'" + manifests::backslash_escaped(text, "'\\") + "'";
 }
 
 // Puppet's native types have lowercase names without a namespace.

@@ -76,8 +76,7 @@ void PuppetModel::close_array() {
 void PuppetModel::close_hash() {
   const Collection collection = std::move(collections_.back());
   collections_.pop_back();
-  Hash hash;
-  std::map<std::string, int> line_of;
+  AttributeList hash;
   for (std::size_t i = collection.first; i + 1 < values_.size(); i += 2) {
     const Value& key = values_[i];
     // Keys are strings, so numbers and booleans are converted to text.
@@ -88,15 +87,21 @@ void PuppetModel::close_hash() {
     }
     std::string text = interpolate(key);
     if (text.size() > name_max) report(name_too_long(key.at, "key", text));
-    const auto [first, added] = line_of.emplace(text, key.at.line);
-    if (!added) {
-      report(error_at(key.at, "'" + text + "'", "duplicate key, " + in_line(first->second)));
-      continue;
-    }
-    hash.push_back(Entry{std::move(text), std::move(values_[i + 1]), key.at});
+    add_once(hash, Entry{text, std::move(values_[i + 1]), key.at}, "'" + text + "'",
+             "duplicate key");
   }
   values_.resize(collection.first);
-  push(Value{std::move(hash), collection.at});
+  push(Value{std::move(hash.entries), collection.at});
+}
+
+void PuppetModel::add_once(AttributeList& list, Entry&& entry, const std::string& what,
+                           const std::string& problem) {
+  const auto [first, added] = list.line_of.emplace(entry.key, entry.at.line);
+  if (added) {
+    list.entries.push_back(std::move(entry));
+  } else {
+    report(error_at(entry.at, what, problem + ", " + in_line(first->second)));
+  }
 }
 
 const PuppetModel::Variable* PuppetModel::find_variable(std::string_view name, std::size_t offset) {
@@ -253,13 +258,7 @@ void PuppetModel::add_attribute(Entry attribute) {
     report(name_too_long(attribute.at, "name", attribute.key));
     return;
   }
-  AttributeList& list = body_.attributes;
-  const auto [first, added] = list.line_of.emplace(attribute.key, attribute.at.line);
-  if (added) {
-    list.entries.push_back(std::move(attribute));
-  } else {
-    report(error_at(attribute.at, attribute.key, "duplicate attribute, " + in_line(first->second)));
-  }
+  add_once(body_.attributes, std::move(attribute), attribute.key, "duplicate attribute");
 }
 
 void PuppetModel::end_body() {
@@ -274,12 +273,7 @@ void PuppetModel::end_body() {
 void PuppetModel::end_defaults() {
   AttributeList& defaults = defaults_[type_];
   for (Entry& entry : body_.attributes.entries) {
-    const auto [first, added] = defaults.line_of.emplace(entry.key, entry.at.line);
-    if (added) {
-      defaults.entries.push_back(std::move(entry));
-    } else {
-      report(error_at(entry.at, entry.key, "duplicate default, " + in_line(first->second)));
-    }
+    add_once(defaults, std::move(entry), entry.key, "duplicate default");
   }
   body_ = Body{};
   in_defaults_ = false;

@@ -102,6 +102,9 @@ class PuppetModel {
   void begin_statement(std::string_view type);
   void add_title(const Value& title);
   void add_attribute(Entry attribute);
+  // Takes the entry. If the list has its key, it reports `problem` with `what` as the subject.
+  void add_once(AttributeList& list, Entry&& entry, const std::string& what,
+                const std::string& problem);
   void add_missing(Hash& attributes, const AttributeList& defaults);
   const Variable* find_variable(std::string_view name, std::size_t offset);
   // Accounts for copied bytes. Beyond the limit it reports one error and returns false.

@@ -292,8 +292,6 @@ void on_single_text(std::string_view text, std::size_t offset, Reader& reader) {
   reader.model.push(Value{std::move(value), reader.source.at(offset - 1)});
 }
 
-void on_double_begin(std::string_view, std::size_t, Reader& reader) { reader.model.begin_text(); }
-
 void on_double_closed(std::string_view text, std::size_t offset, Reader& reader) {
   reader.remember_string(offset, text.size());
   reader.model.push_text(offset);
@@ -427,7 +425,7 @@ template <> struct Action<number> : WithText<on_number> {};
 template <> struct Action<word> : WithText<on_word> {};
 template <> struct Action<variable> : WithText<on_variable> {};
 template <> struct Action<single_text> : WithText<on_single_text> {};
-template <> struct Action<double_begin> : WithText<on_double_begin> {};
+template <> struct Action<double_begin> : WithoutText<&PuppetModel::begin_text> {};
 template <> struct Action<double_closed> : WithText<on_double_closed> {};
 template <> struct Action<plain_text> : WithText<on_plain_text> {};
 template <> struct Action<lone_dollar> : WithText<on_plain_text> {};
