@@ -171,6 +171,8 @@ void describe(Table<RetainedDisk>& table) {
   table.add("pooled", &RetainedDisk::pooled);
   table.add("partial", &RetainedDisk::partial);
   table.add("spare", &RetainedDisk::spare);
+  table.add("outdated_replica", &RetainedDisk::outdated_replica);
+  table.add("only_volumes", &RetainedDisk::only_volumes);
 }
 
 void describe(Table<Replica>& table) {

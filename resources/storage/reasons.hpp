@@ -1,4 +1,4 @@
-// Texts for RetainedDisk::reason.
+// Texts for RetainedDisk::reason. They are for display only.
 #pragma once
 #include <string>
 #include <string_view>
@@ -7,10 +7,9 @@
 
 namespace cierzo {
 
-// Owner files store this text and `disk restore` recognizes a replica by it, so it must not change.
 inline constexpr const char* outdated_replica_reason = "an outdated replica";
 
-// The texts for a disk with RetainedDisk::switched. They are for display only.
+// The texts for a disk with RetainedDisk::switched.
 inline constexpr std::string_view switched_disks = "the VM switched to another of its disks";
 
 inline std::string switched_to_disk(const std::string& disk_id) {

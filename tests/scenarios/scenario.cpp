@@ -14,7 +14,6 @@
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
 #include "resources/schema/type_fields.hpp"
-#include "resources/storage/reasons.hpp"
 #include "tests/support/drivers/replication.hpp"
 
 namespace cierzo::simulation {
@@ -735,7 +734,7 @@ std::string Scenario::disk(const test::Command& command) {
   request.set_instance(command.words.at(2));
   request.set_force(command.option("force") == "yes");
   for (const api::DiskRow& row : view.disks()) {
-    if (what == "restore" && row.reason() == outdated_replica_reason) continue;
+    if (what == "restore" && row.reason_code() == api::DiskReason::outdated_replica) continue;
     if (row.instance() == request.instance() && request.id().empty()) request.set_id(row.id());
   }
   return await_response(

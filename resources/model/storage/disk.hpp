@@ -102,6 +102,8 @@ struct RetainedDisk {
   bool partial = false;
   // It is a replica from before a start, and is needed only if the disk turns out to be damaged.
   bool spare = false;
+  bool outdated_replica = false;  // It may lack the latest writes, so a restore needs its ID.
+  std::set<std::string> only_volumes{};  // The names of its volumes, if it has no root disk.
   bool operator==(const RetainedDisk&) const = default;
 };
 

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "resources/common/ids.hpp"
+#include "resources/os/host_info.hpp"
 
 namespace cierzo {
 
@@ -30,15 +31,15 @@ struct DiskOwner {
   std::set<std::string> volumes;  // The volumes that were attached at its last start.
   bool volumes_only = false;      // A retained directory that has volumes and no root disk.
   bool spare = false;             // RetainedDisk::spare
+  bool outdated_replica = false;  // RetainedDisk::outdated_replica
   bool operator==(const DiskOwner&) const = default;
 };
+
+[[nodiscard]] inline std::string new_disk_id() { return random_hex(16); }
 
 // Both throw Refused. A file that is missing reads as a default value. Writing is atomic and
 // durable.
 [[nodiscard]] DiskOwner read_owner(const std::string& path);
 void write_owner(const std::string& path, const InstanceName& instance, const DiskOwner& owner);
-
-// Returns a random identifier with this number of hexadecimal digits.
-[[nodiscard]] std::string random_hex(std::size_t digits);
 
 }  // namespace cierzo

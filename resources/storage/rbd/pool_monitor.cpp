@@ -23,7 +23,10 @@ RetainedDisk describe(const std::string& id, const Retained& retained) {
   disk.image = retained.disks.image;
   disk.stateful = retained.stateful;
   disk.bytes = retained.disks.root.bytes;
-  for (const auto& [name, volume] : retained.disks.volumes) disk.bytes += volume.bytes;
+  for (const auto& [name, volume] : retained.disks.volumes) {
+    disk.bytes += volume.bytes;
+    if (retained.disks.root.name.empty()) disk.only_volumes.insert(name);
+  }
   disk.retained_at = retained.at;
   disk.reason = retained.reason;
   disk.switched = retained.cause == RetentionCause::switched;

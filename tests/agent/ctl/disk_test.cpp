@@ -137,6 +137,7 @@ api::DisksView disk_and_its_replica() {
   auto view = message<api::DisksView>(
       "disks { id: 'cccccccc' instance: 'db-1' } disks { id: 'aaaaaaaa' instance: 'db-1' }");
   view.mutable_disks(0)->set_reason(outdated_replica_reason);
+  view.mutable_disks(0)->set_reason_code(api::DiskReason::outdated_replica);
   return view;
 }
 

@@ -179,6 +179,10 @@ TEST(VolumeChanges, ARemovedVolumeIsRestoredOnlyBesideTheRootDisk) {
   cluster.hosts[0].state = HostState::online;
   cluster.observed[0].host = other.id;
   EXPECT_EQ(restore().outcome, DiskDecision::Outcome::changed);
+  cluster.hosts[1].retained[0].only_volumes = {"logs"};
+  EXPECT_PRED2(mentions, restore().text, "the manifest does not declare: logs");
+  cluster.hosts[1].retained[0].only_volumes.insert("data");
+  EXPECT_EQ(restore().outcome, DiskDecision::Outcome::changed);
 }
 
 TEST(VolumeChanges, GrowthAndNewDisksNeedFreeSpace) {

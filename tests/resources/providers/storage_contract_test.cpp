@@ -229,6 +229,7 @@ TEST_P(StorageContract, a_removed_volume_comes_back_only_by_a_restore) {
   auto removed = db_.volumes.extract(data);
   EXPECT_EQ(start(), "");
   EXPECT_EQ(retained().at(0).reason, "only the volume data: removed from the manifest");
+  EXPECT_EQ(retained().at(0).only_volumes, std::set<std::string>{"data"});
   db_.volumes.insert(std::move(removed));
   EXPECT_EQ(start(), "");
   EXPECT_EQ(read(data), 0U);

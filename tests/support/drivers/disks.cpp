@@ -190,6 +190,8 @@ void FakeDisks::retain_volumes(const InstanceName& name, const std::set<std::str
                       taken,
                       RetentionCause::switched});
   retained.back().listed.partial = true;
+  for (const auto& [volume, file] : taken.volumes)
+    retained.back().listed.only_volumes.insert(volume);
 }
 
 void FakeDisks::note_use(const InstanceName& name, const Incarnation& incarnation) {

@@ -307,6 +307,7 @@ Outcome FakeReplication::change_replica(const InstanceName& name, const Replicat
             false},
            stored.disk});
       host_.disks_.retained.back().listed.spare = step.spare;
+      host_.disks_.retained.back().listed.outdated_replica = !promotes;
     }
     const bool inspects = step.step == ReplicaStep::inspect;
     if (inspects) stored.listed.samples[""] = stored.disk.sample();
