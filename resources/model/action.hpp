@@ -18,6 +18,7 @@ namespace cierzo {
 
 // Creates and starts the VM. It reuses the instance's disk on that host unless `new_disk` is set.
 struct StartVm {
+  static constexpr bool loads_host = true;
   Instance instance;
   Incarnation incarnation;
   bool new_disk = false;
@@ -30,6 +31,7 @@ struct StartVm {
 // Shuts down the VM with this incarnation by ACPI, destroys it after `grace` (0: at once), and
 // verifies that it is gone. Stopping an absent VM succeeds.
 struct StopVm {
+  static constexpr bool loads_host = true;
   Incarnation incarnation;
   Duration grace{};
   bool remove_disk = false;
@@ -40,6 +42,7 @@ struct StopVm {
 
 // Removes the local disk of an instance that has no VM on that host.
 struct RemoveDisk {
+  static constexpr bool loads_host = true;
   Disposal disposal = Disposal::retain;
   bool switched = false;  // Becomes RetainedDisk::switched.
   // It removes the disk in the Ceph pool instead. No host may have a VM on it.
@@ -49,17 +52,20 @@ struct RemoveDisk {
 
 // Makes a retained disk the instance's disk on that host, and retains the one that it replaces.
 struct RestoreDisk {
+  static constexpr bool loads_host = true;
   std::string id;
   Incarnation incarnation;  // The disk counts as last used by it, which makes it the newest.
 };
 
 struct ResetVm {
+  static constexpr bool loads_host = true;
   Incarnation incarnation;
   bool hung = false;  // It counts in Observed::hangs, and not as a step for a failing role.
 };
 
 // Resumes a paused VM under a new incarnation. A new host lease resumes nothing. (rule 16)
 struct Resume {
+  static constexpr bool loads_host = true;
   Incarnation paused, incarnation;
   // The self-fencing pause to end, as the host reported it; 0 if the guard did not pause the VM.
   // The guard refuses to end a later pause, during which the VM may have been replaced. (rule 13)
@@ -68,12 +74,14 @@ struct Resume {
 
 // Pauses the CPUs of a VM of the warm pool. Resume ends the pause.
 struct PauseVm {
+  static constexpr bool loads_host = true;
   Incarnation incarnation;
 };
 
 // Sets the guest's address, host name and /etc/hosts, as far as NetworkBy leaves that to the host.
 // Idempotent.
 struct Configure {
+  static constexpr bool loads_host = false;
   Incarnation incarnation;
   std::string address;  // The host adds prefix, gateway and DNS from the network that holds it.
   std::string mac;      // Identifies the interface that gets the address.
@@ -87,6 +95,7 @@ enum class ScriptKind { start, stop, drain, join, leave };
 [[nodiscard]] std::string_view to_string(ScriptKind kind);
 
 struct RunScript {
+  static constexpr bool loads_host = false;
   Incarnation incarnation;
   RoleName role;
   ScriptKind kind = ScriptKind::start;
@@ -109,6 +118,7 @@ struct RoleCheck {
   bool cpu = false;            // Metrics only: also report the guest's CPU time.
 };
 struct SetHealthChecks {
+  static constexpr bool loads_host = false;
   Incarnation incarnation;
   std::vector<RoleCheck> checks;
   std::string digest;
@@ -118,6 +128,7 @@ struct SetHealthChecks {
 // Clears the host's counts of a role's failed starts and restarts, and of the VM's resets unless
 // another role was restarted. The restart policy then begins again, without a backoff.
 struct ForgetFailures {
+  static constexpr bool loads_host = false;
   Incarnation incarnation;
   RoleName role;
 };
@@ -125,6 +136,7 @@ struct ForgetFailures {
 // Makes the host fetch an image from another host. The action ends when the transfer has begun, and
 // the host's reports show the progress.
 struct CopyImage {
+  static constexpr bool loads_host = false;
   std::string image;
   HostId from;
   std::string from_name;  // For messages.
@@ -134,13 +146,14 @@ struct CopyImage {
 // Live-migrates the VM and its local disk to another host, where it stays paused until it is
 // resumed. The old disk remains on the source. (rule 24)
 struct MigrateVm {
+  static constexpr bool loads_host = true;
   Instance instance;  // The settings of the running VM.
   Incarnation incarnation;
   HostId to;
   std::string to_name;  // For messages.
 };
 
-// Each alternative has its ActionTraits in action.cpp.
+// Each alternative has the constant `loads_host`, and its texts in action.cpp.
 using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
                                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk,
                                 Replicate, PauseVm, SetGateway>;

@@ -29,6 +29,7 @@ struct GatewayPeer {
 // Makes the host the gateway for exactly these peers, or ends that. Idempotent. After a failure the
 // host is not the gateway.
 struct SetGateway {
+  static constexpr bool loads_host = false;
   bool open = false;
   std::string private_key{};
   std::vector<GatewayPeer> peers{};  // By name.

@@ -5,6 +5,7 @@
 // the root disk and all volumes on another host. Each attempt to make a replica has a generation of
 // its own, which is never used again.
 #pragma once
+#include <array>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -23,7 +24,10 @@ enum class ReplicationState {
 };
 
 // Returns the enumerator's name, which is stable in JSON and metrics.
-[[nodiscard]] std::string_view to_string(ReplicationState state);
+[[nodiscard]] inline std::string_view to_string(ReplicationState state) {
+  constexpr std::array names = {"none", "degraded", "syncing", "in_sync", "promoting"};
+  return names.at(static_cast<std::size_t>(state));
+}
 
 // The part of a DiskRecord that decides whether a replica may be promoted.
 struct ReplicationRecord {
@@ -110,6 +114,7 @@ struct ReplicationConfig {
 // steps of an instance run in order, but do not wait for its other actions, because those may hang
 // on a disk that only `detach` can free.
 struct Replicate {
+  static constexpr bool loads_host = true;
   enum class Step {
     // On the primary.
     copy,    // Begins to copy the disks to the replica.
