@@ -1,15 +1,15 @@
 #include "resources/guest/scripts.hpp"
-#include "resources/autoscale/metric_values.hpp"
 
 #include <algorithm>
-#include <cctype>
-#include <charconv>
 #include <cmath>
 #include <cstdlib>
 #include <iterator>
 #include <optional>
 #include <sstream>
 
+#include "manifests/ascii.hpp"
+#include "manifests/number.hpp"
+#include "resources/autoscale/metric_values.hpp"
 #include "resources/common/shell.hpp"
 
 namespace cierzo {
@@ -227,12 +227,6 @@ const Around& around(ScriptKind kind) {
   std::abort();
 }
 
-std::string lower(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return text;
-}
-
 // Finds $dev, and gives it $address/$prefix and the default route.
 constexpr std::string_view network_part = R"sh(
 dev=
@@ -318,7 +312,7 @@ std::string configure_script(const Configure& configure, const GuestNetwork& net
   for (const auto& server : network.dns) resolv += "nameserver " + server + "\n";
   std::string text = first_line("configure", "", configure.digest);
   text += prelude;
-  text += "mac=" + shell_quote(lower(mac)) + "\n";
+  text += "mac=" + shell_quote(manifests::to_lowercase(mac)) + "\n";
   text += "address=" + shell_quote(configure.address) + "\n";
   text += "prefix=" + std::to_string(network.prefix) + "\n";
   text += "gateway=" + shell_quote(network.gateway) + "\n";
@@ -449,20 +443,14 @@ namespace {
 
 // Parses a non-negative decimal int.
 std::optional<int> whole_number(const std::string& text) {
-  int value = 0;
-  const char* const end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, value);
-  if (read.ec != std::errc{} || read.ptr != end || value < 0) return std::nullopt;
-  return value;
+  const auto value = manifests::parse_number<int>(text);
+  return value >= 0 ? value : std::nullopt;
 }
 
 // Validates a word from the untrusted guest. It goes into the host's report, which must stay valid.
 bool is_plain(const std::string& word) {
   constexpr std::size_t word_max = 128;
-  constexpr std::string_view others = "-_.:";
-  return word.size() <= word_max && std::all_of(word.begin(), word.end(), [&](char c) {
-           return std::isalnum(static_cast<unsigned char>(c)) || others.find(c) != others.npos;
-         });
+  return word.empty() || (word.size() <= word_max && manifests::is_alnum_or(word, "-_.:"));
 }
 
 constexpr std::size_t members_max = 1024, outputs_max = 32, output_line_max = 1100;
@@ -537,31 +525,6 @@ ProbeResult read_probe(std::string_view printed) {
   }
   if (result.boot.empty()) return {};  // The text is truncated or not a probe's.
   return result;
-}
-
-ScriptPurpose script_purpose(std::string_view script) {
-  std::istringstream in{std::string(script.substr(0, script.find('\n')))};
-  std::vector<std::string> words{std::istream_iterator<std::string>(in), {}};
-  using Kind = ScriptPurpose::Kind;
-  static const std::map<std::string, Kind> kinds = {
-      {"configure", Kind::configure}, {"start", Kind::start},     {"stop", Kind::stop},
-      {"drain", Kind::drain},         {"join", Kind::join},       {"leave", Kind::leave},
-      {"check", Kind::check},         {"metrics", Kind::metrics}, {"probe", Kind::probe}};
-  if (words.size() < 3 || words[0] != "#" || words[1] != "cierzo") return {};
-  const auto kind = kinds.find(words[2]);
-  if (kind == kinds.end()) return {};
-  words.resize(9);
-  ScriptPurpose purpose;
-  purpose.kind = kind->second;
-  if (purpose.kind == Kind::configure) {
-    purpose.digest = words[3];
-  } else {
-    purpose.role.value = words[3];
-    purpose.digest = words[4];
-    purpose.member = {InstanceName{words[5]}, RoleName{words[6]}, words[7],
-                      whole_number(words[8]).value_or(0)};
-  }
-  return purpose;
 }
 
 }  // namespace cierzo

@@ -66,15 +66,4 @@ struct ProbeResult {
 };
 [[nodiscard]] ProbeResult read_probe(std::string_view printed);
 
-// The purpose of a generated script. Its first line states it, for administrators and for the fake
-// provider, which runs no shell.
-struct ScriptPurpose {
-  enum class Kind { other, configure, start, stop, drain, join, leave, check, metrics, probe };
-  Kind kind = Kind::other;
-  RoleName role;       // Not set for configure and probe.
-  std::string digest;  // Set for configure, start, stop and join.
-  Member member{};     // Set for join and leave.
-};
-[[nodiscard]] ScriptPurpose script_purpose(std::string_view script);
-
 }  // namespace cierzo

@@ -48,7 +48,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     check(outputs.size() <= 32, "outputs of a role");
     for (const auto& [key, value] : outputs) check(key.size() + value.size() < 1200, "an output");
   }
-  (void)script_purpose(input);
   const std::string lines = last_lines(input);
   check(manifests::is_utf8(lines) && lines.size() <= 4096, "the last lines");
   check(manifests::is_utf8(readable(input)), "readable text");

@@ -12,6 +12,7 @@
 
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/subprocess.hpp"
+#include "tests/support/drivers/script_purpose.hpp"
 
 namespace cierzo {
 namespace {

@@ -19,6 +19,7 @@
 #include "resources/providers/drivers.hpp"
 #include "tests/support/drivers/disks.hpp"
 #include "tests/support/drivers/images.hpp"
+#include "tests/support/drivers/script_purpose.hpp"
 
 namespace cierzo {
 
@@ -85,6 +86,18 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] std::optional<GuestActivity> read_activity(const InstanceName& name) override;
+  // The fake has no originals of imported VMs, packet filter or requirements.
+  [[nodiscard]] std::vector<OriginalVm> hold_originals(
+      const std::vector<std::string>& uuids) override {
+    std::vector<OriginalVm> absent;
+    for (const std::string& uuid : uuids) absent.push_back({uuid});
+    return absent;
+  }
+  void protect_hosts(const ProtectedHosts&) override {}
+  Outcome pin_address(const InstanceName&, const Incarnation&, const std::string&) override {
+    return {};
+  }
+  RequirementAnswer check_requirement(const Requirement&) override { return {}; }
   [[nodiscard]] Outcome remove_disk(const InstanceName& name, Disposal disposal,
                                     const RetentionReason& reason) override;
   [[nodiscard]] Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
