@@ -23,15 +23,6 @@ struct DeclaredVm {
   std::string seat;
 };
 
-std::string mac_of(const Resource& resource, const std::string& address, int slot) {
-  constexpr std::uint64_t all = 0xffffffffffffULL;
-  if (const auto first = parse_mac(resource.first_mac)) {
-    return print_mac((*first + static_cast<std::uint64_t>(slot)) & all);
-  }
-  constexpr std::uint64_t qemu = 0x525400000000ULL;  // QEMU's MAC prefix.
-  return print_mac(qemu | (parse_ipv4(address).value_or(0) & 0xffffffU));
-}
-
 // Groups the declared slots by address. `order` receives the addresses in the order of the type's
 // roles. Surplus slots keep their index, so that scaling does not change any MAC address.
 std::map<std::string, DeclaredVm> vms_of(const Resource& resource, const Type& type,
@@ -55,46 +46,38 @@ std::map<std::string, DeclaredVm> vms_of(const Resource& resource, const Type& t
   return vms;
 }
 
-// Returns the declared roles of a VM and, transitively, the roles that they imply: the parts of
-// composites, and fallbacks for roles that are not `present` anywhere in the resource.
-std::set<RoleName> roles_of(const DeclaredVm& vm, const Type& type,
-                            const std::set<RoleName>& present) {
+// Returns the keys of `declared` and, transitively, the roles that they imply: the parts of
+// composites and, with `present`, fallbacks for the roles that the resource has nowhere.
+std::set<RoleName> with_implied_roles(const auto& declared, const Type& type,
+                                      const std::set<RoleName>* present) {
   std::set<RoleName> roles;
   std::vector<RoleName> open;
-  const auto take = [&](const RoleName& role) {
-    if (roles.insert(role).second) open.push_back(role);
-  };
-  for (const auto& [role, position] : vm.positions) take(role);
+  for (const auto& entry : declared) open.push_back(entry.first);
   while (!open.empty()) {
     const RoleName name = open.back();
     open.pop_back();
+    if (!roles.insert(name).second) continue;
     if (const RoleType* role = type.role(name)) {
-      for (const RoleName& part : role->composed_of) take(part);
+      open.insert(open.end(), role->composed_of.begin(), role->composed_of.end());
     }
     for (const RoleType& role : type.roles) {
-      if (role.fallback_role == name && present.count(role.name) == 0) take(role.name);
+      if (present && role.fallback_role == name && !present->contains(role.name))
+        open.push_back(role.name);
     }
   }
   return roles;
 }
 
-// Returns the declared roles and, transitively, the parts of composites.
-std::set<RoleName> present_roles(const Resource& resource, const Type& type) {
-  std::set<RoleName> present;
-  std::vector<RoleName> open;
-  for (const auto& [role, spec] : resource.roles) open.push_back(role);
-  while (!open.empty()) {
-    const RoleName name = open.back();
-    open.pop_back();
-    if (!present.insert(name).second) continue;
-    if (const RoleType* role = type.role(name)) {
-      open.insert(open.end(), role->composed_of.begin(), role->composed_of.end());
-    }
-  }
-  return present;
-}
-
 }  // namespace
+
+std::string mac_of(const Resource& resource, const std::string& address, int slot) {
+  constexpr std::uint64_t all = 0xffffffffffffULL;
+  if (const auto first = parse_mac(resource.first_mac)) {
+    return print_mac((*first + static_cast<std::uint64_t>(slot)) & all);
+  }
+  constexpr std::uint64_t qemu = 0x525400000000ULL;  // QEMU's MAC prefix.
+  return print_mac(qemu | (parse_ipv4(address).value_or(0) & 0xffffffU));
+}
 
 std::string host_part(const RoleName& role) {
   std::string text = role.value;
@@ -114,7 +97,7 @@ InstanceName instance_name(const ResourceName& resource, const RoleName& role, c
 std::vector<Instance> expand(const Resource& resource, const Type& type) {
   std::vector<std::string> order;
   const std::map<std::string, DeclaredVm> vms = vms_of(resource, type, order);
-  const std::set<RoleName> present = present_roles(resource, type);
+  const std::set<RoleName> present = with_implied_roles(resource.roles, type, nullptr);
   std::map<RoleName, int> last_position;  // Implied roles are numbered after these.
   for (const auto& [address, vm] : vms) {
     for (const auto& [role, position] : vm.positions) {
@@ -138,7 +121,7 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     const DeclaredVm& vm = vms.at(address);
     if (vm.positions.empty()) continue;
     Instance instance;
-    const std::set<RoleName> roles = roles_of(vm, type, present);
+    const std::set<RoleName> roles = with_implied_roles(vm.positions, type, &present);
     const RoleName* first = nullptr;  // The first declared role names the instance.
     for (const RoleType& role : type.roles) {
       if (roles.count(role.name) == 0) continue;

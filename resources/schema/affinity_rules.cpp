@@ -4,13 +4,13 @@
 #include <optional>
 
 #include "manifests/nearest.hpp"
+#include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/model/instance.hpp"
 
 namespace cierzo {
 namespace {
 
-using manifests::Diagnostic;
 using manifests::Value;
 
 // True if the `affinity` rules lead from `role` back to itself.
@@ -36,13 +36,6 @@ bool has_anti_affinity(const Resource& resource, const RoleName& role, const Rol
          names.contains(own + "." + other.value);
 }
 
-// True if any VM has the role, declared or implied.
-bool has_vms(const std::vector<Instance>& vms, const RoleName& role) {
-  return std::ranges::any_of(vms, [&](const Instance& one) {
-    return std::find(one.roles.begin(), one.roles.end(), role) != one.roles.end();
-  });
-}
-
 // True for the words with which other tools turn anti-affinity on or off.
 bool is_switch_word(std::string_view word) {
   constexpr std::string_view words[] = {"yes", "no", "on", "off", "hard", "soft", "strict"};
@@ -55,14 +48,13 @@ bool is_rule_field(std::string_view name) {
   return std::find(rule_fields.begin(), rule_fields.end(), name) != rule_fields.end();
 }
 
-void read_rule(const manifests::Entry& entry, const RoleName& role, const std::string& where,
-               RoleRules& rules, std::vector<Diagnostic>& diagnostics) {
+void read_rule(const manifests::Entry& entry, const RoleName& role, RoleRules& rules,
+               const FieldReport& report) {
   const std::vector<std::string> keywords{"required", "preferred"};
   const bool is_list = entry.value.get<manifests::Array>() != nullptr;
   for (const Value& name : as_list(entry.value)) {
     const auto reject = [&](const std::string& expected) {
-      diagnostics.push_back(
-          manifests::error_at(name.at, where + "." + entry.key, expected + ", got " + shown(name)));
+      report.reject(name, entry.key, expected);
     };
     const auto* text = name.get<std::string>();
     if (!text || text->empty()) {
@@ -96,15 +88,14 @@ void check_rules(const ResourceContext& context) {
       if (!type.role(other)) {
         std::vector<std::string> known;
         for (const RoleType& one : type.roles) known.push_back(one.name.value);
-        diagnostics.push_back(manifests::unknown_name(
-            role_at.at(role), prefix + role.value + ".affinity", other.value, std::move(known),
-            "unknown role '" + other.value + "'"));
+        context.report(role.value + ".affinity")
+            .unknown(role_at.at(role), other.value, known, "unknown role '" + other.value + "'");
       } else if (has_anti_affinity(resource, role, other) ||
                  has_anti_affinity(resource, other, role)) {
         context.error(role, "",
                       "has both affinity and anti-affinity with " + other.value +
                           "; remove one of the rules");
-      } else if (vms && !role_at.contains(other) && !has_vms(*vms, other)) {
+      } else if (vms && !role_at.contains(other) && members(*vms, other).empty()) {
         context.error(role, ".affinity",
                       "this resource has no VM with the role " + other.value +
                           "; declare one, or remove the rule");

@@ -17,9 +17,9 @@ namespace cierzo {
 inline constexpr std::array<std::string_view, 2> rule_fields = {"anti_affinity", "affinity"};
 [[nodiscard]] bool is_rule_field(std::string_view name);
 
-// Precondition: is_rule_field(entry.key). `where` is the role's path: "web.myweb.server".
-void read_rule(const manifests::Entry& entry, const RoleName& role, const std::string& where,
-               RoleRules& rules, std::vector<manifests::Diagnostic>& diagnostics);
+// Precondition: is_rule_field(entry.key). `report` is that of the role.
+void read_rule(const manifests::Entry& entry, const RoleName& role, RoleRules& rules,
+               const FieldReport& report);
 
 // Reports rules that cannot be met: affinity with an unknown role or one without VMs, affinity
 // cycles, and both affinity and anti-affinity between two roles.

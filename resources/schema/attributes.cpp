@@ -4,10 +4,13 @@
 
 #include "manifests/join.hpp"
 #include "manifests/number.hpp"
+#include "manifests/source.hpp"
 #include "resources/desired/secrets.hpp"
+#include "resources/schema/type_fields.hpp"
 
 namespace cierzo {
 
+using manifests::Position;
 using manifests::Value;
 
 std::string expected_of(const AttributeType& attribute) {
@@ -52,9 +55,7 @@ std::optional<std::string> attribute_text(const Value& value, const AttributeTyp
   if (!text) return std::nullopt;
   if (kind == AttributeKind::boolean && *text != "true" && *text != "false") return std::nullopt;
   if (kind == AttributeKind::integer) {
-    const bool negative = text->starts_with('-');
-    const auto number =
-        manifests::parse_integer(std::string_view(*text).substr(negative ? 1 : 0), 10, negative);
+    const auto number = manifests::parse_number<std::int64_t>(*text);
     if (!number || (attribute.least && *number < *attribute.least) ||
         (attribute.most && *number > *attribute.most)) {
       return std::nullopt;
@@ -68,6 +69,44 @@ std::optional<std::string> attribute_text(const Value& value, const AttributeTyp
 
 std::string invalid_value(const Value& value, const AttributeType& attribute) {
   return "must be " + expected_of(attribute) + (attribute.secret ? "" : ", got " + shown(value));
+}
+
+void FieldReport::error(const Position& at, const std::string& text) const {
+  all_.push_back(manifests::error_at(at, path_, text));
+}
+
+void FieldReport::warn(const Position& at, const std::string& text) const {
+  all_.push_back(manifests::warning(at, path_, text));
+}
+
+void FieldReport::reject(const Value& value, const std::string& expected) const {
+  error(value.at, expected + ", got " + shown(value));
+}
+
+manifests::Diagnostic& FieldReport::unknown(const Position& at, const std::string& name,
+                                            const std::vector<std::string>& known,
+                                            const std::string& text) const {
+  return all_.emplace_back(manifests::unknown_name(at, path_, name, known, text));
+}
+
+void FieldReport::check_keys(const manifests::Hash& hash,
+                             const std::vector<std::string>& known) const {
+  for (const manifests::Entry& entry : hash) {
+    if (std::ranges::count(known, entry.key) > 0) continue;
+    all_.push_back(unknown_field(entry.at, path_ + "." + entry.key, entry.key, known));
+  }
+}
+
+std::optional<std::string> FieldReport::read_text(const std::string& file, const Position& at,
+                                                  const FileReader& read_file,
+                                                  const std::string& hint) const {
+  std::string reason;
+  auto text = read_file(file, reason);
+  if (!text) error(at, file + ": " + reason);
+  const auto defect = text ? manifests::Source(*text, file).defect() : std::nullopt;
+  if (!defect) return text;
+  error(defect->at, defect->what + ": " + defect->expected + hint);
+  return std::nullopt;
 }
 
 }  // namespace cierzo

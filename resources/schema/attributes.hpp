@@ -1,11 +1,12 @@
-// Converts a value of a manifest to the text of a type's attribute. Pure.
+// Converts a value of a manifest to the text of a type's attribute, and reports invalid ones. Pure.
 #pragma once
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "manifests/value.hpp"
-#include "resources/model/type.hpp"
+#include "resources/model/resource.hpp"
 
 namespace cierzo {
 
@@ -23,5 +24,47 @@ namespace cierzo {
 // The message for a value that attribute_text() rejects. It does not quote a secret.
 [[nodiscard]] std::string invalid_value(const manifests::Value& value,
                                         const AttributeType& attribute);
+
+// Reports the diagnostics of one field of a manifest, such as "web.myweb.server". The overloads
+// with a key report those of a field below it.
+class FieldReport {
+ public:
+  FieldReport(std::string path, std::vector<manifests::Diagnostic>& diagnostics)
+      : path_(std::move(path)), all_(diagnostics) {}
+
+  [[nodiscard]] FieldReport child(const std::string& key) const {
+    return {path_ + "." + key, all_};
+  }
+  // The number of diagnostics so far, of all fields.
+  [[nodiscard]] std::size_t reported() const { return all_.size(); }
+
+  void error(const manifests::Position& at, const std::string& text) const;
+  void error(const manifests::Position& at, const std::string& key, const std::string& text) const {
+    child(key).error(at, text);
+  }
+  void warn(const manifests::Position& at, const std::string& text) const;
+  // These append the value: "must be a string, got 5".
+  void reject(const manifests::Value& value, const std::string& expected) const;
+  void reject(const manifests::Value& value, const std::string& key,
+              const std::string& expected) const {
+    child(key).reject(value, expected);
+  }
+  // Reports a name that is not among `known`. The caller may amend the result.
+  manifests::Diagnostic& unknown(const manifests::Position& at, const std::string& name,
+                                 const std::vector<std::string>& known,
+                                 const std::string& text) const;
+  // Reports each key that is not among `known`.
+  void check_keys(const manifests::Hash& hash, const std::vector<std::string>& known) const;
+  // Reads a text file that is named at `at`, or reports why it cannot. `hint` follows the error for
+  // a file that is no text.
+  [[nodiscard]] std::optional<std::string> read_text(const std::string& file,
+                                                     const manifests::Position& at,
+                                                     const FileReader& read_file,
+                                                     const std::string& hint = {}) const;
+
+ private:
+  std::string path_;
+  std::vector<manifests::Diagnostic>& all_;
+};
 
 }  // namespace cierzo

@@ -7,7 +7,6 @@
 #include "manifests/ascii.hpp"
 #include "manifests/number.hpp"
 #include "resources/autoscale/metric_values.hpp"
-#include "resources/desired/expand.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/type_fields.hpp"
 
@@ -37,58 +36,41 @@ Hash with_defaults(Hash given, const Hash& defaults) {
   return given;
 }
 
-class AutoscaleReader {
+class AutoscaleReader : FieldReport {
  public:
   AutoscaleReader(const Entry& field, const RoleName& role, const ResourceContext& context,
                   const FileReader& read_file)
-      : field_(field),
+      : FieldReport(context.report(role.value + ".autoscale")),
+        field_(field),
         role_(*context.type.role(role)),
         context_(context),
-        read_file_(read_file),
-        where_(context.prefix + role.value + ".autoscale") {}
+        read_file_(read_file) {}
 
   std::optional<AutoscalePolicy> read() {
     const Hash* given = field_.value.get<Hash>();
     if (!given) {
-      reject(field_.value, "", "must be a mapping such as {min: 1, max: 8}");
+      reject(field_.value, "must be a mapping such as {min: 1, max: 8}");
       return std::nullopt;
     }
     entries_ = with_defaults(*given, role_.autoscale);
-    check_keys(entries_, "",
+    check_keys(entries_,
                {"min", "max", "metric", "queue", "program", "target", "headroom", "running",
                 "high_water", "low_water", "scale_in_delay", "time_windows", "warm"});
     read_limits();
     read_kind();
     read_delay();
     if (const Value* windows = find("time_windows")) read_time_windows(*windows);
-    if (ok_) check_wakes_up();
-    return ok_ ? std::optional(policy_) : std::nullopt;
+    if (is_valid()) check_wakes_up();
+    return is_valid() ? std::optional(policy_) : std::nullopt;
   }
 
  private:
   [[nodiscard]] const Value* find(std::string_view key) const {
     return manifests::find(entries_, key);
   }
-  [[nodiscard]] std::string path(const std::string& key) const {
-    return key.empty() ? where_ : where_ + "." + key;
-  }
-  void report(manifests::Diagnostic diagnostic) {
-    context_.diagnostics.push_back(std::move(diagnostic));
-    ok_ = false;
-  }
-  void error(const manifests::Position& at, const std::string& key, const std::string& text) {
-    report(manifests::error_at(at, path(key), text));
-  }
-  void reject(const Value& value, const std::string& key, const std::string& expected) {
-    error(value.at, key, expected + ", got " + manifests::shown(value));
-  }
-
-  void check_keys(const Hash& hash, const std::string& prefix,
-                  const std::vector<std::string>& known) {
-    for (const Entry& entry : hash) {
-      if (std::ranges::count(known, entry.key) > 0) continue;
-      report(unknown_field(entry.at, path(prefix + entry.key), entry.key, known));
-    }
+  // A role without addresses has an error of its own.
+  [[nodiscard]] bool is_valid() const {
+    return reported() == reported_before_ && !context_.resource.role(role_.name).slots.empty();
   }
 
   // These return `otherwise` if the value is missing or invalid.
@@ -122,17 +104,15 @@ class AutoscaleReader {
     policy_.min = whole(min, "min", std::max(1, role_.min_instances));
     policy_.max = whole(max, "max", slots);
     policy_.warm = whole(find("warm"), "warm", 0);
-    if (slots == 0) ok_ = false;  // The addresses have an error of their own.
-    if (!ok_) return;
-    if (role_.most == 1) return error(field_.at, "", "the role has only one instance");
+    if (!is_valid()) return;
+    if (role_.most == 1) return error(field_.at, "the role has only one instance");
     const std::string of_addresses =
         fmt::format("must be at most {}, the number of addresses", slots);
     if (policy_.max > slots) return reject(*max, "max", of_addresses);
     if (policy_.max == 0) return reject(*max, "max", "must be at least 1");
     if (policy_.min > policy_.max) {
       if (!min && !max) {
-        return error(field_.at, "",
-                     fmt::format("the role needs at least {} addresses", policy_.min));
+        return error(field_.at, fmt::format("the role needs at least {} addresses", policy_.min));
       }
       if (!min) return reject(*max, "max", fmt::format("must be at least {}", policy_.min));
       return reject(
@@ -148,7 +128,7 @@ class AutoscaleReader {
     }
     const std::optional<int> count = context_.resource.role(role_.name).count;
     if (count && (count < policy_.min || count > policy_.max)) {
-      error(field_.at, "",
+      error(field_.at,
             fmt::format("count is {}, but must be from min to max ({} to {}); it only sets the "
                         "initial size and can be removed",
                         *count, policy_.min, policy_.max));
@@ -187,7 +167,7 @@ class AutoscaleReader {
   void read_target(const Entry* metric) {
     policy_.metric = metric ? read_metric(*metric) : MetricRef{role_.name, cpu_metric};
     const bool is_cpu = policy_.metric.name == cpu_metric;
-    if (!is_cpu && !find("target") && ok_) {
+    if (!is_cpu && !find("target") && is_valid()) {
       error(metric->at, "target",
             "required: how much of " + to_string(policy_.metric) + " one instance can handle");
     }
@@ -219,7 +199,7 @@ class AutoscaleReader {
     policy_.target = amount("target", 1);
     policy_.high_water = amount("high_water", 0);
     policy_.low_water = amount("low_water", 0);
-    if (ok_ && policy_.low_water > policy_.high_water) {
+    if (is_valid() && policy_.low_water > policy_.high_water) {
       reject(*find("low_water"), "low_water",
              fmt::format("must be at most {:g}, the value of high_water", policy_.high_water));
     }
@@ -240,11 +220,8 @@ class AutoscaleReader {
       }
     }
     if (std::ranges::count(known, text) == 0) {
-      manifests::Diagnostic unknown =
-          manifests::unknown_name(entry.value.at, path(entry.key), text, known,
-                                  "unknown metric " + manifests::shown(entry.value));
-      unknown.accepted = known;
-      report(std::move(unknown));
+      const std::string error_text = "unknown metric " + manifests::shown(entry.value);
+      child(entry.key).unknown(entry.value.at, text, known, error_text).accepted = known;
     }
     const std::size_t point = text.find('.');
     return {RoleName{text.substr(0, point)}, text.substr(point + 1)};
@@ -265,7 +242,7 @@ class AutoscaleReader {
       const Value* min = hash ? manifests::find(*hash, "min") : nullptr;
       const Value* when = hash ? manifests::find(*hash, "when") : nullptr;
       const Value* zone = hash ? manifests::find(*hash, "time_zone") : nullptr;
-      if (hash) check_keys(*hash, "time_windows.", {"min", "when", "time_zone"});
+      if (hash) child("time_windows").check_keys(*hash, {"min", "when", "time_zone"});
       if (!min || !when || !zone) {
         error(value.at, "time_windows",
               "each needs min, when and time_zone, as in {min: 4, when: mon-fri 08:30-18:00, "
@@ -314,18 +291,13 @@ class AutoscaleReader {
   const RoleType& role_;
   const ResourceContext& context_;
   const FileReader& read_file_;
-  const std::string where_;
   Hash entries_;
   AutoscalePolicy policy_;
-  bool ok_ = true;
+  const std::size_t reported_before_ = reported();
 };
 
 // Returns why the role's policy cannot manage the VM, or an empty string.
 std::string autoscale_obstacle(const Resource& resource, const RoleName& role, const Instance& vm) {
-  for (const auto& [other, spec] : resource.roles) {
-    if (other == role || !spec.has_address(vm.address)) continue;
-    return "the role needs VMs of its own, but " + vm.address + " also has the role " + other.value;
-  }
   if (vm.stateful) {
     return "a stateful role cannot be autoscaled, because a scale-in would take its data offline; "
            "if the disks have no data to keep, set stateful: false";
@@ -344,17 +316,8 @@ std::optional<AutoscalePolicy> read_autoscale(const Entry& field, const RoleName
 }
 
 void check_autoscaled_vms(const ResourceContext& context) {
-  if (!context.resource.any_role(&RoleSpec::autoscale)) return;
-  const Resource whole = with_all_slots(context.resource);
-  const std::vector<Instance> vms = expand(whole, context.type);
-  for (const auto& [role, spec] : whole.roles) {
-    for (const Instance& vm : vms) {
-      if (!spec.autoscale || !spec.has_address(vm.address)) continue;
-      const std::string obstacle = autoscale_obstacle(whole, role, vm);
-      if (obstacle.empty()) continue;
-      context.error(role, ".autoscale", obstacle);
-      break;
-    }
+  for (const auto& [role, spec] : context.resource.roles) {
+    if (spec.autoscale) check_own_vms(context, role, ".autoscale", autoscale_obstacle);
   }
 }
 

@@ -3,7 +3,8 @@
 #include <fmt/core.h>
 
 #include "manifests/join.hpp"
-#include "resources/desired/role_overrides.hpp"
+#include "resources/desired/expand.hpp"
+#include "resources/model/attribute_table.hpp"
 
 namespace cierzo {
 namespace {
@@ -65,6 +66,22 @@ void warn_of_overrides(const ResourceContext& context, const BuiltInAttribute& a
 
 std::string names_of(const std::set<RoleName>& roles) {
   return manifests::join(roles, ", ", &RoleName::value);
+}
+
+void check_own_vms(const ResourceContext& context, const RoleName& role, const std::string& field,
+                   std::string (*obstacle)(const Resource&, const RoleName&, const Instance&)) {
+  const Resource whole = with_all_slots(context.resource);
+  for (const Instance& vm : expand(whole, context.type)) {
+    if (!whole.role(role).has_address(vm.address)) continue;
+    for (const auto& [other, spec] : whole.roles) {
+      if (other == role || !spec.has_address(vm.address)) continue;
+      return context.error(
+          role, field,
+          "the role needs VMs of its own, but " + vm.address + " also has the role " + other.value);
+    }
+    const std::string why = obstacle(whole, role, vm);
+    if (!why.empty()) return context.error(role, field, why);
+  }
 }
 
 void check_exclusive_roles(const ResourceContext& context) {

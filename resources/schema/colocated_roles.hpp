@@ -6,7 +6,8 @@
 #include <vector>
 
 #include "manifests/diagnostic.hpp"
-#include "resources/model/resource.hpp"
+#include "resources/model/instance.hpp"
+#include "resources/schema/attributes.hpp"
 
 namespace cierzo {
 
@@ -18,16 +19,24 @@ struct ResourceContext {
   const std::string& prefix;                               // Starts each path: "web.myweb.".
   std::vector<manifests::Diagnostic>& diagnostics;
 
+  [[nodiscard]] FieldReport report(const std::string& name) const {
+    return {prefix + name, diagnostics};
+  }
   // These report at the role's position. `field` is empty or continues the path: ".vm_mem".
   void error(const RoleName& role, const std::string& field, const std::string& text) const {
-    diagnostics.push_back(manifests::error_at(role_at.at(role), prefix + role.value + field, text));
+    report(role.value + field).error(role_at.at(role), text);
   }
   void warn(const RoleName& role, const std::string& field, const std::string& text) const {
-    diagnostics.push_back(manifests::warning(role_at.at(role), prefix + role.value + field, text));
+    report(role.value + field).warn(role_at.at(role), text);
   }
 };
 
 [[nodiscard]] std::string names_of(const std::set<RoleName>& roles);  // "head, login"
+
+// Reports the first VM of the role that also has another role, or for which `obstacle` returns a
+// text. `field` is the setting that needs this, as for ResourceContext::error().
+void check_own_vms(const ResourceContext& context, const RoleName& role, const std::string& field,
+                   std::string (*obstacle)(const Resource&, const RoleName&, const Instance&));
 
 // Reports each address that has two roles of one of the type's exclusive sets.
 void check_exclusive_roles(const ResourceContext& context);

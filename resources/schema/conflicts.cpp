@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "resources/common/ipv4.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/lab/seats.hpp"
-#include "resources/model/instance.hpp"
 #include "resources/model/resource.hpp"
 
 namespace cierzo {
@@ -62,12 +62,9 @@ std::map<std::string, NamedVm> vms_of(const ConflictCandidate& candidate) {
   std::map<std::string, NamedVm> vms;  // By address.
   for (const auto& [role, slots] : all_slots(resource)) {
     for (const Slot& slot : slots) {
-      NamedVm vm{instance_name(resource.name, role, slot).value, {}};
-      if (candidate.places) {
-        const auto place = candidate.places->addresses.find(slot.address);
-        if (place != candidate.places->addresses.end()) vm.place = place->second;
-      }
-      vms.emplace(slot.address, std::move(vm));
+      const std::string place =
+          candidate.places ? value_or(candidate.places->addresses, slot.address) : "";
+      vms.emplace(slot.address, NamedVm{instance_name(resource.name, role, slot).value, place});
     }
   }
   return vms;
@@ -102,21 +99,20 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& candida
           uses.claim("the VM name " + instance_name(resource.name, role, one).value, owner, rename);
       }
     }
-    const auto first_mac = parse_mac(resource.first_mac);
-    std::uint64_t slot = 0;
+    const bool has_first_mac = parse_mac(resource.first_mac).has_value();
+    int slot = 0;
     for (const auto& [address, vm] : vms) {
       const User user{vm.name, vm.place, places != nullptr, being_deleted};
       // A duplicate address implies a duplicate derived MAC, which is not reported again.
-      if (!uses.claim(address, user) && !first_mac) continue;
+      if (!uses.claim(address, user) && !has_first_mac) continue;
       // The whole declared MAC range is in use, so the order of the VMs does not matter.
-      if (first_mac) {
-        uses.claim("the MAC " + print_mac(*first_mac + slot++),
-                   {owner.name, places ? places->first_mac : std::string(), places != nullptr,
-                    being_deleted});
+      const std::string mac = "the MAC " + mac_of(resource, address, slot++);
+      if (has_first_mac) {
+        uses.claim(mac,
+                   {owner.name, places ? places->first_mac : "", places != nullptr, being_deleted});
       } else {
-        const std::uint64_t mac = 0x525400000000ULL | (parse_ipv4(address).value_or(0) & 0xffffffU);
         uses.claim(
-            "the MAC " + print_mac(mac), user,
+            mac, user,
             "; MACs are derived from addresses, so set starting_mac_address in one resource");
       }
     }

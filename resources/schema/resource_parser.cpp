@@ -7,12 +7,12 @@
 
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
+#include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/domain_xml/template.hpp"
 #include "resources/model/attribute_table.hpp"
-#include "resources/model/instance.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/autoscale_settings.hpp"
@@ -103,15 +103,16 @@ class ResourceReader {
   }
 
  private:
-  void error(const Position& at, const std::string& what, const std::string& expected) {
-    diagnostics_.push_back(manifests::error_at(at, what, expected));
+  FieldReport field(const std::string& name) { return {prefix_ + name, diagnostics_}; }
+  void error(const Position& at, const std::string& name, const std::string& expected) {
+    field(name).error(at, expected);
   }
   // Reports a missing attribute, unless a syntax error may have hidden it.
   void missing(const Position& at, const std::string& name, const std::string& expected) {
-    if (declaration_.complete) error(at, prefix_ + name, expected);
+    if (declaration_.complete) error(at, name, expected);
   }
   void reject(const Entry& entry, const std::string& expected) {
-    error(entry.value.at, prefix_ + entry.key, expected + ", got " + manifests::shown(entry.value));
+    field(entry.key).reject(entry.value, expected);
   }
 
   [[nodiscard]] bool is_known(const std::string& name) const {
@@ -121,8 +122,7 @@ class ResourceReader {
   void read_entry(const Entry& entry) {
     const RoleName role_name{entry.key};
     if (const RoleType* role = type_.role(role_name)) {
-      RoleValues values =
-          read_role_values(entry.value, *role, prefix_ + entry.key, read_file_, diagnostics_);
+      RoleValues values = read_role_values(entry.value, *role, read_file_, field(entry.key));
       role_at_[role_name] = entry.at;
       resource_.roles[role_name] = {.slots = std::move(values.slots),
                                     .count = values.count,
@@ -143,8 +143,7 @@ class ResourceReader {
     } else if (find_built_in(entry.key)) {
       read_built_in(entry);
     } else if (entry.key == stateful_field) {
-      error(entry.at, prefix_ + entry.key,
-            "is a field of a role; put it next to the role's ip and image");
+      error(entry.at, entry.key, "is a field of a role; put it next to the role's ip and image");
     } else {
       std::vector<std::string> known;
       for (const RoleType& other : type_.roles) known.push_back(other.name.value);
@@ -160,8 +159,8 @@ class ResourceReader {
 
   // Without a count, an autoscaled role begins with its minimum.
   void read_policies(const ResourceContext& context) {
-    for (const auto& [role, field] : autoscale_) {
-      auto policy = read_autoscale(field, role, context, read_file_);
+    for (const auto& [role, entry] : autoscale_) {
+      auto policy = read_autoscale(entry, role, context, read_file_);
       if (!policy) continue;
       RoleSpec& spec = resource_.roles.at(role);
       spec.count = spec.count.value_or(policy->min);
@@ -175,11 +174,9 @@ class ResourceReader {
 
   void read_attribute(const Entry& entry, const AttributeType& attribute) {
     auto text = attribute_text(entry.value, attribute);
-    if (!text)
-      return error(entry.value.at, prefix_ + entry.key, invalid_value(entry.value, attribute));
+    if (!text) return error(entry.value.at, entry.key, invalid_value(entry.value, attribute));
     if (attribute.secret && *text != stored_secret) {
-      diagnostics_.push_back(manifests::warning(
-          entry.at, prefix_ + entry.key, "is a secret in plain text; keep this file private"));
+      field(entry.key).warn(entry.at, "is a secret in plain text; keep this file private");
     }
     store(entry.key, attribute, std::move(*text));
   }
@@ -191,7 +188,7 @@ class ResourceReader {
     if (key == "user_data" || key == "ssh_authorized_keys") return read_cloud_init(entry);
     if (key == "channel" || key == "ssh_user" || key == "ssh_key") return read_channel(entry);
     if (key == "volumes") {
-      resource_.volumes = read_volumes(entry.value, prefix_ + key, diagnostics_);
+      resource_.volumes = read_volumes(entry.value, field(key));
       return;
     }
     if (key == "backup") {
@@ -205,10 +202,9 @@ class ResourceReader {
     }
     if (key == "pm_password" || key == "root_password") {
       if (!text)
-        error(entry.value.at, prefix_ + key, "must be a string");
+        error(entry.value.at, key, "must be a string");
       else if (!text->empty()) {
-        diagnostics_.push_back(manifests::warning(
-            entry.at, prefix_ + key, "is ignored; remove the password from this file"));
+        field(key).warn(entry.at, "is ignored; remove the password from this file");
       }
       return;
     }
@@ -225,8 +221,7 @@ class ResourceReader {
   bool check_choice(const Entry& entry, const std::string& text) {
     const std::vector<std::string>& choices = find_built_in(entry.key)->choices();
     if (choices.empty() || std::ranges::count(choices, text) > 0) return true;
-    diagnostics_.push_back(manifests::unknown_name(entry.value.at, prefix_ + entry.key, text,
-                                                   choices, "unknown value '" + text + "'"));
+    field(entry.key).unknown(entry.value.at, text, choices, "unknown value '" + text + "'");
     return false;
   }
 
@@ -234,20 +229,16 @@ class ResourceReader {
     const auto* array = entry.value.get<manifests::Array>();
     resource_.pool.clear();
     if (array && array->empty()) {
-      return error(entry.value.at, prefix_ + "pool",
-                   "must not be empty; omit it to allow all hosts");
+      return error(entry.value.at, "pool", "must not be empty; omit it to allow all hosts");
     }
     for (const Value& element : as_list(entry.value)) {
       const auto* text = element.get<std::string>();
       if (!text || text->empty()) {
-        error(element.at, prefix_ + "pool",
-              "must be names or addresses of hosts, got " + manifests::shown(element));
+        field("pool").reject(element, "must be names or addresses of hosts");
       } else if (text->find_first_of(", \t\n*/") != std::string::npos) {
-        error(element.at, prefix_ + "pool",
-              "must be a host name or a list such as [node1, node2], got " +
-                  manifests::shown(element));
+        field("pool").reject(element, "must be a host name or a list such as [node1, node2]");
       } else if (std::count(resource_.pool.begin(), resource_.pool.end(), *text) > 0) {
-        error(element.at, prefix_ + "pool", "duplicate host '" + *text + "'");
+        error(element.at, "pool", "duplicate host '" + *text + "'");
       } else {
         resource_.pool.push_back(*text);
       }
@@ -263,19 +254,18 @@ class ResourceReader {
     }
     std::string reason;
     const auto text = is_xml ? value : read_file_(path, reason);
-    if (!text) return error(entry.value.at, prefix_ + "vm_domain", path + ": " + reason);
+    if (!text) return error(entry.value.at, "vm_domain", path + ": " + reason);
     const auto errors = template_errors(*text, path, prefix_ + "vm_domain");
     diagnostics_.insert(diagnostics_.end(), errors.begin(), errors.end());
     resource_.domain_template = *text;
   }
 
   void read_cloud_init(const Entry& entry) {
-    const std::string where = prefix_ + entry.key;
     for_cloud_init_.push_back(&entry);
     if (entry.key == "user_data") {
-      resource_.cloud_init.user_data = read_user_data(entry.value, where, read_file_, diagnostics_);
+      resource_.cloud_init.user_data = read_user_data(entry.value, read_file_, field(entry.key));
     } else {
-      resource_.cloud_init.ssh_keys = read_ssh_keys(entry.value, where, read_file_, diagnostics_);
+      resource_.cloud_init.ssh_keys = read_ssh_keys(entry.value, read_file_, field(entry.key));
     }
   }
 
@@ -315,7 +305,7 @@ class ResourceReader {
     resource_.cloud_init = {};
     for (const Entry* entry : for_cloud_init_) {
       if (used_by_role) continue;
-      error(entry->at, prefix_ + entry->key, "requires `network: cloud-init`");
+      error(entry->at, entry->key, "requires `network: cloud-init`");
     }
   }
 
@@ -327,8 +317,7 @@ class ResourceReader {
     }
     for_ssh_.push_back(&entry);
     if (entry.key == "ssh_key") {
-      resource_.ssh.key =
-          read_private_key(entry.value, prefix_ + entry.key, read_file_, diagnostics_);
+      resource_.ssh.key = read_private_key(entry.value, read_file_, field(entry.key));
     } else if (is_user_name(text)) {
       resource_.ssh.user = text;
     } else {
@@ -341,36 +330,34 @@ class ResourceReader {
       resource_.ssh = {};
       for (const Entry* entry : for_ssh_) {
         if (used_by_role) continue;
-        error(entry->at, prefix_ + entry->key, "requires `channel: ssh`");
+        error(entry->at, entry->key, "requires `channel: ssh`");
       }
       return;
     }
     if (resource_.ssh.user.empty()) resource_.ssh.user = "root";
-    const std::string what = prefix_ + channel_->key;
     if (resource_.network == NetworkBy::agent) {
-      error(channel_->at, what,
+      error(channel_->at, channel_->key,
             "ssh requires `network: cloud-init` or `network: image`, because the guest must get "
             "its address without the guest agent");
     } else if (resource_.network == NetworkBy::image && resource_.ssh.key.empty() &&
                std::ranges::none_of(for_ssh_,
                                     [](const Entry* entry) { return entry->key == "ssh_key"; })) {
-      error(channel_->at, what,
-            "ssh with `network: image` requires `ssh_key`, because no key can be installed in the "
-            "guest");
+      error(channel_->at, channel_->key,
+            "ssh with `network: image` requires `ssh_key`, because no key can be installed in "
+            "the guest");
     }
   }
 
   // The name must be valid in a host name, because instances and guests are named after it.
   void check_name() {
     const std::string& name = resource_.name.value;
-    const auto good = [](char c) { return manifests::is_alnum(c) || c == '-'; };
     const Value* given = manifests::find(declaration_.attributes, "name");
     if (given && given->is_null()) given = nullptr;
     const auto reject_name = [&](const std::string& rule) {
-      error(given ? given->at : declaration_.at, declaration_.type + "." + declaration_.title,
-            rule + (given ? ", got " + manifests::shown(*given) : std::string()));
+      const FieldReport report(declaration_.type + "." + declaration_.title, diagnostics_);
+      given ? report.reject(*given, rule) : report.error(declaration_.at, rule);
     };
-    if (name.empty() || name.size() > name_max || !std::ranges::all_of(name, good)) {
+    if (name.size() > name_max || !manifests::is_alnum_or(name, "-")) {
       reject_name(
           fmt::format("a name must consist of at most {} letters, digits and hyphens", name_max));
     } else if (name.front() == '-') {
@@ -419,7 +406,7 @@ class ResourceReader {
       const auto found = std::ranges::find_if(type_.layouts, [&](const std::set<RoleName>& layout) {
         return layout.count(role.name) != 0;
       });
-      error(role_at_.at(role.name), prefix_ + role.name.value,
+      error(role_at_.at(role.name), role.name.value,
             "cannot be mixed with " + chosen->name.value + ": use roles of {" + names_of(*layout_) +
                 "} or of {" + names_of(*found) + "}");
     }
@@ -433,12 +420,10 @@ class ResourceReader {
       if (!attribute.max_from_role || given == resource_.attributes.end()) continue;
       const RoleName& counted = *attribute.max_from_role;
       const auto vms = expand(resource_, type_);
-      const auto count = std::count_if(vms.begin(), vms.end(), [&](const Instance& one) {
-        return std::find(one.roles.begin(), one.roles.end(), counted) != one.roles.end();
-      });
+      const auto count = std::ssize(members(vms, counted));
       if (std::stoll(given->second) <= count) continue;
       const Value* given_value = manifests::find(declaration_.attributes, name);
-      error(given_value ? given_value->at : declaration_.at, prefix_ + name,
+      error(given_value ? given_value->at : declaration_.at, name,
             fmt::format("must be at most {}, the number of VMs with the role {}, got {}", count,
                         counted.value, given->second));
     }
@@ -476,7 +461,6 @@ class ResourceReader {
     }
     for (const RoleType& role : type_.roles) {
       const auto declared = role_at_.find(role.name);
-      const std::string what = prefix_ + role.name.value;
       if (declared == role_at_.end()) {
         if (role.least > 0 && in_use(role) && !is_implied(role)) {
           missing(declaration_.at, role.name.value, "required");
@@ -485,7 +469,7 @@ class ResourceReader {
       }
       const int slots = static_cast<int>(resource_.role(role.name).slots.size());
       if (role.most && slots > *role.most) {
-        error(declared->second, what,
+        error(declared->second, role.name.value,
               *role.most == 0 ? "cannot be declared, because it is part of other roles"
                               : fmt::format("at most {} address{}, got {}", *role.most,
                                             *role.most == 1 ? "" : "es", slots));
@@ -494,7 +478,7 @@ class ResourceReader {
       const int wanted = wanted_count(resource_, role.name);
       const int least = slots < role.least ? role.least : role.min_instances;
       if (slots > 0 && wanted < least) {
-        error(declared->second, what,
+        error(declared->second, role.name.value,
               fmt::format("needs at least {} instance(s), got {}", least, wanted));
       }
     }

@@ -2,12 +2,12 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <iterator>
 
 #include "manifests/source.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/text.hpp"
-#include "resources/desired/role_overrides.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
@@ -17,7 +17,6 @@ namespace cierzo {
 namespace {
 
 using manifests::Array;
-using manifests::Diagnostic;
 using manifests::Entry;
 using manifests::Hash;
 using manifests::Position;
@@ -38,18 +37,15 @@ std::string shown(const Word& word) { return manifests::shown(Value{word.text, w
 
 // An absolute path, or the name of a file in the host's image directory.
 bool is_image(const std::string& text) {
-  for (const char c : text) {
-    if (static_cast<unsigned char>(c) < 0x20) return false;
-  }
+  if (std::ranges::any_of(text, [](unsigned char c) { return c < 0x20; })) return false;
   if (text.starts_with('/')) return text.size() > 1 && text.back() != '/';
   return !text.empty() && text != "." && text != ".." && text.find('/') == std::string::npos;
 }
 
-class Reader {
+class Reader : FieldReport {
  public:
-  Reader(const RoleType& role, const std::string& where, const FileReader& read_file,
-         std::vector<Diagnostic>& diagnostics)
-      : role_(role), where_(where), read_file_(read_file), diagnostics_(diagnostics) {}
+  Reader(const RoleType& role, const FileReader& read_file, const FieldReport& report)
+      : FieldReport(report), role_(role), read_file_(read_file) {}
 
   void read(const Value& value) {
     if (const auto* hash = value.get<Hash>()) return read_hash(*hash, value.at);
@@ -60,7 +56,7 @@ class Reader {
       read_pair({*parts[0].get<std::string>(), parts[0].at},
                 {*parts[1].get<std::string>(), parts[1].at});
     } else {
-      error(value.at, where_, std::string(forms) + ", got " + manifests::shown(value));
+      reject(value, forms);
     }
   }
 
@@ -68,7 +64,7 @@ class Reader {
     const int slots = static_cast<int>(values.slots.size());
     if (values.count && slots > 0 && *values.count > slots) {
       error(
-          count_at_, where_ + ".count",
+          count_at_, "count",
           fmt::format("must be at most {}, the number of addresses, got {}", slots, *values.count));
     }
   }
@@ -76,10 +72,6 @@ class Reader {
   RoleValues values;
 
  private:
-  void error(const Position& at, const std::string& what, const std::string& expected) {
-    diagnostics_.push_back(manifests::error_at(at, what, expected));
-  }
-
   void read_pair(const Word& ip, const Word& image) {
     if (!ip.text.starts_with('/')) return add(addresses_of({ip}), {image}, image.at);
     const std::vector<Word> addresses = addresses_of(lines_of(ip));
@@ -91,28 +83,30 @@ class Reader {
     Position images_at = at;
     bool ips_given = false, images_given = false, overflow_given = false;
     for (const Entry& entry : hash) {
-      if (entry.value.is_null() && is_known(entry.key)) continue;
+      if (entry.value.is_null() &&
+          (is_vm_attribute(entry.key) || std::ranges::count(own_fields(), entry.key) > 0))
+        continue;
       if (entry.key == "ip" || entry.key == "ips") {
-        if (ips_given) error(entry.at, where_, "has both ip and ips");
+        if (ips_given) error(entry.at, "has both ip and ips");
         ips_given = true;
         ips = words_of(entry.value, entry.key == "ips");
       } else if (entry.key == "image" || entry.key == "images") {
-        if (images_given) error(entry.at, where_, "has both image and images");
+        if (images_given) error(entry.at, "has both image and images");
         images_given = true;
         images_at = entry.value.at;
         images = words_of(entry.value, entry.key == "images");
       } else if (entry.key == "count") {
         read_count(entry);
       } else if (is_rule_field(entry.key) && !role_.attributes.contains(entry.key)) {
-        read_rule(entry, role_.name, where_, values.rules, diagnostics_);
+        read_rule(entry, role_.name, values.rules, *this);
       } else if (entry.key == stateful_field && !role_.attributes.contains(entry.key)) {
         read_stateful(entry);
       } else if (entry.key == "autoscale" && !role_.attributes.contains(entry.key)) {
-        if (values.autoscale) error(entry.at, where_ + ".autoscale", "is set twice");
+        if (values.autoscale) error(entry.at, "autoscale", "is set twice");
         values.autoscale = entry;
       } else if (entry.key == "overflow" && !role_.attributes.contains(entry.key)) {
-        if (values.overflow) error(entry.at, where_ + ".overflow", "is set twice");
-        values.overflow = read_overflow(entry.value, where_ + ".overflow", diagnostics_);
+        if (values.overflow) error(entry.at, "overflow", "is set twice");
+        values.overflow = read_overflow(entry.value, child("overflow"));
         overflow_given = true;
       } else if (is_vm_attribute(entry.key) && !role_.attributes.contains(entry.key)) {
         keep_override(entry);
@@ -120,22 +114,24 @@ class Reader {
         read_attribute(entry);
       }
     }
-    if (!ips_given) error(at, where_ + ".ips", "required");
+    if (!ips_given) error(at, "ips", "required");
     // A role that runs only in a cloud needs no image on the hosts.
     if (!images_given && overflow_given && (!values.overflow || values.overflow->only)) {
       images = {{values.overflow ? values.overflow->image : "none", at}};
       images_given = true;
     }
-    if (!images_given) error(at, where_ + ".image", "required");
+    if (!images_given) error(at, "image", "required");
     if (!ips_given || !images_given) return;
     add(addresses_of(ips), images, images_at);
   }
 
-  [[nodiscard]] bool is_known(const std::string& field) const {
-    const bool is_slot = field == "ip" || field == "ips" || field == "image" || field == "images";
-    return is_slot || field == "count" || field == "autoscale" || field == "overflow" ||
-           is_rule_field(field) || is_vm_attribute(field) || field == stateful_field ||
-           role_.attributes.contains(field);
+  // The fields of the role, except for its overrides of VM attributes.
+  [[nodiscard]] std::vector<std::string> own_fields() const {
+    std::vector<std::string> names = {"ip", "ips", "image", "images", "count", stateful_field};
+    names.insert(names.end(), rule_fields.begin(), rule_fields.end());
+    names.insert(names.end(), {"autoscale", "overflow"});
+    for (const auto& [name, attribute] : role_.attributes) names.push_back(name);
+    return names;
   }
 
   // Reads one string. With `several`, it also accepts a list or a file with one entry per line.
@@ -147,36 +143,26 @@ class Reader {
       if (const auto* text = element.get<std::string>()) {
         words.push_back({*text, element.at});
       } else {
-        error(element.at, where_, "must be a string, got " + manifests::shown(element));
+        reject(element, "must be a string");
       }
     }
     return words;
   }
 
   void read_count(const Entry& entry) {
-    AttributeType whole;
-    whole.kind = AttributeKind::integer;
-    whole.least = 0;
-    whole.most = range_max;
-    const auto number = attribute_text(entry.value, whole);
-    if (!number) {
-      error(entry.value.at, where_ + ".count",
-            "must be an integer from 0 to 4096, got " + manifests::shown(entry.value));
-      return;
-    }
+    const auto number = attribute_text(entry.value, {AttributeKind::integer, 0, range_max});
+    if (!number) return reject(entry.value, "count", "must be an integer from 0 to 4096");
     values.count = values.count.value_or(0) + std::stoi(*number);
     count_at_ = entry.value.at;
   }
 
   void read_stateful(const Entry& entry) {
-    AttributeType boolean;
-    boolean.kind = AttributeKind::boolean;
+    const AttributeType boolean{AttributeKind::boolean};
     const auto text = attribute_text(entry.value, boolean);
-    const std::string at = where_ + "." + entry.key;
     if (!text) {
-      error(entry.value.at, at, invalid_value(entry.value, boolean));
+      error(entry.value.at, entry.key, invalid_value(entry.value, boolean));
     } else if (values.stateful && *values.stateful != (*text == "true")) {
-      error(entry.at, at, "is both true and false; it applies to all VMs of the role");
+      error(entry.at, entry.key, "is both true and false; it applies to all VMs of the role");
     } else {
       values.stateful = *text == "true";
     }
@@ -184,65 +170,46 @@ class Reader {
 
   void keep_override(const Entry& entry) {
     if (manifests::find_entry(values.vm, entry.key)) {
-      return error(entry.at, where_ + "." + entry.key,
-                   "is set twice; it applies to all VMs of the role");
+      return error(entry.at, entry.key, "is set twice; it applies to all VMs of the role");
     }
     values.vm.push_back(entry);
   }
 
   void read_attribute(const Entry& entry) {
-    const std::string at = where_ + "." + entry.key;
     const auto known = role_.attributes.find(entry.key);
     if (known == role_.attributes.end()) {
-      std::vector<std::string> accepted = {"ip", "ips", "image", "images", "count", stateful_field};
-      accepted.insert(accepted.end(), rule_fields.begin(), rule_fields.end());
-      accepted.insert(accepted.end(), {"autoscale", "overflow"});
-      for (const auto& [name, attribute] : role_.attributes) accepted.push_back(name);
-      std::vector<std::string> all = accepted;
+      std::vector<std::string> accepted = own_fields(), all = accepted;
       for (const std::string& name : vm_attribute_names()) all.push_back(name);
-      Diagnostic unknown = manifests::unknown_name(entry.at, at, entry.key, all, "unknown field");
+      manifests::Diagnostic& found =
+          child(entry.key).unknown(entry.at, entry.key, all, "unknown field");
       accepted.emplace_back("vm_mem, ...");
-      unknown.accepted = unknown.nearest.empty() ? all : accepted;
-      diagnostics_.push_back(std::move(unknown));
+      found.accepted = found.nearest.empty() ? all : accepted;
       return;
     }
     if (auto text = attribute_text(entry.value, known->second)) {
       values.attributes[entry.key] = *text;
     } else {
-      error(entry.value.at, at, invalid_value(entry.value, known->second));
+      error(entry.value.at, entry.key, invalid_value(entry.value, known->second));
     }
   }
 
   std::vector<Word> lines_of(const Word& path) {
     std::vector<Word> lines;
     if (!path.text.starts_with('/')) {
-      error(path.at, where_, "must be the absolute path of a file, got '" + path.text + "'");
+      error(path.at, "must be the absolute path of a file, got '" + path.text + "'");
       return lines;
     }
-    std::string reason;
-    const auto text = read_file_(path.text, reason);
-    if (!text) {
-      error(path.at, where_, path.text + ": " + reason);
-      return lines;
-    }
+    const auto text = read_text(path.text, path.at, read_file_, ", with one entry per line");
+    if (!text) return lines;
     const manifests::Source source(*text, path.text);
-    if (const auto defect = source.defect()) {
-      error(defect->at, where_,
-            defect->what + ": " + defect->expected + ", with one entry per line");
-      return lines;
-    }
     const std::string_view all = source.text();
-    for (std::size_t begin = 0; begin < all.size();) {
-      const std::size_t end = std::min(all.find('\n', begin), all.size());
-      const std::string_view line = all.substr(begin, end - begin);
-      const std::size_t first = line.find_first_not_of(" \t\r");
-      if (first != std::string_view::npos && line[first] != '#') {
-        const std::size_t size = line.find_last_not_of(" \t\r") + 1 - first;
-        lines.push_back({std::string(line.substr(first, size)), source.at(begin + first)});
-      }
-      begin = end + 1;
+    for (std::size_t begin = 0, end = 0; begin < all.size(); begin = end + 1) {
+      end = std::min(all.find('\n', begin), all.size());
+      const std::string_view line = trimmed(all.substr(begin, end - begin), " \t\r");
+      if (line.empty() || line.front() == '#') continue;
+      lines.push_back({std::string(line), source.at(all.find(line, begin))});
     }
-    if (lines.empty()) error(path.at, where_, path.text + ": the file has no entries");
+    if (lines.empty()) error(path.at, path.text + ": the file has no entries");
     return lines;
   }
 
@@ -251,18 +218,18 @@ class Reader {
     for (const Word& word : words) {
       const auto range = parse_range(word.text);
       if (!range) {
-        error(word.at, where_, std::string(range_error(word.text)) + ", got " + shown(word));
+        error(word.at, std::string(range_error(word.text)) + ", got " + shown(word));
         continue;
       }
       // Only the first unusable address of a range is reported.
       for (const std::string& address : *range) {
         const std::string_view why = unusable_address(parse_ipv4(address).value_or(0));
         if (why.empty()) continue;
-        error(word.at, where_, address + " " + std::string(why));
+        error(word.at, address + " " + std::string(why));
         break;
       }
       if (addresses.size() + range->size() > addresses_max) {
-        error(word.at, where_, fmt::format("has more than {} addresses", addresses_max));
+        error(word.at, fmt::format("has more than {} addresses", addresses_max));
         return addresses;
       }
       for (const std::string& address : *range) addresses.push_back({address, word.at});
@@ -274,30 +241,29 @@ class Reader {
            const Position& images_at) {
     for (const Word& image : images) {
       if (!is_image(image.text)) {
-        error(image.at, where_,
-              "an image must be an absolute path or the name of a file, got " + shown(image) +
-                  (image.text.find("://") == std::string::npos
-                       ? ""
-                       : "; fetch it with: agentctl image import URL"));
+        error(image.at, "an image must be an absolute path or the name of a file, got " +
+                            shown(image) +
+                            (image.text.find("://") == std::string::npos
+                                 ? ""
+                                 : "; fetch it with: agentctl image import URL"));
       }
     }
     if (addresses.empty() || images.empty()) return;  // Already reported.
     const std::string counts =
         "has " + counted(addresses.size(), "address") + " but " + counted(images.size(), "image");
     if (images.size() != 1 && images.size() < addresses.size()) {
-      error(images_at, where_, counts + "; specify one image for all addresses, or one for each");
+      error(images_at, counts + "; specify one image for all addresses, or one for each");
       return;
     }
     if (images.size() > addresses.size()) {  // The thesis' manifests may do this.
-      diagnostics_.push_back(
-          manifests::warning(images_at, where_, counts + "; the extra images are ignored"));
+      warn(images_at, counts + "; the extra images are ignored");
     }
     const Word* reported = nullptr;  // Only the first duplicate of each range is reported.
     for (std::size_t i = 0; i < addresses.size(); ++i) {
       const Word& address = addresses[i];
       const auto [first, added] = values.places.emplace(address.text, address.at);
       if (!added && (!reported || to_string(reported->at) != to_string(address.at))) {
-        error(address.at, where_,
+        error(address.at,
               "duplicate address " + address.text + ", first at " + to_string(first->second));
         reported = &address;
       }
@@ -306,23 +272,21 @@ class Reader {
       values.slots.push_back({address.text, image.text, position});
     }
     if (values.slots.size() > addresses_max) {
-      error(images_at, where_, fmt::format("has more than {} addresses", addresses_max));
+      error(images_at, fmt::format("has more than {} addresses", addresses_max));
       values.slots.resize(addresses_max);
     }
   }
 
   const RoleType& role_;
-  const std::string& where_;
   const FileReader& read_file_;
-  std::vector<Diagnostic>& diagnostics_;
   Position count_at_;
 };
 
 }  // namespace
 
-RoleValues read_role_values(const Value& value, const RoleType& role, const std::string& where,
-                            const FileReader& read_file, std::vector<Diagnostic>& diagnostics) {
-  Reader reader(role, where, read_file, diagnostics);
+RoleValues read_role_values(const Value& value, const RoleType& role, const FileReader& read_file,
+                            const FieldReport& report) {
+  Reader reader(role, read_file, report);
   reader.read(value);
   reader.check_count();
   return std::move(reader.values);

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "manifests/diagnostic.hpp"
 #include "resources/model/resource.hpp"
+#include "resources/schema/attributes.hpp"
 
 namespace cierzo {
 
@@ -32,10 +32,8 @@ struct RoleValues {
 //   file. `count` is the number of addresses in use.
 // - A list of these forms.
 // A hash can also have the fields of affinity_rules.hpp and role_overrides.hpp. A file has at most
-// text_max bytes, and its errors have its own name and line. `where` is the role's path:
-// "web.myweb.server".
+// text_max bytes, and its errors have its own name and line.
 [[nodiscard]] RoleValues read_role_values(const manifests::Value& value, const RoleType& role,
-                                          const std::string& where, const FileReader& read_file,
-                                          std::vector<manifests::Diagnostic>& diagnostics);
+                                          const FileReader& read_file, const FieldReport& report);
 
 }  // namespace cierzo

@@ -1,7 +1,8 @@
 #include "resources/schema/type_fields.hpp"
 
 #include <algorithm>
-#include <charconv>
+
+#include "manifests/number.hpp"
 
 namespace cierzo {
 
@@ -11,11 +12,8 @@ using manifests::YamlNode;
 using Kind = YamlNode::Kind;
 
 std::optional<int> small_number(const std::string& text) {
-  int value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  if (value < 0 || value > 9999) return std::nullopt;
-  return value;
+  const auto value = manifests::parse_number<int>(text);
+  return value >= 0 && value <= 9999 ? value : std::nullopt;
 }
 
 std::optional<Duration> parse_short_duration(const std::string& text) {
@@ -32,11 +30,6 @@ std::optional<Duration> parse_short_duration(const std::string& text) {
 
 void TypeFields::error(const Position& at, const std::string& what, const std::string& expected) {
   diagnostics.push_back(manifests::error_at(at, what, expected));
-}
-
-void TypeFields::unknown(const Position& at, const std::string& what, const std::string& name,
-                         const std::vector<std::string>& known, const std::string& expected) {
-  diagnostics.push_back(manifests::unknown_name(at, what, name, known, expected));
 }
 
 manifests::Diagnostic unknown_field(const Position& at, const std::string& what,
@@ -86,7 +79,8 @@ void TypeFields::duration(const YamlNode& node, const std::string& where, const 
 
 RoleName TypeFields::role(const std::string& name, const Position& at, const std::string& where) {
   if (std::find(roles_.begin(), roles_.end(), name) == roles_.end()) {
-    unknown(at, where, name, roles_, "unknown role '" + name + "'");
+    diagnostics.push_back(
+        manifests::unknown_name(at, where, name, roles_, "unknown role '" + name + "'"));
   }
   return RoleName{name};
 }

@@ -30,8 +30,6 @@ class TypeFields {
       : diagnostics(std::move(found)), files_(files) {}
 
   void error(const manifests::Position& at, const std::string& what, const std::string& expected);
-  void unknown(const manifests::Position& at, const std::string& what, const std::string& name,
-               const std::vector<std::string>& known, const std::string& expected);
 
   // Checks that the node is a mapping and has no other keys.
   void known_keys(const manifests::YamlNode& node, const std::string& where,

@@ -9,6 +9,7 @@
 #include "manifests/yaml_tree.hpp"
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/type_fields.hpp"
@@ -25,7 +26,8 @@ void read_kind(const YamlNode& node, const std::string& where, AttributeType& at
                TypeFields& fields) {
   const std::vector<std::string> kinds{"string", "integer", "port", "boolean", "strings"};
   if (std::ranges::count(kinds, node.text) == 0) {
-    fields.unknown(node.at, where + ".kind", node.text, kinds, "unknown kind '" + node.text + "'");
+    FieldReport(where + ".kind", fields.diagnostics)
+        .unknown(node.at, node.text, kinds, "unknown kind '" + node.text + "'");
   }
   if (node.text == "integer" || node.text == "port") attribute.kind = AttributeKind::integer;
   if (node.text == "boolean") attribute.kind = AttributeKind::boolean;
@@ -287,13 +289,6 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   return role;
 }
 
-RoleType* find_role(Type& type, const RoleName& name) {
-  for (RoleType& role : type.roles) {
-    if (role.name == name) return &role;
-  }
-  return nullptr;
-}
-
 // Reads a list of role sets, such as `layouts`.
 std::vector<std::set<RoleName>> read_role_sets(const YamlNode& root, const char* key,
                                                TypeFields& fields) {
@@ -322,7 +317,8 @@ void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
   }
   if (const YamlNode* composites = root.find("composites")) {
     for (const YamlEntry& entry : fields.entries(*composites, "composites")) {
-      RoleType* role = find_role(type, fields.role(entry.key, entry.at, "composites"));
+      RoleType* role =
+          find_by(type.roles, &RoleType::name, fields.role(entry.key, entry.at, "composites"));
       for (const RoleName& part : fields.roles(*composites, "composites", entry.key)) {
         if (role && part == role->name) {
           fields.error(entry.at, "composites." + entry.key, "a role cannot contain itself");
@@ -333,7 +329,8 @@ void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
   }
   if (const YamlNode* taken = root.find("fallback_roles")) {
     for (const YamlEntry& entry : fields.entries(*taken, "fallback_roles")) {
-      RoleType* role = find_role(type, fields.role(entry.key, entry.at, "fallback_roles"));
+      RoleType* role =
+          find_by(type.roles, &RoleType::name, fields.role(entry.key, entry.at, "fallback_roles"));
       const RoleName by =
           fields.role(entry.value.text, entry.value.at, "fallback_roles." + entry.key);
       if (role) role->fallback_role = by;
@@ -373,15 +370,6 @@ void reject_cycles(const Type& type, const YamlNode& roles, TypeFields& fields) 
   }
 }
 
-std::string digest_of(const std::map<std::string, std::string>& files) {
-  std::string bytes;
-  for (const auto& [name, text] : files) {
-    append_part(bytes, name);
-    append_part(bytes, text);
-  }
-  return sha256(bytes);
-}
-
 }  // namespace
 
 TypeRead read_type(const std::map<std::string, std::string>& files, const std::string& origin) {
@@ -399,7 +387,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   type.files = files;
   type.scripts = files;
   type.scripts.erase("type.yaml");
-  type.digest = digest_of(files);
+  type.digest = sha256(as_parts(files));
   fields.known_keys(
       root, "",
       {"type", "summary", "attributes", "roles", "layouts", "exclusive_roles", "composites",

@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <filesystem>
 #include <set>
 
@@ -11,7 +10,6 @@
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/attributes.hpp"
-#include "resources/schema/type_fields.hpp"
 
 namespace cierzo {
 namespace {
@@ -36,11 +34,8 @@ bool is_system_directory(const std::string& path) {
 }
 
 ValueError parse_mount_point(const std::string& text, std::string& mount) {
-  const auto is_plain_character = [](char c) {
-    return manifests::is_alnum(c) || c == '/' || c == '.' || c == '_' || c == '-';
-  };
   if (!text.starts_with('/')) return "must be an absolute path such as /var/lib/mysql";
-  if (text.size() > mount_point_max || !std::ranges::all_of(text, is_plain_character)) {
+  if (text.size() > mount_point_max || !manifests::is_alnum_or(text, "/._-")) {
     return fmt::format("must consist of at most {} letters, digits and the characters / . _ -",
                        mount_point_max);
   }
@@ -53,32 +48,24 @@ ValueError parse_mount_point(const std::string& text, std::string& mount) {
   return {};
 }
 
-Volume read_volume(const manifests::Entry& entry, const std::string& where,
-                   std::vector<manifests::Diagnostic>& diagnostics) {
-  const auto reject = [&](const manifests::Value& value, const std::string& path,
-                          const std::string& expected) {
-    diagnostics.push_back(
-        manifests::error_at(value.at, path, expected + ", got " + manifests::shown(value)));
-  };
+Volume read_volume(const manifests::Entry& entry, const FieldReport& report) {
   Volume volume;
   const auto* fields = entry.value.get<manifests::Hash>();
   if (!fields) {
-    reject(entry.value, where, "must be {size: SIZE, mount: PATH}");
+    report.reject(entry.value, "must be {size: SIZE, mount: PATH}");
     return volume;
   }
-  for (const manifests::Entry& field : *fields) {
-    const std::string path = where + "." + field.key, text = scalar_text(field.value).value_or("");
-    if (field.key != "size" && field.key != "mount") {
-      diagnostics.push_back(unknown_field(field.at, path, field.key, {"size", "mount"}));
-    } else if (const ValueError expected = field.key == "size"
-                                               ? parse_disk_size(text, volume.bytes)
-                                               : parse_mount_point(text, volume.mount)) {
-      reject(field.value, path, *expected);
+  report.check_keys(*fields, {"size", "mount"});
+  for (const std::string key : {"size", "mount"}) {
+    const manifests::Value* value = manifests::find(*fields, key);
+    if (!value) {
+      report.error(entry.at, key, "required");
+      continue;
     }
-  }
-  for (const char* field : {"size", "mount"}) {
-    if (manifests::find(*fields, field)) continue;
-    diagnostics.push_back(manifests::error_at(entry.at, where + "." + field, "required"));
+    const std::string text = scalar_text(*value).value_or("");
+    const ValueError expected =
+        key == "size" ? parse_disk_size(text, volume.bytes) : parse_mount_point(text, volume.mount);
+    if (expected) report.reject(*value, key, *expected);
   }
   return volume;
 }
@@ -120,31 +107,26 @@ std::string find_disk_error(const ResourceContext& context, const std::vector<Ro
 
 }  // namespace
 
-Volumes read_volumes(const manifests::Value& value, const std::string& where,
-                     std::vector<manifests::Diagnostic>& diagnostics) {
-  const auto error = [&](const manifests::Position& at, const std::string& path,
-                         const std::string& text) {
-    diagnostics.push_back(manifests::error_at(at, path, text));
-  };
+Volumes read_volumes(const manifests::Value& value, const FieldReport& report) {
   Volumes volumes;
   const auto* entries = value.get<manifests::Hash>();
   if (!entries) {
-    error(value.at, where,
-          "must be {NAME: {size: SIZE, mount: PATH}}, got " + manifests::shown(value));
+    report.reject(value, "must be {NAME: {size: SIZE, mount: PATH}}");
     return volumes;
   }
   for (const manifests::Entry& entry : *entries) {
-    const std::string path = where + "." + entry.key;
     if (!is_volume_name(entry.key)) {
-      error(entry.at, path,
-            fmt::format("a name must start with a letter, and consist of at most {} lowercase "
-                        "letters, digits, hyphens and underscores",
-                        volume_name_max));
+      report.error(
+          entry.at, entry.key,
+          fmt::format("a name must start with a letter, and consist of at most {} lowercase "
+                      "letters, digits, hyphens and underscores",
+                      volume_name_max));
     }
-    const Volume volume = read_volume(entry, path, diagnostics);
+    const Volume volume = read_volume(entry, report.child(entry.key));
     if (volume.bytes == 0 || volume.mount.empty()) continue;
     if (const std::string* rival = find_mount_rival(volumes, entry.key, volume.mount)) {
-      error(entry.at, path, "the volume " + *rival + " is already mounted at " + volume.mount);
+      report.error(entry.at, entry.key,
+                   "the volume " + *rival + " is already mounted at " + volume.mount);
     }
     volumes[entry.key] = volume;
   }

@@ -1,9 +1,6 @@
 // Parses and checks the `volumes` of a resource or a role. Pure.
 #pragma once
 
-#include <string>
-#include <vector>
-
 #include "manifests/diagnostic.hpp"
 #include "manifests/value.hpp"
 #include "resources/model/resource.hpp"
@@ -11,10 +8,9 @@
 
 namespace cierzo {
 
-// Parses {NAME: {size: SIZE, mount: PATH}, ...}. `where` is the attribute's path. Names and mount
+// Parses {NAME: {size: SIZE, mount: PATH}, ...}. Names and mount
 // points are limited to characters that need no quoting in a file name, a shell or /etc/fstab.
-[[nodiscard]] Volumes read_volumes(const manifests::Value& value, const std::string& where,
-                                   std::vector<manifests::Diagnostic>& diagnostics);
+[[nodiscard]] Volumes read_volumes(const manifests::Value& value, const FieldReport& report);
 
 // Reports sizes and volumes on a disk that Cierzo does not create, and the volumes of roles that
 // share a VM and contradict each other. It does nothing if the resource already has errors.

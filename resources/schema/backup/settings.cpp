@@ -12,89 +12,78 @@ namespace {
 
 constexpr std::int64_t default_backup_interval = 86400;
 
-class BackupReader {
+class BackupReader : FieldReport {
  public:
   BackupReader(const manifests::Entry& attribute, const ResourceContext& context)
-      : attribute_(attribute), context_(context), where_(context.prefix + attribute.key) {}
+      : FieldReport(context.report(attribute.key)), attribute_(attribute), context_(context) {}
 
   std::optional<BackupPolicy> read() {
     const auto* entries = attribute_.value.get<manifests::Hash>();
     if (!entries) {
-      reject(attribute_.value, "", "must be a mapping such as {to: REPOSITORY, every: 1h}");
+      reject(attribute_.value, "must be a mapping such as {to: REPOSITORY, every: 1h}");
       return {};
     }
     policy_.every = default_backup_interval;
+    check_keys(*entries, {"to", "every", "keep", "verify", "roles"});
     for (const manifests::Entry& entry : *entries) read_entry(entry);
-    if (!manifests::find(*entries, "to")) {
-      context_.diagnostics.push_back(manifests::error_at(
-          attribute_.at, where_ + ".to", "required: a name from `agentctl backup repo add`"));
-    }
+    if (!manifests::find(*entries, "to"))
+      error(attribute_.at, "to", "required: a name from `agentctl backup repo add`");
     if (!manifests::has_errors(context_.diagnostics)) check_instances();
     return policy_;
   }
 
  private:
-  void reject(const manifests::Value& value, const std::string& path, const std::string& expected) {
-    context_.diagnostics.push_back(manifests::error_at(
-        value.at, where_ + path, expected + ", got " + manifests::shown(value)));
-  }
-
   void read_entry(const manifests::Entry& entry) {
-    const std::string text = scalar_text(entry.value).value_or(""), path = "." + entry.key;
+    const std::string text = scalar_text(entry.value).value_or("");
     if (entry.key == "to") {
       policy_.repository = text;
       if (!is_repository_name(text))
-        reject(entry.value, path, "must be a name from `agentctl backup repo add`");
+        reject(entry.value, entry.key, "must be a name from `agentctl backup repo add`");
     } else if (entry.key == "every" || entry.key == "verify") {
       const auto seconds = parse_backup_interval(text);
       (entry.key == "every" ? policy_.every : policy_.verify) = seconds.value_or(0);
       if (seconds) return;
       reject(
-          entry.value, path,
+          entry.value, entry.key,
           "must be a duration such as 30m, 6h or 2d, or hourly, daily, weekly, monthly or never");
     } else if (entry.key == "keep") {
       read_keep(entry.value);
     } else if (entry.key == "roles") {
       read_roles(entry.value);
-    } else {
-      context_.diagnostics.push_back(unknown_field(entry.at, where_ + path, entry.key,
-                                                   {"to", "every", "keep", "verify", "roles"}));
     }
   }
 
   void read_keep(const manifests::Value& value) {
     const auto* rules = value.get<manifests::Hash>();
-    if (!rules) return reject(value, ".keep", "must be a mapping such as {hourly: 24, daily: 7}");
+    if (!rules) return reject(value, "keep", "must be a mapping such as {hourly: 24, daily: 7}");
     const std::vector<std::string> names(keep_rule_names.begin(), keep_rule_names.end());
+    child("keep").check_keys(*rules, names);
     bool valid = true;
     for (const manifests::Entry& rule : *rules) {
-      const std::string path = ".keep." + rule.key;
       const auto name = std::ranges::find(names, rule.key);
       const auto count = small_number(scalar_text(rule.value).value_or(""));
       valid = valid && name != names.end() && count;
-      if (name == names.end()) {
-        context_.diagnostics.push_back(unknown_field(rule.at, where_ + path, rule.key, names));
-      } else if (!count) {
-        reject(rule.value, path, "must be a number of backups from 0 to 9999");
+      if (name == names.end()) continue;
+      if (!count) {
+        reject(rule.value, "keep." + rule.key, "must be a number of backups from 0 to 9999");
       } else {
         policy_.keep[static_cast<std::size_t>(name - names.begin())] = *count;
       }
     }
     if (valid && policy_.keep == KeepCounts{})
-      reject(value, ".keep", "must keep at least one backup; omit it to keep all");
+      reject(value, "keep", "must keep at least one backup; omit it to keep all");
   }
 
   void read_roles(const manifests::Value& value) {
     std::vector<std::string> declared;
     for (const auto& [role, at] : context_.role_at) declared.push_back(role.value);
     const manifests::Array names = as_list(value);
-    if (names.empty()) reject(value, ".roles", "must name a role; omit it for the stateful roles");
+    if (names.empty()) reject(value, "roles", "must name a role; omit it for the stateful roles");
     for (const manifests::Value& name : names) {
       const std::string text = scalar_text(name).value_or("");
       policy_.roles.insert({text});
       if (std::ranges::count(declared, text) > 0) continue;
-      context_.diagnostics.push_back(manifests::unknown_name(
-          name.at, where_ + ".roles", text, declared, "unknown role " + manifests::shown(name)));
+      child("roles").unknown(name.at, text, declared, "unknown role " + manifests::shown(name));
     }
   }
 
@@ -111,21 +100,17 @@ class BackupReader {
           left_out.insert(disk.source);
       }
     }
-    const auto warn = [&](const std::string& text) {
-      context_.diagnostics.push_back(manifests::warning(attribute_.at, where_, text));
-    };
     for (const std::string& source : left_out)
-      warn("does not include the disk " + source + " of the domain template");
+      warn(attribute_.at, "does not include the disk " + source + " of the domain template");
     if (uses_ssh && policy_.verify != 0)
-      warn("`verify` needs the QEMU guest agent in every image, also with `channel: ssh`");
-    if (covers_any) return;
-    context_.diagnostics.push_back(manifests::error_at(
-        attribute_.at, where_, "no role is stateful; name the roles to back up under `roles`"));
+      warn(attribute_.at,
+           "`verify` needs the QEMU guest agent in every image, also with `channel: ssh`");
+    if (!covers_any)
+      error(attribute_.at, "no role is stateful; name the roles to back up under `roles`");
   }
 
   const manifests::Entry& attribute_;
   const ResourceContext& context_;
-  const std::string where_;
   BackupPolicy policy_;
 };
 

@@ -3,17 +3,14 @@
 #pragma once
 
 #include <optional>
-#include <string>
-#include <vector>
 
 #include "resources/schema/colocated_roles.hpp"
 
 namespace cierzo {
 
-// `where` is the field's path: "web.myweb.server.overflow". Returns none after reporting errors.
-[[nodiscard]] std::optional<Overflow> read_overflow(
-    const manifests::Value& value, const std::string& where,
-    std::vector<manifests::Diagnostic>& diagnostics);
+// Returns none after reporting errors.
+[[nodiscard]] std::optional<Overflow> read_overflow(const manifests::Value& value,
+                                                    const FieldReport& report);
 
 // Reports roles with `overflow` whose VMs cannot run in a cloud, such as stateful ones. The
 // resource must be complete and free of errors.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 
 #include "manifests/number.hpp"
 #include "manifests/yaml_tree.hpp"
@@ -31,8 +32,7 @@ Value integer(int number) { return {std::int64_t{number}}; }
 // Returns a boolean or an integer if that has the same text, so that it is printed without quotes.
 Value plain(const std::string& text) {
   if (text == "true" || text == "false") return {text == "true"};
-  const bool negative = text.starts_with('-');
-  const auto number = manifests::parse_integer(text.substr(negative ? 1 : 0), 10, negative);
+  const auto number = manifests::parse_number<std::int64_t>(text);
   if (number && std::to_string(*number) == text) return {*number};
   return {text};
 }
@@ -42,10 +42,10 @@ Value real(double number) {
   return {number};
 }
 
-template <class Texts>
-Value strings(const Texts& texts) {
+template <class Range, class ToText = std::identity>
+Value strings(const Range& range, ToText to_text = {}) {
   Array array;
-  for (const std::string& text : texts) array.push_back({text});
+  for (const auto& element : range) array.push_back({std::invoke(to_text, element)});
   return {std::move(array)};
 }
 
@@ -79,9 +79,7 @@ Value backup_value(const BackupPolicy& policy) {
     if (policy.keep[i] != 0) put(keep, keep_rule_names[i], integer(policy.keep[i]));
   }
   if (!keep.empty()) put(to, "keep", {std::move(keep)});
-  Array roles;
-  for (const RoleName& role : policy.roles) roles.push_back({role.value});
-  if (!roles.empty()) put(to, "roles", {std::move(roles)});
+  if (!policy.roles.empty()) put(to, "roles", strings(policy.roles, &RoleName::value));
   return {std::move(to)};
 }
 
@@ -161,9 +159,7 @@ void put_rules(Hash& to, const RoleRules& rules, const RoleName& role) {
   if (!avoided.empty()) {
     put(to, "anti_affinity", rules.anti_affinity.empty() ? plain("required") : strings(avoided));
   }
-  std::vector<std::string> followed;
-  for (const RoleName& other : rules.affinity) followed.push_back(other.value);
-  if (!followed.empty()) put(to, "affinity", strings(followed));
+  if (!rules.affinity.empty()) put(to, "affinity", strings(rules.affinity, &RoleName::value));
 }
 
 Value delay_value(Duration delay) {

@@ -9,6 +9,7 @@
 #include "manifests/ascii.hpp"
 #include "manifests/source.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/lab/expiry.hpp"
 #include "resources/lab/seats.hpp"
@@ -51,8 +52,7 @@ const Entry* find_given(const Hash& hash, std::string_view key) {
 }
 
 void set_field(Hash& hash, const std::string& key, Value value) {
-  const auto found = std::ranges::find(hash, key, &Entry::key);
-  if (found != hash.end()) {
+  if (Entry* found = find_by(hash, &Entry::key, key)) {
     found->value = std::move(value);
   } else {
     hash.push_back({key, value, value.at});
@@ -106,10 +106,7 @@ class LabReader {
     if (count && roster) return error(roster->at, "roster", "cannot be combined with seats");
     if (roster) return read_roster(roster->value);
     if (!count) return missing(declaration_.at, "seats", "required, unless the lab has a roster");
-    AttributeType number;
-    number.kind = AttributeKind::integer;
-    number.least = 1;
-    number.most = seats_max;
+    const AttributeType number{AttributeKind::integer, 1, std::int64_t{seats_max}};
     const auto text = attribute_text(count->value, number);
     if (!text) return error(count->value.at, "seats", invalid_value(count->value, number));
     seats_ = numbered_seats(std::stoi(*text));
@@ -132,13 +129,10 @@ class LabReader {
   }
 
   void read_roster_file(const std::string& path, const Position& at) {
-    std::string reason;
-    const auto text = read_file_(path, reason);
-    if (!text) return error(at, "roster", path + ": " + reason);
+    const FieldReport report(prefix_ + "roster", diagnostics_);
+    const auto text = report.read_text(path, at, read_file_);
+    if (!text) return;
     const manifests::Source source(*text, path);
-    if (const auto defect = source.defect()) {
-      return error(defect->at, "roster", defect->what + ": " + defect->expected);
-    }
     const std::string_view all = source.text();
     bool is_first = true;
     for (std::size_t begin = 0, end = 0; begin < all.size(); begin = end + 1) {
@@ -150,15 +144,14 @@ class LabReader {
       const bool can_be_header = std::exchange(is_first, false);
       if (can_be_header && is_roster_header(line)) {
         if (line.find_first_of(",;\t") != line.npos) continue;
-        diagnostics_.push_back(manifests::warning(source.at(begin), prefix_ + "roster",
-                                                  "this line is taken for a header, not a user"));
+        report.warn(source.at(begin), "this line is taken for a header, not a user");
         continue;
       }
       const RosterLine read = parse_roster_line(line);
       if (can_be_header && read.error.empty() && resembles_roster_header(read.seat)) {
-        diagnostics_.push_back(manifests::warning(
-            source.at(begin), prefix_ + "roster",
-            "'" + read.seat.user + "' gets a seat; if this line is a header, start it with #"));
+        report.warn(
+            source.at(begin),
+            "'" + read.seat.user + "' gets a seat; if this line is a header, start it with #");
       }
       add_seat(read, source.at(begin + read.offset));
       if (line.find("PRIVATE KEY") != line.npos) return;  // Errors would quote the next lines.
@@ -248,8 +241,7 @@ class LabReader {
     Value start = given_start ? given_start->value : Value{std::string(), at};
     Value* command = &start;
     if (auto* options = std::get_if<Hash>(&start.data)) {
-      const auto run = std::ranges::find(*options, "run", &Entry::key);
-      if (run != options->end()) command = &run->value;
+      if (Entry* run = find_by(*options, &Entry::key, "run")) command = &run->value;
     }
     if (const auto* text = command->get<std::string>()) command->data = with_login(type_, *text);
     set_field(fields, "start", std::move(start));
