@@ -16,7 +16,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr const char* cloud_console_text =
-    "the console of a cloud instance is in the cloud; see: aws ec2 get-console-output";
+    "the console of a cloud instance is in the cloud; read it with the provider's own tools";
 constexpr int commands_max = 16;  // Concurrent exec commands; each polls a guest agent.
 constexpr Duration exec_timeout_default = 60s;  // Applies if the request has no time limit.
 constexpr Duration logs_limit = 10s;            // For reading the logs in the guest.
