@@ -19,8 +19,7 @@ pugi::xml_document parse_domain(const std::string& xml) {
 
 bool is_agent_channel(pugi::xml_node device) {
   return std::string_view(device.name()) == "channel" &&
-         std::string_view(device.child("target").attribute("name").value()) ==
-             "org.qemu.guest_agent.0";
+         has_value(device.child("target"), "name", "org.qemu.guest_agent.0");
 }
 
 // An external snapshot puts another file on top of the disk.
@@ -50,17 +49,16 @@ bool is_harmless(pugi::xml_node device, const Isolation& isolation) {
 
 void connect_to_switch(pugi::xml_node devices, pugi::xml_node original,
                        const Isolation& isolation) {
-  pugi::xml_node interface = devices.append_child("interface");
-  set_attribute(interface, "type", "udp");
+  pugi::xml_node interface = add_child(devices, "interface", {{"type", "udp"}});
   // The guest names its interface by these.
   for (const char* name : {"mac", "model", "address", "rom"}) {
     if (original.child(name)) interface.append_copy(original.child(name));
   }
-  pugi::xml_node source = interface.append_child("source");
-  set_attribute(source, "address", "127.0.0.1");
-  set_attribute(source, "port", std::to_string(isolation.switch_port));
-  set_attribute(source.append_child("local"), "address", "127.0.0.1");
-  set_attribute(source.child("local"), "port", std::to_string(isolation.own_port));
+  pugi::xml_node source =
+      add_child(interface, "source",
+                {{"address", "127.0.0.1"}, {"port", std::to_string(isolation.switch_port)}});
+  add_child(source, "local",
+            {{"address", "127.0.0.1"}, {"port", std::to_string(isolation.own_port)}});
 }
 
 }  // namespace
@@ -91,18 +89,13 @@ std::map<std::string, std::string> backup_targets(const std::string& xml,
 std::string backup_job_xml(const std::map<std::string, std::string>& targets,
                            const std::string& socket, const std::string& scratch_directory) {
   pugi::xml_document document;
-  pugi::xml_node job = document.append_child("domainbackup");
-  set_attribute(job, "mode", "pull");
-  set_attribute(job.append_child("server"), "transport", "unix");
-  set_attribute(job.child("server"), "socket", socket);
+  pugi::xml_node job = add_child(document, "domainbackup", {{"mode", "pull"}});
+  add_child(job, "server", {{"transport", "unix"}, {"socket", socket}});
   pugi::xml_node disks = job.append_child("disks");
   for (const auto& [volume, target] : targets) {
-    pugi::xml_node disk = disks.append_child("disk");
-    set_attribute(disk, "name", target);
-    set_attribute(disk, "type", "file");
-    set_attribute(disk, "exportname", target);
-    set_attribute(disk.append_child("scratch"), "file",
-                  scratch_directory + "/scratch-" + target + ".qcow2");
+    pugi::xml_node disk =
+        add_child(disks, "disk", {{"name", target}, {"type", "file"}, {"exportname", target}});
+    add_child(disk, "scratch", {{"file", scratch_directory + "/scratch-" + target + ".qcow2"}});
   }
   return printed(job);
 }

@@ -27,12 +27,9 @@ void add_monitor(pugi::xml_node source, std::string address) {
 
 std::string ceph_secret_xml(const CephLogin& login) {
   pugi::xml_document document;
-  pugi::xml_node secret = document.append_child("secret");
-  set_attribute(secret, "ephemeral", "yes");
-  set_attribute(secret, "private", "yes");
+  pugi::xml_node secret = add_child(document, "secret", {{"ephemeral", "yes"}, {"private", "yes"}});
   set_text(secret, "uuid", uuid_from_digest(sha256(secret_usage(login))));
-  pugi::xml_node usage = secret.append_child("usage");
-  set_attribute(usage, "type", "ceph");
+  pugi::xml_node usage = add_child(secret, "usage", {{"type", "ceph"}});
   set_text(usage, "name", secret_usage(login));
   return printed(secret);
 }
@@ -45,10 +42,8 @@ void convert_to_rbd(pugi::xml_node disk, const CephLogin& login) {
   set_attribute(source, "name", source.attribute("file").value());
   source.remove_attribute("file");
   for (const std::string& monitor : login.monitors) add_monitor(source, monitor);
-  pugi::xml_node auth = source.append_child("auth");
-  set_attribute(auth, "username", login.user);
-  set_attribute(auth.append_child("secret"), "type", "ceph");
-  set_attribute(auth.child("secret"), "usage", secret_usage(login));
+  pugi::xml_node auth = add_child(source, "auth", {{"username", login.user}});
+  add_child(auth, "secret", {{"type", "ceph"}, {"usage", secret_usage(login)}});
   // A write is in Ceph when the guest sees it complete, and a fenced VM pauses at its next I/O.
   pugi::xml_node driver = disk.child("driver");
   set_attribute(driver, "cache", "none");

@@ -11,8 +11,6 @@ namespace {
 
 using pugi::xml_node;
 
-std::string attribute(xml_node node, const char* name) { return node.attribute(name).value(); }
-
 // Marks a source that is not an absolute path as local to its host.
 std::string host_path(const std::string& path) {
   return path.empty() || path.starts_with('/') ? path : "path:/" + path;
@@ -34,23 +32,23 @@ std::string network_source(xml_node source) {
   std::string servers;
   bool local = false;
   for (const xml_node server : source.children("host")) {
-    const std::string name = attribute(server, "name"), port = attribute(server, "port");
+    const std::string name = value_of(server, "name"), port = value_of(server, "port");
     local =
         local || name.empty() || name == "localhost" || name == "::1" || name.starts_with("127.");
-    servers += (servers.empty() ? "" : ",") + name + attribute(server, "socket") +
+    servers += (servers.empty() ? "" : ",") + name + value_of(server, "socket") +
                (port.empty() ? "" : ":" + port);
   }
-  return (local ? "loopback:" : "network:") + attribute(source, "protocol") + "://" + servers +
-         "/" + attribute(source, "name");
+  return (local ? "loopback:" : "network:") + value_of(source, "protocol") + "://" + servers + "/" +
+         value_of(source, "name");
 }
 
 std::string source_of(const std::string& kind, xml_node source) {
   if (source.attribute("protocol")) return network_source(source);
   if (source.attribute("volume")) {
-    return "volume:" + attribute(source, "pool") + "/" + attribute(source, "volume");
+    return "volume:" + value_of(source, "pool") + "/" + value_of(source, "volume");
   }
   for (const char* name : {"file", "dev", "dir"}) {
-    if (source.attribute(name)) return host_path(attribute(source, name));
+    if (source.attribute(name)) return host_path(value_of(source, name));
   }
   return describe_device(kind, source);
 }
@@ -60,9 +58,9 @@ void add_devices(xml_node devices, std::vector<ExternalDisk>& disks) {
   for (const xml_node device : devices.children()) {
     if (device == own || device.child("readonly") || device.child("transient")) continue;
     const std::string_view name = device.name();
-    const std::string type = attribute(device, "type");
+    const std::string type = value_of(device, "type");
     ExternalDisk disk{{}, static_cast<bool>(device.child("shareable"))};
-    if ((name == "disk" && attribute(device, "device") != "cdrom") ||
+    if ((name == "disk" && value_of(device, "device") != "cdrom") ||
         (name == "hostdev" && type.starts_with("scsi"))) {
       disk.source = source_of(type, device.child("source"));
     } else if (name == "filesystem" && type != "ram") {
@@ -97,7 +95,7 @@ ExternalDisk read_drive(const std::string& options) {
 void add_command_line(xml_node domain, std::vector<ExternalDisk>& disks) {
   std::string option;
   for (const xml_node argument : domain.child("qemu:commandline").children("qemu:arg")) {
-    const std::string value = attribute(argument, "value");
+    const std::string value = value_of(argument, "value");
     ExternalDisk disk;
     if (option == "-drive" || option == "-blockdev") disk = read_drive(value);
     if (option.size() == 4 && option.starts_with("-hd")) disk.source = host_path(value);

@@ -66,8 +66,7 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   if (changed) remove_all(domain.child("devices"), "emulator");
   if (virtualization != "kvm") remove_kvm_features(domain);
   if (virtualization == "kvm") remove_all(domain.child("features"), "tcg");
-  xml_node cpu = domain.append_child("cpu");
-  set_attribute(cpu, "mode", virtualization == "kvm" ? "host-passthrough" : "maximum");
+  add_child(domain, "cpu", {{"mode", virtualization == "kvm" ? "host-passthrough" : "maximum"}});
 }
 
 // Names every file below a disk and ends the chain, so that libvirt reads no header to find them.
@@ -75,8 +74,8 @@ void set_backing_chain(xml_node disk, const std::vector<BackingFile>& chain) {
   xml_node layer = disk.append_child("backingStore");
   for (const BackingFile& file : chain) {
     set_attribute(layer, "type", "file");
-    set_attribute(layer.append_child("format"), "type", file.format);
-    set_attribute(layer.append_child("source"), "file", file.path);
+    add_child(layer, "format", {{"type", file.format}});
+    add_child(layer, "source", {{"file", file.path}});
     layer = layer.append_child("backingStore");
   }
 }
@@ -98,10 +97,7 @@ void set_disk(xml_node devices, const DomainInput& input) {
   set_attribute(driver, "type", input.disk_format);
   if (input.disk_format != "qcow2") remove_all(driver, "metadata_cache");
   input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, input.backing);
-  if (!disk.child("target")) {
-    set_attribute(disk.append_child("target"), "dev", "vda");
-    set_attribute(disk.child("target"), "bus", "virtio");
-  }
+  if (!disk.child("target")) add_child(disk, "target", {{"dev", "vda"}, {"bus", "virtio"}});
 }
 
 // Returns the bus of a disk. libvirt derives a missing one from the target name.
@@ -152,18 +148,20 @@ std::string next_target(xml_node devices, const std::string& bus, const std::str
   throw std::invalid_argument("the domain template has no free disk target for " + purpose);
 }
 
+xml_node add_disk(xml_node devices, const char* device, const std::string& format,
+                  const std::string& path, const std::string& target, const std::string& bus) {
+  const xml_node disk = add_child(devices, "disk", {{"type", "file"}, {"device", device}});
+  add_child(disk, "driver", {{"name", "qemu"}, {"type", format}});
+  add_child(disk, "source", {{"file", path}});
+  add_child(disk, "target", {{"dev", target}, {"bus", bus}});
+  return disk;
+}
+
 // Attaches a volume. It is a virtio disk whatever the boot disk's bus is, because the guest can
 // then read its serial number without udev.
 void add_volume(xml_node devices, const VolumeDisk& volume, const DomainInput& input) {
   const std::string target = next_target(devices, "virtio", "the volume " + volume.name);
-  xml_node disk = devices.append_child("disk");
-  set_attribute(disk, "type", "file");
-  set_attribute(disk, "device", "disk");
-  set_attribute(disk.append_child("driver"), "name", "qemu");
-  set_attribute(disk.child("driver"), "type", volume.format);
-  set_attribute(disk.append_child("source"), "file", volume.path);
-  set_attribute(disk.append_child("target"), "dev", target);
-  set_attribute(disk.child("target"), "bus", "virtio");
+  xml_node disk = add_disk(devices, "disk", volume.format, volume.path, target, "virtio");
   set_text(disk, "serial", volume_serial(volume.name));
   input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, {});
 }
@@ -175,15 +173,8 @@ void set_seed(xml_node devices, const std::string& path) {
   if (bus == "ide" && free_target(devices, bus).empty()) bus = "sata";
   const std::string target = next_target(devices, bus, "the cloud-init seed");
   const bool can_be_disk = bus == "virtio" || bus == "scsi";
-  xml_node disk = devices.append_child("disk");
-  set_attribute(disk, "type", "file");
-  set_attribute(disk, "device", can_be_disk ? "disk" : "cdrom");
-  set_attribute(disk.append_child("driver"), "name", "qemu");
-  set_attribute(disk.child("driver"), "type", "raw");
-  set_attribute(disk.append_child("source"), "file", path);
-  set_attribute(disk.append_child("target"), "dev", target);
-  set_attribute(disk.child("target"), "bus", bus);
-  disk.append_child("readonly");
+  add_disk(devices, can_be_disk ? "disk" : "cdrom", "raw", path, target, bus)
+      .append_child("readonly");
 }
 
 // Prepares the root disk and the volumes for a replica. A write that fails on either host must
@@ -198,9 +189,7 @@ void prepare_for_replica(xml_node devices, const DomainInput& input) {
     set_attribute(driver, "error_policy", "stop");
     for (const char* name : {"iothread", "copy_on_read"}) driver.remove_attribute(name);
     remove_all(driver, "iothreads");
-    if (std::string_view(driver.attribute("cache").value()) == "unsafe") {
-      driver.remove_attribute("cache");
-    }
+    if (has_value(driver, "cache", "unsafe")) driver.remove_attribute("cache");
   }
   for (xml_node controller : devices.children("controller")) {
     remove_all(controller.child("driver"), "iothreads");
@@ -212,16 +201,13 @@ void set_guest_agent(xml_node devices) {
   constexpr const char* name = "org.qemu.guest_agent.0";
   for (xml_node channel : devices.children("channel")) {
     xml_node target = channel.child("target");
-    if (std::string_view(target.attribute("name").value()) == name) {
+    if (has_value(target, "name", name)) {
       target.remove_attribute("state");
       return;
     }
   }
-  xml_node channel = devices.append_child("channel");
-  set_attribute(channel, "type", "unix");
-  xml_node target = channel.append_child("target");
-  set_attribute(target, "type", "virtio");
-  set_attribute(target, "name", name);
+  xml_node channel = add_child(devices, "channel", {{"type", "unix"}});
+  add_child(channel, "target", {{"type", "virtio"}, {"name", name}});
 }
 
 // A guest with the pvpanic driver reports its kernel panic, which ends the VM at once. The device
@@ -234,13 +220,13 @@ void add_panic_device(xml_node domain, xml_node devices) {
     return std::string_view(node.name()) == "panic" && !has_value(node, "model", "hyperv");
   };
   if (!is_pc || devices.find_child(is_pvpanic)) return;
-  set_attribute(devices.append_child("panic"), "model", "isa");
+  add_child(devices, "panic", {{"model", "isa"}});
 }
 
 // The leader would resume a VM that its watchdog has paused, so that action would repair nothing.
 void set_watchdog(xml_node devices, bool is_wanted) {
   if (is_wanted && !devices.child("watchdog"))
-    set_attribute(devices.append_child("watchdog"), "model", "i6300esb");
+    add_child(devices, "watchdog", {{"model", "i6300esb"}});
   for (xml_node watchdog : devices.children("watchdog")) {
     if (has_value(watchdog, "action", "pause")) set_attribute(watchdog, "action", "reset");
   }
@@ -250,13 +236,10 @@ void set_console(xml_node devices, const std::string& log) {
   if (log.empty()) return;
   remove_all(devices, "console");  // libvirt recreates it for the serial port.
   remove_all(devices, "serial");
-  xml_node serial = devices.append_child("serial");
   // The pty serves interactive sessions, and the log file records all output.
-  set_attribute(serial, "type", "pty");
-  xml_node file = serial.append_child("log");
-  set_attribute(file, "file", log);
-  set_attribute(file, "append", "off");
-  set_attribute(serial.append_child("target"), "port", "0");
+  xml_node serial = add_child(devices, "serial", {{"type", "pty"}});
+  add_child(serial, "log", {{"file", log}, {"append", "off"}});
+  add_child(serial, "target", {{"port", "0"}});
 }
 
 void set_kernel(xml_node domain, const DirectKernel& kernel) {
@@ -274,8 +257,8 @@ void set_kernel(xml_node domain, const DirectKernel& kernel) {
 void set_nvram(xml_node domain, const std::string& path) {
   xml_node os = domain.child("os");
   const bool has_variables =
-      os.child("nvram") || (std::string_view(os.attribute("firmware").value()) == "efi" &&
-                            !os.child("loader").attribute("stateless").as_bool());
+      os.child("nvram") ||
+      (has_value(os, "firmware", "efi") && !os.child("loader").attribute("stateless").as_bool());
   if (!has_variables) return;
   set_text(os, "nvram", path);
   os.child("nvram").remove_attribute("type");  // It described the removed <source>.
@@ -303,15 +286,11 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   if (!metadata.address.empty()) set_attribute(node, "address", metadata.address);
   if (metadata.port_filter) write_port_filter(node, *metadata.port_filter);
   for (const auto& [name, volume] : metadata.volumes) {
-    xml_node entry = node.append_child((prefix + "volume").c_str());
-    set_attribute(entry, "name", name);
-    set_attribute(entry, "bytes", std::to_string(volume.bytes));
-    set_attribute(entry, "mount", volume.mount);
+    add_child(node, (prefix + "volume").c_str(),
+              {{"name", name}, {"bytes", std::to_string(volume.bytes)}, {"mount", volume.mount}});
   }
   for (const auto& [key, value] : metadata.spec.settings) {
-    xml_node entry = node.append_child((prefix + "setting").c_str());
-    set_attribute(entry, "key", key);
-    set_attribute(entry, "value", value);
+    add_child(node, (prefix + "setting").c_str(), {{"key", key}, {"value", value}});
   }
   for (const RoleName& role : metadata.roles) {
     node.append_child((prefix + "role").c_str()).text().set(role.value.c_str());
@@ -335,8 +314,7 @@ void set_metadata(xml_node domain, const DomainInput& input) {
 
 std::string_view local_name(const xml_node& node) {
   const std::string_view name = node.name();
-  const std::size_t colon = name.find(':');
-  return colon == std::string_view::npos ? name : name.substr(colon + 1);
+  return name.substr(name.find(':') + 1);  // The whole name if there is no prefix.
 }
 
 }  // namespace
@@ -386,8 +364,7 @@ std::string metadata_xml(const VmMetadata& metadata) {
 }
 
 std::optional<VmMetadata> read_metadata(const std::string& xml) {
-  pugi::xml_document document;
-  if (!document.load_buffer(xml.data(), xml.size())) return std::nullopt;
+  const pugi::xml_document document = parse_xml(xml);
   const xml_node node = document.document_element();
   if (local_name(node) != "instance") return std::nullopt;
   VmMetadata metadata;
@@ -396,17 +373,15 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
   metadata.incarnation.term.counter = node.attribute("term").as_ullong();
   metadata.incarnation.term.owner.value = node.attribute("owner").as_uint();
   metadata.incarnation.sequence = node.attribute("sequence").as_ullong();
-  const auto is = [&](const char* name, std::string_view value) {
-    return node.attribute(name).value() == value;
-  };
-  metadata.on_isolation = is("on_isolation", "ignore") ? OnIsolation::ignore : OnIsolation::pause;
+  metadata.on_isolation =
+      has_value(node, "on_isolation", "ignore") ? OnIsolation::ignore : OnIsolation::pause;
   for (const Disk kind : disk_kinds) {
-    if (is("disk", storage_traits(kind).name)) metadata.disk = kind;
+    if (has_value(node, "disk", storage_traits(kind).name)) metadata.disk = kind;
   }
   metadata.spec = {node.attribute("image").value(), node.attribute("memory_kib").as_ullong(),
-                   node.attribute("vcpus").as_int(), metadata.disk, is("ssh", "yes")};
-  metadata.new_disk = is("new_disk", "yes");
-  metadata.external_disks = is("external_disks", "yes");
+                   node.attribute("vcpus").as_int(), metadata.disk, has_value(node, "ssh", "yes")};
+  metadata.new_disk = has_value(node, "new_disk", "yes");
+  metadata.external_disks = has_value(node, "external_disks", "yes");
   metadata.disk_bytes = node.attribute("disk_bytes").as_ullong();
   metadata.address = node.attribute("address").value();
   metadata.port_filter = read_port_filter(node);
@@ -423,10 +398,9 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
 }
 
 std::string console_device(const std::string& xml) {
-  pugi::xml_document document;
-  if (!document.load_buffer(xml.data(), xml.size())) return {};
+  const pugi::xml_document document = parse_xml(xml);
   const xml_node serial = document.document_element().child("devices").child("serial");
-  if (std::string_view(serial.attribute("type").value()) != "pty") return {};
+  if (!has_value(serial, "type", "pty")) return {};
   return serial.child("source").attribute("path").value();
 }
 

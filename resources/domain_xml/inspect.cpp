@@ -1,16 +1,15 @@
 #include "resources/domain_xml/inspect.hpp"
 
 #include <pugixml.hpp>
-#include <string_view>
 
+#include "resources/domain_xml/nodes.hpp"
 #include "resources/filter/ruleset.hpp"
 
 namespace cierzo {
 
 std::vector<BridgePort> bridge_ports(const std::string& xml) {
   std::vector<BridgePort> plugs;
-  pugi::xml_document document;
-  if (!document.load_buffer(xml.data(), xml.size())) return plugs;
+  const pugi::xml_document document = parse_xml(xml);
   for (const pugi::xml_node one :
        document.document_element().child("devices").children("interface")) {
     const std::string name = one.child("target").attribute("dev").value();
@@ -23,8 +22,7 @@ std::vector<BridgePort> bridge_ports(const std::string& xml) {
 }
 
 bool has_unfiltered_interface(const std::string& xml) {
-  pugi::xml_document document;
-  document.load_buffer(xml.data(), xml.size());
+  const pugi::xml_document document = parse_xml(xml);
   for (const pugi::xml_node one :
        document.document_element().child("devices").children("interface")) {
     if (!is_filtered_tap(one.child("target").attribute("dev").value()) ||
@@ -36,13 +34,12 @@ bool has_unfiltered_interface(const std::string& xml) {
 }
 
 bool guest_agent_connected(const std::string& xml) {
-  pugi::xml_document document;
-  if (!document.load_buffer(xml.data(), xml.size())) return true;
+  const pugi::xml_document document = parse_xml(xml);
   const pugi::xml_node devices = document.document_element().child("devices");
   for (const pugi::xml_node channel : devices.children("channel")) {
     const pugi::xml_node target = channel.child("target");
-    if (std::string_view(target.attribute("name").value()) == "org.qemu.guest_agent.0") {
-      return std::string_view(target.attribute("state").value()) != "disconnected";
+    if (has_value(target, "name", "org.qemu.guest_agent.0")) {
+      return !has_value(target, "state", "disconnected");
     }
   }
   return true;

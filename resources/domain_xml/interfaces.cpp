@@ -2,7 +2,6 @@
 
 #include <pugixml.hpp>
 #include <stdexcept>
-#include <string_view>
 
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
@@ -54,7 +53,7 @@ void fit_to_network(xml_node interface, const DomainInput& input) {
   if (interface.child("mtu").attribute("size").as_llong() == input.bridge_mtu) return;
   remove_all(interface, "mtu");
   if (input.bridge_mtu == default_mtu) return;
-  set_attribute(interface.append_child("mtu"), "size", std::to_string(input.bridge_mtu));
+  add_child(interface, "mtu", {{"size", std::to_string(input.bridge_mtu)}});
 }
 
 // A filter against spoofing must allow the instance's addresses, not those of the original VM.
@@ -80,8 +79,8 @@ xml_node find_or_add_primary(xml_node devices, const DomainInput& input) {
   // libvirt's own error would be about the MTU of ''.
   if (input.bridge.empty()) throw std::invalid_argument(no_network(input.instance.address));
   xml_node added = devices.append_child("interface");
-  set_attribute(added.append_child("model"), "type", "virtio");
-  set_attribute(added.append_child("rom"), "enabled", "no");  // No network boot.
+  add_child(added, "model", {{"type", "virtio"}});
+  add_child(added, "rom", {{"enabled", "no"}});  // No network boot.
   return added;
 }
 
@@ -97,8 +96,9 @@ void set_interfaces(xml_node devices, const DomainInput& input, const std::strin
     ++position;
     if (interface != primary && has_value(interface.child("mac"), "type", "static")) continue;
     remove_all(interface, "mac");
-    set_attribute(interface.append_child("mac"), "address",
-                  interface == primary ? input.instance.mac : derive_mac(uuid, position));
+    add_child(
+        interface, "mac",
+        {{"address", interface == primary ? input.instance.mac : derive_mac(uuid, position)}});
   }
 }
 

@@ -123,9 +123,7 @@ std::string volume_target(const std::string& xml, const std::string& volume) {
 }
 
 bool uses_host_passthrough(const std::string& xml) {
-  const pugi::xml_document document = load(xml);
-  const std::string_view mode = document.document_element().child("cpu").attribute("mode").value();
-  return mode == "host-passthrough";
+  return has_value(load(xml).document_element().child("cpu"), "mode", "host-passthrough");
 }
 
 QemuUser qemu_user(const std::string& capabilities) {

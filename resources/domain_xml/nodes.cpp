@@ -28,6 +28,14 @@ void set_attribute(xml_node node, const char* name, const std::string& value) {
   attribute.set_value(value.c_str());
 }
 
+xml_node add_child(xml_node parent, const char* name, XmlAttributes attributes) {
+  const xml_node node = parent.append_child(name);
+  for (const auto& [key, value] : attributes) set_attribute(node, key, value);
+  return node;
+}
+
+std::string value_of(xml_node node, const char* name) { return node.attribute(name).value(); }
+
 bool has_value(xml_node node, const char* name, std::string_view value) {
   return node.attribute(name).value() == value;
 }
@@ -35,6 +43,12 @@ bool has_value(xml_node node, const char* name, std::string_view value) {
 void remove_all(xml_node parent, const char* name) {
   while (parent.remove_child(name)) {
   }
+}
+
+pugi::xml_document parse_xml(const std::string& xml) {
+  pugi::xml_document document;
+  if (!document.load_buffer(xml.data(), xml.size())) document.reset();
+  return document;
 }
 
 std::string printed(xml_node node) {

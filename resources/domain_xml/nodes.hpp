@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "resources/model/instance.hpp"
 
@@ -18,9 +19,15 @@ pugi::xml_node child(pugi::xml_node parent, const char* name);
 // Replaces the content of that child with the text.
 void set_text(pugi::xml_node parent, const char* name, const std::string& text);
 void set_attribute(pugi::xml_node node, const char* name, const std::string& value);
+using XmlAttributes = std::initializer_list<std::pair<const char*, std::string>>;
+// Adds a last child with these attributes, and returns it.
+pugi::xml_node add_child(pugi::xml_node parent, const char* name, XmlAttributes attributes);
+std::string value_of(pugi::xml_node node, const char* name);                    // An attribute.
 bool has_value(pugi::xml_node node, const char* name, std::string_view value);  // An attribute.
 void remove_all(pugi::xml_node parent, const char* name);
 
+// Returns an empty document if the XML is malformed.
+pugi::xml_document parse_xml(const std::string& xml);
 // The node as indented text, without an XML declaration.
 std::string printed(pugi::xml_node node);
 

@@ -1,7 +1,6 @@
 #include "resources/domain_xml/original.hpp"
 
 #include <pugixml.hpp>
-#include <string_view>
 
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/interfaces.hpp"
@@ -82,8 +81,8 @@ void warn_of_host_state(xml_node domain, std::vector<std::string>& warnings) {
 }  // namespace
 
 OriginalDomain read_original(const std::string& xml) {
-  pugi::xml_document document;
-  if (!document.load_buffer(xml.data(), xml.size())) return {.obstacles = {"its XML is not valid"}};
+  const pugi::xml_document document = parse_xml(xml);
+  if (!document.document_element()) return {.obstacles = {"its XML is not valid"}};
   const xml_node domain = document.document_element(), devices = domain.child("devices");
   const xml_node vcpu = domain.child("vcpu");
   OriginalDomain original{
@@ -111,8 +110,7 @@ OriginalDomain read_original(const std::string& xml) {
 std::string template_of_original(const std::string& xml,
                                  const std::map<std::string, std::string>& copies,
                                  const std::string& main_mac) {
-  pugi::xml_document document;
-  document.load_buffer(xml.data(), xml.size());
+  const pugi::xml_document document = parse_xml(xml);
   const xml_node domain = document.document_element(), devices = domain.child("devices");
   remove_all(domain, "uuid");
   const xml_node boot = own_disk(devices);

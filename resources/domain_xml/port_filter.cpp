@@ -29,8 +29,8 @@ void name_taps(pugi::xml_node devices, const Instance& instance, const std::stri
     if (interface != main && ++number == interfaces_max)
       throw std::invalid_argument("the domain template has too many network interfaces");
     remove_all(interface, "target");
-    set_attribute(interface.append_child("target"), "dev",
-                  tap_name(instance.name, interface == main ? 0 : number, is_seat));
+    add_child(interface, "target",
+              {{"dev", tap_name(instance.name, interface == main ? 0 : number, is_seat)}});
   }
 }
 

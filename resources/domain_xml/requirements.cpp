@@ -56,9 +56,6 @@ class RequirementList {
   [[nodiscard]] std::vector<Requirement> sorted() const { return {all_.begin(), all_.end()}; }
 
  private:
-  static std::string value_of(xml_node node, const char* name) {
-    return node.attribute(name).value();
-  }
   static unsigned long number_of(xml_node node, const char* name) {
     return std::strtoul(node.attribute(name).value(), nullptr, 0);
   }
@@ -213,21 +210,23 @@ MachineVersion version_of(const std::string& machine) {
   return {};
 }
 
+std::string custom_cpu_xml(const std::string& model, const std::vector<std::string>& disabled,
+                           const std::vector<std::string>& required) {
+  pugi::xml_document document;
+  const xml_node cpu = add_child(document, "cpu", {{"mode", "custom"}});
+  set_text(cpu, "model", model);
+  for (const std::string& name : disabled)
+    add_child(cpu, "feature", {{"policy", "disable"}, {"name", name}});
+  for (const std::string& name : required)
+    add_child(cpu, "feature", {{"policy", "require"}, {"name", name}});
+  return printed(cpu);
+}
+
 // Returns a <cpu> element that needs only these features. libvirt compares only CPUs with a model,
 // so this is the smallest model, less the one feature of it that TCG lacks.
 std::string cpu_with_features(const std::vector<std::string>& names) {
-  pugi::xml_document document;
-  xml_node cpu = document.append_child("cpu");
-  set_attribute(cpu, "mode", "custom");
-  set_text(cpu, "model", "486");
-  const auto add_feature = [&](const char* policy, const std::string& name) {
-    const xml_node feature = cpu.append_child("feature");
-    set_attribute(feature, "policy", policy);
-    set_attribute(feature, "name", name);
-  };
-  if (std::ranges::count(names, std::string("vme")) == 0) add_feature("disable", "vme");
-  for (const std::string& name : names) add_feature("require", name);
-  return printed(cpu);
+  if (std::ranges::count(names, std::string("vme")) > 0) return custom_cpu_xml("486", {}, names);
+  return custom_cpu_xml("486", {"vme"}, names);
 }
 
 }  // namespace
@@ -248,16 +247,7 @@ bool first_interface_stays(const Requirement& first, const std::vector<NetworkCo
 }
 
 std::string required_cpu_xml(const Requirement& model) {
-  pugi::xml_document document;
-  xml_node cpu = document.append_child("cpu");
-  set_attribute(cpu, "mode", "custom");
-  set_text(cpu, "model", model.name);
-  for (const std::string& name : model.names) {
-    const xml_node feature = cpu.append_child("feature");
-    set_attribute(feature, "policy", "disable");
-    set_attribute(feature, "name", name);
-  }
-  return printed(cpu);
+  return custom_cpu_xml(model.name, model.names, {});
 }
 
 std::string missing_cpu_feature(const std::vector<std::string>& names,
@@ -272,8 +262,7 @@ std::string missing_cpu_feature(const std::vector<std::string>& names,
 }
 
 bool lacks_cpu_model(const std::string& capabilities, const std::string& model) {
-  pugi::xml_document document;
-  if (!document.load_buffer(capabilities.data(), capabilities.size())) return false;
+  const pugi::xml_document document = parse_xml(capabilities);
   const xml_node custom =
       document.document_element().child("cpu").find_child_by_attribute("mode", "name", "custom");
   for (const xml_node known : custom.children("model")) {
@@ -283,8 +272,7 @@ bool lacks_cpu_model(const std::string& capabilities, const std::string& model) 
 }
 
 bool lacks_uefi(const std::string& capabilities) {
-  pugi::xml_document document;
-  if (!document.load_buffer(capabilities.data(), capabilities.size())) return false;
+  const pugi::xml_document document = parse_xml(capabilities);
   const xml_node os = document.document_element().child("os");
   const xml_node kinds = os.find_child_by_attribute("enum", "name", "firmware");
   for (const xml_node kind : kinds.children("value")) {
@@ -294,8 +282,7 @@ bool lacks_uefi(const std::string& capabilities) {
 }
 
 bool lacks_secure_loader(const std::string& capabilities) {
-  pugi::xml_document document;
-  if (!document.load_buffer(capabilities.data(), capabilities.size())) return false;
+  const pugi::xml_document document = parse_xml(capabilities);
   const xml_node loader = document.document_element().child("os").child("loader");
   const xml_node choices = loader.find_child_by_attribute("enum", "name", "secure");
   for (const xml_node choice : choices.children("value")) {
@@ -306,8 +293,7 @@ bool lacks_secure_loader(const std::string& capabilities) {
 
 MachineTypes read_machine_types(const std::string& capabilities) {
   MachineTypes types;
-  pugi::xml_document document;
-  if (!document.load_buffer(capabilities.data(), capabilities.size())) return types;
+  const pugi::xml_document document = parse_xml(capabilities);
   const xml_node root = document.document_element();
   for (const xml_node guest : root.children("guest")) {
     const xml_node architecture = guest.child("arch");

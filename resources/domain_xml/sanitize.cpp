@@ -11,12 +11,8 @@ namespace {
 
 using pugi::xml_node;
 
-std::string_view attribute_text(const xml_node& node, const char* name) {
-  return node.attribute(name).value();
-}
-
 void sanitize_interface(xml_node interface) {
-  const std::string_view target = attribute_text(interface.child("target"), "dev");
+  const std::string target = value_of(interface.child("target"), "dev");
   for (const char* made_by_libvirt : {"vnet", "tap", "macvtap", "macvlan"}) {
     if (target.starts_with(made_by_libvirt)) {
       remove_all(interface, "target");
@@ -25,12 +21,12 @@ void sanitize_interface(xml_node interface) {
   }
   xml_node source = interface.child("source");
   source.remove_attribute("portid");
-  if (attribute_text(interface, "type") == "network") source.remove_attribute("bridge");
+  if (value_of(interface, "type") == "network") source.remove_attribute("bridge");
 }
 
 // Removes the ports and sockets of the original host. libvirt assigns free ones.
 void sanitize_graphics(xml_node graphics) {
-  const std::string_view type = attribute_text(graphics, "type");
+  const std::string type = value_of(graphics, "type");
   if (type != "vnc" && type != "spice" && type != "rdp") return;
   for (const char* name : {"port", "tlsPort", "socket"}) graphics.remove_attribute(name);
   if (graphics.attribute("websocket")) set_attribute(graphics, "websocket", "-1");
@@ -40,18 +36,17 @@ void sanitize_graphics(xml_node graphics) {
 
 void sanitize_device(xml_node device) {
   // Other elements may refer to an alias that the user has chosen.
-  if (!attribute_text(device.child("alias"), "name").starts_with("ua-"))
-    remove_all(device, "alias");
+  if (!value_of(device.child("alias"), "name").starts_with("ua-")) remove_all(device, "alias");
   remove_all(device.child("source"), "seclabel");
   const std::string_view kind = device.name();
   if (kind == "interface") {
     sanitize_interface(device);
-  } else if (kind == "channel" && attribute_text(device, "type") == "unix") {
+  } else if (kind == "channel" && value_of(device, "type") == "unix") {
     // libvirt chooses a socket only for a virtio channel.
     if (!has_value(device.child("target"), "type", "guestfwd")) remove_all(device, "source");
   } else if (kind == "console" || kind == "serial") {
     device.remove_attribute("tty");
-    if (attribute_text(device, "type") == "pty") remove_all(device, "source");
+    if (value_of(device, "type") == "pty") remove_all(device, "source");
   } else if (kind == "graphics") {
     sanitize_graphics(device);
   } else if (kind == "vsock" && device.child("cid")) {
@@ -113,7 +108,7 @@ void remove_original_settings(xml_node domain) {
     remove_all(os, "firmware");
   }
   // The dump of a running VM demands exactly the CPU that it had.
-  if (attribute_text(domain.child("cpu"), "check") == "full") {
+  if (value_of(domain.child("cpu"), "check") == "full") {
     set_attribute(domain.child("cpu"), "check", "partial");
   }
   for (xml_node device : domain.child("devices").children()) sanitize_device(device);
@@ -132,7 +127,7 @@ void set_size(xml_node domain, const Instance& instance) {
   set_text(domain, "vcpu", std::to_string(instance.vcpus));
   for (const char* name : {"current", "cpuset"}) domain.child("vcpu").remove_attribute(name);
   // Automatic placement needs numad, which few hosts have.
-  if (attribute_text(domain.child("vcpu"), "placement") == "auto") {
+  if (value_of(domain.child("vcpu"), "placement") == "auto") {
     domain.child("vcpu").remove_attribute("placement");
   }
   for (const char* name : {"vcpupin", "vcpusched", "cachetune", "memorytune"}) {
