@@ -214,11 +214,6 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
   return desired;
 }
 
-Configure make_configure(const DesiredResource& desired, std::size_t which,
-                         const Incarnation& incarnation) {
-  return make_configure(desired, desired.instances[which], incarnation);
-}
-
 Configure make_configure(const DesiredResource& desired, const Instance& instance,
                          const Incarnation& incarnation) {
   const std::string hosts =

@@ -17,12 +17,10 @@ namespace cierzo {
 
 // These build the actions for one VM, which the incarnation identifies. `which` is an index into
 // `desired.instances`.
-[[nodiscard]] Configure make_configure(const DesiredResource& desired, std::size_t which,
-                                       const Incarnation& incarnation);
 [[nodiscard]] SetHealthChecks make_set_health_checks(const DesiredResource& desired,
                                                      std::size_t which,
                                                      const Incarnation& incarnation);
-// The same for an instance that may be surplus.
+// The instance may be surplus.
 [[nodiscard]] Configure make_configure(const DesiredResource& desired, const Instance& instance,
                                        const Incarnation& incarnation);
 // Runs start, stop or drain in a desired or surplus instance. Precondition: the role has the

@@ -9,6 +9,7 @@
 
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/state_index.hpp"
@@ -70,8 +71,7 @@ void choose_slots(Resource& resource, const RoleName& role, const std::set<int>&
   const auto known = loads.find(role);
   const auto load = [&](const Slot& slot) {
     if (known == loads.end()) return 0;
-    const auto reported = known->second.find(slot.address);
-    return reported == known->second.end() ? std::numeric_limits<int>::max() : reported->second;
+    return value_or(known->second, slot.address, std::numeric_limits<int>::max());
   };
   // An unused slot that still has a VM needs neither capacity nor a boot.
   const auto lacks_vm = [&](const Slot& slot) {
@@ -125,9 +125,8 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
         if (!role.metrics) known[instance.address] = 0;
         if (!vm && copies.unknown.empty()) known[instance.address] = load_of_absent;
         if (!vm) continue;
-        const auto seen = vm->roles.find(role.name);
-        const auto load = seen == vm->roles.end() ? std::nullopt : seen->second.load;
-        if (load) known[instance.address] = *load;
+        const RoleObserved* seen = find_value(vm->roles, role.name);
+        if (seen && seen->load) known[instance.address] = *seen->load;
       }
       for (const auto& [name, surplus] : desired.surplus) {
         const Observed* vm = index.may_run(name);

@@ -9,6 +9,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/json.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/model/instance.hpp"
@@ -112,9 +113,7 @@ std::vector<const Instance*> members(const std::vector<Instance>& all, const Rol
   for (const Instance& instance : all) {
     if (position_in(instance, role) > 0) found.push_back(&instance);
   }
-  std::stable_sort(found.begin(), found.end(), [&](const Instance* a, const Instance* b) {
-    return position_in(*a, role) < position_in(*b, role);
-  });
+  std::ranges::stable_sort(found, {}, [&](const Instance* one) { return position_in(*one, role); });
   return found;
 }
 
@@ -136,11 +135,6 @@ std::string role_inputs_digest(const Resource& resource, const Type& type,
   const RoleType* declared = type.role(role);
   if (!declared) return part_of({}) + "." + part_of({}) + "." + part_of({});
   const std::string start = declared->start ? type.scripts.at(declared->start->script) : "";
-  std::string attributes;
-  for (const auto& [name, text] : attributes_of(resource)) {
-    append_part(attributes, name);
-    append_part(attributes, text);
-  }
   std::string bytes;
   for (const RoleName& read : declared->subscribe) {
     append_part(bytes, read.value);
@@ -148,15 +142,10 @@ std::string role_inputs_digest(const Resource& resource, const Type& type,
     for (const Instance* member : members(all, read)) {
       append_part(bytes, member->name.value);
       append_part(bytes, member->address);
-      const auto reported = outputs.find({member->name, read});
-      if (reported == outputs.end()) continue;
-      for (const auto& [key, value] : reported->second) {
-        append_part(bytes, key);
-        append_part(bytes, value);
-      }
+      bytes += as_parts(value_or(outputs, {member->name, read}));
     }
   }
-  return part_of(start) + "." + part_of(attributes) + "." + part_of(bytes);
+  return part_of(start) + "." + part_of(as_parts(attributes_of(resource))) + "." + part_of(bytes);
 }
 
 std::string input_digest(const std::string& role_digest, const Instance& instance,
@@ -199,9 +188,7 @@ ScriptInput script_input(const Resource& resource, const Type& type,
     for (const Instance* member : members(all, other.name)) {
       append(addresses, member->address);
       append(names, member->name.value);
-      const auto reported = outputs.find({member->name, other.name});
-      if (reported == outputs.end()) continue;
-      for (const auto& [key, value] : reported->second) {
+      for (const auto& [key, value] : value_or(outputs, {member->name, other.name})) {
         environment.emplace("CIERZO_OUTPUT_" + variable(other.name.value) + "_" + variable(key),
                             value);
       }
@@ -222,9 +209,8 @@ ScriptInput script_input(const Resource& resource, const Type& type,
 std::string hosts_file(const std::vector<Instance>& all) {
   std::vector<const Instance*> sorted;
   for (const Instance& instance : all) sorted.push_back(&instance);
-  std::sort(sorted.begin(), sorted.end(), [](const Instance* a, const Instance* b) {
-    return parse_ipv4(a->address).value_or(0) < parse_ipv4(b->address).value_or(0);
-  });
+  std::ranges::sort(sorted, {},
+                    [](const Instance* one) { return parse_ipv4(one->address).value_or(0); });
   std::string text = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n";
   for (const Instance* instance : sorted) {
     text += instance->address + " " + instance->name.value + "\n";

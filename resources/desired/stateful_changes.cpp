@@ -31,24 +31,16 @@ std::vector<std::string> find_discarded_disks(const Resource& stored, const Type
     }
   }
   std::vector<std::string> errors;
-  if (!removed.empty()) {
-    errors.push_back(prefix +
-                     "stateful VMs would be removed, and their disks deleted after the retention "
-                     "period: " +
-                     manifests::join(removed, ", "));
-  }
-  if (!stateless.empty()) {
-    errors.push_back(prefix +
-                     "stateful VMs would become stateless, so that a failover or a repair can "
-                     "replace their disks: " +
-                     manifests::join(stateless, ", "));
-  }
-  if (!reimaged.empty()) {
-    errors.push_back(prefix +
-                     "stateful VMs would get another image, and keep only the files on their "
-                     "volumes: " +
-                     manifests::join(reimaged, ", "));
-  }
+  const auto report = [&](const char* effect, const std::vector<std::string>& names) {
+    if (!names.empty()) errors.push_back(prefix + effect + ": " + manifests::join(names, ", "));
+  };
+  report("stateful VMs would be removed, and their disks deleted after the retention period",
+         removed);
+  report(
+      "stateful VMs would become stateless, so that a failover or a repair can replace their disks",
+      stateless);
+  report("stateful VMs would get another image, and keep only the files on their volumes",
+         reimaged);
   return errors;
 }
 

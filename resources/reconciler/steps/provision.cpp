@@ -1,7 +1,5 @@
 #include "resources/reconciler/steps/provision.hpp"
 
-#include <utility>
-
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
@@ -111,7 +109,7 @@ Decision configure_network(Context& ctx, const Subject& s) {
                                                 : "setup of the guest's volumes and network";
   if (const Decision decision = ctx.back_off(s.name, what, vm.configure)) return decision;
   return ctx.emit(
-      s.name, vm.host, make_configure(s.desired, s.which, vm.incarnation),
+      s.name, vm.host, make_configure(s.desired, s.instance, vm.incarnation),
       vm.network_digest.empty() ? "the guest has booted" : "the resource's members changed");
 }
 
