@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manifests/join.hpp"
+#include "monitor/autoscale/reading.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
@@ -59,8 +60,7 @@ void rank_unready_last(const ClusterState& cluster, std::size_t resource, const 
     const Observed* vm = index.copies(resource, which).right();
     if (is_queue && (!vm || role_of(*vm, role).load != 0)) continue;
     const bool serves_now =
-        vm && vm->run == RunState::running && serves(type, *vm) &&
-        (!type.start || !role_of(*vm, role).configured_digest.empty()) &&
+        vm && is_serving(type, *vm) &&
         reconciler::describe_network_fault(cluster, index, instance, *vm).empty();
     if (!serves_now) loads[role][instance.address] = load_of_absent;
   }
@@ -109,9 +109,8 @@ void grow_in_cloud(const ClusterState& cluster, std::size_t index, const RoleNam
 
 Resized resize_role(const ClusterState& cluster, const ResourceName& resource, const RoleName& role,
                     int recommended) {
-  const auto desired = std::ranges::find_if(
-      cluster.desired, [&](const DesiredResource& one) { return one.resource->name == resource; });
-  const auto index = static_cast<std::size_t>(desired - cluster.desired.begin());
+  const DesiredResource* desired = cluster.find_desired(resource);
+  const auto index = static_cast<std::size_t>(desired - cluster.desired.data());
   const int current = wanted_count(*desired->resource, role);
   Resized best{*desired->resource, current};
   if (cluster.maintenance) {
@@ -177,9 +176,8 @@ std::optional<Resource> return_to_hosts(ClusterState cluster, const ResourceName
   CloudState& cloud = cluster.cloud;
   std::erase_if(cloud.launches, [](const auto& entry) { return entry.second.is_ending(); });
   std::erase_if(cloud.vms, [&](const auto& vm) { return !cloud.launches.contains(vm.first); });
-  const auto desired = std::ranges::find_if(
-      cluster.desired, [&](const DesiredResource& one) { return one.resource->name == resource; });
-  const auto index = static_cast<std::size_t>(desired - cluster.desired.begin());
+  const DesiredResource* desired = cluster.find_desired(resource);
+  const auto index = static_cast<std::size_t>(desired - cluster.desired.data());
   const CapacityShortage before = capacity_shortage(cluster);
   std::optional<Resource> best;
   Resource tried = *desired->resource;

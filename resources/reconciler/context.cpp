@@ -117,14 +117,12 @@ Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSp
             "host " + host.name + " is in maintenance. To end it, run: agentctl maintenance off " +
                 host.name};
   }
-  if (const auto& failures = cluster.action_failures; !failures.empty()) {
-    const auto failure = failures.find(action_key(instance, on, work));
-    if (failure != failures.end() && retry_at(failure->second) > cluster.now) {
-      const Time next = retry_at(failure->second);
-      requeue(next);
-      const std::string what = to_string(Action{instance, on, work, {}}, host.name);
-      return {ReasonCode::backoff, describe_failure(what, failure->second, next - cluster.now)};
-    }
+  const Failure* failure = cluster.failure_of(instance, on, work);
+  if (failure && retry_at(*failure) > cluster.now) {
+    const Time next = retry_at(*failure);
+    requeue(next);
+    const std::string what = to_string(Action{instance, on, work, {}}, host.name);
+    return {ReasonCode::backoff, describe_failure(what, *failure, next - cluster.now)};
   }
   if (starts && cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
     return {ReasonCode::concurrency_limit,
@@ -175,9 +173,18 @@ Decision Context::wait(const InstanceName& instance, ReasonCode code, std::strin
   return Decision(Decision::Kind::wait);
 }
 
+Decision Context::await(const Action& sent) {
+  return wait(sent.instance, ReasonCode::action_in_progress, describe_progress(sent));
+}
+
 Decision Context::block(const InstanceName& instance, ReasonCode code, std::string text) {
   plan.blocked.push_back({instance, false, {code, std::move(text)}});
   return Decision(Decision::Kind::wait);
+}
+
+Decision Context::hold_failover(const Subject& s) {
+  if (!mass_failure.on || !s.copies.lost_unconfirmed) return Decision::pass();
+  return block(s.name, ReasonCode::mass_failure, mass_failure.reason);
 }
 
 Decision Context::back_off(const InstanceName& instance, const std::string& what,

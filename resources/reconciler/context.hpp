@@ -66,6 +66,10 @@ class Context {
 
   [[nodiscard]] CapacityLedger& ledger() { return reservations.ledger(); }
   [[nodiscard]] const CapacityLedger& ledger() const { return reservations.ledger(); }
+  // Returns the disk record with the changes of this plan.
+  [[nodiscard]] const DiskRecord& record(const Subject& s) const {
+    return ledger().records().of(s.instance);
+  }
   [[nodiscard]] Subject subject(std::size_t resource, std::size_t which) const;
 
   // Adds an action to the plan. The instance waits instead if the host does not answer (rule 18) or
@@ -80,8 +84,12 @@ class Context {
                                 bool despite_maintenance = false);
   // Makes the instance wait for something that ends by itself.
   Decision wait(const InstanceName& instance, ReasonCode code, std::string text);
+  // Makes the instance of a command in flight wait for its end.
+  Decision await(const Action& sent);
   // Makes the instance wait for something that the cluster lacks. Its resource is then degraded.
   Decision block(const InstanceName& instance, ReasonCode code, std::string text);
+  // Blocks the instance if mass-failure protection forbids its failover. (rule 19)
+  Decision hold_failover(const Subject& s);
   // Makes the instance wait while the failure of `what` is backing off, and passes otherwise.
   Decision back_off(const InstanceName& instance, const std::string& what, const Failure& failure);
 

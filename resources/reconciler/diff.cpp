@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
 #include "resources/lab/seats.hpp"
@@ -89,9 +90,7 @@ class Details {
       for (const auto& [name, text] : *all) names.insert(name);
     }
     for (const std::string& name : names) {
-      const auto old = before.find(name), now = after.find(name);
-      const std::string was = old == before.end() ? "" : old->second;
-      const std::string is = now == after.end() ? "" : now->second;
+      const std::string was = value_or(before, name), is = value_or(after, name);
       if (was == is) continue;
       if (secret || std::max(was.size(), is.size()) > shown_max) {
         lines.push_back(name + ": changed");
@@ -283,29 +282,18 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   const std::string how = stops    ? "at their next start"
                           : manual ? "at their next stop and start (update: manual)"
                                    : "one at a time";
-  if (!gone.empty()) {
-    to.effects.push_back(
-        (shared ? "VMs to remove: " : "VMs to remove, with their disks retained: ") + listed(gone));
-  }
-  if (!terminated.empty())
-    to.effects.push_back("Cloud instances to terminate, which deletes their disks: " +
-                         listed(terminated));
-  if (!restarted.empty())
-    to.effects.push_back("VMs to restart on their current disks, " + how + ": " +
-                         listed(restarted));
-  if (!on_new_disk.empty()) {
-    to.effects.push_back("VMs to restart on new disks (the old disks are retained), " + how + ": " +
-                         listed(on_new_disk));
-  }
-  if (!on_new_root.empty()) {
-    to.effects.push_back(
-        "VMs to restart with their volumes on new root disks (files outside the volumes stay on "
-        "the old root disks, which are retained), " +
-        how + ": " + listed(on_new_root));
-  }
-  if (!volumes_gone.empty()) {
-    to.effects.push_back("Volumes to detach and retain: " + listed(volumes_gone));
-  }
+  const auto add = [&](const std::string& effect, const std::vector<std::string>& names) {
+    if (!names.empty()) to.effects.push_back(effect + ": " + listed(names));
+  };
+  add(shared ? "VMs to remove" : "VMs to remove, with their disks retained", gone);
+  add("Cloud instances to terminate, which deletes their disks", terminated);
+  add("VMs to restart on their current disks, " + how, restarted);
+  add("VMs to restart on new disks (the old disks are retained), " + how, on_new_disk);
+  add("VMs to restart with their volumes on new root disks (files outside the volumes stay on "
+      "the old root disks, which are retained), " +
+          how,
+      on_new_root);
+  add("Volumes to detach and retain", volumes_gone);
   if (enables_rolling_update(before, after) && !stops)
     to.effects.push_back("VMs that are already outdated will also be restarted, one at a time");
 }

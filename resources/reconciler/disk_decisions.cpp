@@ -21,16 +21,29 @@ struct Found {
   DiskDecision refusal{};  // Why there is none.
 };
 
+DiskDecision store_record(DiskRecord record, std::string text) {
+  return {Verdict::changed, std::move(text), {}, std::move(record)};
+}
+
+DiskDecision refuse_while_unknown(const InstanceName& name, const Copies& copies) {
+  return {Verdict::refused, name.value + " may still be running: " + copies.unknown,
+          "wait until its host is lost, or if the host is powered off, run: agentctl "
+          "confirm-lost HOST"};
+}
+
+DiskDecision refuse_during_restore(const InstanceName& name, const DiskRecord& record) {
+  return {Verdict::refused, "disk " + record.restore + " of " + name.value + " is being restored",
+          "wait for that restore to finish; see: agentctl disk list " + name.value};
+}
+
 Found find_wanted(const ClusterState& cluster, const InstanceName& name) {
   std::vector<std::string> names;
   for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->ensure == Ensure::absent) continue;
     if (desired.surplus.contains(name)) {
-      return {
-          nullptr,
-          nullptr,
-          {Verdict::refused, name.value + " is scaled in",
-           "scale out its role first: agentctl scale " + desired.resource->name.value + " ROLE=N"}};
+      return {.refusal = {Verdict::refused, name.value + " is scaled in",
+                          "scale out its role first: agentctl scale " +
+                              desired.resource->name.value + " ROLE=N"}};
     }
     for (const Instance& instance : desired.instances) {
       if (instance.name == name) return {&desired, &instance};
@@ -41,16 +54,13 @@ Found find_wanted(const ClusterState& cluster, const InstanceName& name) {
   for (const DesiredResource& lab : cluster.desired) {
     const std::string prefix = lab.resource->name.value + "-";
     if (!lab.type->has_seats || !name.value.starts_with(prefix)) continue;
-    return {nullptr,
-            nullptr,
-            {Verdict::unknown_name, "no manifest declares an instance " + name.value,
-             "to bring a removed seat back, add its user to the roster and apply the manifest"}};
+    return {.refusal = {
+                Verdict::unknown_name, "no manifest declares an instance " + name.value,
+                "to bring a removed seat back, add its user to the roster and apply the manifest"}};
   }
-  const auto near = manifests::nearest(name.value, names);
-  return {nullptr,
-          nullptr,
-          {Verdict::unknown_name, "no manifest declares an instance " + name.value,
-           near ? "did you mean '" + *near + "'?" : "list the instances: agentctl status"}};
+  return {.refusal = {
+              Verdict::unknown_name, "no manifest declares an instance " + name.value,
+              manifests::did_you_mean(name.value, names, "list the instances: agentctl status")}};
 }
 
 // True when no host where the instance could start has the storage that it has written to.
@@ -162,11 +172,7 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
             name.value + " is running or starting, so it is not waiting for a disk",
             "nothing was changed; see its state: agentctl describe " + name.value};
   }
-  if (!copies.unknown.empty()) {
-    return {Verdict::refused, name.value + " may still be running: " + copies.unknown,
-            "wait until its host is lost, or if the host is powered off, run: agentctl "
-            "confirm-lost HOST"};
-  }
+  if (!copies.unknown.empty()) return refuse_while_unknown(name, copies);
   if (auto refusal = protect_replica(cluster, index, record, awaited.has_value())) return *refusal;
   // A guard only pauses such a VM, which then still has its external disks open. (rule 14)
   if (const HostView* lost = awaited ? index.host(awaited->host) : nullptr;
@@ -181,21 +187,18 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
     const std::string sources =
         manifests::join(record.storage, ", ", &StorageIdentities::value_type::first);
     record.storage.clear();
-    return {Verdict::changed,
-            name.value +
-                " abandons the storage that it has written to, and will use whatever its next host "
-                "has at " +
-                sources,
-            {},
-            record};
+    return store_record(
+        record,
+        name.value +
+            " abandons the storage that it has written to, and will use whatever its next host "
+            "has at " +
+            sources);
   }
   if (storage_traits(instance.disk).pooled && record.host != HostId{} && !record.abandoned) {
     record.abandoned = true;
-    return {
-        Verdict::changed,
-        name.value + " abandons its RBD disk, which is retained, and continues with an empty disk",
-        {},
-        record};
+    return store_record(
+        record,
+        name.value + " abandons its RBD disk, which is retained, and continues with an empty disk");
   }
   const bool has_data = has_local_data(instance) && record.local && !record.abandoned;
   if (!awaited && !has_data) return {Verdict::unchanged, name.value + " is not waiting for a disk"};
@@ -203,11 +206,10 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
   // Only the newest disk is given up. An older one may still hold most of the data.
   if (host != record.next_host || record.host == HostId{}) record.abandoned = true;
   record.next_host = {};
-  return {Verdict::changed,
-          name.value + " abandons its disk on " + index.host_name(host) + " and continues with " +
-              describe_fallback(index, record, copies) + describe_unused_replica(index, record),
-          {},
-          record};
+  return store_record(record, name.value + " abandons its disk on " + index.host_name(host) +
+                                  " and continues with " +
+                                  describe_fallback(index, record, copies) +
+                                  describe_unused_replica(index, record));
 }
 
 DiskDecision request_promotion(const ClusterState& cluster, const InstanceName& name, bool force) {
@@ -224,15 +226,8 @@ DiskDecision request_promotion(const ClusterState& cluster, const InstanceName& 
     return {Verdict::refused, name.value + " is running or starting, so it keeps its disk",
             "stop it first: agentctl stop " + found.instance->resource.value};
   }
-  if (!copies.unknown.empty()) {
-    return {Verdict::refused, name.value + " may still be running: " + copies.unknown,
-            "wait until its host is lost, or if the host is powered off, run: agentctl "
-            "confirm-lost HOST"};
-  }
-  if (!record.restore.empty()) {
-    return {Verdict::refused, "disk " + record.restore + " of " + name.value + " is being restored",
-            "wait for that restore to finish; see: agentctl disk list " + name.value};
-  }
+  if (!copies.unknown.empty()) return refuse_while_unknown(name, copies);
+  if (!record.restore.empty()) return refuse_during_restore(name, record);
   const HostedReplica* in_sync = find_replica_in_sync(index, record);
   const HostedReplica* replica = in_sync ? in_sync : find_complete_replica(index, name);
   if (!replica || !has_local_data(*found.instance)) {
@@ -262,13 +257,11 @@ DiskDecision request_promotion(const ClusterState& cluster, const InstanceName& 
     begin_timeline(record.replication);
     record.volumes.clear();  // The replica may be older than some of them.
   }
-  return {Verdict::changed,
-          name.value + " continues on its replica on " + host.name +
-              (in_sync ? ", which is in sync"
-                       : " and loses all writes since that replica was last in sync") +
-              former,
-          {},
-          record};
+  return store_record(record,
+                      name.value + " continues on its replica on " + host.name +
+                          (in_sync ? ", which is in sync"
+                                   : " and loses all writes since that replica was last in sync") +
+                          former);
 }
 
 DiskDecision request_restore(const ClusterState& cluster, const InstanceName& name,
@@ -311,6 +304,16 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
             "go back to that image: agentctl rollback " + instance.resource.value +
                 ". If a volume has grown since, keep its size, and change the manifest instead"};
   }
+  // The next start would retain them again.
+  const auto is_declared = [&](const std::string& volume) {
+    return instance.volumes.contains(volume);
+  };
+  if (!disk.only_volumes.empty() && std::ranges::none_of(disk.only_volumes, is_declared)) {
+    return {Verdict::refused,
+            subject + " has only volumes that the manifest does not declare: " +
+                manifests::join(disk.only_volumes, ", "),
+            "declare them and apply the manifest, then try again"};
+  }
   CapacityLedger ledger(cluster, index);
   DiskRecord record = ledger.records().of(instance);
   const HostId home = vm ? vm->host : record.abandoned ? HostId{} : record.host;
@@ -340,20 +343,14 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
     return {Verdict::refused, on_host + problem.text,
             "fix that on " + host->name + ", then try again"};
   }
-  if (!record.restore.empty() && record.restore != id) {
-    return {Verdict::refused, "disk " + record.restore + " of " + name.value + " is being restored",
-            "wait for that restore to finish; see: agentctl disk list " + name.value};
-  }
+  if (!record.restore.empty() && record.restore != id) return refuse_during_restore(name, record);
   record.instance = name;
   record.resource = instance.resource;
   record.reset = false;
   record.restore = id;
   record.restore_host = host->id;
-  return {Verdict::changed,
-          name.value + " will be shut down and restarted with disk " + id + " on " + host->name +
-              "; its current disk will be retained",
-          {},
-          record};
+  return store_record(record, name.value + " will be shut down and restarted with disk " + id +
+                                  " on " + host->name + "; its current disk will be retained");
 }
 
 DiskDecision request_reset(const ClusterState& cluster, const Instance& instance) {
@@ -365,14 +362,11 @@ DiskDecision request_reset(const ClusterState& cluster, const Instance& instance
     return {Verdict::refused, name + " writes to " + disk.source + ", which Cierzo cannot replace",
             "nothing was changed"};
   }
-  if (!record.restore.empty()) {
-    return {Verdict::refused, "disk " + record.restore + " of " + name + " is being restored",
-            "wait for that restore to finish; see: agentctl disk list " + name};
-  }
+  if (!record.restore.empty()) return refuse_during_restore(instance.name, record);
   record.instance = instance.name;
   record.resource = instance.resource;
   record.reset = true;
-  return {Verdict::changed, "it gets new disks; its current disks are retained", {}, record};
+  return store_record(record, "it gets new disks; its current disks are retained");
 }
 
 std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId lost) {

@@ -96,7 +96,7 @@ Decision await_command(Context& ctx, const Subject& s) {
   if (const auto* migrate = std::get_if<MigrateVm>(&command->action.work)) {
     return ctx.wait(s.name, ReasonCode::live_migration, describe_migration(ctx, s, *migrate));
   }
-  return ctx.wait(s.name, ReasonCode::action_in_progress, ctx.describe_progress(command->action));
+  return ctx.await(command->action);
 }
 
 struct Step {

@@ -70,8 +70,7 @@ std::string restart_reason(const ClusterState& cluster, const DesiredResource& d
                            const Instance& instance, const Observed& vm) {
   if (desired.resource->update == Update::manual) return {};
   // A recovered catalog may be older than the VMs, so the resource must be applied first. (rule 22)
-  const auto& recovered = cluster.recovered;
-  if (recovered && !recovered->settled.contains(desired.resource->name)) return {};
+  if (cluster.may_be_newer_than_catalog(desired.resource->name)) return {};
   const std::string differs = outdated_settings(cluster, desired, instance, vm);
   return differs.empty() ? differs : "outdated: " + differs;
 }

@@ -4,6 +4,7 @@
 #include <map>
 #include <tuple>
 
+#include "resources/common/lookup.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/migration/live_migration.hpp"
 #include "resources/scheduler/placement.hpp"
@@ -188,8 +189,7 @@ class Balance {
       if (!allowed || !is_better(placed, capacity, aim) ||
           !refusal(request, ledger_, capacity).empty())
         continue;
-      const auto count = siblings.find(capacity.host->id);
-      const std::tuple key{count == siblings.end() ? 0 : count->second,
+      const std::tuple key{value_or(siblings, capacity.host->id),
                            pool_rank(*placed.instance, *capacity.host).value_or(0),
                            fullness(capacity)};
       if (best && !(key < best_key)) continue;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
@@ -15,10 +16,8 @@ namespace {
 
 // Finds a wanted or a surplus instance.
 const Instance* find_declared(const DesiredResource& desired, const InstanceName& name) {
-  const auto wanted = std::ranges::find(desired.instances, name, &Instance::name);
-  if (wanted != desired.instances.end()) return &*wanted;
-  const auto surplus = desired.surplus.find(name);
-  return surplus == desired.surplus.end() ? nullptr : &surplus->second;
+  const Instance* wanted = find_by(desired.instances, &Instance::name, name);
+  return wanted ? wanted : find_value(desired.surplus, name);
 }
 
 bool may_have_disk(const InstanceName& name, const ClusterState& cluster) {
@@ -32,8 +31,7 @@ bool may_have_disk(const InstanceName& name, const ClusterState& cluster) {
 // True when the root disk may still have the data of a volume that the instance declares.
 bool may_be_unfilled(const Instance& instance, const std::string& volume,
                      const ClusterState& cluster) {
-  const auto found = cluster.disk_records.find(instance.name);
-  const DiskRecord* record = found == cluster.disk_records.end() ? nullptr : &found->second;
+  const DiskRecord* record = find_value(cluster.disk_records, instance.name);
   if (record && record->volumes.contains(volume)) return false;
   // The record follows the reports with a delay, and a stateless instance has none.
   bool has_vm = false;
@@ -155,14 +153,11 @@ std::vector<std::string> find_space_shortages(const std::vector<DesiredResource>
   CapacityLedger ledger(cluster, index);
   for (const DesiredResource& after : changed) {
     if (after.resource->ensure == Ensure::absent) continue;
-    const auto before = std::ranges::find_if(cluster.desired, [&](const DesiredResource& one) {
-      return one.resource->name == after.resource->name;
-    });
+    const DesiredResource* before = cluster.find_desired(after.resource->name);
     std::set<RoleName> reported;
     for (const Instance& now : after.instances) {
       if (declared_disk_bytes(now) == 0 || needs_cloud(*after.resource, now)) continue;
-      const Instance* was =
-          before == cluster.desired.end() ? nullptr : find_declared(*before, now.name);
+      const Instance* was = before ? find_declared(*before, now.name) : nullptr;
       const std::string why = take_disk_space(was, now, index, ledger);
       if (why.empty() || !reported.insert(now.roles.front()).second) continue;
       errors.push_back(now.name.value + ": " + why +

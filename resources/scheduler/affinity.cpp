@@ -87,9 +87,7 @@ void Affinity::put(HostId on, const Instance& instance) {
 }
 
 void Affinity::remove(HostId on, const Instance& instance) {
-  const auto there = on_.find(on.value);
-  if (there == on_.end()) return;
-  std::erase_if(there->second, [&](const Placed& one) { return one.name == instance.name; });
+  std::erase_if(on_[on.value], [&](const Placed& one) { return one.name == instance.name; });
 }
 
 std::string Affinity::against(const Instance& instance, HostId on) const {

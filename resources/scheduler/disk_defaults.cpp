@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/role_overrides.hpp"
@@ -64,11 +65,6 @@ RoleVms vms_of_role(const std::vector<Instance>& all, const std::vector<Slot>& s
   return vms;
 }
 
-// True when the resource may have disks that the catalog does not know. (rule 22)
-bool may_be_newer_than_catalog(const ResourceName& resource, const ClusterState& cluster) {
-  return cluster.recovered && !cluster.recovered->settled.contains(resource);
-}
-
 // True when no host can list the Ceph pool, and some host has or may have Ceph.
 bool may_have_unlisted_pool(const ClusterState& cluster) {
   const auto lists = [](const HostView& host) {
@@ -90,7 +86,7 @@ std::map<InstanceName, Disk> existing_disk_kinds(const ResourceName& resource,
   if (before) {
     for (const Instance& one : before->instances) kinds[one.name] = one.disk;
     for (const auto& [name, one] : before->surplus) kinds[name] = one.disk;
-    if (!may_be_newer_than_catalog(resource, cluster)) return kinds;
+    if (!cluster.may_be_newer_than_catalog(resource)) return kinds;
   }
   for (const Observed& seen : cluster.observed) {
     const bool has_vm = seen.resource == resource && seen.presence != Presence::absent;
@@ -152,12 +148,6 @@ std::optional<Disk> find_declared_kind(const Resource& resource, const RoleVms& 
     }
   }
   return std::nullopt;
-}
-
-const Instance* find_earlier(const DesiredResource* before, const InstanceName& name) {
-  if (!before) return nullptr;
-  const auto found = std::ranges::find(before->instances, name, &Instance::name);
-  return found == before->instances.end() ? nullptr : &*found;
 }
 
 // Takes the space for the instance's replica from `free`, and for its disk if that is new. Returns
@@ -222,7 +212,7 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
     const std::optional<Disk> kept = find_kept_kind(role, vms, before, existing);
     const Disk usual = pool.shortage.empty() ? Disk::replicated : Disk::local;
     RoleDisk& chosen = disks.emplace_back(RoleDisk{role, kept.value_or(usual), false, {}});
-    chosen.is_guess = !kept && may_be_newer_than_catalog(resource.name, cluster) &&
+    chosen.is_guess = !kept && cluster.may_be_newer_than_catalog(resource.name) &&
                       (may_have_unlisted_pool(cluster) ||
                        std::ranges::none_of(cluster.hosts, StateIndex::answers));
     if (chosen.disk != usual) {
@@ -256,7 +246,8 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
   for (const RoleDisk& role : disks) {
     for (const Instance* vm : vms_of_role(after.instances, resource.role(role.role).slots)) {
       if (!needs_standby_host(*vm)) continue;
-      const Instance* earlier = find_earlier(before, vm->name);
+      const Instance* earlier =
+          before ? find_by(before->instances, &Instance::name, vm->name) : nullptr;
       const bool is_new = !earlier || earlier->disk != vm->disk;
       const ReplicationPool pool = find_replication_pool(*vm, cluster);
       std::string why = pool.shortage.empty() ? find_image_mismatch(*vm, pool)

@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "resources/common/ipv4.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/unreachable_hosts.hpp"
+#include "resources/scheduler/replica_placement.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
 
@@ -65,10 +67,7 @@ Reason image_problem(const HostView& host, const std::string& image) {
 }
 
 std::string network_problem(const HostView& host, const Instance& instance) {
-  const auto holds = [&](const std::string& cidr) { return in_network(instance.address, cidr); };
-  if (host.networks.empty() || std::ranges::any_of(host.networks, holds)) {
-    return {};
-  }
+  if (host.networks.empty() || cidr_of(host.networks, instance.address)) return {};
   return "has no network that contains " + instance.address;
 }
 
@@ -118,12 +117,11 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
   const HostId id = capacity.host->id;
   const Failure* failure = failed_start(*request.tried, id);
   const int failures = failure ? failure->count : 0;
-  const auto siblings = request.siblings->find(id);
   return {request.towards.has_value() && request.towards != id,
           !state_of_network(capacity.host->network_states, request.instance->address).fault.empty(),
           request.avoid == id,
           failures < starts_before_other_host ? 0 : failures,
-          siblings == request.siblings->end() ? 0 : siblings->second,
+          value_or(*request.siblings, id),
           rank,
           ~capacity.memory_free_kib,
           -capacity.cpus_free,
@@ -141,14 +139,9 @@ std::string live_problem(const PlacementRequest& request, const HostView& host) 
 std::string other_image(const PlacementRequest& request, const HostView& host) {
   const Instance& instance = *request.instance;
   if (!request.live_from || !storage_traits(instance.disk).copied_on_migration) return {};
-  const auto here = request.live_from->contents.find(instance.image);
-  const auto there = host.contents.find(instance.image);
-  const bool known = here != request.live_from->contents.end() && there != host.contents.end() &&
-                     !here->second.files.empty() && !there->second.files.empty();
-  if (!known) return "is not known to have the same " + instance.image;
-  return digest_of(here->second) == digest_of(there->second)
-             ? ""
-             : "has a different " + instance.image + " than " + request.live_from->name;
+  const auto same = is_same_image(*request.live_from, host, instance.image);
+  if (!same.has_value()) return "is not known to have the same " + instance.image;
+  return *same ? "" : "has a different " + instance.image + " than " + request.live_from->name;
 }
 
 // Returns why the instance's disks do not fit on the host. A live migration first closes the
@@ -414,17 +407,13 @@ Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& inst
 
 Reason requirement_problem(const HostView& host, const Instance& instance) {
   for (const Requirement& requirement : instance.requirements) {
-    const auto answer = host.requirements.find(requirement);
-    if (answer == host.requirements.end() ||
-        answer->second.verdict != RequirementAnswer::Verdict::unmet) {
-      continue;
-    }
+    const RequirementAnswer* answer = find_value(host.requirements, requirement);
+    if (!answer || answer->verdict != RequirementAnswer::Verdict::unmet) continue;
     if (requirement.is_for_boot()) {
       const auto content = host.contents.find(instance.image);
       if (content == host.contents.end() || content->second.files.size() != 1) continue;
     }
-    return {ReasonCode::requirement_unmet,
-            answer->second.text + ", which the domain template needs"};
+    return {ReasonCode::requirement_unmet, answer->text + ", which the domain template needs"};
   }
   return {};
 }
@@ -447,30 +436,23 @@ std::vector<std::string> awaited(const Instance& instance, const CapacityLedger&
 }
 
 const ImageCopy* copy_to(const HostView& host, const std::string& image) {
-  const auto found = std::ranges::find(host.copies, image, &ImageCopy::image);
-  return found == host.copies.end() ? nullptr : &*found;
+  return find_by(host.copies, &ImageCopy::image, image);
 }
 
 std::string unusable_image(const HostView& host, const std::string& image) {
-  const auto content = host.contents.find(image);
-  return content == host.contents.end() || host.images.contains(image) ? ""
-                                                                       : content->second.problem;
+  const ImageContent* content = find_value(host.contents, image);
+  return !content || host.images.contains(image) ? "" : content->problem;
 }
 
 std::string image_difference(const std::vector<HostView>& hosts, const std::string& image) {
   const HostView* first = nullptr;
-  std::string digest, others;
+  std::string others;
   for (const HostView& host : hosts) {
-    const auto content = host.contents.find(image);
-    if (host.state == HostState::lost || content == host.contents.end()) continue;
-    if (content->second.files.empty()) continue;  // The host could not read it.
-    const std::string its = digest_of(content->second);
-    if (first == nullptr) {
-      first = &host;
-      digest = its;
-    } else if (its != digest) {
+    const bool has_read_it = is_same_image(host, host, image).has_value();
+    if (host.state == HostState::lost || !has_read_it) continue;
+    if (first == nullptr) first = &host;
+    if (is_same_image(*first, host, image) == false)
       others += (others.empty() ? "" : ", ") + host.name;
-    }
   }
   if (others.empty()) return {};
   return image + " on " + others + " differs from the one on " + first->name;
@@ -485,29 +467,26 @@ const Failure* failed_start(const std::vector<const Observed*>& tried, HostId ho
 
 Reason refusal(const PlacementRequest& request, const CapacityLedger& ledger,
                const FreeCapacity& capacity) {
-  Reason why = ineligible(closed(*capacity.host, &request));
-  // Storage comes before a missing base image or a lack of memory: fixing those would not help.
+  const HostView& host = *capacity.host;
   const Instance& instance = *request.instance;
+  Reason why = ineligible(closed(host, &request));
+  const bool is_up = state_problem(host).empty();
+  // Storage comes before a missing base image or a lack of memory: fixing those would not help.
   const bool lacks_shared_image =
-      !storage_traits(instance.disk).managed && !capacity.host->images.contains(instance.image);
-  if (why.empty() && state_problem(*capacity.host).empty() && !lacks_shared_image) {
-    why = ledger.storage_problem(instance, *capacity.host, request.live_from != nullptr);
+      !storage_traits(instance.disk).managed && !host.images.contains(instance.image);
+  if (why.empty() && is_up && !lacks_shared_image) {
+    why = ledger.storage_problem(instance, host, request.live_from != nullptr);
   }
-  if (why.empty() && state_problem(*capacity.host).empty()) {
-    why = ineligible(uplink_problem(request, *capacity.host));
-  }
-  if (why.empty()) why = ineligible(live_problem(request, *capacity.host));
-  if (why.empty() && state_problem(*capacity.host).empty()) {
-    why = space_problem(request, ledger, capacity);
-  }
-  const bool returns = request.home == capacity.host->id && !request.live_from;
+  if (why.empty() && is_up) why = ineligible(uplink_problem(request, host));
+  if (why.empty()) why = ineligible(live_problem(request, host));
+  if (why.empty() && is_up) why = space_problem(request, ledger, capacity);
+  const bool returns = request.home == host.id && !request.live_from;
   if (why.empty()) {
-    why = cannot_take(returns ? for_return(capacity) : capacity, *request.instance,
-                      request.beside_kept);
+    why = cannot_take(returns ? for_return(capacity) : capacity, instance, request.beside_kept);
   }
-  if (why.empty()) why = ineligible(other_image(request, *capacity.host));
+  if (why.empty()) why = ineligible(other_image(request, host));
   if (!why.empty()) return why;
-  why.text = ledger.affinity().against(*request.instance, capacity.host->id);
+  why.text = ledger.affinity().against(instance, host.id);
   if (!why.empty()) why.code = ReasonCode::affinity_unsatisfied;
   return why;
 }

@@ -2,6 +2,7 @@
 
 #include <tuple>
 
+#include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 
 namespace cierzo {
@@ -45,12 +46,9 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
 }  // namespace
 
 std::optional<bool> is_same_image(const HostView& a, const HostView& b, const std::string& image) {
-  const auto here = a.contents.find(image), there = b.contents.find(image);
-  if (here == a.contents.end() || there == b.contents.end() || here->second.files.empty() ||
-      there->second.files.empty()) {
-    return std::nullopt;
-  }
-  return digest_of(here->second) == digest_of(there->second);
+  const auto *here = find_value(a.contents, image), *there = find_value(b.contents, image);
+  if (!here || !there || here->files.empty() || there->files.empty()) return std::nullopt;
+  return digest_of(*here) == digest_of(*there);
 }
 
 ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedger& ledger) {

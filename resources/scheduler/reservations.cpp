@@ -4,18 +4,6 @@
 #include <numeric>
 
 namespace cierzo {
-namespace {
-
-// True when `role` starts after `earlier`, directly or indirectly.
-bool starts_after(const Type& type, const RoleName& role, const RoleName& earlier) {
-  const RoleType* found = type.role(role);
-  if (!found) return false;
-  return std::ranges::any_of(found->after, [&](const RoleName& before) {
-    return before == earlier || starts_after(type, before, earlier);
-  });
-}
-
-}  // namespace
 
 std::vector<std::size_t> by_priority(const std::vector<DesiredResource>& desired) {
   std::vector<std::size_t> order(desired.size());
@@ -95,10 +83,8 @@ void Reservations::reserve_destination(HostId on, const Instance& instance) {
 }
 
 void Reservations::release_destination(const Instance& instance) {
-  const auto destination = destinations_.find(instance.name);
-  if (destination == destinations_.end()) return;
-  ledger_.give_back(destination->second, instance);
-  destinations_.erase(destination);
+  const auto destination = destinations_.extract(instance.name);
+  if (destination) ledger_.give_back(destination.mapped(), instance);
 }
 
 void Reservations::claim(const Claim& claim, bool holds_dependents) {
@@ -109,11 +95,7 @@ void Reservations::claim(const Claim& claim, bool holds_dependents) {
 
 const Instance* Reservations::claimant_before(const Type& type, const Instance& instance) const {
   for (const Instance* claimant : claimants_) {
-    for (const RoleName& role : instance.roles) {
-      for (const RoleName& earlier : claimant->roles) {
-        if (starts_after(type, role, earlier)) return claimant;
-      }
-    }
+    if (type.starts_after(instance.roles, claimant->roles)) return claimant;
   }
   return nullptr;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -70,13 +71,6 @@ bool is_disk_available(const StateIndex& index, const DiskRecord& record) {
          find_recorded_disk(*host, record) != nullptr;
 }
 
-// True when the instance may have run without a record, because the cluster was recovered from an
-// older catalog.
-bool may_lack_record(const ClusterState& cluster, const DesiredResource& desired) {
-  const auto& recovered = cluster.recovered;
-  return recovered && !recovered->settled.contains(desired.resource->name);
-}
-
 void update_volumes(const Instance& instance, const Observed* newest, DiskRecord& record) {
   std::erase_if(record.volumes, [&](const auto& name) { return !instance.volumes.contains(name); });
   // The next disk may be older than some of the volumes.
@@ -113,10 +107,7 @@ bool is_abandoned(const DiskRecord& record, const Observed& disk) {
 }
 
 const RetainedDisk* find_retained(const HostView* host, const std::string& id) {
-  if (host == nullptr) return nullptr;
-  const auto found = std::find_if(host->retained.begin(), host->retained.end(),
-                                  [&](const RetainedDisk& disk) { return disk.id == id; });
-  return found == host->retained.end() ? nullptr : &*found;
+  return host ? find_by(host->retained, &RetainedDisk::id, id) : nullptr;
 }
 
 const DiskRecord& DiskRecords::of(const Instance& instance) const {
@@ -244,11 +235,10 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
 void DiskRecords::end_finished_steps(DiskRecord& record) const {
   if (!record.restore.empty()) {
     const HostView* host = index_.host(record.restore_host);
-    const auto failure = cluster_.action_failures.find(
-        action_key(record.instance, record.restore_host, RestoreDisk{record.restore, {}}));
-    const bool failed =
-        host == nullptr || host->state == HostState::lost ||
-        (failure != cluster_.action_failures.end() && failure->second.count >= restore_attempts);
+    const Failure* failure =
+        cluster_.failure_of(record.instance, record.restore_host, RestoreDisk{record.restore, {}});
+    const bool failed = host == nullptr || host->state == HostState::lost ||
+                        (failure && failure->count >= restore_attempts);
     const bool done = answers(host) && !find_retained(host, record.restore);
     if (failed || (done && !index_.in_flight(record.instance))) {
       record.restore.clear();
@@ -350,15 +340,10 @@ std::vector<DiskRecord> DiskRecords::changes() const {
 
 // An instance holds the storage that it declares, and any other that its VM may still have open.
 void DiskRecords::add_writer(const Instance& instance, bool wanted) const {
-  const auto& disks = instance.external_disks;
-  for (const auto& entry : of(instance).storage) {
-    const auto declared = std::find_if(disks.begin(), disks.end(), [&](const ExternalDisk& one) {
-      return one.source == entry.first;
-    });
-    const bool is_declared = declared != disks.end();
-    if (!(wanted && is_declared) && !index_.may_run(instance.name)) continue;
-    writers_->emplace(entry.second,
-                      Writer{&instance, entry.first, is_declared && declared->shareable});
+  for (const auto& [source, identity] : of(instance).storage) {
+    const ExternalDisk* declared = find_by(instance.external_disks, &ExternalDisk::source, source);
+    if (!(wanted && declared) && !index_.may_run(instance.name)) continue;
+    writers_->emplace(identity, Writer{&instance, source, declared && declared->shareable});
   }
 }
 
@@ -405,9 +390,10 @@ std::optional<AwaitedDisk> find_awaited_disk(const ClusterState& cluster, const 
     if (replica && copies.live.empty() && copies.disks.empty()) {
       return AwaitedDisk{"no online host has its disk", replica->host->id};
     }
-    if (!copies.lost || copies.lost->inventory_known || !may_lack_record(cluster, desired)) {
-      return std::nullopt;
-    }
+    // The instance may have run without a record, if the cluster was recovered from an older
+    // catalog.
+    const bool may_have_run = cluster.may_be_newer_than_catalog(desired.resource->name);
+    if (!copies.lost || copies.lost->inventory_known || !may_have_run) return std::nullopt;
     return AwaitedDisk{"its disk may be on " + describe_host(copies.lost), copies.lost->id};
   }
   if (!record.local) return std::nullopt;

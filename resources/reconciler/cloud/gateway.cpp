@@ -103,9 +103,8 @@ class GatewayPlanner {
   }
 
   [[nodiscard]] Failure failure_on(const HostView& host) const {
-    const auto found =
-        cluster_.action_failures.find(action_key(gateway_name, host.id, SetGateway{}));
-    return found == cluster_.action_failures.end() ? Failure{} : found->second;
+    const Failure* failure = cluster_.failure_of(gateway_name, host.id, SetGateway{});
+    return failure ? *failure : Failure{};
   }
 
   // Returns why another host would be a better gateway; empty if there is no reason.
@@ -188,9 +187,7 @@ std::string why_cannot_connect(const HostView& host, const Cloud& cloud,
   if (!cloud.gateways.empty() && std::ranges::count(cloud.gateways, host.name) == 0) {
     return "is not among the gateways of cloud " + cloud.name;
   }
-  std::vector<NetworkConfig> networks;
-  for (const std::string& cidr : host.networks) networks.push_back({{}, cidr, {}, {}, {}});
-  return network_of(networks, address) ? "" : "has no network for " + address;
+  return cidr_of(host.networks, address) ? "" : "has no network for " + address;
 }
 
 void plan_gateway(Context& ctx) {

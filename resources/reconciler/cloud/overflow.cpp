@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/reconciler/cloud/gateway.hpp"
@@ -18,11 +19,8 @@ constexpr Duration cloud_boot_timeout = std::chrono::minutes(5);
 
 std::string launch_error(const Context& ctx, const InstanceName& name) {
   const CloudState& cloud = ctx.cluster.cloud;
-  if (const auto own = cloud.launch_errors.find(name); own != cloud.launch_errors.end()) {
-    return own->second;
-  }
-  const auto listing = cloud.cloud_errors.find(cloud.launches.at(name).cloud);
-  return listing == cloud.cloud_errors.end() ? "" : listing->second;
+  return value_or(cloud.launch_errors, name,
+                  value_or(cloud.cloud_errors, cloud.launches.at(name).cloud));
 }
 
 // Only full hosts are a reason to pay for an instance. A missing image is an error to fix.
@@ -57,19 +55,13 @@ bool is_capacity_changing(const Context& ctx, const Instance& instance) {
 }
 
 std::vector<std::string> networks_of(const Context& ctx, const Resource& resource) {
-  std::vector<NetworkConfig> known;
-  for (const HostView& host : ctx.cluster.hosts) {
-    for (const std::string& cidr : host.networks) {
-      if (std::ranges::count(known, cidr, &NetworkConfig::cidr) == 0) {
-        known.push_back({{}, cidr, {}, {}, {}});
-      }
-    }
-  }
+  std::vector<std::string> known;
+  for (const HostView& host : ctx.cluster.hosts)
+    known.insert(known.end(), host.networks.begin(), host.networks.end());
   std::set<std::string> used;
   for (const auto& [role, spec] : resource.roles) {
     for (const Slot& slot : spec.slots) {
-      if (const NetworkConfig* network = network_of(known, slot.address))
-        used.insert(network->cidr);
+      if (const std::string* cidr = cidr_of(known, slot.address)) used.insert(*cidr);
     }
   }
   return {used.begin(), used.end()};
@@ -103,46 +95,39 @@ Decision order_launch(Context& ctx, const Subject& s, const std::string& shortag
   const Overflow& overflow = *s.desired.resource->role(role).overflow;
   const CloudState& cloud = ctx.cluster.cloud;
   const std::string prefix = shortage.empty() ? "" : shortage + "; ";
+  const auto fail = [&](const std::string& why) {
+    return ctx.block(s.name, ReasonCode::cloud_error, why);
+  };
   if (const Decision decision = await_termination(ctx, s.name)) return decision;
   if (!cloud.clouds.contains(overflow.cloud)) {
-    return ctx.block(s.name, ReasonCode::cloud_error,
-                     prefix + "there is no cloud " + overflow.cloud +
-                         ". Add it with: agentctl cloud add " + overflow.cloud);
+    return fail(prefix + "there is no cloud " + overflow.cloud +
+                ". Add it with: agentctl cloud add " + overflow.cloud);
   }
   if (ctx.cluster.maintenance) {
     return ctx.wait(s.name, ReasonCode::maintenance, cluster_maintenance_text);
   }
-  if (ctx.mass_failure.on && s.copies.lost_unconfirmed) {
-    return ctx.block(s.name, ReasonCode::mass_failure, ctx.mass_failure.reason);
-  }
+  if (const Decision decision = ctx.hold_failover(s)) return decision;
   if (const Decision decision = respect_max(ctx, s, role, overflow, prefix)) return decision;
-  const auto found = cloud.history.find(s.name);
-  if (found != cloud.history.end() && found->second.overflow == overflow &&
-      found->second.retry_at > ctx.cluster.now) {
-    const LaunchHistory& history = found->second;
-    ctx.requeue(history.retry_at);
-    return ctx.block(s.name, ReasonCode::cloud_error,
-                     "launch in cloud " + overflow.cloud + " failed " +
-                         counted(history.failures, "time") + ", retrying in " +
-                         format_duration(history.retry_at - ctx.cluster.now) + ": " +
-                         history.error);
+  const LaunchHistory* history = find_value(cloud.history, s.name);
+  if (history && history->overflow == overflow && history->retry_at > ctx.cluster.now) {
+    ctx.requeue(history->retry_at);
+    return fail("launch in cloud " + overflow.cloud + " failed " +
+                counted(history->failures, "time") + ", retrying in " +
+                format_duration(history->retry_at - ctx.cluster.now) + ": " + history->error);
   }
   if (!ctx.plan.cloud.gateway_problem.empty()) {
-    return ctx.block(s.name, ReasonCode::cloud_error, ctx.plan.cloud.gateway_problem);
+    return fail(ctx.plan.cloud.gateway_problem);
   }
   if (const HostView* gateway = ctx.index.host(cloud.gateway)) {
     const std::string why =
         why_cannot_connect(*gateway, cloud.clouds.at(overflow.cloud), s.instance.address);
     if (!why.empty()) {
-      return ctx.block(s.name, ReasonCode::cloud_error,
-                       prefix + "the cloud gateway " + gateway->name + " " + why +
-                           ", and one host must connect all cloud instances");
+      return fail(prefix + "the cloud gateway " + gateway->name + " " + why +
+                  ", and one host must connect all cloud instances");
     }
     const std::string& fault = state_of_network(gateway->network_states, s.instance.address).fault;
     if (!fault.empty()) {
-      return ctx.block(
-          s.name, ReasonCode::cloud_error,
-          prefix + "the cloud gateway " + gateway->name + " has a network fault: " + fault);
+      return fail(prefix + "the cloud gateway " + gateway->name + " has a network fault: " + fault);
     }
   }
   const std::string reason = !shortage.empty() ? "no host has the capacity"
@@ -201,27 +186,20 @@ Decision await_connection(Context& ctx, const CloudLaunch& launch) {
 }
 
 Decision collect_launch(Context& ctx, const CloudLaunch& launch) {
-  const auto& all = ctx.cluster.desired;
-  const auto desired = std::ranges::find(
-      all, launch.resource, [](const DesiredResource& one) { return one.resource->name; });
+  const DesiredResource* desired = ctx.cluster.find_desired(launch.resource);
   const InstanceName& name = launch.instance;
-  const bool is_known = desired != all.end();
-  if (is_known && std::ranges::count(desired->instances, name, &Instance::name) > 0) {
-    return Decision::pass();
-  }
+  if (desired && find_by(desired->instances, &Instance::name, name)) return Decision::pass();
   if (launch.is_ending()) return await_termination(ctx, name);
   if (ctx.cluster.unreadable.contains(launch.resource)) return Decision::pass();
-  if (!is_known || !desired->surplus.contains(name)) {
+  if (!desired || !desired->surplus.contains(name)) {
     return ctx.terminate({name, Termination::Cause::unwanted, "no longer declared"});
   }
   const Instance& surplus = desired->surplus.at(name);
   const Observed& vm = ctx.cluster.cloud.vms.at(name);
   if (vm.presence == Presence::present) {
-    if (const InFlight* command = ctx.index.in_flight(name)) {
-      return ctx.wait(name, ReasonCode::action_in_progress, ctx.describe_progress(command->action));
-    }
+    if (const InFlight* command = ctx.index.in_flight(name)) return ctx.await(command->action);
     if (const Decision decision = terminate_if_silent(ctx, launch, vm)) return decision;
-    const auto resource = static_cast<std::size_t>(desired - all.begin());
+    const auto resource = static_cast<std::size_t>(desired - ctx.cluster.desired.data());
     if (const Decision decision = scale_in(ctx, resource, surplus, vm)) return decision;
   } else if (!launch.endpoint.empty() && desired->resource->ensure == Ensure::running) {
     return await_connection(ctx, launch);  // It may have work to finish.
@@ -338,10 +316,7 @@ void collect_launches(Context& ctx) {
       ctx.plan.cloud.finished.push_back(name);
     }
     // Garbage collection may have decided on a VM or disk that the instance has left on a host.
-    const auto is_its = [&launch = launch](auto& entry) {
-      return entry.instance == launch.instance;
-    };
-    if (std::ranges::any_of(ctx.plan.actions, is_its)) continue;
+    if (find_by(ctx.plan.actions, &Action::instance, name)) continue;
     (void)collect_launch(ctx, launch);
   }
 }

@@ -30,7 +30,7 @@ bool is_at_rest(const Context& ctx, const InstanceName& name) {
 }
 
 Decision tidy_current_replica(Context& ctx, const Subject& s, const HostedReplica& current) {
-  const ReplicationState state = ctx.ledger().records().of(s.instance).replication.state;
+  const ReplicationState state = ctx.record(s).replication.state;
   if (state == ReplicationState::in_sync && !current.replica->complete) {
     return try_on_replica(ctx, current, Replicate::Step::confirm, "it is in sync");
   }
@@ -41,7 +41,7 @@ Decision tidy_current_replica(Context& ctx, const Subject& s, const HostedReplic
 
 Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedReplica& old,
                                const HostedReplica* current) {
-  const DiskRecord& disk = ctx.ledger().records().of(s.instance);
+  const DiskRecord& disk = ctx.record(s);
   if (!old.replica->complete) {
     // Its host may have lost power between the end of the sync and the confirmation.
     if (old.replica->generation == generation_with_all_writes(ctx.cluster, disk))
@@ -73,15 +73,13 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
 Decision collect_replica(Context& ctx, const HostedReplica& one) {
   const Replica& replica = *one.replica;
   const ClusterState& cluster = ctx.cluster;
-  const bool deleted = std::ranges::any_of(cluster.desired, [&](const DesiredResource& desired) {
-    return desired.resource->name == replica.resource && desired.resource->ensure == Ensure::absent;
-  });
+  const DesiredResource* desired = cluster.find_desired(replica.resource);
+  const bool deleted = desired && desired->resource->ensure == Ensure::absent;
   if (deleted) return erase_replicas(ctx, replica.instance);
   if (!is_at_rest(ctx, replica.instance) || cluster.unreadable.contains(replica.resource)) {
     return Decision::pass();
   }
-  const bool may_be_declared =
-      cluster.recovered && !cluster.recovered->settled.contains(replica.resource);
+  const bool may_be_declared = cluster.may_be_newer_than_catalog(replica.resource);
   if (may_be_declared || cluster.disk_records.contains(replica.instance)) {
     return close_replica(ctx, one, "its VM is gone");
   }
@@ -100,7 +98,7 @@ std::string why_retained(const Context& ctx, const Replica& replica) {
 }
 
 Decision tidy_replicas(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   if (record.replication.state == ReplicationState::promoting) return Decision::pass();
   const HostedReplica* current = find_current_replica(ctx.index, record);
   for (const HostedReplica& one : ctx.index.replicas(s.name)) {

@@ -16,7 +16,7 @@ bool is_in_sync(const Context& ctx, const ReplicationRecord& record) {
 
 // Returns the replica that has every acknowledged write, if its host answers. (rule 25.3)
 const HostedReplica* find_promotable(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   if (!is_in_sync(ctx, record.replication)) return nullptr;
   const HostedReplica* current = find_current_replica(ctx.index, record);
   return current && StateIndex::answers(*current->host) ? current : nullptr;
@@ -24,7 +24,7 @@ const HostedReplica* find_promotable(const Context& ctx, const Subject& s) {
 
 // Returns why the instance must leave its disk for the replica; empty when it need not.
 std::string promotion_reason(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   const std::string name = ctx.index.host_name(record.host);
   if (s.vm && !has_superseded_vm(ctx, s)) {
     return s.vm->link.own_disk_fails ? "its disk on " + name + " is failing" : "";
@@ -48,7 +48,7 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
 // Returns the replica that was in sync before starts that have all failed, or nullptr. A host
 // records each VM in the disk's owner file before it runs, so none has written since. (rule 25.8)
 const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   if (record.replication.state != ReplicationState::degraded || !s.copies.live.empty() ||
       !s.copies.unknown.empty() || s.copies.disks.empty() ||
       s.desired.resource->ensure != Ensure::running) {
@@ -65,7 +65,7 @@ const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const 
 // True when the promotion cannot end, and the former disk is the better choice. That disk has every
 // acknowledged write unless it is unfit, because no VM runs while the record is `promoting`.
 bool must_cancel_promotion(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   const HostView* host = ctx.index.host(record.next_host);
   if (!host) return true;
   const auto on_primary = [&](const Observed* seen) {
@@ -86,7 +86,7 @@ bool must_cancel_promotion(const Context& ctx, const Subject& s) {
 }
 
 Decision continue_promotion(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   if (!s.copies.live.empty()) {
     const Observed& vm = *s.copies.live.front();
     return ctx.emit(s.name, vm.host, StopVm{vm.incarnation, Duration::zero(), false},
@@ -119,9 +119,9 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
 }  // namespace
 
 bool promotion_keeps_failing(const ClusterState& cluster, const DiskRecord& record) {
-  const auto failure = cluster.action_failures.find(
-      action_key(record.instance, record.next_host, Replicate{Replicate::Step::promote}));
-  return failure != cluster.action_failures.end() && failure->second.count >= promotions_max;
+  const Failure* failure =
+      cluster.failure_of(record.instance, record.next_host, Replicate{Replicate::Step::promote});
+  return failure && failure->count >= promotions_max;
 }
 
 std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& host) {
@@ -134,7 +134,7 @@ std::string why_cannot_start(Context& ctx, const Subject& s, const HostView& hos
 }
 
 bool has_superseded_vm(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   return s.vm && record.host != HostId{} && s.vm->host != record.host &&
          s.vm->host != record.next_host;
 }
@@ -165,9 +165,7 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
   if (!is_in_sync(ctx, replication)) return Decision::pass();
   const std::string why = promotion_reason(ctx, s);
   if (why.empty()) return Decision::pass();
-  if (ctx.mass_failure.on && s.copies.lost_unconfirmed) {
-    return ctx.block(s.name, ReasonCode::mass_failure, ctx.mass_failure.reason);
-  }
+  if (const Decision decision = ctx.hold_failover(s)) return decision;
   const HostedReplica* replica = find_promotable(ctx, s);
   if (!replica) return Decision::pass();  // The instance waits for whichever host returns first.
   // A VM that still exists must not wait for a transfer, which may never succeed. Its replica's

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
@@ -39,17 +40,11 @@ std::uint64_t replica_bytes(const Subject& s) {
   return std::max(used + replica_headroom_bytes, declared_disk_bytes(s.instance));
 }
 
-const Failure* find_step_failure(const Context& ctx, const Subject& s, HostId on,
-                                 ReplicaStep step) {
-  const auto& failures = ctx.cluster.action_failures;
-  const auto found = failures.find(action_key(s.name, on, Replicate{step}));
-  return found == failures.end() ? nullptr : &found->second;
-}
-
 // Returns a step of the last sync that has failed repeatedly and is still backing off, or nullptr.
 const Failure* find_repeated_failure(const Context& ctx, const Subject& s, HostId replica) {
-  for (const Failure* failure : {find_step_failure(ctx, s, replica, ReplicaStep::serve),
-                                 find_step_failure(ctx, s, s.vm->host, ReplicaStep::copy)}) {
+  for (const Failure* failure :
+       {ctx.cluster.failure_of(s.name, replica, Replicate{ReplicaStep::serve}),
+        ctx.cluster.failure_of(s.name, s.vm->host, Replicate{ReplicaStep::copy})}) {
     if (failure && failure->count >= step_failures_max && due(*failure) > ctx.cluster.now) {
       return failure;
     }
@@ -75,9 +70,8 @@ DiskRedundancy describe_redundancy(const Context& ctx, const Subject& s, const D
   if (entry.state == ReplicationState::none) entry.state = ReplicationState::degraded;
   if (entry.state == ReplicationState::in_sync) {
     // Only a stored record allows a promotion.
-    const auto stored = ctx.cluster.disk_records.find(s.name);
-    if (stored == ctx.cluster.disk_records.end() ||
-        stored->second.replication != record.replication) {
+    const DiskRecord* stored = find_value(ctx.cluster.disk_records, s.name);
+    if (!stored || stored->replication != record.replication) {
       entry.state = ReplicationState::syncing;
     } else if (entry.reason = why_replica_is_gone(ctx, record); !entry.reason.empty()) {
       entry.state = ReplicationState::degraded;
@@ -171,10 +165,10 @@ std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(in
 ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
   const std::string image = s.vm ? s.vm->spec.image : s.instance.image;
   ReplicaRequest request{&s.instance, ctx_.index.host(primary), image, replica_bytes(s)};
-  const HostId last = ctx_.ledger().records().of(s.instance).replication.replica;
-  if (s.vm &&
-      (s.vm->replication.count > 0 || find_step_failure(ctx_, s, last, ReplicaStep::serve) ||
-       find_step_failure(ctx_, s, primary, ReplicaStep::copy))) {
+  const HostId last = ctx_.record(s).replication.replica;
+  if (s.vm && (s.vm->replication.count > 0 ||
+               ctx_.cluster.failure_of(s.name, last, Replicate{ReplicaStep::serve}) ||
+               ctx_.cluster.failure_of(s.name, primary, Replicate{ReplicaStep::copy}))) {
     request.avoid = last;
   }
   // A replica keeps its capacity for good, so a VM that is down comes first.
@@ -189,7 +183,7 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
 
 // Returns why the VM must give up the record's replica; empty when it need not.
 std::string Redundancy::why_replica_is_lost(const Subject& s) {
-  const DiskRecord& record = ctx_.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx_.record(s);
   const ReplicationRecord& replication = record.replication;
   const ReplicaLink& link = s.vm->link;
   const HostView* host = ctx_.index.host(replication.replica);
@@ -254,10 +248,8 @@ void Redundancy::update_record(const Subject& s) {
 // (rule 25.2)
 Decision Redundancy::detach(const Subject& s) {
   const Observed& vm = *s.vm;
-  if (const Action* sent = ctx_.index.replicating(s.name, vm.host)) {
-    return ctx_.wait(s.name, ReasonCode::action_in_progress, ctx_.describe_progress(*sent));
-  }
-  const ReplicationRecord& replication = ctx_.ledger().records().of(s.instance).replication;
+  if (const Action* sent = ctx_.index.replicating(s.name, vm.host)) return ctx_.await(*sent);
+  const ReplicationRecord& replication = ctx_.record(s).replication;
   std::string reason = why_replica_is_lost(s);
   if (reason.empty()) reason = "the VM or its disk is about to change";
   return ctx_.emit(s.name, vm.host, Replicate{ReplicaStep::detach, replication.generation},
@@ -265,7 +257,7 @@ Decision Redundancy::detach(const Subject& s) {
 }
 
 Decision Redundancy::continue_sync(const Subject& s) {
-  const DiskRecord& record = ctx_.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx_.record(s);
   const Observed& vm = *s.vm;
   const HostView& primary = *ctx_.index.host(vm.host);
   const HostView& host = *ctx_.index.host(record.replication.replica);
@@ -410,7 +402,7 @@ void Redundancy::finish(const Subject& s) {
   const bool is_unreserved = std::exchange(is_unreserved_, false);
   if (!storage_traits(s.instance.disk).replicated) return;
   if (s.desired.resource->ensure == Ensure::absent) return;
-  const DiskRecord& record = ctx_.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx_.record(s);
   const ReplicationRecord& replication = record.replication;
   const bool has_host =
       has_replica(replication) || replication.state == ReplicationState::promoting;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/reconciler/steps/host_shutdown.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/reconciler/steps/stop.hpp"
@@ -31,8 +32,7 @@ bool is_garbage(const Context& ctx, const Observed& seen) {
 std::pair<const Instance*, std::size_t> find_surplus(const ClusterState& cluster,
                                                      const InstanceName& name) {
   for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
-    const auto found = cluster.desired[i].surplus.find(name);
-    if (found != cluster.desired[i].surplus.end()) return {&found->second, i};
+    if (const Instance* found = find_value(cluster.desired[i].surplus, name)) return {found, i};
   }
   return {nullptr, 0};
 }
@@ -93,9 +93,7 @@ void collect_garbage(Context& ctx) {
           "on " + ctx.index.host_name(seen->host) + " " + why_kept(ctx.plan.kept.back()));
       continue;
     }
-    const Decision decision = command ? ctx.wait(name, ReasonCode::action_in_progress,
-                                                 ctx.describe_progress(command->action))
-                                      : remove_garbage(ctx, *seen);
+    const Decision decision = command ? ctx.await(command->action) : remove_garbage(ctx, *seen);
     if (decision) decided = &name;
   }
 }

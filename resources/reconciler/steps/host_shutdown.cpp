@@ -59,7 +59,7 @@ Decision leave_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& 
       const LiveMigration::Attempt live = migrations.migrate(s, why);
       if (live.decision) return *live.decision;
     }
-    const ReplicationState replication = ctx.ledger().records().of(s.instance).replication.state;
+    const ReplicationState replication = ctx.record(s).replication.state;
     if (replication == ReplicationState::syncing && !is_taken_down(vm)) {
       ctx.plan.leaving.push_back(
           {s.name, vm.host, Leaving::State::waiting, false, "waiting for the sync of its replica"});

@@ -34,9 +34,7 @@ bool can_run_join(const DesiredResource& desired, std::size_t which, const Obser
 // Identifies the inputs of `join` together with the member's VM.
 std::string join_digest(const DesiredDigests& wanted, const RoleName& role, const RoleName& on,
                         const Observed& vm) {
-  const Incarnation& id = vm.incarnation;
-  return wanted.join_digests.at({role, on}) + "." + std::to_string(id.term.counter) + "." +
-         std::to_string(id.term.owner.value) + "." + std::to_string(id.sequence);
+  return wanted.join_digests.at({role, on}) + "." + to_string(vm.incarnation);
 }
 
 // Returns the digest of the `join` that the subject's role `on` owes to the instance `which`; none

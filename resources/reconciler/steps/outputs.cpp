@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
+
 namespace cierzo::reconciler {
 namespace {
 
@@ -16,19 +18,13 @@ Outputs published_outputs(const RoleType& role, const Observed& vm) {
   return known;
 }
 
-const Outputs& recorded_outputs(const DesiredResource& desired, const RoleKey& key) {
-  static const Outputs nothing;
-  const auto found = desired.outputs.find(key);
-  return found == desired.outputs.end() ? nothing : found->second;
-}
-
 }  // namespace
 
 bool are_outputs_recorded(const Subject& s, const RoleType& role) {
   if (role.outputs.empty()) return true;
   const Outputs outputs = published_outputs(role, *s.vm);
   return outputs.size() == role.outputs.size() &&
-         outputs == recorded_outputs(s.desired, {s.name, role.name});
+         outputs == value_or(s.desired.outputs, {s.name, role.name});
 }
 
 void record_outputs(Context& ctx, std::size_t resource) {
@@ -48,7 +44,7 @@ void record_outputs(Context& ctx, std::size_t resource) {
       const Observed* vm = ctx.index.copies(resource, which).right();
       if (!vm || !is_started(role, *vm, desired.wanted[which].start_digests[i])) continue;
       Outputs outputs = published_outputs(role, *vm);
-      if (!outputs.empty() && outputs != recorded_outputs(desired, key)) {
+      if (!outputs.empty() && outputs != value_or(desired.outputs, key)) {
         ctx.plan.new_outputs.push_back({desired.resource->name, key, std::move(outputs)});
       }
     }

@@ -12,16 +12,15 @@ Decision resume_vm(Context& ctx, const Subject& s) {
     return ctx.wait(s.name, ReasonCode::host_unreachable, "cannot resume yet: " + s.copies.unknown);
   }
   // The host may have paused the VM for a moment to attach or detach its replica.
-  if (const Action* step = ctx.index.replicating(s.name, vm.host); step && vm.paused_under == 0) {
-    return ctx.wait(s.name, ReasonCode::action_in_progress, ctx.describe_progress(*step));
-  }
+  if (const Action* step = ctx.index.replicating(s.name, vm.host); step && vm.paused_under == 0)
+    return ctx.await(*step);
   const auto& disks = s.copies.disks;
   if (!disks.empty() && disks.front()->incarnation > vm.incarnation) {
     return stop_superseded(
         ctx, s, vm, "superseded by a newer disk on " + ctx.index.host_name(disks.front()->host));
   }
   // The VM on the recorded host has the newest data. A VM anywhere else may have been superseded.
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   if (vm.host != (record.next_host == HostId{} ? record.host : record.next_host)) {
     if (const Decision decision = await_disk(ctx, s)) return decision;
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/reconciler/replication/comparison.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
@@ -21,7 +22,7 @@ bool is_unusable(const Context& ctx, const Subject& s, const Observed& disk) {
 
 // A disk with data is kept even if nothing starts on it, because that may be its host's fault.
 bool must_give_up(const Context& ctx, const Subject& s, const Observed& disk) {
-  if (is_abandoned(ctx.ledger().records().of(s.instance), disk)) return true;
+  if (is_abandoned(ctx.record(s), disk)) return true;
   const bool cannot_start = is_unusable(ctx, s, disk) ||
                             !requirement_problem(*ctx.index.host(disk.host), s.instance).empty();
   return cannot_start && (disk.disk_unused || may_be_replaced(s.instance));
@@ -95,7 +96,7 @@ void reserve_for_later(Context& ctx, const Subject& s) {
   if (const auto home = find_home_to_reserve(ctx, s))
     return ctx.reservations.reserve_home(*home, s.instance);
   const auto& disks = s.copies.disks;
-  const bool is_new = has_local_data(s.instance) && is_blank(ctx.ledger().records().of(s.instance));
+  const bool is_new = has_local_data(s.instance) && is_blank(ctx.record(s));
   const bool returns_with_host = !may_be_replaced(s.instance) && s.copies.lost && !is_new;
   if (disks.empty() && (returns_with_host || find_booting_host(ctx, s))) return;
   const HostView* host = nullptr;
@@ -162,12 +163,11 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
 }
 
 Decision await_image_reports(Context& ctx, const Subject& s) {
-  const auto until = ctx.cluster.images_awaited.find(s.instance.image);
-  if (until == ctx.cluster.images_awaited.end() || until->second <= ctx.cluster.now)
-    return Decision::pass();
+  const Time until = value_or(ctx.cluster.images_awaited, s.instance.image, Time::min());
+  if (until <= ctx.cluster.now) return Decision::pass();
   const std::vector<std::string> names = awaited(s.instance, ctx.ledger());
   if (names.empty()) return Decision::pass();
-  ctx.requeue(until->second);
+  ctx.requeue(until);
   const std::string more = std::to_string(names.size() - 1);
   return ctx.wait(s.name, ReasonCode::waiting_for_report,
                   names.front() + (names.size() > 1 ? " and " + more + " more have" : " has") +
@@ -176,7 +176,7 @@ Decision await_image_reports(Context& ctx, const Subject& s) {
 
 // Returns why the instance's former VM or disk is replaced; empty when nothing is replaced.
 std::string replacement_reason(const Context& ctx, const Subject& s, const Observed* old_disk) {
-  if (ctx.ledger().records().of(s.instance).abandoned) return "an administrator abandoned its disk";
+  if (ctx.record(s).abandoned) return "an administrator abandoned its disk";
   if (old_disk) {
     if (std::string why = evacuation_reason(ctx, s, *old_disk); !why.empty()) return why;
     const HostView& home = *ctx.index.host(old_disk->host);
@@ -240,18 +240,15 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   const bool replaces = !reason.empty();
   if (!replaces) reason = first_start_reason(ctx, s, failure);
   const StorageTraits storage = storage_traits(s.instance.disk);
-  const bool new_disk = storage.survives_host_loss
-                            ? storage.managed && ctx.ledger().records().of(s.instance).abandoned
-                            : replaces;
+  const bool new_disk =
+      storage.survives_host_loss ? storage.managed && ctx.record(s).abandoned : replaces;
   return run_vm(ctx, s, host.id, StartVm{s.instance, {}, new_disk, replaces}, std::move(reason));
 }
 
 Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (const Decision decision = await_disk(ctx, s)) return decision;
   if (const Decision decision = await_storage_reports(ctx, s)) return decision;
-  if (ctx.mass_failure.on && s.copies.lost_unconfirmed) {
-    return ctx.block(s.name, ReasonCode::mass_failure, ctx.mass_failure.reason);
-  }
+  if (const Decision decision = ctx.hold_failover(s)) return decision;
   // A local disk of an instance in the pool is left from an earlier `disk` setting.
   if (s.copies.disks.empty() || storage_traits(s.instance.disk).pooled) {
     ctx.reservations.release_destination(s.instance);
@@ -318,20 +315,16 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
   request.tried = &s.copies.tried;
   request.home = home_of(s.copies);
   // The catalog names the host of a start before it is sent. Choosing again would cost a write.
-  if (const auto stored = ctx.cluster.disk_records.find(s.name);
-      stored != ctx.cluster.disk_records.end() && stored->second.next_host != HostId{} &&
-      !failed_start(s.copies.tried, stored->second.next_host)) {
-    request.towards = stored->second.next_host;
-  }
+  const DiskRecord* stored = find_value(ctx.cluster.disk_records, s.name);
+  if (stored && stored->next_host != HostId{} && !failed_start(s.copies.tried, stored->next_host))
+    request.towards = stored->next_host;
   const auto& move = ctx.cluster.move;
   if (!move || move->instance != s.name) return request;
   // A new start on the source host would destroy the disk that the instance may have to return to.
   // If nothing of the instance is left there, that host is as good as any other.
-  const auto is_there = [&](const Observed* seen) { return seen->host == move->from; };
-  if (std::ranges::any_of(s.copies.live, is_there) ||
-      std::ranges::any_of(s.copies.disks, is_there)) {
+  if (find_by(s.copies.live, &Observed::host, move->from) ||
+      find_by(s.copies.disks, &Observed::host, move->from))
     request.leaves = move->from;
-  }
   const Failure* failure = failed_start(s.copies.tried, move->to);
   if (!failure || failure->count < starts_before_other_host) request.towards = move->to;
   return request;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "resources/common/lookup.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/model/spec.hpp"
@@ -170,23 +171,21 @@ void plan_warm_pools(Context& ctx) {
   for (std::size_t resource = 0; resource < ctx.cluster.desired.size(); ++resource) {
     const DesiredResource& desired = ctx.cluster.desired[resource];
     for (const InstanceName& name : desired.warm) {
-      const auto found = desired.surplus.find(name);
-      const auto is_its = [&](const auto& entry) { return entry.instance == name; };
-      if (found == desired.surplus.end() || ctx.index.in_flight(name) ||
-          std::ranges::any_of(ctx.plan.actions, is_its) ||
-          std::ranges::any_of(ctx.plan.blocked, is_its)) {
+      const Instance* instance = find_value(desired.surplus, name);
+      if (!instance || ctx.index.in_flight(name) ||
+          find_by(ctx.plan.actions, &Action::instance, name) ||
+          find_by(ctx.plan.blocked, &Blocked::instance, name))
         continue;
-      }
       if (!contested) contested = contested_hosts(ctx);
-      const Copies copies = ctx.index.copies(found->second);
+      const Copies copies = ctx.index.copies(*instance);
       const Observed* vm = copies.right();
       if (!vm || !is_kept_warm(ctx, desired, *vm)) {
-        (void)start_warm_vm(ctx, resource, found->second, copies, *contested);
-      } else if (contested->contains(vm->host) && is_certainly_warm(desired, found->second, *vm)) {
+        (void)start_warm_vm(ctx, resource, *instance, copies, *contested);
+      } else if (contested->contains(vm->host) && is_certainly_warm(desired, *instance, *vm)) {
         (void)ctx.emit(name, vm->host, StopVm{vm->incarnation, Duration::zero(), true},
                        "another instance needs the capacity of this warm VM");
       } else {
-        (void)prepare_warm_vm(ctx, resource, found->second, *vm);
+        (void)prepare_warm_vm(ctx, resource, *instance, *vm);
       }
     }
   }

@@ -178,8 +178,7 @@ Decision Evacuation::evacuate(const Subject& s) {
     leaving.reason = is_taken_down(vm) ? "" : await_turn(s);
     if (leaving.reason.empty()) moving_ = &s.name;
   } else if (ctx_.index.host(vm.host)->drain != HostDrain::no &&
-             ctx_.ledger().records().of(s.instance).replication.state ==
-                 ReplicationState::syncing) {
+             ctx_.record(s).replication.state == ReplicationState::syncing) {
     leaving.state = Leaving::State::waiting;
     leaving.loses_disk = false;
     leaving.reason = "waiting for the sync of its replica";

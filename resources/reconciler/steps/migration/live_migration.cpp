@@ -23,11 +23,10 @@ constexpr int migrations_max = 3;
 std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   const HostView& home = *ctx.index.host(vm.host);
-  if (!home.supports(Capability::live_migration) &&
-      home.problem_with(Capability::live_migration).empty())
-    return "";
-  if (!home.supports(Capability::live_migration))
-    return home.name + " does not support it: " + home.problem_with(Capability::live_migration);
+  if (!home.supports(Capability::live_migration)) {
+    const std::string why = home.problem_with(Capability::live_migration);
+    return why.empty() ? why : home.name + " does not support it: " + why;
+  }
   if (is_taken_down(vm)) return "its services are being stopped";
   const std::string differs = outdated_settings(home, s.instance, vm);
   if (!differs.empty()) return "the VM is outdated: " + differs;
@@ -136,14 +135,12 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   // Without confirmation the source may have let the VM run on, so the arrival may be older than a
   // shared disk or the source's disk. If no such disk exists, the arrival is the newest state.
   // A replica is such a disk too, because it can only have been made after the migration.
-  const ReplicationState state = ctx.ledger().records().of(s.instance).replication.state;
+  const ReplicationState state = ctx.record(s).replication.state;
   const bool replicated =
       state == ReplicationState::in_sync || state == ReplicationState::promoting;
   if (!whole || !disk_is_copy || !copies.disks.empty() || replicated)
     return discard("the live migration was not confirmed as complete");
-  if (ctx.mass_failure.on && copies.lost_unconfirmed) {
-    return ctx.block(s.name, ReasonCode::mass_failure, ctx.mass_failure.reason);
-  }
+  if (const Decision decision = ctx.hold_failover(s)) return decision;
   if (const Decision decision = await_disk(ctx, s)) return decision;
   return resume("the live migration is complete, and no other VM or disk of the instance remains");
 }
@@ -170,7 +167,7 @@ std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
     return ctx_.describe_retry("live migration to " + ctx_.index.host_name(last.to), last.failure);
   }
   // Each attempt costs the replica, so a retry leaves time to make a new one.
-  const ReplicationState replication = ctx_.ledger().records().of(s.instance).replication.state;
+  const ReplicationState replication = ctx_.record(s).replication.state;
   if (last.failure.count > 0 && replication == ReplicationState::syncing) {
     return "waiting for the sync of its replica";
   }

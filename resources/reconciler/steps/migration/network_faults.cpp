@@ -23,20 +23,6 @@ const NetworkState& network_on_host(const StateIndex& index, const Instance& ins
   return state_of_network(host ? host->network_states : none, instance.address);
 }
 
-// True if a role of `s` starts after one of `other`, directly or through further roles.
-bool depends_on(const Subject& s, const Instance& other) {
-  std::vector<RoleName> reached(s.instance.roles.begin(), s.instance.roles.end());
-  for (std::size_t i = 0; i < reached.size(); ++i) {
-    const RoleType* role = s.desired.type->role(reached[i]);
-    if (role == nullptr) continue;
-    for (const RoleName& needed : role->after) {
-      if (std::ranges::count(other.roles, needed) > 0) return true;
-      if (std::ranges::count(reached, needed) == 0) reached.push_back(needed);
-    }
-  }
-  return false;
-}
-
 // Returns when the VM last migrated from a host whose network is still faulty or suspect.
 std::optional<Time> left_faulty_network_at(const Context& ctx, const Subject& s) {
   std::optional<Time> latest;
@@ -72,9 +58,9 @@ const Instance* find_suspect(Context& ctx, const Subject& s) {
     // SSH, a network fault looks the same.
     const bool is_silent = !other.vm->guest_answers && !other.vm->network_digest.empty();
     if (is_silent && !other.vm->spec.uses_ssh) continue;
-    if (probed.suspect && (which == s.which || depends_on(s, other.instance))) {
+    if (!probed.suspect) continue;
+    if (which == s.which || s.desired.type->starts_after(s.instance.roles, other.instance.roles))
       return &other.instance;
-    }
   }
   return nullptr;
 }

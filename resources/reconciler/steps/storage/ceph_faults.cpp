@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "resources/common/lookup.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/start.hpp"
 
@@ -45,8 +46,7 @@ std::map<HostId, Time> find_hosts_cut_from_ceph(const ClusterState& cluster) {
   if (std::ranges::none_of(cluster.hosts, can_use_ceph)) return cut;
   for (const HostView& host : cluster.hosts) {
     if (!StateIndex::answers(host) || host.pool.access != PoolAccess::timed_out) continue;
-    const auto known = cluster.cut_from_ceph.find(host.id);
-    cut[host.id] = known == cluster.cut_from_ceph.end() ? cluster.now : known->second;
+    cut[host.id] = value_or(cluster.cut_from_ceph, host.id, cluster.now);
   }
   return cut;
 }
@@ -64,7 +64,7 @@ void reserve_ceph_failovers(Context& ctx, ImageDistribution& images) {
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       if (!storage_traits(desired.instances[which].disk).pooled) continue;
       const Subject s = ctx.subject(resource, which);
-      const HostId from = s.vm ? s.vm->host : ctx.ledger().records().of(s.instance).host;
+      const HostId from = s.vm ? s.vm->host : ctx.record(s).host;
       const bool is_moving = s.vm ? ctx.index.in_flight<StopVm>(s.name) != nullptr
                                   : ctx.index.in_flight<StartVm>(s.name) == nullptr;
       if (!is_moving || !ctx.cluster.cut_from_ceph.contains(from)) continue;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/reasons.hpp"
@@ -16,7 +17,7 @@ std::string abandon_command(const InstanceName& instance) {
 
 // Describes the replica that could take the place of a missing disk; empty when there is none.
 std::string replica_advice(const Context& ctx, const Subject& s) {
-  const ReplicationRecord& record = ctx.ledger().records().of(s.instance).replication;
+  const ReplicationRecord& record = ctx.record(s).replication;
   if (record.state == ReplicationState::in_sync) {
     return ". It also starts as soon as its replica on " + ctx.index.host_name(record.replica) +
            " is available";
@@ -26,6 +27,13 @@ std::string replica_advice(const Context& ctx, const Subject& s) {
   return ". Its replica on " + old->host->name +
          " is not in sync. To continue on it and lose the latest writes: agentctl disk promote " +
          s.name.value + " --force";
+}
+
+// Ends the VM in whatever state it is, and keeps its disk.
+Decision end_vm(Context& ctx, const Subject& s, const std::string& why) {
+  if (s.vm->run == RunState::running) return take_down(ctx, s, why);
+  if (s.vm->run == RunState::stopping) return ctx.wait(s.name, ReasonCode::action_in_progress, why);
+  return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false}, why);
 }
 
 }  // namespace
@@ -40,8 +48,8 @@ std::string storage_advice(const Instance& instance, const Reason& refusal) {
 }
 
 Decision await_disk(Context& ctx, const Subject& s) {
-  const auto disk = find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance,
-                                      ctx.ledger().records().of(s.instance), s.copies);
+  const auto disk =
+      find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance, ctx.record(s), s.copies);
   if (!disk) return Decision::pass();
   if (disk->retained) {
     return ctx.emit(s.name, disk->host, RestoreDisk{disk->retained->id, {}},
@@ -55,7 +63,7 @@ Decision await_disk(Context& ctx, const Subject& s) {
 }
 
 Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk) {
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   const std::string advice = generation_with_all_writes(ctx.cluster, record) == 0
                                  ? replica_advice(ctx, s)
                                  : ". It also starts as soon as " +
@@ -68,7 +76,7 @@ Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk)
 }
 
 Decision restore_disk(Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  const DiskRecord& record = ctx.record(s);
   if (record.restore.empty()) return Decision::pass();
   const std::string why = "restore of disk " + record.restore + " was requested";
   const HostView& host = *ctx.index.host(record.restore_host);
@@ -78,16 +86,12 @@ Decision restore_disk(Context& ctx, const Subject& s) {
         s.name, ReasonCode::host_unreachable,
         why + "; " + (s.copies.unknown.empty() ? why_unreachable(host) : s.copies.unknown));
   }
-  if (!s.vm) return ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
-  if (s.vm->run == RunState::running) return take_down(ctx, s, why);
-  if (s.vm->run == RunState::stopping) {
-    return ctx.wait(s.name, ReasonCode::action_in_progress, why);
-  }
-  return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false}, why);
+  return s.vm ? end_vm(ctx, s, why)
+              : ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
 }
 
 Decision reset_disk(Context& ctx, const Subject& s) {
-  const DiskRecord& asked = ctx.ledger().records().of(s.instance);
+  const DiskRecord& asked = ctx.record(s);
   if (!asked.reset || asked.replication.state == ReplicationState::promoting)
     return Decision::pass();
   const std::string why = "a reset of its seat was requested";
@@ -95,13 +99,7 @@ Decision reset_disk(Context& ctx, const Subject& s) {
     if (s.vm) return Decision::pass();  // It serves until the reset can be finished.
     return ctx.wait(s.name, ReasonCode::host_unreachable, why + "; " + s.copies.unknown);
   }
-  if (s.vm && s.vm->run == RunState::running) return take_down(ctx, s, why);
-  if (s.vm && s.vm->run == RunState::stopping) {
-    return ctx.wait(s.name, ReasonCode::action_in_progress, why);
-  }
-  if (s.vm) {
-    return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false}, why);
-  }
+  if (s.vm) return end_vm(ctx, s, why);
   if (!s.copies.disks.empty()) {
     return ctx.emit(s.name, s.copies.disks.front()->host, RemoveDisk{retention_of(s.instance)},
                     why);
@@ -117,18 +115,14 @@ Decision reset_disk(Context& ctx, const Subject& s) {
 Decision await_storage_reports(Context& ctx, const Subject& s) {
   const std::vector<Requirement>& requirements = s.instance.requirements;
   if (s.instance.external_disks.empty() && requirements.empty()) return Decision::pass();
-  const auto deadline = [](const auto& awaited, const auto& key) {
-    const auto found = awaited.find(key);
-    return found == awaited.end() ? Time::min() : found->second;
-  };
   for (const HostView& host : ctx.cluster.hosts) {
     if (!StateIndex::answers(host) || !pool_rank(s.instance, host)) continue;
     const ExternalDisk* disk = find_unreported(s.instance, host);
     const auto unchecked = std::ranges::find_if(
         requirements, [&](const Requirement& one) { return !host.requirements.contains(one); });
     if (disk == nullptr && unchecked == requirements.end()) continue;
-    const Time until = disk ? deadline(ctx.cluster.storage_awaited, disk->source)
-                            : deadline(ctx.cluster.requirements_awaited, *unchecked);
+    const Time until = disk ? value_or(ctx.cluster.storage_awaited, disk->source, Time::min())
+                            : value_or(ctx.cluster.requirements_awaited, *unchecked, Time::min());
     if (until <= ctx.cluster.now) continue;
     ctx.requeue(until);
     return ctx.wait(s.name, ReasonCode::waiting_for_report,

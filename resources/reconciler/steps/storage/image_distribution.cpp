@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/storage/promotion.hpp"
 
@@ -12,17 +13,11 @@ namespace {
 constexpr int sent_by_host_max = 2;          // Images at once. A host receives one at a time.
 constexpr std::size_t hosts_with_image = 2;  // The image then survives the loss of a host.
 
-int siblings_on(const PlacementRequest& request, const HostView& host) {
-  const auto found = request.siblings->find(host.id);
-  return found == request.siblings->end() ? 0 : found->second;
-}
-
 // True when a transfer of the instance's image to the host has failed, or its command has.
 bool has_transfer_failed(const Context& ctx, const Subject& s, const HostView& to) {
   const ImageCopy* copy = copy_to(to, s.instance.image);
   return (copy && copy->failure.count > 0) ||
-         ctx.cluster.action_failures.contains(
-             action_key(s.name, to.id, CopyImage{s.instance.image, {}, {}, {}}));
+         ctx.cluster.failure_of(s.name, to.id, CopyImage{s.instance.image, {}, {}, {}});
 }
 
 }  // namespace
@@ -163,7 +158,7 @@ Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementR
     return Decision::pass();
   }
   const HostView* to = place_copy(request, ctx_.ledger());
-  if (!to || siblings_on(request, *to) >= siblings_on(request, chosen) ||
+  if (!to || value_or(*request.siblings, to->id) >= value_or(*request.siblings, chosen.id) ||
       has_transfer_failed(ctx_, s, *to)) {
     return Decision::pass();
   }
@@ -207,7 +202,7 @@ Decision ImageDistribution::spread(const Subject& s) {
   const std::string& image = s.instance.image;
   if (needs_standby_host(s.instance) && may_copy_image(s.instance)) {
     // A failover starts the declared image, which may be newer than that of the replica.
-    const ReplicationRecord& record = ctx_.ledger().records().of(s.instance).replication;
+    const ReplicationRecord& record = ctx_.record(s).replication;
     const HostView* to = has_replica(record) ? ctx_.index.host(record.replica) : nullptr;
     if (to && StateIndex::answers(*to) && !to->maintenance && !to->images.contains(image) &&
         unusable_image(*to, image).empty() && !check_transfer(image, *to)) {
