@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/common/lookup.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
@@ -32,20 +33,13 @@ struct RoleSums {
     }
   }
   [[nodiscard]] bool is_complete(const std::string& name) const {
-    const auto found = reporters.find(name);
-    return !has_unreachable && (found == reporters.end() ? 0 : found->second) == expected;
+    return !has_unreachable && value_or(reporters, name) == expected;
   }
   [[nodiscard]] std::optional<double> sum(const std::string& name) const {
     if (const auto found = sums.find(name); found != sums.end()) return found->second;
     return expected == 0 ? std::optional(0.0) : std::nullopt;
   }
 };
-
-// A role that only waits for its `start` to run with new inputs still serves.
-bool is_serving(const RoleType& role, const Observed& vm) {
-  const bool started = !role.start || !role_of(vm, role.name).configured_digest.empty();
-  return vm.run == RunState::running && started && serves(role, vm);
-}
 
 // A VM that is starting up is busy with itself, and would otherwise call for the next one. Its CPU
 // use counts as 0 until it serves, and then at most as the target for a while.
@@ -93,6 +87,11 @@ void read_warm_pool(const StateIndex& index, const DesiredResource& desired, con
 }
 
 }  // namespace
+
+bool is_serving(const RoleType& role, const Observed& vm) {
+  const bool started = !role.start || !role_of(vm, role.name).configured_digest.empty();
+  return vm.run == RunState::running && started && serves(role, vm);
+}
 
 RoleReading read_scaling_input(const ClusterState& cluster, const StateIndex& index,
                                std::size_t resource, const RoleName& role) {

@@ -18,6 +18,9 @@ struct RoleReading {
   std::vector<std::string> warm;  // "shop-server-3: paused on node2", for each warm instance.
 };
 
+// A role that only waits for its `start` to run with new inputs still serves.
+[[nodiscard]] bool is_serving(const RoleType& role, const Observed& vm);
+
 // `resource` is an index into `cluster.desired`, and must have a policy for the role.
 //
 // A metric is complete if every instance of its role reports it. An instance of the autoscaled role

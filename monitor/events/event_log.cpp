@@ -4,15 +4,14 @@
 #include <string_view>
 #include <utility>
 
+#include "manifests/ascii.hpp"
+
 namespace cierzo {
 namespace {
 
 constexpr std::size_t processes_known_max = 256;
 
-bool in_name(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-         c == '_' || c == '.';
-}
+bool in_name(char c) { return manifests::is_word_character(c) || c == '-' || c == '.'; }
 
 // "start x-web-1 on node2" names node2, and not node.
 bool names(std::string_view text, std::string_view word) {
@@ -97,20 +96,10 @@ std::vector<LoggedEvent> EventLog::list(const Filter& wanted) const {
   return found;
 }
 
-std::vector<Event> EventLog::own(std::uint64_t after) const {
+std::vector<Event> EventLog::events_after(std::uint64_t after, bool own_only, bool notes) const {
   std::vector<Event> found;
   for (auto row = rows_.rbegin(); row != rows_.rend() && row->sequence > after; ++row) {
-    const bool is_own = row->note || row->event.process == source_;
-    if (is_own) found.push_back(row->event);
-  }
-  std::ranges::reverse(found);
-  return found;
-}
-
-std::vector<Event> EventLog::replicable(std::uint64_t after, bool own_only) const {
-  std::vector<Event> found;
-  for (auto row = rows_.rbegin(); row != rows_.rend() && row->sequence > after; ++row) {
-    const bool wanted = !row->note && (!own_only || row->event.process == source_);
+    const bool wanted = row->note ? notes : !own_only || row->event.process == source_;
     if (wanted) found.push_back(row->event);
   }
   std::ranges::reverse(found);

@@ -46,13 +46,17 @@ class EventLog final : public EventSink {
   // Returns the selected events, ordered by their time.
   [[nodiscard]] std::vector<LoggedEvent> list(const Filter& wanted) const;
   // Returns the events and notes of this run after a sequence number, in order.
-  [[nodiscard]] std::vector<Event> own(std::uint64_t after) const;
+  [[nodiscard]] std::vector<Event> own(std::uint64_t after) const {
+    return events_after(after, /*own_only=*/true, /*notes=*/true);
+  }
   [[nodiscard]] const std::string& source() const { return source_; }
   // Returns the latest sequence number, or 0.
   [[nodiscard]] std::uint64_t last() const { return next_ - 1; }
 
   // Returns the events to replicate after a sequence number, in the order of their arrival.
-  [[nodiscard]] std::vector<Event> replicable(std::uint64_t after, bool own_only) const;
+  [[nodiscard]] std::vector<Event> replicable(std::uint64_t after, bool own_only) const {
+    return events_after(after, own_only, /*notes=*/false);
+  }
   // Returns how far the log is complete for each of the 256 most recent runs.
   [[nodiscard]] std::vector<EventsKnown> known() const;
 
@@ -69,6 +73,8 @@ class EventLog final : public EventSink {
   void emit(const std::string& kind, const std::string& subject, const std::string& message,
             bool note);
   void push(Event event, bool note);
+  [[nodiscard]] std::vector<Event> events_after(std::uint64_t after, bool own_only,
+                                                bool notes) const;
 
   std::string source_, host_;
   std::function<Duration()> clock_;

@@ -4,6 +4,7 @@
 #include <bit>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/restart_policy.hpp"
 
 namespace cierzo {
@@ -68,8 +69,7 @@ void Checks::started(const RoleName& role, bool because_failing, Time now) {
 }
 
 void Checks::forget_restarts(const RoleName& role) {
-  const auto found = roles_.find(role);
-  if (found != roles_.end()) found->second.restarts = 0;
+  if (Monitored* monitored = find_value(roles_, role)) monitored->restarts = 0;
 }
 
 std::vector<RoleCheck> Checks::take_due(const std::set<RoleName>& configured, Time now) {

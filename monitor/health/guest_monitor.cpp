@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/restart_policy.hpp"
 
@@ -280,8 +281,7 @@ void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestP
   asking.started = executor_.now();
   asking.give_up = asking.started + command.timeout + poll_grace;
   asking.log = command.log;
-  const auto usual = usual_.find(command.log);
-  asking.pause = usual == usual_.end() ? poll_first : usual->second;
+  asking.pause = value_or(usual_, command.log, poll_first);
   offload<Started>(
       executor_, guest_strand(name_), call_deadline,
       [&channel = channel_, name = name_, command = std::move(command)] {
@@ -409,8 +409,7 @@ bool GuestMonitor::all_settled() const { return answers_ && checks_.all_settled(
 bool GuestMonitor::role_failing(const RoleName& role) const {
   std::map<RoleName, RoleObserved> roles;
   checks_.describe(roles);
-  const auto found = roles.find(role);
-  return found != roles.end() && found->second.health == Health::failing;
+  return roles[role].health == Health::failing;
 }
 
 std::set<RoleName> GuestMonitor::configured_roles() const {

@@ -4,6 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
+
 namespace cierzo {
 namespace {
 
@@ -54,14 +56,10 @@ void Inventory::forget(HostId host) {
 
 PollError Inventory::poll_error(HostId host) const {
   if (const Report* report = of(host)) return report->poll_error();
-  const auto found = poll_errors_.find(host);
-  return found == poll_errors_.end() ? PollError{} : found->second;
+  return value_or(poll_errors_, host);
 }
 
-const Report* Inventory::of(HostId host) const {
-  const auto found = known_.find(host);
-  return found == known_.end() ? nullptr : &found->second;
-}
+const Report* Inventory::of(HostId host) const { return find_value(known_, host); }
 
 std::string Inventory::digest(HostId host) const {
   const auto found = known_.find(host);

@@ -1,5 +1,7 @@
 #include "monitor/status/cloud_status.hpp"
 
+#include "resources/common/lookup.hpp"
+
 namespace cierzo {
 namespace {
 
@@ -21,16 +23,14 @@ std::vector<CloudStatus> cloud_status(const CloudState& state) {
   std::vector<CloudStatus> all;
   for (const auto& [name, cloud] : state.clouds) {
     CloudStatus& status = all.emplace_back(CloudStatus{&cloud});
-    const auto former = state.seconds_used.find(name);
-    std::int64_t seconds = former == state.seconds_used.end() ? 0 : former->second;
+    std::int64_t seconds = value_or(state.seconds_used, name);
     for (const auto& [instance, launch] : state.launches) {
       if (launch.cloud != name) continue;
       if (launch.phase != LaunchPhase::terminated) ++status.instances;
       seconds += seconds_used(launch, state.wall_seconds);
     }
     status.hours = to_hours(seconds);
-    const auto error = state.cloud_errors.find(name);
-    if (error != state.cloud_errors.end()) status.error = error->second;
+    status.error = value_or(state.cloud_errors, name);
   }
   return all;
 }

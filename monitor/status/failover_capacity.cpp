@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "manifests/join.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/cloud/overflow.hpp"
@@ -444,7 +445,7 @@ std::string memory_in_words(std::uint64_t kib) {
 Reason LossSimulation::describe_shortage(const std::vector<HostView*>& hosts,
                                          const std::vector<Placed>& unplaced,
                                          const Reason& reason) const {
-  std::string names, lost;
+  std::string names;
   std::uint64_t memory = 0;
   int cpus = 0;
   bool only_capacity = true;  // They lack only capacity.
@@ -464,9 +465,9 @@ Reason LossSimulation::describe_shortage(const std::vector<HostView*>& hosts,
     }
   }
   if (unplaced.size() > named_max) names += ", ...";
-  for (const HostView* host : hosts) lost += (lost.empty() ? "" : " and ") + host->name;
   std::string text =
-      "insufficient failover capacity for the loss of " + lost + ": " +
+      "insufficient failover capacity for the loss of " +
+      manifests::join(hosts, " and ", &HostView::name) + ": " +
       counted(unplaced.size(), "instance") + " (" + names + ") could not be restarted elsewhere; " +
       (only_capacity ? (unplaced.size() == 1 ? "it needs " : "they need ") +
                            memory_in_words(memory) + " of memory and " + counted(cpus, "CPU")

@@ -6,6 +6,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/restart_policy.hpp"
@@ -152,13 +153,12 @@ class Reporter {
   // repeat the state has a code but no text.
   [[nodiscard]] Reason planned_for(const InstanceStatus& status) const {
     const InstanceName& name = status.name;
-    if (const auto blocked = blocked_.find(name.value); blocked != blocked_.end()) {
-      const Reason& reason = blocked->second->reason;
+    if (const Blocked* blocked = value_or(blocked_, name.value)) {
+      const Reason& reason = blocked->reason;
       return repeats_state(status, reason.code) ? Reason{reason.code} : reason;
     }
-    const auto planned = planned_.find(name.value);
-    if (planned == planned_.end()) return {};
-    return {ReasonCode::action_planned, planned->second->reason};
+    const Action* planned = value_or(planned_, name.value);
+    return planned ? Reason{ReasonCode::action_planned, planned->reason} : Reason{};
   }
 
   InstanceStatus report(std::size_t resource, std::size_t which, const Copies& copies) {
@@ -170,10 +170,9 @@ class Reporter {
     if (copy) {
       status.host = copy->host;
       status.incarnation = copy->incarnation;
-      const auto leaves = leaving_.find(instance.name.value);
-      const bool goes = leaves != leaving_.end() &&
-                        leaves->second->state == Leaving::State::in_progress &&
-                        !leaves->second->live;  // A live-migrated VM keeps serving.
+      const Leaving* leaves = value_or(leaving_, instance.name.value);
+      const bool goes = leaves && leaves->state == Leaving::State::in_progress &&
+                        !leaves->live;  // A live-migrated VM keeps serving.
       status.state = goes ? InstanceState::draining : state_of(desired, which, *copy);
       status.health = status.state == InstanceState::unknown ? Health::unknown
                                                              : health_of(desired, instance, *copy);
@@ -248,8 +247,7 @@ class Reporter {
   }
 
   void add_redundancy(const Observed* vm, InstanceStatus& status) {
-    const auto found = redundancy_.find(status.name.value);
-    if (found != redundancy_.end()) status.redundancy = *found->second;
+    if (const auto* disk = value_or(redundancy_, status.name.value)) status.redundancy = *disk;
     const bool in_sync = status.redundancy && status.redundancy->state == ReplicationState::in_sync;
     // A VM that has yet to be restarted with the new kind of disk is outdated instead.
     if (in_sync || !vm || !storage_traits(vm->disk).replicated) return;
@@ -337,8 +335,8 @@ class Reporter {
     };
     // The failure that the plan already describes is not repeated. The plan describes at most one,
     // and looks for it in the same order as this function.
-    const auto planned = planned_.find(instance.name.value);
-    const ActionSpec* work = planned == planned_.end() ? nullptr : &planned->second->work;
+    const Action* planned = value_or(planned_, instance.name.value);
+    const ActionSpec* work = planned ? &planned->work : nullptr;
     const auto* script = std::get_if<RunScript>(work);
     const auto* stop = std::get_if<StopVm>(work);
     const bool has_breaker = reason.code == ReasonCode::circuit_breaker_open;
@@ -348,10 +346,10 @@ class Reporter {
         reason.code == ReasonCode::health_check_failed || has_breaker ||
         (script && script->repairs) || std::get_if<ResetVm>(work) ||
         (stop && stop->grace == Duration::zero() && copy->run == RunState::running);
-    const auto leaves = leaving_.find(instance.name.value);
-    if (leaves != leaving_.end() && leaves->second->state == Leaving::State::blocked) {
-      add(leaves->second->code, "cannot be evacuated from " + index_.host_name(copy->host) + ": " +
-                                    leaves->second->reason);
+    const Leaving* leaves = value_or(leaving_, instance.name.value);
+    if (leaves && leaves->state == Leaving::State::blocked) {
+      add(leaves->code,
+          "cannot be evacuated from " + index_.host_name(copy->host) + ": " + leaves->reason);
     }
     const auto add_failure = [&](const std::string& what, const Failure& failure) {
       if (failure.count == 0 || std::exchange(failure_described, false)) return false;
@@ -383,7 +381,7 @@ class Reporter {
     }
     const std::string differs = outdated_settings(cluster_, desired, instance, *copy);
     const bool manual = restart_reason(cluster_, desired, instance, *copy).empty();
-    const bool restarts_now = work && ends_service(*work) && !manual && leaves == leaving_.end();
+    const bool restarts_now = work && ends_service(*work) && !manual && !leaves;
     if (!differs.empty() && !restarts_now) {
       add(ReasonCode::outdated,
           "outdated: " + differs + (manual ? " (stop and start the resource to apply)" : ""));
@@ -441,10 +439,9 @@ class Reporter {
   // True when the instance has failed, is unhealthy, or lacks something that waiting does not
   // bring. An instance without a replica still serves.
   [[nodiscard]] bool is_faulty(const InstanceStatus& instance) const {
-    const auto blocked = blocked_.find(instance.name.value);
+    const Blocked* blocked = value_or(blocked_, instance.name.value);
     return instance.state == InstanceState::failed || is_unhealthy(instance.health) ||
-           (blocked != blocked_.end() && !blocked->second->waiting &&
-            blocked->second->reason.code != ReasonCode::replica_missing);
+           (blocked && !blocked->waiting && blocked->reason.code != ReasonCode::replica_missing);
   }
 
   [[nodiscard]] ReasonCode reason_code_of(const ResourceStatus& status) const {
