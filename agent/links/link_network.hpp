@@ -25,7 +25,7 @@ struct PeerLinks {
   return 0;
 }
 
-// Main loop only. send() refuses the messages about links if the peer's agent is too old for them.
+// Main loop only.
 class LinkNetwork : public PeerSender {
  public:
   [[nodiscard]] virtual std::vector<PeerLinks> peer_links() const { return {}; }

@@ -28,12 +28,8 @@ std::uint64_t LinkRedundancy::on_send(const PeerMessage& message) {
 bool LinkRedundancy::on_receive(const PeerMessage& message, std::uint64_t copy_id) {
   if (copy_id != 0) {
     if (std::find(received_.begin(), received_.end(), copy_id) != received_.end()) return false;
-    if (received_.size() < remembered_max) {
-      received_.push_back(copy_id);
-    } else {
-      received_[oldest_] = copy_id;
-      oldest_ = (oldest_ + 1) % remembered_max;
-    }
+    received_.push_back(copy_id);
+    if (received_.size() > remembered_max) received_.pop_front();
   }
   if (body_of<election::Heartbeat>(message)) copies_acknowledgments_ = copy_id != 0;
   const auto* answer = body_of<election::HeartbeatAck>(message);

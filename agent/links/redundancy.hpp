@@ -7,8 +7,8 @@
 // unanswered.
 #pragma once
 #include <cstdint>
+#include <deque>
 #include <optional>
-#include <vector>
 
 #include "agent/proto/messages.hpp"
 
@@ -36,8 +36,7 @@ class LinkRedundancy {
   std::optional<std::uint64_t> unanswered_;  // The `seq` of the last heartbeat, until its answer.
   int heartbeats_to_copy_ = 0;
   bool copies_acknowledgments_ = false;  // The peer's last heartbeat was a copy.
-  std::vector<std::uint64_t> received_;  // A ring of IDs.
-  std::size_t oldest_ = 0;
+  std::deque<std::uint64_t> received_;   // The latest copy IDs.
 };
 
 }  // namespace cierzo

@@ -11,6 +11,7 @@
 #include "agent/net/zap.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
+#include "manifests/join.hpp"
 
 namespace cierzo {
 namespace {
@@ -23,7 +24,6 @@ constexpr std::chrono::seconds reply_connection_timeout{7};
 constexpr std::chrono::seconds answered_within{45};
 constexpr std::chrono::seconds ask_every{1};
 constexpr Duration join_link_timeout = 2s;
-constexpr int no_leader_status = 503, unknown_status = 504;
 // Retry, because a voter may not have received a new invitation yet.
 constexpr int rounds = 3;
 constexpr std::chrono::seconds round_pause{1};
@@ -70,12 +70,13 @@ class JoinClient {
     answer_.reset();
     zmq::socket_t socket =
         sending_socket(context_, endpoint, member.key(), invitation, join_link_timeout);
-    const std::shared_ptr<Endpoint> watch = watched(socket);
+    const auto watch = start_monitor(io_, context_, socket, ZMQ_EVENT_HANDSHAKE_FAILED_AUTH,
+                                     [this](const Endpoint::Frames&) { refused_ = true; });
     socket.connect(endpoint);
     const Outcome outcome = wait(socket, text);
     // Stop the monitor before its reader. (PITFALLS.md Z10)
     zmq_socket_monitor(socket.handle(), nullptr, 0);
-    watch->stop();
+    if (watch) watch->stop();
     return outcome;
   }
 
@@ -88,19 +89,6 @@ class JoinClient {
 
  private:
   using Clock = std::chrono::steady_clock;
-
-  std::shared_ptr<Endpoint> watched(zmq::socket_t& socket) {
-    const std::string name = "inproc://cierzo.join." + std::to_string(++watched_);
-    zmq::socket_t events(context_, zmq::socket_type::pair);
-    events.set(zmq::sockopt::linger, 0);
-    events.set(zmq::sockopt::rcvhwm, 0);
-    zmq_socket_monitor(socket.handle(), name.c_str(), ZMQ_EVENT_HANDSHAKE_FAILED_AUTH);
-    events.connect(name);
-    auto made = std::make_shared<Endpoint>(io_, std::move(events),
-                                           [this](const Endpoint::Frames&) { refused_ = true; });
-    made->start();
-    return made;
-  }
 
   Outcome wait(zmq::socket_t& socket, const std::string& text) {
     const Clock::time_point began = Clock::now();
@@ -128,15 +116,7 @@ class JoinClient {
   std::shared_ptr<Endpoint> inbox_;
   std::optional<api::ApiResponse> answer_;
   bool reached_ = false, refused_ = false;
-  int watched_ = 0;
 };
-
-std::string list_of(const api::JoinToken& token) {
-  std::string text;
-  for (const api::MemberRow& member : token.members())
-    text += (text.empty() ? "" : ", ") + member.address();
-  return text;
-}
 
 }  // namespace
 
@@ -161,7 +141,8 @@ api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest
         }
         last = client.answer();
         // Retry if there is no leader or the outcome is unknown; the request is idempotent.
-        if (last->status != no_leader_status && last->status != unknown_status) return *last;
+        if (last->status != api::status_unavailable && last->status != api::status_outcome_unknown)
+          return *last;
       }
     }
   } catch (const zmq::error_t& error) {
@@ -183,7 +164,8 @@ api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest
         409, "the cluster rejected the join token: it is used, expired or from another cluster",
         "create a new token on a cluster host: agentctl host invite");
   }
-  return api::failure(503, "cannot reach any cluster host at " + list_of(token),
+  const std::string addresses = manifests::join(token.members(), ", ", &api::MemberRow::address);
+  return api::failure(503, "cannot reach any cluster host at " + addresses,
                       "check the network and the firewalls of those hosts");
 }
 

@@ -51,10 +51,8 @@ void JoinListener::tick(Instant now) {
     if (!joiner.asked && push(joiner.reply_socket, status_processing, "{}")) {
       joiner.asked = true;
       joiner.since = now;
-      asked_(*joiner.request, [this, alive = std::weak_ptr<bool>(alive_), key = entry->first](
-                                  int status, const std::string& body) {
-        if (alive.lock()) answer(key, status, body);
-      });
+      asked_(*joiner.request,
+             lifetime_.bind(std::bind_front(&JoinListener::answer, this, entry->first)));
     } else if (!joiner.asked && age > reached_within) {
       shared_.log("cannot reach a joining host at " + joiner.request->address() +
                   "; check its address and its firewall");

@@ -10,6 +10,7 @@
 
 #include "agent/net/endpoint.hpp"
 #include "agent/net/peer_connection.hpp"
+#include "agent/runtime/lifetime.hpp"
 
 namespace cierzo {
 
@@ -46,7 +47,7 @@ class JoinListener {
   TransportContext& shared_;
   Asked asked_;
   std::map<std::string, Joiner> joiners_;  // By invitation key.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cierzo

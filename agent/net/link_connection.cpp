@@ -92,13 +92,11 @@ void LinkConnection::set_up(bool up) {
 
 void LinkConnection::connect(Instant now) {
   const std::string endpoint = endpoint_of(address_).value_or("");
-  // A closed socket's monitor lingers, so every monitor needs a new name.
-  const std::string events = "inproc://cierzo.link." + std::to_string(++shared_.monitors);
   disconnect();
   broken_ = false;
   try {
     socket_ = shared_.socket_to(endpoint, peer_.public_key);
-    watch_events(events);
+    watch_events();
     socket_->connect(endpoint);
     connect_error_logged_ = false;
   } catch (const zmq::error_t& error) {
@@ -124,25 +122,16 @@ void LinkConnection::disconnect() {
   socket_.reset();
 }
 
-void LinkConnection::watch_events(const std::string& name) {
+void LinkConnection::watch_events() {
   const int watched = ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
                       ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL;
-  zmq::socket_t events(shared_.context, zmq::socket_type::pair);
-  events.set(zmq::sockopt::linger, 0);
-  // No limit, or the I/O thread could deadlock with disconnect().
-  events.set(zmq::sockopt::rcvhwm, 0);
-  if (zmq_socket_monitor(socket_->handle(), name.c_str(), watched) != 0) {
-    // The link still works, because tick() detects failures later. Log once for all links.
-    if (std::exchange(shared_.monitor_error_logged, true)) return;
-    return shared_.log(
-        "warning: libzmq cannot monitor the connection to " + peer_.name + ": " +
-        zmq_strerror(zmq_errno()) +
-        "; broken connections are detected late, and handshake errors are not logged");
-  }
-  events.connect(name);
-  const auto take = [this](const Endpoint::Frames& frames) { take_event(frames); };
-  monitor_ = std::make_shared<Endpoint>(shared_.io, std::move(events), take);
-  monitor_->start();
+  monitor_ = start_monitor(shared_.io, shared_.context, *socket_, watched,
+                           [this](const Endpoint::Frames& frames) { take_event(frames); });
+  // The link still works, because tick() detects failures later. Log once for all links.
+  if (monitor_ || std::exchange(shared_.monitor_error_logged, true)) return;
+  shared_.log("warning: libzmq cannot monitor the connection to " + peer_.name + ": " +
+              zmq_strerror(zmq_errno()) +
+              "; broken connections are detected late, and handshake errors are not logged");
 }
 
 // A monitor event has two frames: the event number and the address.

@@ -30,7 +30,6 @@ struct TransportContext {
   std::function<void(HostId, bool up)> changed;
   std::function<void(HostId, const std::string& reason)> refused;
   std::function<void()> request_tick;  // Called when a connection stops being idle.
-  std::uint64_t monitors = 0;          // The number of monitors created so far.
   bool monitor_error_logged = false;
 
   // Returns an unconnected socket for the agent that has `key`. Throws zmq::error_t.
@@ -67,7 +66,7 @@ class LinkConnection {
  private:
   void connect(Instant now);
   void disconnect();
-  void watch_events(const std::string& name);
+  void watch_events();
   void take_event(const Endpoint::Frames& frames);
   bool send_hello(bool answer, std::uint32_t link);
   void set_up(bool up);
@@ -82,9 +81,9 @@ class LinkConnection {
   bool broken_ = false;                  // The connection broke since the last tick.
   Instant connected_at_{};               // When the socket was created.
   Instant next_hello_{};
-  Instant next_connect_{};             // Used while the link is down.
-  std::optional<Instant> asked_;       // When the first unanswered Hello was sent.
-  std::int64_t connects_ = 0;          // The attempts since the backoff was last reset.
+  Instant next_connect_{};        // Used while the link is down.
+  std::optional<Instant> asked_;  // When the first unanswered Hello was sent.
+  std::int64_t connects_ = 0;     // The attempts since the backoff was last reset.
   int ticks_unconnected_ = 0;
   bool refusal_logged_ = false;  // Since the link was last up.
   bool connect_error_logged_ = false;

@@ -74,8 +74,6 @@ class PeerConnection {
   TransportContext& shared_;
   Peer peer_;
   PeerStatus status_;
-  // The peer's agent does not support redundant links. It would deliver every copy of a message,
-  // and limits its connections, so only link 0 is used.
   std::vector<std::unique_ptr<LinkConnection>> links_;  // By number. Not empty.
   // The connection to a former address. It carries messages while the new one is being established,
   // such as the response to the change of that address.

@@ -4,6 +4,7 @@
 
 #include "agent/net/transport.hpp"
 #include "agent/net/zap.hpp"
+#include "agent/runtime/clock.hpp"
 
 namespace cierzo {
 namespace {
@@ -82,6 +83,21 @@ zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoin
   socket.set(zmq::sockopt::curve_publickey, own.public_key);
   socket.set(zmq::sockopt::curve_secretkey, own.secret_key);
   return socket;
+}
+
+std::shared_ptr<Endpoint> start_monitor(asio::io_context& io, zmq::context_t& context,
+                                        zmq::socket_t& socket, int events,
+                                        std::function<void(Endpoint::Frames)> on_event) {
+  // A closed socket's monitor lingers, so every monitor needs a new name.
+  const std::string name = "inproc://cierzo.monitor." + random_id();
+  zmq::socket_t reader(context, zmq::socket_type::pair);
+  reader.set(zmq::sockopt::linger, 0);
+  reader.set(zmq::sockopt::rcvhwm, 0);  // Or the I/O thread would wait for this loop (Z10).
+  if (zmq_socket_monitor(socket.handle(), name.c_str(), events) != 0) return nullptr;
+  reader.connect(name);
+  auto monitor = std::make_shared<Endpoint>(io, std::move(reader), std::move(on_event));
+  monitor->start();
+  return monitor;
 }
 
 // Querying the events also makes libzmq update the queue's fill level, which send() does only

@@ -19,6 +19,12 @@ namespace cierzo {
                                            const std::string& server_key, const KeyPair& own,
                                            Duration link_timeout);
 
+// Passes the socket's `events` (ZMQ_EVENT_*) to `on_event`. Returns null and sets errno if libzmq
+// cannot monitor it. Stop the monitor before the returned reader. (PITFALLS.md Z10)
+[[nodiscard]] std::shared_ptr<Endpoint> start_monitor(
+    asio::io_context& io, zmq::context_t& context, zmq::socket_t& socket, int events,
+    std::function<void(Endpoint::Frames)> on_event);
+
 // True if a message would be queued. A socket from sending_socket() is writable only after the peer
 // has proved its key and accepted ours.
 [[nodiscard]] bool is_writable(zmq::socket_t& socket);

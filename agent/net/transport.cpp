@@ -1,6 +1,7 @@
 #include "agent/net/transport.hpp"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -17,11 +18,11 @@
 #include "agent/net/endpoint.hpp"
 #include "agent/net/join_listener.hpp"
 #include "agent/net/peer_connection.hpp"
-#include "agent/net/reserved_descriptor.hpp"
 #include "agent/net/sockets.hpp"
 #include "agent/net/zap.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 namespace {
@@ -56,6 +57,12 @@ std::optional<Ends> ends_of(int fd) {
   ends.far = text;
   return ends;
 }
+
+// Reserves a descriptor for when the process runs out of them. If accept() fails with EMFILE, the
+// connection stays queued and libzmq's I/O thread spins. Closing this descriptor lets libzmq accept
+// the connection, which can then be dropped. See "The special problem of accept()ing when you
+// can't" in libev's manual. Unlike dup(), open() also reserves a system-wide entry (ENFILE).
+UniqueFd reserve_descriptor() { return UniqueFd(::open("/dev/null", O_RDONLY | O_CLOEXEC)); }
 
 // Asio's timers use the same clock.
 Instant instant_now() { return std::chrono::steady_clock::now(); }
@@ -106,7 +113,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   }
 
   // Declared first to get a low number, which stays usable if the limit is lowered later.
-  ReservedDescriptor reserved_descriptor_;
+  UniqueFd reserved_descriptor_ = reserve_descriptor();
   asio::io_context& io_;
   Events events_;
   // The order matters: the ZAP handler must be created before any server socket and outlive it
@@ -135,7 +142,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
 Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events events)
     : io_(io),
       events_(std::move(events)),
-      shared_{io, new_context(), std::move(config), {}, random_id(), {}, {}, {}, {}, 0, false},
+      shared_{io, new_context(), std::move(config), {}, random_id(), {}, {}, {}, {}, false},
       zap_(io, shared_.context,
            [this](const std::string& key, const std::string& address) {
              log("refused a connection from " + address + ": unknown key " + key + "...");
@@ -291,19 +298,14 @@ void Transport::Impl::on_join_request(const std::string& key, int connection,
 }
 
 void Transport::Impl::watch_connections(zmq::socket_t& socket) {
-  constexpr const char* name = "inproc://cierzo.connections";
-  zmq::socket_t events(shared_.context, zmq::socket_type::pair);
-  events.set(zmq::sockopt::linger, 0);
-  events.set(zmq::sockopt::rcvhwm, 0);  // Or the I/O thread would wait for this loop (Z10).
   const int watched = ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_DISCONNECTED;
-  if (zmq_socket_monitor(socket.handle(), name, watched) != 0) {
+  listener_events_ =
+      start_monitor(io_, shared_.context, socket, watched,
+                    [this](const Endpoint::Frames& frames) { connection_event(frames); });
+  if (!listener_events_) {
     throw std::runtime_error(std::string("libzmq cannot monitor connections: ") +
                              zmq_strerror(zmq_errno()));
   }
-  events.connect(name);
-  const auto take = [this](const Endpoint::Frames& frames) { connection_event(frames); };
-  listener_events_ = std::make_shared<Endpoint>(io_, std::move(events), take);
-  listener_events_->start();
 }
 
 // A monitor event has two frames: the event's number and value, and the address. The value is the
@@ -322,7 +324,8 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   if (kind == ZMQ_EVENT_ACCEPT_FAILED) return on_accept_failed(connection);
   // If the reserved descriptor is not available, this connection has used it. Drop the connection
   // to free it for the next one.
-  if (!reserved_descriptor_.take()) return drop(connection);
+  if (!reserved_descriptor_) reserved_descriptor_ = reserve_descriptor();
+  if (!reserved_descriptor_) return drop(connection);
   const auto ends = ends_of(connection);
   if (!ends) return;  // Already closed; the event will follow.
   const auto victim = limiter_.accepted(connection, ends->far, instant_now());
@@ -337,7 +340,7 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
 // libzmq retries accept() in a loop and does nothing else until it succeeds.
 void Transport::Impl::on_accept_failed(int error) {
   if (error != EMFILE && error != ENFILE) return;
-  reserved_descriptor_.give_up();
+  reserved_descriptor_ = UniqueFd();
   const Instant now = instant_now();
   if (shortage_logged_at_ && now - *shortage_logged_at_ < shortage_log_interval) return;
   shortage_logged_at_ = now;
