@@ -89,16 +89,12 @@ struct AsioExecutor::State {
 AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State>(io)) {}
 
 AsioExecutor::~AsioExecutor() {
-  state_->pool.join();
-  state_->guests.join();
-  state_->images.join();
-  state_->unresponsive.join();
-  state_->storage.join();
-  state_->fences.join();
-  state_->hooks.join();
-  state_->polls.join();
-  if (state_->clouds) state_->clouds->join();
-  if (state_->planning) state_->planning->join();
+  State& s = *state_;
+  for (auto* pool :
+       {&s.pool, &s.guests, &s.images, &s.unresponsive, &s.storage, &s.fences, &s.hooks, &s.polls})
+    pool->join();
+  if (s.clouds) s.clouds->join();
+  if (s.planning) s.planning->join();
 }
 
 Time AsioExecutor::now() const { return state_->clock.now(); }

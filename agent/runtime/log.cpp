@@ -19,6 +19,8 @@
 #include <mutex>
 #include <utility>
 
+#include "resources/os/unique_fd.hpp"
+
 namespace cierzo::log {
 namespace {
 
@@ -62,7 +64,7 @@ class StderrSink : public spdlog::sinks::base_sink<std::mutex> {
 struct State {
   std::mutex mutex;
   Level least = Level::info;
-  int journal = -1;  // Our own socket, because libsystemd blocks while journald does not read.
+  UniqueFd journal;  // Our own socket, because libsystemd blocks while journald does not read.
   std::shared_ptr<StderrSink> sink = std::make_shared<StderrSink>();
   Fields always;
   std::uint64_t unwritten = 0;  // Lines dropped since the last successful write.
@@ -142,20 +144,17 @@ bool to_journal(const State& s, Level level, const std::string& message, const F
     }
     entry += "=" + one_line(field.value) + "\n";
   }
-  return ::send(s.journal, entry.data(), entry.size(), MSG_DONTWAIT | MSG_NOSIGNAL) ==
+  return ::send(s.journal.get(), entry.data(), entry.size(), MSG_DONTWAIT | MSG_NOSIGNAL) ==
          static_cast<ssize_t>(entry.size());
 }
 
-int connect_journal(const char* path) {
-  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+UniqueFd connect_journal(const char* path) {
+  UniqueFd fd(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   std::string_view(path).copy(address.sun_path, sizeof address.sun_path - 1);
-  if (fd >= 0 && ::connect(fd, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0) {
-    return fd;
-  }
-  if (fd >= 0) ::close(fd);
-  return -1;
+  if (::connect(fd.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) return {};
+  return fd;
 }
 
 bool to_stderr(State& s, Level level, std::string line, const Fields& fields) {
@@ -172,8 +171,7 @@ void start(Level least, const char* journal) {
   State& s = state();
   const std::lock_guard lock(s.mutex);
   s.least = least;
-  if (s.journal >= 0) ::close(s.journal);
-  s.journal = stderr_is_journal() ? connect_journal(journal) : -1;
+  s.journal = stderr_is_journal() ? connect_journal(journal) : UniqueFd();
 }
 
 void on_every_line(Field field) {
@@ -195,9 +193,9 @@ void write(Level level, std::string_view message, const Fields& fields,
     line += " (" + std::to_string(s.unwritten) +
             " earlier lines were dropped because the log was not writable)";
   }
-  const bool journalled = s.journal >= 0 && to_journal(s, level, line, fields, at);
+  const bool journalled = s.journal && to_journal(s, level, line, fields, at);
   // A busy journald only loses this line. If journald is gone, stderr is the fallback.
-  const bool waits = !journalled && s.journal >= 0 && (errno == EAGAIN || errno == EWOULDBLOCK);
+  const bool waits = !journalled && s.journal && (errno == EAGAIN || errno == EWOULDBLOCK);
   const bool written = journalled || (!waits && to_stderr(s, level, std::move(line), fields));
   s.unwritten = written ? 0 : s.unwritten + 1;
 }

@@ -12,6 +12,7 @@
 #include "agent/proto/json.hpp"
 #include "agent/runtime/log.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 namespace {
@@ -39,24 +40,21 @@ class HookDirectory final : public HookPrograms {
  public:
   explicit HookDirectory(std::string path)
       : path_(std::move(path)), stop_timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) {}
-  ~HookDirectory() override { ::close(stop_timer_); }
-  HookDirectory(const HookDirectory&) = delete;
-  HookDirectory& operator=(const HookDirectory&) = delete;
 
   std::vector<std::string> list() override { return hook_programs(path_); }
   HookResult run(const std::string& program, const HookEvent& event) override {
-    return run_hook(program, event, stop_timer_);
+    return run_hook(program, event, stop_timer_.get());
   }
   void stop() override {
     itimerspec once{};
     once.it_value.tv_sec =
         std::chrono::duration_cast<std::chrono::seconds>(hook_stop_grace).count();
-    ::timerfd_settime(stop_timer_, 0, &once, nullptr);
+    ::timerfd_settime(stop_timer_.get(), 0, &once, nullptr);
   }
 
  private:
   const std::string path_;
-  const int stop_timer_;  // Becomes readable when the running programs must be killed.
+  const UniqueFd stop_timer_;  // Becomes readable when the running programs must be killed.
 };
 
 }  // namespace
@@ -130,12 +128,11 @@ void EventHooks::run(const HookEvent& event) {
   // The directory is read on another thread, because its disk may hang.
   offload<std::vector<std::string>>(
       executor_, "hook ", hook_queue_timeout, [hooks = programs_] { return hooks->list(); },
-      [this, event, weak = std::weak_ptr<bool>(alive_)](const auto& programs) {
-        if (!weak.lock()) return;
+      lifetime_.bind([this, event](const auto& programs) {
         ended();
         if (!programs) return;
         for (const std::string& program : *programs) begin(program, event);
-      });
+      }));
 }
 
 void EventHooks::begin(const std::string& program, const HookEvent& event) {
@@ -143,12 +140,10 @@ void EventHooks::begin(const std::string& program, const HookEvent& event) {
   offload<HookResult>(
       executor_, "hook " + program, hook_queue_timeout,
       [hooks = programs_, program, event] { return hooks->run(program, event); },
-      [this, program, event,
-       weak = std::weak_ptr<bool>(alive_)](const std::optional<HookResult>& end) {
-        if (!weak.lock()) return;
+      lifetime_.bind([this, program, event](const std::optional<HookResult>& end) {
         ended();
         log_result(program, event, end ? *end : HookResult{false, "timed out in the queue"});
-      });
+      }));
 }
 
 bool EventHooks::admit() {

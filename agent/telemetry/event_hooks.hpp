@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/runtime/lifetime.hpp"
 #include "resources/common/executor.hpp"
 
 namespace cierzo {
@@ -73,7 +74,7 @@ class EventHooks {
   const std::shared_ptr<HookPrograms> programs_;  // Shared with the calls that are running.
   std::size_t waiting_ = 0;                       // Queued or running.
   std::size_t dropped_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cierzo

@@ -52,18 +52,11 @@ std::uint64_t EventStream::subscribe(const Sink& sink) {
 }
 
 void EventStream::ask(const std::string& target, void (EventStream::*then)(const ApiResponse&)) {
-  ApiRequest request;
-  request.method = "GET";
-  request.target = target;
-  ask_(request, [this, then, weak = std::weak_ptr<bool>(alive_)](const ApiResponse& response) {
-    if (weak.lock()) (this->*then)(response);
-  });
+  ask_({"GET", target, ""}, lifetime_.bind(std::bind_front(then, this)));
 }
 
 void EventStream::later(Duration pause, void (EventStream::*then)()) {
-  after_(pause, [this, then, weak = std::weak_ptr<bool>(alive_)] {
-    if (weak.lock()) (this->*then)();
-  });
+  after_(pause, lifetime_.bind(std::bind_front(then, this)));
 }
 
 void EventStream::broadcast(const Text& text) const {

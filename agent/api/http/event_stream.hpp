@@ -17,6 +17,7 @@
 #include <string>
 
 #include "agent/proto/request.hpp"
+#include "agent/runtime/lifetime.hpp"
 
 namespace cierzo::api {
 
@@ -59,7 +60,7 @@ class EventStream {
   std::string source_;                  // EventsView.source
   std::uint64_t seen_ = 0;              // The highest sequence number from that source.
   std::shared_ptr<EventsView> recent_;  // The latest events, for new subscribers.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cierzo::api

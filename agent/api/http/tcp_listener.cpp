@@ -38,7 +38,6 @@ struct TcpListener::State {
         main_loop(loop),
         main_handler(std::move(handler)),
         io(std::make_shared<asio::io_context>(1)),
-        retry(*io),
         feed(std::make_shared<api::EventStream>(queueing_handler(),
                                                 [this](Duration pause, std::function<void()> then) {
                                                   after(pause, std::move(then));
@@ -56,8 +55,7 @@ struct TcpListener::State {
   }
 
   void after(Duration pause, std::function<void()> then) {
-    auto timer = std::make_shared<asio::steady_timer>(
-        *io, std::chrono::duration_cast<std::chrono::steady_clock::duration>(pause));
+    auto timer = std::make_shared<asio::steady_timer>(*io, pause);
     timer->async_wait([timer, then = std::move(then)](boost::system::error_code error) {
       if (!error) then();
     });
@@ -129,10 +127,7 @@ struct TcpListener::State {
                      "; retrying every 10 s. Check the http section of agentd.yaml");
       }
       last_error = error.what();
-      retry.expires_after(listen_retry_delay);
-      retry.async_wait([this](boost::system::error_code cancelled) {
-        if (!cancelled) serve();
-      });
+      after(listen_retry_delay, [this] { serve(); });
     }
   }
 
@@ -141,7 +136,6 @@ struct TcpListener::State {
   asio::io_context& main_loop;
   const api::Handler main_handler;  // Runs on the main loop.
   const std::shared_ptr<asio::io_context> io;
-  asio::steady_timer retry;
   std::deque<PendingRequest> waiting;
   bool dispatching = false;
   RateLimiter limiter;  // Limits the use of the main loop's time.
