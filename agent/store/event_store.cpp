@@ -1,6 +1,7 @@
 #include "agent/store/event_store.hpp"
 
 #include <SQLiteCpp/SQLiteCpp.h>
+#include <SQLiteCpp/VariadicBind.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -56,13 +57,9 @@ void write(SQLite::Database& database, const std::vector<Event>& events, std::si
                            "INSERT OR IGNORE INTO events(process, number, host, at, kind, subject, "
                            "message) VALUES(?, ?, ?, ?, ?, ?, ?)");
   for (const Event& event : events) {
-    insert.bind(1, event.process);
-    insert.bind(2, static_cast<std::int64_t>(event.number));
-    insert.bind(3, event.host);
-    insert.bind(4, static_cast<std::int64_t>(event.at.count()));
-    insert.bind(5, event.kind);
-    insert.bind(6, event.subject);
-    insert.bind(7, event.message);
+    SQLite::bind(insert, event.process, static_cast<std::int64_t>(event.number), event.host,
+                 static_cast<std::int64_t>(event.at.count()), event.kind, event.subject,
+                 event.message);
     insert.exec();
     insert.reset();
   }
@@ -91,26 +88,21 @@ EventStore::EventStore(const std::string& directory, std::size_t rows_max,
       disable(again.what());
     }
   }
-  writer_ = std::thread([this] { run(); });
 }
 
-EventStore::~EventStore() {
-  {
-    const std::lock_guard guard(mutex_);
-    closing_ = true;
-  }
-  wake_.notify_one();
-  writer_.join();
-}
+EventStore::~EventStore() { writer_.join(); }
 
 void EventStore::keep(std::vector<Event> events) {
-  {
-    const std::lock_guard guard(mutex_);
-    if (waiting_.size() + events.size() > waiting_max) return;
-    waiting_.insert(waiting_.end(), std::make_move_iterator(events.begin()),
-                    std::make_move_iterator(events.end()));
-  }
-  wake_.notify_one();
+  if (events.empty() || waiting_ + events.size() > waiting_max) return;
+  waiting_ += events.size();
+  asio::post(writer_, [this, taken = std::move(events)] {
+    waiting_ -= taken.size();
+    try {
+      if (database_) write(*database_, taken, rows_max_);
+    } catch (const std::exception& error) {
+      disable(error.what());
+    }
+  });
 }
 
 void EventStore::begin() {
@@ -121,24 +113,6 @@ void EventStore::begin() {
 void EventStore::disable(const std::string& why) {
   database_.reset();
   warn_("cannot store events on this host: " + why);
-}
-
-void EventStore::run() {
-  while (true) {
-    std::vector<Event> taken;
-    {
-      std::unique_lock guard(mutex_);
-      wake_.wait(guard, [this] { return closing_ || !waiting_.empty(); });
-      taken = std::exchange(waiting_, {});
-    }
-    if (taken.empty()) return;
-    if (!database_) continue;
-    try {
-      write(*database_, taken, rows_max_);
-    } catch (const std::exception& error) {
-      disable(error.what());
-    }
-  }
 }
 
 }  // namespace cierzo

@@ -3,16 +3,15 @@
 //
 // An administrator can read it with: sqlite3 events.db 'SELECT * FROM events'
 #pragma once
-#include <condition_variable>
+#include <atomic>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "agent/proto/messages.hpp"
+#include "agent/runtime/asio.hpp"
 #include "agent/store/store.hpp"
 
 namespace SQLite {
@@ -38,20 +37,14 @@ class EventStore final : public EventArchive {
  private:
   void begin();
   void disable(const std::string& why);
-  void run();
 
   const std::string path_;
   const std::size_t rows_max_;
   const std::function<void(const std::string&)> warn_;
   std::unique_ptr<SQLite::Database> database_;  // Used only by the writer thread once it runs.
   std::vector<Event> loaded_;
-
-  std::mutex mutex_;  // Guards the members below.
-  std::condition_variable wake_;
-  std::vector<Event> waiting_;
-  bool closing_ = false;
-
-  std::thread writer_;
+  std::atomic<std::size_t> waiting_ = 0;  // The number of events that are queued for writing.
+  asio::thread_pool writer_{1};
 };
 
 }  // namespace cierzo

@@ -3,7 +3,6 @@
 #include <exception>
 #include <utility>
 
-#include "agent/runtime/asio.hpp"
 #include "agent/store/database.hpp"
 
 namespace cierzo {
@@ -21,50 +20,36 @@ SqliteStore::SqliteStore(asio::io_context& io, const std::string& directory,
       database_(std::make_unique<Database>(directory)),
       loaded_(database_->read()) {
   database_->note_boot(boot);
-  writer_ = std::thread([this] { run(); });
 }
 
-SqliteStore::~SqliteStore() {
-  {
-    const std::lock_guard guard(mutex_);
-    closing_ = true;
-  }
-  wake_.notify_one();
-  writer_.join();
-}
+SqliteStore::~SqliteStore() { writer_.join(); }
 
 void SqliteStore::commit(Batch batch, std::function<void()> done) {
-  {
-    const std::lock_guard guard(mutex_);
-    if (failed_once_) return;
-    waiting_.push_back({std::move(batch), std::move(done)});
-  }
-  wake_.notify_one();
+  const std::lock_guard guard(mutex_);
+  if (failed_once_) return;
+  waiting_.push_back({std::move(batch), std::move(done)});
+  asio::post(writer_, [this] { write_waiting(); });
 }
 
-// The writer thread. After the constructor, only this thread uses the database.
-void SqliteStore::run() {
-  while (true) {
-    std::vector<Waiting> taken = take();
-    if (taken.empty()) return;
-    std::vector<Batch> batches;
-    for (Waiting& one : taken) batches.push_back(std::move(one.batch));
-    try {
-      database_->write(batches);
-    } catch (const std::exception& error) {
-      fail(error.what());
-      return;
-    }
-    asio::post(io_, [taken = std::move(taken)] {
-      for (const Waiting& one : taken) one.done();
-    });
+// Runs on the writer thread, once for each batch. After the constructor, only that thread uses the
+// database.
+void SqliteStore::write_waiting() {
+  std::vector<Waiting> taken = take();
+  if (taken.empty()) return;  // An earlier transaction has included the batch.
+  std::vector<Batch> batches;
+  for (Waiting& one : taken) batches.push_back(std::move(one.batch));
+  try {
+    database_->write(batches);
+  } catch (const std::exception& error) {
+    return fail(error.what());
   }
+  asio::post(io_, [taken = std::move(taken)] {
+    for (const Waiting& one : taken) one.done();
+  });
 }
 
-// Waits for batches to write. Returns none once the store is closing and all are written.
 std::vector<SqliteStore::Waiting> SqliteStore::take() {
-  std::unique_lock guard(mutex_);
-  wake_.wait(guard, [this] { return closing_ || !waiting_.empty(); });
+  const std::lock_guard guard(mutex_);
   std::vector<Waiting> taken;
   if (waiting_.size() <= batches_in_transaction_max) return std::exchange(waiting_, {});
   const auto end = waiting_.begin() + batches_in_transaction_max;

@@ -4,19 +4,14 @@
 // The directory has mode 0711, because QEMU's user must reach the disks and images below it. The
 // store's files have mode 0600, because they contain secrets.
 #pragma once
-#include <condition_variable>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
+#include "agent/runtime/asio.hpp"
 #include "agent/store/store.hpp"
-
-namespace boost::asio {
-class io_context;
-}
 
 namespace cierzo {
 
@@ -44,7 +39,7 @@ class SqliteStore : public Store {
     std::function<void()> done;
   };
 
-  void run();
+  void write_waiting();
   std::vector<Waiting> take();
   void fail(const std::string& why);
 
@@ -54,12 +49,10 @@ class SqliteStore : public Store {
   const StoredState loaded_;
 
   std::mutex mutex_;  // Guards the members below.
-  std::condition_variable wake_;
   std::vector<Waiting> waiting_;
-  bool closing_ = false;
   bool failed_once_ = false;
 
-  std::thread writer_;
+  asio::thread_pool writer_{1};
 };
 
 }  // namespace cierzo
