@@ -27,4 +27,13 @@ void compute_aside(const Call& call, Leader& leader, const char* strand, Time gi
       });
 }
 
+void reply_aside(const Call& call, Leader& leader, const char* strand, Time give_up,
+                 std::function<std::string()> make_json) {
+  const auto response = std::make_shared<ApiResponse>();
+  compute_aside(
+      call, leader, strand, give_up,
+      [response, make = std::move(make_json)] { response->body = make(); },
+      [response, answer = call.answer](Leader&) { answer(std::move(*response)); });
+}
+
 }  // namespace cierzo::api

@@ -21,6 +21,11 @@ struct Call : Dependencies {
 
   // Answers with status 200.
   void reply(const google::protobuf::Message& view) const { answer({200, to_json(view)}); }
+  // Answers for a helper, which then returns an empty optional so that its handler stops.
+  [[nodiscard]] std::nullopt_t finish(const ApiResponse& response) const {
+    answer(response);
+    return std::nullopt;
+  }
   // Answers with status 503 and the reason why there is no leader.
   void refuse_without_leader() const { answer(no_leader(cluster.explain_no_leader())); }
 };
@@ -41,8 +46,7 @@ template <class Request>
   if (text.empty() && body == Body::optional) return Request();
   auto parsed = from_json<Request>(text, UnknownFields::refuse);
   if (auto* request = std::get_if<Request>(&parsed)) return std::move(*request);
-  call.answer(usage("invalid request body: " + std::get<JsonError>(parsed).text));
-  return std::nullopt;
+  return call.finish(usage("invalid request body: " + std::get<JsonError>(parsed).text));
 }
 
 // Calls `work`, and then `then` on the main loop, with the leader if its term has lasted. The call
@@ -50,6 +54,9 @@ template <class Request>
 // thread after the earlier work of that name, and so may use only what it owns.
 void compute_aside(const Call& call, Leader& leader, const char* strand, Time give_up,
                    std::function<void()> work, std::function<void(Leader&)> then);
+// The same for work that makes the JSON of the response.
+void reply_aside(const Call& call, Leader& leader, const char* strand, Time give_up,
+                 std::function<std::string()> make_json);
 // A reader's work must not delay a change, nor a plan the status.
 inline constexpr const char *status_strand = "planning status", *plan_strand = "planning preview",
                             *change_strand = "planning change";

@@ -59,7 +59,7 @@ class ClusterView {
   // Returns the ID of the current run of a host's agent, or an empty string if it is unknown.
   [[nodiscard]] virtual std::string agent_run(HostId host) const = 0;
   // Returns the ID of the boot in which a host last answered, or an empty string if it is unknown.
-  [[nodiscard]] virtual std::string boot_id(HostId /*host*/) const { return {}; }
+  [[nodiscard]] virtual std::string boot_id(HostId host) const = 0;
   // Returns the guest networks and the addresses that the hosts occupy.
   [[nodiscard]] virtual ClusterAddresses addresses() const = 0;
   // Returns the status by this host's own report and its copy of the catalog. (rule 21)
@@ -87,27 +87,23 @@ class LocalHost {
   [[nodiscard]] virtual std::string random_secret() = 0;
 
   // Returns the drivers for clouds. They live as long as the agent.
-  [[nodiscard]] virtual CloudDrivers cloud_drivers() const { return {}; }
+  [[nodiscard]] virtual CloudDrivers cloud_drivers() const = 0;
 
   // Tests the new addresses of a member from the online hosts; see AddressTester.
-  virtual void test_addresses(const election::Member& /*changed*/,
-                              std::function<void(AddressVerdict)> done) {
-    done({});
-  }
+  virtual void test_addresses(const election::Member& changed,
+                              std::function<void(AddressVerdict)> done) = 0;
 
   // Makes the agent use the key in its key file. Returns an error, or an empty string.
-  [[nodiscard]] virtual std::string reload_key() { return {}; }
+  [[nodiscard]] virtual std::string reload_key() = 0;
   // Returns the public key that the agent uses.
-  [[nodiscard]] virtual std::string key() const { return {}; }
+  [[nodiscard]] virtual std::string key() const = 0;
 
   // See Migrator::cancel_for_shutdown().
-  virtual void cancel_migrations() {}
+  virtual void cancel_migrations() = 0;
 
   // See TaskRunner::feed().
-  virtual void feed_task(const std::string& /*id*/, std::uint64_t /*number*/, std::string /*piece*/,
-                         std::function<void(bool)> done) {
-    done(false);
-  }
+  virtual void feed_task(const std::string& id, std::uint64_t number, std::string piece,
+                         std::function<void(bool)> done) = 0;
 
   // Gives up the leadership in favor of another voter.
   virtual void hand_over(HostId successor) = 0;

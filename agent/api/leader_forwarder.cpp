@@ -3,8 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "agent/api/views/status_view.hpp"
-
 namespace cierzo::api {
 namespace {
 

@@ -1,17 +1,11 @@
 #include "agent/api/route.hpp"
 
 #include <algorithm>
-#include <charconv>
+
+#include "manifests/number.hpp"
 
 namespace cierzo::api {
 namespace {
-
-std::optional<std::uint64_t> number(std::string_view text, int base = 10) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
 
 // Decodes "my%20web" to "my web". Returns nothing for an invalid escape.
 std::optional<std::string> decode_percent(std::string_view text) {
@@ -22,7 +16,7 @@ std::optional<std::string> decode_percent(std::string_view text) {
       continue;
     }
     if (i + 2 >= text.size()) return std::nullopt;
-    const auto byte = number(text.substr(i + 1, 2), 16);
+    const auto byte = manifests::parse_number<unsigned char>(text.substr(i + 1, 2), 16);
     if (!byte) return std::nullopt;
     out += static_cast<char>(*byte);
     i += 2;
@@ -54,7 +48,7 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
       target.subject = *about;
       continue;
     }
-    const auto value = number(text);
+    const auto value = manifests::parse_number<std::uint64_t>(text);
     if (!value) return usage("parameter '" + std::string(key) + "': must be a whole number");
     if (key == "after") target.after = *value;
     if (key == "since") target.since = seconds_up_to(*value, Duration::max());

@@ -1,7 +1,5 @@
 #include "agent/cluster/backup_records.hpp"
 
-#include <algorithm>
-
 #include "agent/cluster/catalog_view.hpp"
 #include "resources/desired/bounds.hpp"
 #include "resources/desired/desired.hpp"
@@ -21,16 +19,16 @@ BackupRecords read_backup_records(const election::Catalog& catalog) {
 
 backup::Declaration to_declaration(const DesiredResource& desired) {
   backup::Declaration declaration;
-  declaration.set_resource(encode_resource(*desired.resource));
+  declaration.set_resource(encode_record(*desired.resource));
   declaration.set_type_files(encode_type_files(desired.type->files));
   for (const auto& [key, outputs] : desired.outputs)
-    declaration.add_outputs(encode_outputs({desired.resource->name, key, outputs}));
+    declaration.add_outputs(encode_record(RoleOutputs{desired.resource->name, key, outputs}));
   return declaration;
 }
 
 std::optional<DesiredResource> from_declaration(const backup::Declaration& declaration,
                                                 std::string& error) {
-  auto resource = decode_resource(declaration.resource(), error);
+  auto resource = decode_record<Resource>(declaration.resource(), error);
   const auto files = decode_type_files(declaration.type_files(), error);
   if (!resource || !files) return std::nullopt;
   TypeRead read = read_type(*files, "type " + resource->type);
@@ -40,7 +38,8 @@ std::optional<DesiredResource> from_declaration(const backup::Declaration& decla
   }
   std::map<RoleKey, Outputs> outputs;
   for (const std::string& bytes : declaration.outputs()) {
-    if (auto one = decode_outputs(bytes, error)) outputs[one->key] = std::move(one->outputs);
+    if (auto one = decode_record<RoleOutputs>(bytes, error))
+      outputs[one->key] = std::move(one->outputs);
   }
   // Whoever can write to the repository has chosen all of this.
   ExpansionSize size;
@@ -54,8 +53,7 @@ std::optional<DesiredResource> from_declaration(const backup::Declaration& decla
 }
 
 const Instance* find_instance(const DesiredResource& desired, const std::string& name) {
-  const auto found = std::ranges::find(desired.instances, InstanceName{name}, &Instance::name);
-  return found == desired.instances.end() ? nullptr : &*found;
+  return find_by(desired.instances, &Instance::name, InstanceName{name});
 }
 
 }  // namespace cierzo

@@ -1,9 +1,9 @@
 #include "agent/cluster/catalog_view.hpp"
 
-#include <charconv>
 #include <utility>
 
 #include "agent/cluster/revisions.hpp"
+#include "manifests/number.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "resources/storage/records.hpp"
@@ -25,10 +25,8 @@ constexpr const char* shutdown_prefix = "shutdown/";
 template <class Call>
 void for_hosts(const election::Catalog& catalog, const std::string& prefix, Call call) {
   for (const CatalogEntry& entry : entries_under(catalog, prefix)) {
-    const char* const end = entry.name.data() + entry.name.size();
-    HostId host;
-    const auto [stop, error] = std::from_chars(entry.name.data(), end, host.value);
-    if (error == std::errc{} && stop == end) call(host, entry.value);
+    if (const auto id = manifests::parse_number<std::uint32_t>(entry.name))
+      call(HostId{*id}, entry.value);
   }
 }
 
@@ -59,7 +57,7 @@ std::string outputs_key(const RoleKey& key) {
 election::CatalogChange store_disk_record(const DiskRecord& record) {
   const std::string key = disk_prefix + record.instance.value;
   if (is_blank(record)) return {key, std::nullopt};
-  return {key, encode_disk_record(record)};
+  return {key, encode_record(record)};
 }
 
 std::string instances_at_stop_key(HostId host) {
@@ -79,15 +77,17 @@ HostMaintenance maintenance_of(const election::Catalog& catalog) {
     maintenance.drained[host] = decode_drain(bytes, error).value_or(HostDrain::keep_disks);
   });
   for_hosts(catalog, maintenance_prefix, [&](HostId host, const std::string& bytes) {
-    maintenance.maintenance[host] = decode_maintenance(bytes, error).value_or(MaintenanceRecord{});
+    maintenance.maintenance[host] =
+        decode_record<MaintenanceRecord>(bytes, error).value_or(MaintenanceRecord{});
   });
   const auto move = catalog.entries.find(move_key);
-  if (move != catalog.entries.end()) maintenance.move = decode_move(move->second, error);
+  if (move != catalog.entries.end()) maintenance.move = decode_record<Move>(move->second, error);
   for_hosts(catalog, shutdown_prefix, [&](HostId host, const std::string& bytes) {
-    maintenance.shutdowns[host] = decode_host_shutdown(bytes, error).value_or(HostShutdownRecord{});
+    maintenance.shutdowns[host] =
+        decode_record<HostShutdownRecord>(bytes, error).value_or(HostShutdownRecord{});
   });
   if (const auto all = catalog.entries.find(cluster_shutdown_key); all != catalog.entries.end())
-    maintenance.cluster_shutdown = decode_cluster_shutdown(all->second, error);
+    maintenance.cluster_shutdown = decode_record<ClusterShutdownRecord>(all->second, error);
   return maintenance;
 }
 
@@ -116,6 +116,14 @@ void Desired::update(const election::Catalog& catalog) {
   }
 }
 
+template <class Record>
+std::optional<Record> Desired::decode_entry(const CatalogEntry& entry) {
+  std::string error;
+  auto record = decode_record<Record>(entry.value, error);
+  if (!record) errors_.push_back("catalog entry " + entry.key + ": " + error);
+  return record;
+}
+
 void Desired::update_types(const election::Catalog& catalog) {
   std::map<std::string, std::shared_ptr<const Type>> types;
   for (const CatalogEntry& entry : entries_under(catalog, type_prefix)) {
@@ -141,13 +149,8 @@ void Desired::update_types(const election::Catalog& catalog) {
 void Desired::update_breakers(const election::Catalog& catalog) {
   breakers_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, breaker_prefix)) {
-    std::string error;
-    auto breaker = decode_breaker(entry.value, error);
-    if (!breaker) {
-      errors_.push_back("catalog entry " + entry.key + ": " + error);
-      continue;
-    }
-    breakers_[{breaker->instance, breaker->role}] = std::move(*breaker);
+    if (const auto breaker = decode_entry<CircuitBreaker>(entry))
+      breakers_[{breaker->instance, breaker->role}] = *breaker;
   }
 }
 
@@ -157,10 +160,8 @@ void Desired::update_disk_records(const election::Catalog& catalog) {
   disk_records_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, disk_prefix)) {
     const InstanceName name{entry.name};
-    std::string error;
-    auto record = decode_disk_record(entry.value, error);
+    auto record = decode_entry<DiskRecord>(entry);
     if (!record) {
-      errors_.push_back("catalog entry " + entry.key + ": " + error);
       record.emplace().host.value = ~0U;
       record->local = true;
     }
@@ -173,13 +174,8 @@ void Desired::update_disk_records(const election::Catalog& catalog) {
 void Desired::update_outputs(const election::Catalog& catalog) {
   outputs_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, outputs_prefix)) {
-    std::string error;
-    auto decoded = decode_outputs(entry.value, error);
-    if (!decoded) {
-      errors_.push_back("catalog entry " + entry.key + ": " + error);
-      continue;
-    }
-    outputs_[decoded->resource][decoded->key] = std::move(decoded->outputs);
+    if (auto decoded = decode_entry<RoleOutputs>(entry))
+      outputs_[decoded->resource][decoded->key] = std::move(decoded->outputs);
   }
 }
 
@@ -190,7 +186,7 @@ void Desired::update_resource(const CatalogEntry& entry) {
     unreadable_.insert(name);
   };
   std::string error;
-  auto resource = decode_resource(entry.value, error);
+  auto resource = decode_record<Resource>(entry.value, error);
   if (!resource) return skip("its catalog entry cannot be read: " + error);
   if (resource->name != name) {
     return skip("its catalog entry contains the resource " + resource->name.value);
@@ -209,7 +205,7 @@ void Desired::update_history(const election::Catalog& catalog) {
   history_types_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, history_prefix)) {
     std::string error;
-    const auto revision = decode_revision(entry.value, error);
+    const auto revision = decode_record<Revision>(entry.value, error);
     if (revision) history_types_.insert(revision->resource.type_digest);
   }
 }
@@ -223,10 +219,10 @@ std::vector<ResourceName> Desired::stopped_by_shutdown() const {
   std::vector<ResourceName> names;
   if (!maintenance_.cluster_shutdown) return names;
   for (const auto& [name, revision] : maintenance_.cluster_shutdown->revisions) {
-    const auto found = resources_.find(name);
-    if (found == resources_.end()) continue;
-    const Resource& resource = *found->second.resource;
-    if (resource.ensure == Ensure::stopped && resource.revision == revision) names.push_back(name);
+    const DesiredResource* found = find(name);
+    if (found && found->resource->ensure == Ensure::stopped &&
+        found->resource->revision == revision)
+      names.push_back(name);
   }
   return names;
 }
@@ -237,7 +233,7 @@ std::vector<election::CatalogChange> Desired::cluster_startup_changes() const {
   for (const ResourceName& name : stopped_by_shutdown()) {
     Resource resource = *resources_.at(name).resource;
     resource.ensure = Ensure::running;
-    changes.push_back({resource_key(name), encode_resource(resource)});
+    changes.push_back({resource_key(name), encode_record(resource)});
   }
   return changes;
 }
@@ -249,11 +245,6 @@ void Desired::update_recovered(const election::Catalog& catalog) {
   recovered_ = Recovered{*since, {}};
   for (const CatalogEntry& entry : entries_under(catalog, election::settled_prefix))
     recovered_->settled.insert(ResourceName{entry.name});
-}
-
-std::shared_ptr<const Type> Desired::type(const std::string& digest) const {
-  const auto found = types_.find(digest);
-  return found == types_.end() ? nullptr : found->second;
 }
 
 std::vector<DesiredResource> Desired::list() const {
@@ -274,7 +265,7 @@ StoppedHostRecord stopped_host_record(const election::Catalog& catalog, HostId h
   const auto entry = catalog.entries.find(instances_at_stop_key(host));
   if (entry == catalog.entries.end()) return {};
   std::string error;
-  return decode_stopped_host(entry->second, error).value_or(StoppedHostRecord{});
+  return decode_record<StoppedHostRecord>(entry->second, error).value_or(StoppedHostRecord{});
 }
 
 }  // namespace cierzo

@@ -24,6 +24,7 @@
 
 #include "agent/proto/codec.hpp"
 #include "election/catalog/catalog.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
@@ -74,6 +75,13 @@ struct HostMaintenance {
 };
 [[nodiscard]] HostMaintenance maintenance_of(const election::Catalog& catalog);
 
+// Returns the resource's instance of this name, even if it was scaled in, or null.
+[[nodiscard]] inline const Instance* find_instance_or_surplus(const DesiredResource& desired,
+                                                              const InstanceName& name) {
+  const Instance* found = find_by(desired.instances, &Instance::name, name);
+  return found ? found : find_value(desired.surplus, name);
+}
+
 class Desired {
  public:
   // Updates the state from the catalog, without decoding unchanged resources again. An entry that
@@ -83,7 +91,13 @@ class Desired {
   [[nodiscard]] const std::map<ResourceName, DesiredResource>& resources() const {
     return resources_;
   }
-  [[nodiscard]] std::shared_ptr<const Type> type(const std::string& digest) const;
+  // These two return null if there is none.
+  [[nodiscard]] const DesiredResource* find(const ResourceName& name) const {
+    return find_value(resources_, name);
+  }
+  [[nodiscard]] std::shared_ptr<const Type> type(const std::string& digest) const {
+    return value_or(types_, digest);
+  }
   // Returns the digests of the types that stored revisions need for a rollback.
   [[nodiscard]] const std::set<std::string>& types_of_history() const { return history_types_; }
   [[nodiscard]] const std::vector<std::string>& errors() const { return errors_; }
@@ -113,6 +127,9 @@ class Desired {
   [[nodiscard]] std::vector<DesiredResource> list() const;
 
  private:
+  // Adds to errors() if it fails.
+  template <class Record>
+  [[nodiscard]] std::optional<Record> decode_entry(const CatalogEntry& entry);
   void update_types(const election::Catalog& catalog);
   void update_breakers(const election::Catalog& catalog);
   void update_disk_records(const election::Catalog& catalog);

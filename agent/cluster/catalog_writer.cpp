@@ -5,6 +5,7 @@
 
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/cluster/election_driver.hpp"
+#include "manifests/join.hpp"
 #include "monitor/events/event_sink.hpp"
 
 namespace cierzo {
@@ -77,10 +78,9 @@ void ReplicatedCatalogWriter::change_members(std::vector<election::Member> membe
 }
 
 void ReplicatedCatalogWriter::emit_members() {
-  std::string names;
-  for (const election::Member& member : node_.members().all()) {
-    names += (names.empty() ? "" : ", ") + member.name + (member.voter ? " (voter)" : "");
-  }
+  const std::string names = manifests::join(node_.members().all(), ", ", [](const auto& member) {
+    return member.name + (member.voter ? " (voter)" : "");
+  });
   events_.add("members", host_name_, "cluster membership changed: " + names);
 }
 
@@ -167,18 +167,13 @@ election::WriteId ReplicatedCatalogWriter::add_pending(std::vector<std::string> 
 
 void ReplicatedCatalogWriter::complete(election::WriteId id, WriteOutcome outcome,
                                        const std::string& why) {
-  const auto found = pending_.find(id);
-  if (found == pending_.end()) return;
-  const WriteDone done = std::move(found->second.done);
-  pending_.erase(found);
-  if (done) done(outcome, why);
+  const auto ended = pending_.extract(id);
+  if (ended && ended.mapped().done) ended.mapped().done(outcome, why);
 }
 
 bool ReplicatedCatalogWriter::is_writing_key(const std::string& key) const {
-  return std::any_of(pending_.begin(), pending_.end(), [&](const auto& entry) {
-    const auto& keys = entry.second.keys;
-    return std::find(keys.begin(), keys.end(), key) != keys.end();
-  });
+  return std::ranges::any_of(
+      pending_, [&](const auto& entry) { return std::ranges::count(entry.second.keys, key) > 0; });
 }
 
 }  // namespace cierzo

@@ -11,13 +11,14 @@ CloudState read_clouds(const election::Catalog& catalog, bool& complete) {
   CloudState state;
   std::string error;
   for (const CatalogEntry& entry : entries_under(catalog, cloud_key(""))) {
-    if (auto cloud = decode_cloud(entry.value, error)) state.clouds[entry.name] = std::move(*cloud);
+    if (auto cloud = decode_record<Cloud>(entry.value, error))
+      state.clouds[entry.name] = std::move(*cloud);
   }
   for (const CatalogEntry& entry : entries_under(catalog, cloud_identity_key)) {
-    state.identity = decode_cloud_identity(entry.value, error);
+    state.identity = decode_record<CloudIdentity>(entry.value, error);
   }
   for (const CatalogEntry& entry : entries_under(catalog, launch_key({}))) {
-    auto launch = decode_launch(entry.value, error);
+    auto launch = decode_record<CloudLaunch>(entry.value, error);
     if (launch) state.launches[InstanceName{entry.name}] = std::move(*launch);
   }
   for (const CatalogEntry& entry : entries_under(catalog, cloud_usage_key(""))) {

@@ -59,7 +59,7 @@ std::vector<HostFacts> HostTable::all_hosts() const {
     host.id = member.id;
     host.name = member.name;
     // A resource's pool names hosts without the port.
-    host.address = host_of(endpoint_of(member.address).value_or(member.address));
+    host.address = without_port(member.address);
     if (member.id != self_ && next != others.end()) {
       if (next->id == member.id) copy_host_status(host, *next, executor_.now());
       ++next;

@@ -1,31 +1,23 @@
 #include "agent/cluster/membership.hpp"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 
 #include "agent/config/address.hpp"
 #include "agent/config/host_keys.hpp"
 #include "agent/proto/api.pb.h"
 #include "manifests/join.hpp"
+#include "resources/common/ipv4.hpp"
 
 namespace cierzo {
 namespace {
-
-std::vector<election::Member>::iterator find(std::vector<election::Member>& members,
-                                             const std::string& name) {
-  return std::find_if(members.begin(), members.end(),
-                      [&](const election::Member& member) { return member.name == name; });
-}
 
 void check_address(const std::string& address, std::vector<std::string>& errors) {
   const auto endpoint = endpoint_of(address);
   const std::string host = endpoint ? host_of(*endpoint) : std::string();
   // Digits and dots must form a valid IPv4 address. A typo would pass as a DNS name and make the
   // host unreachable.
-  in_addr parsed{};
   const bool is_number = host.find_first_not_of("0123456789.") == std::string::npos;
-  if (!endpoint || (is_number && inet_pton(AF_INET, host.c_str(), &parsed) != 1))
+  if (!endpoint || (is_number && !parse_ipv4(host)))
     errors.push_back("address: '" + address + "' is not valid; expected ADDRESS[:PORT]");
 }
 
@@ -249,9 +241,8 @@ void retire_key(const api::HostChange& change, election::Member& member, MemberC
 }
 
 void add_voter_warnings(MemberChange& result) {
-  const auto voters = static_cast<std::size_t>(
-      std::count_if(result.members.begin(), result.members.end(),
-                    [](const election::Member& member) { return member.voter; }));
+  const auto voters =
+      static_cast<std::size_t>(std::ranges::count(result.members, true, &election::Member::voter));
   if (voters % 2 == 0)
     result.warnings.push_back(std::to_string(voters) + " voters tolerate no more failures than " +
                               std::to_string(voters - 1) + "; use an odd number of voters");
@@ -275,7 +266,7 @@ RecoveryMembers validate_recovery(const api::RecoverRequest& request,
     result.errors.push_back(name + ": no such host in the cluster");
   };
   for (const std::string& name : request.lost()) {
-    const auto found = find(result.members, name);
+    const auto found = std::ranges::find(result.members, name, &election::Member::name);
     if (found == result.members.end()) {
       unknown(name);
     } else if (name == self) {
@@ -287,7 +278,8 @@ RecoveryMembers validate_recovery(const api::RecoverRequest& request,
   std::vector<std::string> addresses;
   for (const std::string& text : request.addresses()) {
     const std::size_t equals = text.find('=');
-    const auto found = find(result.members, text.substr(0, equals));
+    const auto found =
+        std::ranges::find(result.members, text.substr(0, equals), &election::Member::name);
     if (equals == text.npos) {
       result.errors.push_back("address: '" + text + "' is not valid; expected HOST=ADDRESS[:PORT]");
     } else if (found == result.members.end()) {
@@ -319,7 +311,7 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
   if (change.action() == "add") {
     add(change, result);
   } else {
-    const auto found = find(result.members, change.name());
+    const auto found = std::ranges::find(result.members, change.name(), &election::Member::name);
     if (found == result.members.end()) {
       result.errors.push_back("there is no host named " + change.name());
       result.next = "the cluster's hosts are: " +

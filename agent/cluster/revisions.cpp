@@ -7,8 +7,6 @@
 #include <utility>
 
 #include "agent/cluster/catalog_view.hpp"
-#include "agent/proto/api.pb.h"
-#include "agent/proto/json.hpp"
 #include "resources/model/attribute_table.hpp"
 
 namespace cierzo {
@@ -33,7 +31,7 @@ std::vector<StoredRevision> stored_revisions(const election::Catalog& catalog) {
   std::vector<StoredRevision> all;
   for (const CatalogEntry& entry : entries_under(catalog, history_prefix)) {
     std::string error;
-    const auto revision = decode_revision(entry.value, error);
+    const auto revision = decode_record<Revision>(entry.value, error);
     StoredRevision stored{{}, entry.key, {}, {}, 0, entry.key.size() + entry.value.size()};
     if (revision) {
       stored.time = revision->time;
@@ -52,26 +50,13 @@ std::vector<Revision> history_of(const election::Catalog& catalog, const Resourc
   std::vector<Revision> revisions;
   for (const CatalogEntry& entry : entries_under(catalog, prefix_of(name))) {
     std::string error;
-    if (auto revision = decode_revision(entry.value, error)) {
+    if (auto revision = decode_record<Revision>(entry.value, error)) {
       revisions.push_back(std::move(*revision));
     }
   }
   std::sort(revisions.begin(), revisions.end(),
             [](const Revision& a, const Revision& b) { return a.number > b.number; });
   return revisions;
-}
-
-api::HistoryView history_view(const std::vector<Revision>& revisions) {
-  api::HistoryView view;
-  for (const Revision& one : revisions) {
-    api::RevisionRow& row = *view.add_revisions();
-    row.set_revision(one.number);
-    row.set_time(one.time);
-    row.set_user(one.who);
-    row.set_change(one.what);
-    api::append(*row.mutable_details(), one.details);
-  }
-  return view;
 }
 
 std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
@@ -86,10 +71,10 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
       if (stored.resource == name) newest = std::max(newest, stored.number);
     }
     one.number = one.resource.revision = newest + 1;
-    changes.push_back({resource_key(name), encode_resource(one.resource)});
+    changes.push_back({resource_key(name), encode_record(one.resource)});
     if (one.resource.temporary) continue;
     copy_secrets(Resource{}, one.resource);  // A revision keeps no secrets.
-    changes.push_back({key_of(name, one.number), encode_revision(one)});
+    changes.push_back({key_of(name, one.number), encode_record(one)});
     const std::size_t bytes = changes.back().key.size() + changes.back().value->size();
     all.push_back(
         {one.time, changes.back().key, one.resource.type_digest, name, one.number, bytes});

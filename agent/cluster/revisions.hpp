@@ -17,10 +17,6 @@
 
 namespace cierzo {
 
-namespace api {
-class HistoryView;
-}  // namespace api
-
 // The catalog keys are history/NAME/NUMBER.
 inline constexpr const char* history_prefix = "history/";
 inline constexpr std::size_t revisions_max = 10;               // For each resource.
@@ -29,7 +25,6 @@ inline constexpr std::size_t history_bytes_max = 1024 * 1024;  // In total; the 
 // Returns the readable revisions of the resource, newest first.
 [[nodiscard]] std::vector<Revision> history_of(const election::Catalog& catalog,
                                                const ResourceName& name);
-[[nodiscard]] api::HistoryView history_view(const std::vector<Revision>& revisions);
 
 // Returns the changes that store each resource with a new revision and prune old revisions. The
 // input has the resources with their secrets, and no revision numbers yet.

@@ -41,10 +41,8 @@ std::string encode_api_token(const ApiToken& token) {
 
 std::vector<ApiToken> api_tokens(const election::Catalog& catalog) {
   std::vector<ApiToken> tokens;
-  for (const CatalogEntry& entry : entries_under(catalog, api_token_prefix)) {
-    if (api::TokenRecord record; record.ParseFromString(entry.value))
-      tokens.push_back(token_of_record(record));
-  }
+  for (const auto& [name, record] : records_under<api::TokenRecord>(catalog, api_token_prefix))
+    tokens.push_back(token_of_record(record));
   return tokens;
 }
 

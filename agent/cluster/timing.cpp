@@ -4,6 +4,7 @@
 
 #include "agent/config/keys.hpp"
 #include "agent/proto/api.pb.h"
+#include "resources/common/lookup.hpp"
 
 namespace cierzo {
 namespace {
@@ -14,15 +15,14 @@ constexpr Duration growth_limit_from =
     std::chrono::minutes(1);    // Any increase up to this is allowed.
 constexpr int growth_max = 10;  // The largest factor of an increase beyond that.
 
-// Returns the keys of `timing:` that apply to the whole cluster.
-std::vector<const config::Key*> cluster_keys() {
-  std::vector<const config::Key*> found;
+// Returns the keys of `timing:` that apply to the whole cluster, without that prefix.
+std::vector<std::string> cluster_keys() {
+  std::vector<std::string> names;
   for (const config::Key& key : config::keys()) {
-    if (key.path.starts_with(section) && !key.path.ends_with(per_host_key)) {
-      found.push_back(&key);
-    }
+    if (key.path.starts_with(section) && !key.path.ends_with(per_host_key))
+      names.emplace_back(key.path.substr(section.size()));
   }
-  return found;
+  return names;
 }
 
 // Returns the errors of making this change in a running cluster.
@@ -90,13 +90,10 @@ TimingChange validate_timing(const api::TimingView& request, const election::Tim
   TimingChange result;
   config::Draft draft;
   std::vector<manifests::Diagnostic> diagnostics;
-  const std::vector<const config::Key*> keys = cluster_keys();
-  std::vector<std::string> names;
-  for (const config::Key* key : keys) names.emplace_back(key->path.substr(section.size()));
+  const std::vector<std::string> names = cluster_keys();
   const manifests::Position at{"timing", 0, 0};
   for (const api::SettingRow& setting : request.settings()) {
-    const auto name = std::find(names.begin(), names.end(), setting.key());
-    if (name == names.end()) {
+    if (std::ranges::count(names, setting.key()) == 0) {
       diagnostics.push_back(
           manifests::unknown_name(at, setting.key(), setting.key(), names, "unknown key"));
       continue;
@@ -105,8 +102,8 @@ TimingChange validate_timing(const api::TimingView& request, const election::Tim
     value.kind = manifests::YamlNode::Kind::scalar;
     value.text = setting.value();
     value.at = at;
-    keys[static_cast<std::size_t>(name - names.begin())]->read(
-        draft, config::Field(setting.key(), value, diagnostics));
+    find_by(config::keys(), &config::Key::path, std::string(section) + setting.key())
+        ->read(draft, config::Field(setting.key(), value, diagnostics));
   }
   result.timing = config::timing_of(draft, in_force);
   // A profile does not change the values that describe the hosts, and never lowers `destroy_after`.

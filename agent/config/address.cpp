@@ -1,28 +1,22 @@
 #include "agent/config/address.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
+#include "manifests/ascii.hpp"
+#include "manifests/number.hpp"
 #include "resources/common/ipv4.hpp"
 
 namespace cierzo {
 namespace {
 
 bool is_port(std::string_view text) {
-  int port = -1;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  return error == std::errc{} && end == text.data() + text.size() && port >= 0 && port <= 65535;
-}
-
-bool consists_of(std::string_view text, std::string_view allowed) {
-  return !text.empty() && text.find_first_not_of(allowed) == std::string_view::npos;
+  const int port = manifests::parse_number<int>(text).value_or(-1);
+  return port >= 0 && port <= 65535;
 }
 
 constexpr std::string_view scheme = "tcp://";
 constexpr std::string_view hexadecimal = "0123456789abcdefABCDEF:.";
-constexpr std::string_view name_characters =
-    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
 
 }  // namespace
 
@@ -50,8 +44,8 @@ std::optional<std::string> endpoint_of(std::string_view address) {
 
   if (!port.empty() && !is_port(port)) return std::nullopt;
   const bool known =
-      ipv6 ? consists_of(host, hexadecimal) && host.find(':') != std::string_view::npos
-           : host == "*" || consists_of(host, name_characters);
+      ipv6 ? manifests::consists_of(host, hexadecimal) && host.find(':') != std::string_view::npos
+           : host == "*" || manifests::is_alnum_or(host, ".-_");
   if (!known) return std::nullopt;
   const std::string number = port.empty() ? std::to_string(default_port) : std::string(port);
   const std::string name = ipv6 ? "[" + std::string(host) + "]" : std::string(host);

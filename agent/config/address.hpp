@@ -18,6 +18,11 @@ inline constexpr std::size_t links_max = 8;
 // Returns the endpoint without scheme, port and brackets, such as "10.77.0.11".
 [[nodiscard]] std::string host_of(std::string_view endpoint);
 
+// The same for an address, such as "10.77.0.11:7400".
+[[nodiscard]] inline std::string without_port(const std::string& address) {
+  return host_of(endpoint_of(address).value_or(address));
+}
+
 // Splits "10.77.0.11,10.78.0.11" at its commas. The result has at least one, possibly empty, entry.
 [[nodiscard]] std::vector<std::string> split_addresses(std::string_view list);
 

@@ -12,6 +12,7 @@
 #include "agent/config/host_keys.hpp"
 #include "agent/config/keys.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/common/lookup.hpp"
 
 namespace cierzo {
 namespace {
@@ -44,13 +45,6 @@ std::vector<std::string> names_in(const std::string& prefix) {
   return names;
 }
 
-const Key* find_key(const std::string& path) {
-  for (const Key& key : config::keys()) {
-    if (key.path == path) return &key;
-  }
-  return nullptr;
-}
-
 class TreeReader {
  public:
   TreeReader(Draft& draft, std::vector<Diagnostic>& errors) : draft_(draft), errors_(errors) {}
@@ -69,7 +63,8 @@ class TreeReader {
       // A path of the table, such as "networks[].bridge", is not a valid key in a file. Its reader
       // would write to a list entry that may not exist.
       const bool plain = entry.key.find_first_of(".[") == std::string::npos;
-      if (const Key* key = plain ? find_key(table + entry.key) : nullptr) {
+      if (const Key* key =
+              plain ? find_by(config::keys(), &Key::path, table + entry.key) : nullptr) {
         key->read(draft_, Field(path, entry.value, errors_));
       } else if (path == "http.tokens") {
         errors_.push_back(manifests::error_at(

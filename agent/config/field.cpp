@@ -1,9 +1,9 @@
 // Parses and formats single values of the configuration.
 #include <algorithm>
-#include <charconv>
 #include <sstream>
 
 #include "agent/config/keys.hpp"
+#include "manifests/ascii.hpp"
 #include "manifests/number.hpp"
 #include "resources/common/ipv4.hpp"
 
@@ -11,10 +11,8 @@ namespace cierzo {
 
 bool is_name(std::string_view text) {
   constexpr std::size_t name_max = 63;
-  constexpr const char* allowed =
-      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
-  return !text.empty() && text.size() <= name_max &&
-         text.find_first_not_of(allowed) == std::string::npos && text[0] != '-' && text[0] != '.';
+  return text.size() <= name_max && manifests::is_alnum_or(text, ".-_") && text[0] != '-' &&
+         text[0] != '.';
 }
 
 namespace config {
@@ -23,17 +21,9 @@ namespace {
 using manifests::YamlNode;
 
 std::string shown(const YamlNode& node) {
-  switch (node.kind) {
-    case YamlNode::Kind::null:
-      return "nothing";
-    case YamlNode::Kind::scalar:
-      return "'" + node.text.substr(0, 60) + "'";
-    case YamlNode::Kind::sequence:
-      return "a list";
-    case YamlNode::Kind::mapping:
-      return "a mapping";
-  }
-  return {};
+  if (node.kind == YamlNode::Kind::scalar) return "'" + node.text.substr(0, 60) + "'";
+  if (node.kind == YamlNode::Kind::null) return "nothing";
+  return node.kind == YamlNode::Kind::sequence ? "a list" : "a mapping";
 }
 
 // Splits "2s" or "2 s" into "2" and "s".
@@ -103,11 +93,9 @@ std::optional<std::uint32_t> Field::number(std::uint32_t least, std::uint32_t mo
   const std::string wanted =
       "a whole number from " + std::to_string(least) + " to " + std::to_string(most);
   return parse<std::uint32_t>(wanted, [&](const std::string& given, auto& value) {
-    std::uint32_t number = 0;
-    const auto [end, error] = std::from_chars(given.data(), given.data() + given.size(), number);
-    const bool whole = error == std::errc{} && end == given.data() + given.size() &&
-                       !node_.quoted && (given.size() == 1 || given[0] != '0');
-    if (whole && number >= least && number <= most) value = number;
+    const auto number = manifests::parse_number<std::uint32_t>(given);
+    const bool is_plain = !node_.quoted && (given.size() == 1 || given[0] != '0');
+    if (number && is_plain && *number >= least && *number <= most) value = number;
   });
 }
 

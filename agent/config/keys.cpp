@@ -32,12 +32,7 @@ FenceDevice& fence_of(Draft& draft) {
 // Assigns the value if it was parsed successfully.
 template <class Value, class Target>
 void keep(std::optional<Value> value, Target& target) {
-  if (value) target = std::move(*value);
-}
-
-std::optional<int> count(const Field& field, std::uint32_t least, std::uint32_t most) {
-  const auto number = field.number(least, most);
-  return number ? std::optional(static_cast<int>(*number)) : std::nullopt;
+  if (value) target = static_cast<Target>(std::move(*value));
 }
 
 }  // namespace
@@ -163,7 +158,7 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { d.config.capacity.memory_kib = f.memory_kib(); }},
       {"capacity.cpus", "8 per host CPU that is not reserved",
        "The total number of virtual CPUs that VMs may have on this host.",
-       [](Draft& d, const Field& f) { keep(count(f, 1, cpus_max), d.config.capacity.cpus); }},
+       [](Draft& d, const Field& f) { keep(f.number(1, cpus_max), d.config.capacity.cpus); }},
       {"capacity.reserved_memory",
        "512 MiB or 5% of the memory, whichever is more; 25% below 2 GiB",
        "The memory that is reserved for the host itself. It cannot be combined with "
@@ -173,7 +168,7 @@ const std::vector<Key>& keys() {
        "The number of CPUs that are reserved for the host itself. It cannot be combined with "
        "`capacity.cpus`.",
        [](Draft& d, const Field& f) {
-         keep(count(f, 0, cpus_max), d.config.capacity.reserved_cpus);
+         keep(f.number(0, cpus_max), d.config.capacity.reserved_cpus);
        }},
       {"state", default_state,
        "The directory for this host's votes, its copy of the catalog, the events and the local VM "
@@ -282,11 +277,11 @@ const std::vector<Key>& keys() {
       {"recovery.max_concurrent_starts", "0",
        "The largest number of VMs in the cluster that may be starting or booting at once. 0 means "
        "no limit.",
-       [](Draft& d, const Field& f) { keep(count(f, 0, starts_limit), d.config.starts_max); }},
+       [](Draft& d, const Field& f) { keep(f.number(0, starts_limit), d.config.starts_max); }},
       {"recovery.failover_capacity", "1 with three or more hosts, otherwise 0",
        "The number of host failures for which the other hosts should have free capacity (N+1). "
        "`agentctl status`, `plan` and `apply` warn if they do not.",
-       [](Draft& d, const Field& f) { keep(count(f, 0, failover_hosts_max), d.config.reserve); }},
+       [](Draft& d, const Field& f) { keep(f.number(0, failover_hosts_max), d.config.reserve); }},
       {"recovery.boot_grace_period", "1m",
        "How long the cluster waits for a host to boot after its shutdown or a full-cluster outage. "
        "After that its "

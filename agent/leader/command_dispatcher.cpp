@@ -104,7 +104,7 @@ bool CommandDispatcher::assign_incarnation(const InstanceName& instance, Resume&
   std::vector<election::CatalogChange> changes;
   for (CircuitBreaker& breaker : open) {
     breaker.incarnation = next;
-    changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
+    changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_record(breaker)});
   }
   renewed_[instance] = next;
   deps_.catalog.write(std::move(changes), {});

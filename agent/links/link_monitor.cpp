@@ -4,6 +4,7 @@
 
 #include "agent/config/address.hpp"
 #include "monitor/metrics/prometheus.hpp"
+#include "resources/common/lookup.hpp"
 
 namespace cierzo {
 namespace {
@@ -15,10 +16,6 @@ constexpr Duration link_event_delay = std::chrono::seconds(3);
 // A report may be lost or overtaken, so it is repeated, and expires unless it is.
 constexpr Duration link_report_every = std::chrono::seconds(3);
 constexpr Duration link_report_lasts = std::chrono::seconds(10);
-
-std::string without_port(const std::string& address) {
-  return host_of(endpoint_of(address).value_or(address));
-}
 
 }  // namespace
 
@@ -41,8 +38,7 @@ void LinkMonitor::report_failures(HostId leader, Time now) {
     if (std::count(peer.up.begin(), peer.up.end(), true) == 0) continue;  // The peer is down.
     for (std::uint32_t link = 0; link < peer.up.size(); ++link) {
       if (peer.up[link]) continue;
-      const auto known = before.find({peer.host, link});
-      const Time since = known == before.end() ? now : known->second;
+      const Time since = value_or(before, {peer.host, link}, now);
       failed_since_[{peer.host, link}] = since;
       if (now - since >= link_failure_delay) report.failed.push_back({peer.host, link});
     }

@@ -35,9 +35,22 @@ inline constexpr std::size_t message_parts_max = 500'000;
 // time alone never changes it. Only the reporting host computes it (Report::digest).
 [[nodiscard]] std::string report_digest(const Report& report);
 
-// ---- Catalog entries. The catalog itself treats them as opaque bytes.
-[[nodiscard]] std::string encode_resource(const Resource& resource);
-[[nodiscard]] std::optional<Resource> decode_resource(std::string_view bytes, std::string& error);
+// ---- Records in the catalog, which treats them as opaque bytes, and in the state database
+
+// codec_records.cpp instantiates this for each kind of record.
+template <class Record>
+struct RecordCodec {
+  static std::string encode(const Record& record);
+  static std::optional<Record> decode(std::string_view bytes, std::string& error);
+};
+template <class Record>
+[[nodiscard]] std::string encode_record(const Record& record) {
+  return RecordCodec<Record>::encode(record);
+}
+template <class Record>
+[[nodiscard]] std::optional<Record> decode_record(std::string_view bytes, std::string& error) {
+  return RecordCodec<Record>::decode(bytes, error);
+}
 
 // Type::files
 using TypeFiles = std::map<std::string, std::string>;
@@ -51,9 +64,6 @@ struct StoppedHostRecord {
   bool vacated = false;  // HostFacts::vacated
   bool operator==(const StoppedHostRecord&) const = default;
 };
-[[nodiscard]] std::string encode_stopped_host(const StoppedHostRecord& record);
-[[nodiscard]] std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes,
-                                                                   std::string& error);
 
 // A host that is about to be powered off, or is off. (rule 28)
 struct HostShutdownRecord {
@@ -61,9 +71,6 @@ struct HostShutdownRecord {
   Duration migrate_for{};  // Each leader counts it from when it first sees the record.
   bool operator==(const HostShutdownRecord&) const = default;
 };
-[[nodiscard]] std::string encode_host_shutdown(const HostShutdownRecord& record);
-[[nodiscard]] std::optional<HostShutdownRecord> decode_host_shutdown(std::string_view bytes,
-                                                                     std::string& error);
 
 // What `agentctl cluster shutdown` has stopped, to be started when the cluster is back.
 struct ClusterShutdownRecord {
@@ -72,17 +79,10 @@ struct ClusterShutdownRecord {
   std::map<ResourceName, std::uint32_t> revisions;
   bool operator==(const ClusterShutdownRecord&) const = default;
 };
-[[nodiscard]] std::string encode_cluster_shutdown(const ClusterShutdownRecord& record);
-[[nodiscard]] std::optional<ClusterShutdownRecord> decode_cluster_shutdown(std::string_view bytes,
-                                                                           std::string& error);
 
 // The drain mode of a host.
 [[nodiscard]] std::string encode_drain(HostDrain drain);
 [[nodiscard]] std::optional<HostDrain> decode_drain(std::string_view bytes, std::string& error);
-
-// The move that is in progress to rebalance the cluster.
-[[nodiscard]] std::string encode_move(const Move& move);
-[[nodiscard]] std::optional<Move> decode_move(std::string_view bytes, std::string& error);
 
 // The maintenance of a host or of the whole cluster.
 struct MaintenanceRecord {
@@ -90,9 +90,6 @@ struct MaintenanceRecord {
   Duration left{};                      // Counted from the write. Zero means no end.
   bool operator==(const MaintenanceRecord&) const = default;
 };
-[[nodiscard]] std::string encode_maintenance(const MaintenanceRecord& maintenance);
-[[nodiscard]] std::optional<MaintenanceRecord> decode_maintenance(std::string_view bytes,
-                                                                  std::string& error);
 
 // The last known boot ID of each host. It detects a full-cluster outage.
 struct BootRecord {
@@ -102,8 +99,6 @@ struct BootRecord {
   Duration left{};                  // The rest of the boot grace period.
   bool operator==(const BootRecord&) const = default;
 };
-[[nodiscard]] std::string encode_boots(const BootRecord& record);
-[[nodiscard]] std::optional<BootRecord> decode_boots(std::string_view bytes, std::string& error);
 
 // One entry in the history of a resource (agent/cluster/revisions.hpp).
 struct Revision {
@@ -114,32 +109,5 @@ struct Revision {
   std::vector<std::string> details;  // Difference::details
   Resource resource;                 // Without its secrets.
 };
-[[nodiscard]] std::string encode_revision(const Revision& revision);
-[[nodiscard]] std::optional<Revision> decode_revision(std::string_view bytes, std::string& error);
-
-[[nodiscard]] std::string encode_outputs(const RoleOutputs& record);
-[[nodiscard]] std::optional<RoleOutputs> decode_outputs(std::string_view bytes, std::string& error);
-[[nodiscard]] std::string encode_disk_record(const DiskRecord& record);
-[[nodiscard]] std::optional<DiskRecord> decode_disk_record(std::string_view bytes,
-                                                           std::string& error);
-[[nodiscard]] std::string encode_breaker(const CircuitBreaker& breaker);
-[[nodiscard]] std::optional<CircuitBreaker> decode_breaker(std::string_view bytes,
-                                                           std::string& error);
-
-// The clouds, and the instances in them.
-[[nodiscard]] std::string encode_cloud(const Cloud& cloud);
-[[nodiscard]] std::optional<Cloud> decode_cloud(std::string_view bytes, std::string& error);
-[[nodiscard]] std::string encode_cloud_identity(const CloudIdentity& identity);
-[[nodiscard]] std::optional<CloudIdentity> decode_cloud_identity(std::string_view bytes,
-                                                                 std::string& error);
-[[nodiscard]] std::string encode_launch(const CloudLaunch& launch);
-[[nodiscard]] std::optional<CloudLaunch> decode_launch(std::string_view bytes, std::string& error);
-
-// ---- Records in the state database, outside the catalog
-[[nodiscard]] std::string encode_record(const election::Record& record);
-[[nodiscard]] std::optional<election::Record> decode_record(std::string_view bytes,
-                                                            std::string& error);
-[[nodiscard]] std::string encode_command(const Command& command);
-[[nodiscard]] std::optional<Command> decode_command(std::string_view bytes, std::string& error);
 
 }  // namespace cierzo

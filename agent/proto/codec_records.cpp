@@ -189,118 +189,54 @@ void describe(Table<election::Record>& table) {
                 [](const election::Record& it) { return !it.founding.contains(HostId{}); });
 }
 
+// The message that stores each kind of record. Only the types of these functions are used.
+wire::ResourceRecord stored_as(const Resource&);
+wire::RevisionRecord stored_as(const Revision&);
+wire::StoppedHostRecord stored_as(const StoppedHostRecord&);
+wire::HostShutdownRecord stored_as(const HostShutdownRecord&);
+wire::ClusterShutdownRecord stored_as(const ClusterShutdownRecord&);
+wire::MoveRecord stored_as(const Move&);
+wire::MaintenanceRecord stored_as(const MaintenanceRecord&);
+wire::BootRecord stored_as(const BootRecord&);
+wire::OutputsRecord stored_as(const RoleOutputs&);
+wire::DiskRecord stored_as(const DiskRecord&);
+wire::BreakerRecord stored_as(const CircuitBreaker&);
+wire::CloudRecord stored_as(const Cloud&);
+wire::CloudIdentityRecord stored_as(const CloudIdentity&);
+wire::LaunchRecord stored_as(const CloudLaunch&);
+wire::VoterRecord stored_as(const election::Record&);
+wire::Command stored_as(const Command&);
+
 }  // namespace cierzo::codec
 
 namespace cierzo {
 
-std::string encode_resource(const Resource& resource) {
-  return codec::encode_as<wire::ResourceRecord>(resource);
-}
-std::optional<Resource> decode_resource(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::ResourceRecord, Resource>(bytes, error);
+template <class Record>
+std::string RecordCodec<Record>::encode(const Record& record) {
+  return codec::encode_as<decltype(codec::stored_as(record))>(record);
 }
 
-std::string encode_revision(const Revision& revision) {
-  return codec::encode_as<wire::RevisionRecord>(revision);
-}
-std::optional<Revision> decode_revision(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::RevisionRecord, Revision>(bytes, error);
+template <class Record>
+std::optional<Record> RecordCodec<Record>::decode(std::string_view bytes, std::string& error) {
+  return codec::decode_as<decltype(codec::stored_as(Record{})), Record>(bytes, error);
 }
 
-std::string encode_stopped_host(const StoppedHostRecord& record) {
-  return codec::encode_as<wire::StoppedHostRecord>(record);
-}
-std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::StoppedHostRecord, StoppedHostRecord>(bytes, error);
-}
-
-std::string encode_host_shutdown(const HostShutdownRecord& record) {
-  return codec::encode_as<wire::HostShutdownRecord>(record);
-}
-std::optional<HostShutdownRecord> decode_host_shutdown(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::HostShutdownRecord, HostShutdownRecord>(bytes, error);
-}
-
-std::string encode_cluster_shutdown(const ClusterShutdownRecord& record) {
-  return codec::encode_as<wire::ClusterShutdownRecord>(record);
-}
-std::optional<ClusterShutdownRecord> decode_cluster_shutdown(std::string_view bytes,
-                                                             std::string& error) {
-  return codec::decode_as<wire::ClusterShutdownRecord, ClusterShutdownRecord>(bytes, error);
-}
-
-std::string encode_move(const Move& move) { return codec::encode_as<wire::MoveRecord>(move); }
-std::optional<Move> decode_move(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::MoveRecord, Move>(bytes, error);
-}
-
-std::string encode_maintenance(const MaintenanceRecord& maintenance) {
-  return codec::encode_as<wire::MaintenanceRecord>(maintenance);
-}
-std::optional<MaintenanceRecord> decode_maintenance(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::MaintenanceRecord, MaintenanceRecord>(bytes, error);
-}
-
-std::string encode_boots(const BootRecord& record) {
-  return codec::encode_as<wire::BootRecord>(record);
-}
-std::optional<BootRecord> decode_boots(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::BootRecord, BootRecord>(bytes, error);
-}
-
-std::string encode_outputs(const RoleOutputs& record) {
-  return codec::encode_as<wire::OutputsRecord>(record);
-}
-std::optional<RoleOutputs> decode_outputs(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::OutputsRecord, RoleOutputs>(bytes, error);
-}
-
-std::string encode_disk_record(const DiskRecord& record) {
-  return codec::encode_as<wire::DiskRecord>(record);
-}
-std::optional<DiskRecord> decode_disk_record(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::DiskRecord, DiskRecord>(bytes, error);
-}
-
-std::string encode_breaker(const CircuitBreaker& breaker) {
-  return codec::encode_as<wire::BreakerRecord>(breaker);
-}
-std::optional<CircuitBreaker> decode_breaker(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::BreakerRecord, CircuitBreaker>(bytes, error);
-}
-
-std::string encode_cloud(const Cloud& cloud) { return codec::encode_as<wire::CloudRecord>(cloud); }
-std::optional<Cloud> decode_cloud(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::CloudRecord, Cloud>(bytes, error);
-}
-
-std::string encode_cloud_identity(const CloudIdentity& identity) {
-  return codec::encode_as<wire::CloudIdentityRecord>(identity);
-}
-std::optional<CloudIdentity> decode_cloud_identity(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::CloudIdentityRecord, CloudIdentity>(bytes, error);
-}
-
-std::string encode_launch(const CloudLaunch& launch) {
-  return codec::encode_as<wire::LaunchRecord>(launch);
-}
-std::optional<CloudLaunch> decode_launch(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::LaunchRecord, CloudLaunch>(bytes, error);
-}
-
-std::string encode_record(const election::Record& record) {
-  return codec::encode_as<wire::VoterRecord>(record);
-}
-std::optional<election::Record> decode_record(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::VoterRecord, election::Record>(bytes, error);
-}
-
-std::string encode_command(const Command& command) {
-  return codec::encode_as<wire::Command>(command);
-}
-std::optional<Command> decode_command(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::Command, Command>(bytes, error);
-}
+template struct RecordCodec<Resource>;
+template struct RecordCodec<Revision>;
+template struct RecordCodec<StoppedHostRecord>;
+template struct RecordCodec<HostShutdownRecord>;
+template struct RecordCodec<ClusterShutdownRecord>;
+template struct RecordCodec<Move>;
+template struct RecordCodec<MaintenanceRecord>;
+template struct RecordCodec<BootRecord>;
+template struct RecordCodec<RoleOutputs>;
+template struct RecordCodec<DiskRecord>;
+template struct RecordCodec<CircuitBreaker>;
+template struct RecordCodec<Cloud>;
+template struct RecordCodec<CloudIdentity>;
+template struct RecordCodec<CloudLaunch>;
+template struct RecordCodec<election::Record>;
+template struct RecordCodec<Command>;
 
 std::string encode_type_files(const TypeFiles& files) {
   return codec::encode_as<wire::TypeRecord>(codec::TypeRecord{files});

@@ -11,7 +11,7 @@ namespace cierzo {
 api::ApplyRequest to_request(const Declarations& from) {
   api::ApplyRequest to;
   for (const Resource& resource : from.resources) {
-    to.add_resources()->ParseFromString(encode_resource(resource));
+    to.add_resources()->ParseFromString(encode_record(resource));
   }
   for (const auto& [name, files] : from.types) {
     (*to.mutable_types())[name].ParseFromString(encode_type_files(files));
@@ -31,7 +31,7 @@ api::ApplyRequest to_request(const Declarations& from) {
 std::optional<Declarations> read_declarations(const api::ApplyRequest& from, std::string& error) {
   Declarations to;
   for (const wire::ResourceRecord& record : from.resources()) {
-    auto resource = decode_resource(record.SerializeAsString(), error);
+    auto resource = decode_record<Resource>(record.SerializeAsString(), error);
     if (!resource) return std::nullopt;
     to.resources.push_back(std::move(*resource));
   }

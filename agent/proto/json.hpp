@@ -76,6 +76,13 @@ template <class Enum>
   return word(google::protobuf::GetEnumDescriptor<Enum>(), value);
 }
 
+// Converts an enumerator of the model to that of the API, which has the same ones in the same order
+// from `first` on. Assert the result for the last one.
+template <class Enum>
+[[nodiscard]] constexpr Enum in_same_order(auto value, Enum first) {
+  return static_cast<Enum>(static_cast<int>(first) + static_cast<int>(value));
+}
+
 // Converts between 64-bit integers and the `double` fields that hold them. A number that is
 // negative or above 2^53 is read as 0.
 [[nodiscard]] inline double to_number(std::uint64_t value) { return static_cast<double>(value); }

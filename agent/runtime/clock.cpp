@@ -62,8 +62,8 @@ std::int64_t wall_seconds() {
   return std::chrono::duration_cast<std::chrono::seconds>(since).count();
 }
 
-std::string wall_clock(std::chrono::system_clock::time_point at) {
-  const auto since = std::chrono::floor<std::chrono::milliseconds>(at.time_since_epoch());
+std::string wall_clock(Duration since_1970) {
+  const auto since = std::chrono::floor<std::chrono::milliseconds>(since_1970);
   const auto seconds = std::chrono::floor<std::chrono::seconds>(since);
   const time_t whole = seconds.count();
   tm parts{};
@@ -75,6 +75,6 @@ std::string wall_clock(std::chrono::system_clock::time_point at) {
   return text;
 }
 
-std::string wall_clock() { return wall_clock(std::chrono::system_clock::now()); }
+std::string wall_clock() { return wall_clock(std::chrono::system_clock::now().time_since_epoch()); }
 
 }  // namespace cierzo

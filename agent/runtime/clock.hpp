@@ -41,7 +41,7 @@ class Clock {
 [[nodiscard]] std::int64_t wall_seconds();
 
 // Returns a UTC time such as "2026-03-01T17:04:05.123Z", for display only.
-[[nodiscard]] std::string wall_clock(std::chrono::system_clock::time_point at);
+[[nodiscard]] std::string wall_clock(Duration since_1970);
 [[nodiscard]] std::string wall_clock();
 
 }  // namespace cierzo

@@ -4,9 +4,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <cstddef>
 #include <cstdlib>
+
+#include "manifests/number.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo::systemd {
 namespace {
@@ -14,13 +16,6 @@ namespace {
 std::string_view variable(const char* name) {
   const char* value = std::getenv(name);
   return value == nullptr ? std::string_view() : value;
-}
-
-std::optional<std::int64_t> number(std::string_view text) {
-  std::int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
 }
 
 }  // namespace
@@ -33,18 +28,17 @@ void notify(std::string_view state) {
   path.copy(address.sun_path, path.size());
   if (path[0] == '@') address.sun_path[0] = '\0';  // An abstract socket.
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size());
-  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return;
+  const UniqueFd fd(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  if (!fd) return;
   // Errors are ignored: WATCHDOG is repeated, and systemd times out a start or a stop.
-  (void)::sendto(fd, state.data(), state.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
+  (void)::sendto(fd.get(), state.data(), state.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
                  reinterpret_cast<const sockaddr*>(&address), size);
-  ::close(fd);
 }
 
 std::optional<Duration> watchdog_every() {
-  const auto length = number(variable("WATCHDOG_USEC"));
+  const auto length = manifests::parse_number<std::int64_t>(variable("WATCHDOG_USEC"));
   const std::string_view whose = variable("WATCHDOG_PID");
-  const bool ours = whose.empty() || number(whose) == ::getpid();
+  const bool ours = whose.empty() || manifests::parse_number<pid_t>(whose) == ::getpid();
   if (!length || *length <= 0 || !ours) return std::nullopt;
   return std::chrono::microseconds(*length / 2);
 }

@@ -1,6 +1,7 @@
 #include "agent/store/database.hpp"
 
 #include <SQLiteCpp/SQLiteCpp.h>
+#include <SQLiteCpp/VariadicBind.h>
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -37,12 +38,6 @@ CREATE TABLE unfinished(counter INTEGER, owner INTEGER, number INTEGER, command 
 
 std::string errno_text() { return std::strerror(errno); }
 
-// Formats a stamp as "counter.owner.sequence", so that an administrator can read it.
-std::string text_of(const Stamp& stamp) {
-  return std::to_string(stamp.term.counter) + "." + std::to_string(stamp.term.owner.value) + "." +
-         std::to_string(stamp.sequence);
-}
-
 Stamp stamp_of(const std::string& text) {
   Stamp stamp;
   if (text.empty()) return stamp;
@@ -58,6 +53,24 @@ Stamp stamp_of(const std::string& text) {
 
 // SQLite's integers are signed. The cast keeps all bits.
 std::int64_t bits(std::uint64_t number) { return static_cast<std::int64_t>(number); }
+
+// Runs a statement that returns no rows.
+template <class... Values>
+void execute(SQLite::Database& database, const char* sql, const Values&... values) {
+  SQLite::Statement statement(database, sql);
+  SQLite::bind(statement, values...);
+  statement.exec();
+}
+
+// The same for a statement whose last parameter is a BLOB.
+template <class... Keys>
+void execute_with_blob(SQLite::Database& database, const char* sql, const std::string& blob,
+                       const Keys&... keys) {
+  SQLite::Statement statement(database, sql);
+  SQLite::bind(statement, keys...);
+  statement.bind(static_cast<int>(sizeof...(keys)) + 1, blob.data(), static_cast<int>(blob.size()));
+  statement.exec();
+}
 
 template <class Value>
 Value require(std::optional<Value> value, const std::string& error) {
@@ -125,10 +138,7 @@ bool Database::make(const std::string& directory) {
     ::close(fd);
     SQLite::Database database(fresh, SQLite::OPEN_READWRITE);
     database.exec(tables);
-    SQLite::Statement version(database, "INSERT INTO meta VALUES(?, ?)");
-    version.bind(1, key_schema);
-    version.bind(2, std::to_string(schema_version));
-    version.exec();
+    execute(database, "INSERT INTO meta VALUES(?, ?)", key_schema, std::to_string(schema_version));
   } catch (const SQLite::Exception& error) {
     throw StoreError("cannot create " + fresh + ": " + error.what());
   }
@@ -175,7 +185,7 @@ StoredState Database::read() {
   try {
     state.last_boot = get(key_last_boot);
     if (const std::string record = get(key_record); !record.empty()) {
-      state.durable.record = require(decode_record(record, error), error);
+      state.durable.record = require(decode_record<election::Record>(record, error), error);
     }
     state.durable.catalog.stamp = stamp_of(get(key_catalog_stamp));
     SQLite::Statement entries(database_, "SELECT key, value FROM catalog");
@@ -187,7 +197,7 @@ StoredState Database::read() {
     SQLite::Statement commands(database_, "SELECT command FROM unfinished");
     while (commands.executeStep()) {
       state.unfinished.push_back(
-          require(decode_command(commands.getColumn(0).getString(), error), error));
+          require(decode_record<Command>(commands.getColumn(0).getString(), error), error));
     }
   } catch (const SQLite::Exception& failure) {
     refuse_corrupt(path_, failure.what());
@@ -219,24 +229,16 @@ void Database::write(const Batch& batch) {
   if (batch.persist.record) set(key_record, encode_record(*batch.persist.record));
   if (batch.persist.catalog) write_catalog(*batch.persist.catalog);
   for (const Command& command : batch.received) {
-    SQLite::Statement insert(database_, "INSERT OR REPLACE INTO unfinished VALUES(?, ?, ?, ?)");
-    const std::string bytes = encode_command(command);
-    insert.bind(1, bits(command.id.term.counter));
-    insert.bind(2, command.id.term.owner.value);
-    insert.bind(3, bits(command.id.sequence));
-    insert.bind(4, bytes.data(), static_cast<int>(bytes.size()));
-    insert.exec();
+    const Stamp& id = command.id;
+    execute_with_blob(database_, "INSERT OR REPLACE INTO unfinished VALUES(?, ?, ?, ?)",
+                      encode_record(command), bits(id.term.counter), id.term.owner.value,
+                      bits(id.sequence));
     // The high-water mark never falls, whatever the order of the commands. (rule 17)
-    if (stamp_of(get(key_command_high_water)) < command.id)
-      set(key_command_high_water, text_of(command.id));
+    if (stamp_of(get(key_command_high_water)) < id) set(key_command_high_water, to_string(id));
   }
   for (const Stamp& id : batch.finished) {
-    SQLite::Statement remove(database_,
-                             "DELETE FROM unfinished WHERE counter=? AND owner=? AND number=?");
-    remove.bind(1, bits(id.term.counter));
-    remove.bind(2, id.term.owner.value);
-    remove.bind(3, bits(id.sequence));
-    remove.exec();
+    execute(database_, "DELETE FROM unfinished WHERE counter=? AND owner=? AND number=?",
+            bits(id.term.counter), id.term.owner.value, bits(id.sequence));
   }
 }
 
@@ -244,24 +246,17 @@ void Database::write_catalog(const election::CatalogDelta& delta) {
   if (delta.whole) database_.exec("DELETE FROM catalog");
   for (const election::CatalogChange& change : delta.changes) {
     if (change.value) {
-      SQLite::Statement put(database_, "INSERT OR REPLACE INTO catalog VALUES(?, ?)");
-      put.bind(1, change.key);
-      put.bind(2, change.value->data(), static_cast<int>(change.value->size()));
-      put.exec();
+      execute_with_blob(database_, "INSERT OR REPLACE INTO catalog VALUES(?, ?)", *change.value,
+                        change.key);
     } else {
-      SQLite::Statement remove(database_, "DELETE FROM catalog WHERE key=?");
-      remove.bind(1, change.key);
-      remove.exec();
+      execute(database_, "DELETE FROM catalog WHERE key=?", change.key);
     }
   }
-  set(key_catalog_stamp, text_of(delta.stamp));
+  set(key_catalog_stamp, to_string(delta.stamp));
 }
 
 void Database::set(const char* key, const std::string& value) {
-  SQLite::Statement put(database_, "INSERT OR REPLACE INTO meta VALUES(?, ?)");
-  put.bind(1, key);
-  put.bind(2, value.data(), static_cast<int>(value.size()));
-  put.exec();
+  execute_with_blob(database_, "INSERT OR REPLACE INTO meta VALUES(?, ?)", value, key);
 }
 
 std::string Database::get(const char* key) {

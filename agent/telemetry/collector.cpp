@@ -1,7 +1,6 @@
 #include "agent/telemetry/collector.hpp"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "agent/leader/backup/coordinator.hpp"
@@ -14,21 +13,14 @@ namespace {
 
 double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
-constexpr std::pair<HostState, const char*> host_state_labels[] = {
-    {HostState::online, "online"},
-    {HostState::unreachable, "unreachable"},
-    {HostState::lost, "lost"},
-    {HostState::stopped, "stopped"}};
-
 void add_backups(Exposition& out, const Leader& leader) {
   const auto& histories = leader.backups().records().histories;
   using Value = std::optional<std::int64_t>;
   const auto by_resource = [&](const char* name, const char* help, const auto& value_of) {
     out.family(name, "gauge", help);
     for (const auto& [resource, desired] : leader.desired().resources()) {
-      const auto found = histories.find(resource.value);
-      const Value value = value_of(found == histories.end() ? backup::History() : found->second,
-                                   desired.resource->backup, desired);
+      const Value value =
+          value_of(value_or(histories, resource.value), desired.resource->backup, desired);
       if (value) out.sample(static_cast<double>(*value), {{"resource", resource.value}});
     }
   };
@@ -126,10 +118,13 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   out.process();
   if (!leads) return out.text();
 
-  std::map<HostState, int> hosts;
-  for (const HostFacts& host : hosts_.all_hosts()) ++hosts[host.state];
+  const std::vector<HostFacts> hosts = hosts_.all_hosts();
   out.family("hosts", "gauge", "Hosts by state.");
-  for (const auto& [state, label] : host_state_labels) out.sample(hosts[state], {{"state", label}});
+  for (const HostState state :
+       {HostState::online, HostState::unreachable, HostState::lost, HostState::stopped}) {
+    out.sample(static_cast<double>(std::ranges::count(hosts, state, &HostFacts::state)),
+               {{"state", to_string(state)}});
+  }
   out.gauge("mass_failure_protection",
             "1 if failover is suspended because too many hosts are unreachable.",
             leader->mass_failure().on ? 1 : 0);

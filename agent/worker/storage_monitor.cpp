@@ -28,8 +28,7 @@ std::string strand_of(const std::string& source) {
 }  // namespace
 
 std::string format_wall_time(std::int64_t seconds) {
-  const std::string text =
-      wall_clock(std::chrono::system_clock::time_point(std::chrono::seconds(seconds)));
+  const std::string text = wall_clock(std::chrono::seconds(seconds));
   return text.substr(0, text.find('.')) + "Z";
 }
 
@@ -107,13 +106,9 @@ std::vector<RetainedDisk> StorageMonitor::time_retention(const DiskInventory& di
   timers_.update(timed, pool == PoolAccess::none || pool == PoolAccess::usable,
                  disks.retention_ages, disks.wall_time, executor_.now());
   if (const auto ages = timers_.take_ages_to_store(executor_.now())) {
-    offload<bool>(
-        executor_, "retention ages", purge_deadline,
-        [&storage = storage_, ages] {
-          storage.store_retention_ages(*ages);
-          return true;
-        },
-        [](const std::optional<bool>&) {});
+    executor_.offload(
+        "retention ages", purge_deadline,
+        [&storage = storage_, ages] { storage.store_retention_ages(*ages); }, [](bool) {});
   }
   return timed;
 }
@@ -186,23 +181,20 @@ void StorageMonitor::purge(const InstanceName& instance, const std::string& id,
 // The instance's strand orders the deletion with a restore of the same disk.
 void StorageMonitor::remove(const RetainedDisk& disk, const std::string& why,
                             std::function<void(const Outcome&)> done) {
-  offload<Outcome>(
-      executor_, disk.instance.value, purge_deadline,
+  offload_call(
+      executor_, disk.instance.value, purge_deadline, "the deletion timed out",
       [&storage = storage_, disk] { return storage.purge(disk.instance, disk.id); },
-      lifetime_.bind(
-          [this, disk, why, done = std::move(done)](const std::optional<Outcome>& result) {
-            const Outcome outcome =
-                result.value_or(Outcome{FailureKind::timeout, "the deletion timed out"});
-            if (outcome.ok()) {
-              deleted_.insert(disk.id);
-              std::erase_if(retained_, [&](const RetainedDisk& one) { return one.id == disk.id; });
-              events_.add("disk", disk.instance.value,
-                          "retained " + describe(disk) + " was deleted: " + why);
-              trigger_.report_soon();
-              trigger_.poll_soon();
-            }
-            done(outcome);
-          }));
+      lifetime_.bind([this, disk, why, done = std::move(done)](const Outcome& outcome) {
+        if (outcome.ok()) {
+          deleted_.insert(disk.id);
+          std::erase_if(retained_, [&](const RetainedDisk& one) { return one.id == disk.id; });
+          events_.add("disk", disk.instance.value,
+                      "retained " + describe(disk) + " was deleted: " + why);
+          trigger_.report_soon();
+          trigger_.poll_soon();
+        }
+        done(outcome);
+      }));
 }
 
 std::string StorageMonitor::describe(const RetainedDisk& disk) const {

@@ -44,6 +44,12 @@ struct Stamp {
   auto operator<=>(const Stamp&) const = default;
 };
 
+// Returns "counter.owner.sequence". The state database stores this text.
+[[nodiscard]] inline std::string to_string(const Stamp& stamp) {
+  return std::to_string(stamp.term.counter) + "." + std::to_string(stamp.term.owner.value) + "." +
+         std::to_string(stamp.sequence);
+}
+
 // Identifies one start of an instance's VM. If two VMs exist, the higher one is valid. (rule 16)
 using Incarnation = Stamp;
 

@@ -55,18 +55,21 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       bytes, "message",
       [](std::string_view text, std::string& error) { return decode(text, error); },
       [](const PeerMessage& message) { return encode(message); });
-  check_roundtrip(bytes, "resource", decode_resource, encode_resource);
+  check_roundtrip(bytes, "resource", decode_record<Resource>, encode_record<Resource>);
   check_roundtrip(bytes, "type", decode_type_files, encode_type_files);
-  check_roundtrip(bytes, "stopped", decode_stopped_host, encode_stopped_host);
-  check_roundtrip(bytes, "record", decode_record, encode_record);
-  check_roundtrip(bytes, "command", decode_command, encode_command);
+  check_roundtrip(bytes, "stopped", decode_record<StoppedHostRecord>,
+                  encode_record<StoppedHostRecord>);
+  check_roundtrip(bytes, "record", decode_record<election::Record>,
+                  encode_record<election::Record>);
+  check_roundtrip(bytes, "command", decode_record<Command>, encode_record<Command>);
   check_roundtrip(bytes, "drain", decode_drain, encode_drain);
-  check_roundtrip(bytes, "move", decode_move, encode_move);
-  check_roundtrip(bytes, "maintenance", decode_maintenance, encode_maintenance);
-  check_roundtrip(bytes, "boots", decode_boots, encode_boots);
-  check_roundtrip(bytes, "revision", decode_revision, encode_revision);
-  check_roundtrip(bytes, "outputs", decode_outputs, encode_outputs);
-  check_roundtrip(bytes, "breaker", decode_breaker, encode_breaker);
+  check_roundtrip(bytes, "move", decode_record<Move>, encode_record<Move>);
+  check_roundtrip(bytes, "maintenance", decode_record<MaintenanceRecord>,
+                  encode_record<MaintenanceRecord>);
+  check_roundtrip(bytes, "boots", decode_record<BootRecord>, encode_record<BootRecord>);
+  check_roundtrip(bytes, "revision", decode_record<Revision>, encode_record<Revision>);
+  check_roundtrip(bytes, "outputs", decode_record<RoleOutputs>, encode_record<RoleOutputs>);
+  check_roundtrip(bytes, "breaker", decode_record<CircuitBreaker>, encode_record<CircuitBreaker>);
   check_roundtrip(bytes, "token", decode_token, encode_token);
   check_entry(bytes, "invitation", decode_invitation, encode_invitation);
   const auto as_text = [](const auto& value) { return election::encode(value); };

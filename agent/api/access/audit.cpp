@@ -117,10 +117,8 @@ void list_audit_entries(const Call& call) {
   AuditView view;
   view.set_local_view(call.cluster.active_leader() == nullptr);
   for (const LoggedEvent& entry : call.audit ? call.audit->list({}) : std::vector<LoggedEvent>{}) {
-    using Clock = std::chrono::system_clock;
     AuditRow& row = *view.add_entries();
-    row.set_time(
-        wall_clock(Clock::time_point(std::chrono::duration_cast<Clock::duration>(entry.at))));
+    row.set_time(wall_clock(entry.at));
     row.set_user(entry.kind);
     row.set_source(entry.subject);
     row.set_host(entry.host);

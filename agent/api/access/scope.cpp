@@ -13,10 +13,8 @@ constexpr std::string_view routes_for_any_scope[] = {
 bool has_instance_in_scope(const Call& call, const Leader& leader) {
   const InstanceName name{call.target.name};
   return std::ranges::any_of(leader.desired().resources(), [&](const auto& entry) {
-    const DesiredResource& desired = entry.second;
     return is_in_scope(call.request.identity, entry.first.value) &&
-           (desired.surplus.contains(name) ||
-            std::ranges::count(desired.instances, name, &Instance::name) > 0);
+           find_instance_or_surplus(entry.second, name);
   });
 }
 

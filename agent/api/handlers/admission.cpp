@@ -29,6 +29,22 @@
 namespace cierzo {
 namespace {
 
+// Returns "TYPE.NAME.", which begins the path of a setting.
+std::string path_of(const Resource& resource) {
+  return resource.type + "." + resource.name.value + ".";
+}
+
+// Returns "FILE:LINE:COLUMN: ", or an empty string for a request without a manifest.
+std::string title_place(const Places& places) {
+  return places.title.empty() ? "" : places.title + ": ";
+}
+
+// Returns "; did you mean 'NEAREST'?", or an empty string.
+std::string suggestion(const std::string& name, const std::vector<std::string>& known) {
+  const std::string text = manifests::did_you_mean(name, known);
+  return text.empty() ? "" : "; " + text;
+}
+
 // Adds an error, with its source location, for each address that a guest cannot use.
 void check_addresses(const Resource& resource, const Places& places,
                      const ClusterAddresses& cluster_addresses, std::vector<std::string>& errors) {
@@ -45,8 +61,7 @@ void check_addresses(const Resource& resource, const Places& places,
       const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
       if (why.empty() || (!place.empty() && place == reported)) continue;
       reported = place;
-      errors.push_back(place + resource.type + "." + resource.name.value + "." + role.value + ": " +
-                       slot.address + " " + why);
+      errors.push_back(place + path_of(resource) + role.value + ": " + slot.address + " " + why);
     }
   }
 }
@@ -60,14 +75,12 @@ void check_clouds(const Resource& resource, const Places& places, bool is_restor
   for (const auto& [name, cloud] : state.clouds) names.push_back(name);
   for (const auto& [role, spec] : resource.roles) {
     if (!spec.overflow || state.clouds.contains(spec.overflow->cloud)) continue;
-    const Overflow& overflow = *spec.overflow;
-    const auto near = manifests::nearest(overflow.cloud, names);
+    const std::string& cloud = spec.overflow->cloud;
     (is_restored ? made.warnings : made.errors)
-        .push_back((places.title.empty() ? "" : places.title + ": ") + resource.type + "." +
-                   resource.name.value + "." + role.value + ".overflow.cloud: there is no cloud '" +
-                   overflow.cloud + "'; " +
-                   (near ? "did you mean '" + *near + "'?"
-                         : "add it with: agentctl cloud add " + overflow.cloud));
+        .push_back(
+            title_place(places) + path_of(resource) + role.value +
+            ".overflow.cloud: there is no cloud '" + cloud + "'; " +
+            manifests::did_you_mean(cloud, names, "add it with: agentctl cloud add " + cloud));
   }
 }
 
@@ -78,14 +91,10 @@ void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
   std::vector<std::string> names;
   for (const HostView& host : hosts) names.push_back(host.name);
   for (const std::string& entry : resource.pool) {
-    const bool known = std::any_of(hosts.begin(), hosts.end(), [&](const HostView& host) {
-      return entry == host.name || entry == host.address;
-    });
-    if (known) continue;
-    const auto nearest = manifests::nearest(entry, names);
-    warnings.push_back(resource.type + "." + resource.name.value + ".pool: '" + entry +
-                       "' is not a host of this cluster" +
-                       (nearest ? "; did you mean '" + *nearest + "'?" : ""));
+    if (find_by(hosts, &HostView::name, entry) || find_by(hosts, &HostView::address, entry))
+      continue;
+    warnings.push_back(path_of(resource) + "pool: '" + entry + "' is not a host of this cluster" +
+                       suggestion(entry, names));
   }
 }
 
@@ -104,11 +113,9 @@ void rule_warnings(const DesiredResource& desired,
   for (const auto& [role, spec] : desired.resource->roles) {
     for (const std::string& name : spec.rules.anti_affinity) {
       if (std::find(names.begin(), names.end(), name) != names.end()) continue;
-      const auto nearest = manifests::nearest(name, names);
       warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
                          role.value + ".anti_affinity: '" + name +
-                         "' is not a known role or resource" +
-                         (nearest ? "; did you mean '" + *nearest + "'?" : ""));
+                         "' is not a known role or resource" + suggestion(name, names));
     }
   }
 }
@@ -150,9 +157,8 @@ void image_warnings(const DesiredResource& desired, bool is_new, const std::vect
     if (!difference.empty()) warnings.push_back(difference + "; see: agentctl images");
     std::set<std::string> known;
     if (!is_image_missing(instance, hosts, known)) continue;
-    const auto near = manifests::nearest(instance.image, {known.begin(), known.end()});
     std::string problem = "no eligible host has the image '" + instance.image + "'" +
-                          (near ? "; did you mean '" + *near + "'?" : "");
+                          suggestion(instance.image, {known.begin(), known.end()});
     if (is_new && !desired.resource->imported_from.empty())
       problem = "the first apply copies the original VM's disk to the image " + instance.image;
     for (const HostView& host : hosts) {
@@ -184,14 +190,13 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
         add(lack.text + ", so the role cannot run there");
       }
       for (const Requirement& requirement : instance.requirements) {
-        const auto answer = host.requirements.find(requirement);
-        if (answer ==
-            host.requirements.end()) {  // libvirt needs seconds when it first probes QEMU.
+        const RequirementAnswer* answer = find_value(host.requirements, requirement);
+        if (answer == nullptr) {  // libvirt needs seconds when it first probes QEMU.
           if (StateIndex::answers(host))
             add("has not yet checked what the template needs; for the result, run: agentctl plan "
                 "FILE");
-        } else if (answer->second.verdict == RequirementAnswer::Verdict::warning) {
-          add(answer->second.text);
+        } else if (answer->verdict == RequirementAnswer::Verdict::warning) {
+          add(answer->text);
         }
       }
     }
@@ -230,10 +235,9 @@ void check_disks(const DesiredResource* before, const DesiredResource& after,
                      "start with empty disks");
   }
   for (const std::string& name : instances_losing_disks(*before, after, cluster)) {
-    const auto now = std::ranges::find(after.instances, InstanceName{name}, &Instance::name);
-    const auto was = std::ranges::find(before->instances, InstanceName{name}, &Instance::name);
-    if (now != after.instances.end() && was != before->instances.end() && !now->volumes.empty() &&
-        was->disk == now->disk) {
+    const Instance* now = find_by(after.instances, &Instance::name, InstanceName{name});
+    const Instance* was = find_by(before->instances, &Instance::name, InstanceName{name});
+    if (now && was && !now->volumes.empty() && was->disk == now->disk) {
       errors.push_back(name +
                        ": it has not yet run with all of these volumes, so the new image could "
                        "leave data behind on the root disk. Change the image later, or add "
@@ -267,11 +271,10 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
         "rbd uses those disks, and replicated or local does not. If no host has ever had Ceph, set "
         "replicated or local");
   }
-  const auto places = request.places.find(after.resource->name.value);
+  const std::string place = title_place(value_or(request.places, after.resource->name.value));
   for (ReplicationProblem& problem : find_replication_problems(disks, before, after, cluster)) {
     if (problem.is_error && requested.revision == 0) {
-      const bool has_place = places != request.places.end() && !places->second.title.empty();
-      made.errors.push_back((has_place ? places->second.title + ": " : "") + problem.text);
+      made.errors.push_back(place + problem.text);
     } else {
       made.warnings.push_back(std::move(problem.text));
     }
@@ -280,8 +283,7 @@ void report_disks(const std::vector<RoleDisk>& disks, const DesiredResource* bef
 
 void check_planned(const Declarations& request, const api::ChangeRow& row,
                    std::vector<std::string>& errors) {
-  const auto planned = request.planned.find(row.name());
-  if (planned == request.planned.end() || planned->second == row.before()) return;
+  if (value_or(request.planned, row.name(), row.before()) == row.before()) return;
   errors.push_back(
       row.name() +
       ": the resource has changed since the plan was made; plan again, or see: agentctl history " +
@@ -316,8 +318,7 @@ HostQuestions storage_to_probe(const Declarations& request, const Desired& desir
   }
   std::vector<DesiredResource> requested;
   for (const Resource& resource : request.resources) {
-    const auto sent = types.find(resource.type_digest);
-    const auto type = sent == types.end() ? desired.type(resource.type_digest) : sent->second;
+    const auto type = value_or(types, resource.type_digest, desired.type(resource.type_digest));
     if (type) requested.push_back(make_desired(std::make_shared<const Resource>(resource), type));
   }
   for (const DesiredResource& one : requested) all.push_back(&one);
@@ -353,18 +354,15 @@ Declared declared(const Declarations& request, const Desired& desired,
     }
   }
   for (const Resource& resource : request.resources) {
-    auto type = desired.type(resource.type_digest);
-    if (const auto sent = types.find(resource.type_digest); sent != types.end()) {
-      type = sent->second;
-    }
+    const auto type = value_or(types, resource.type_digest, desired.type(resource.type_digest));
     if (!type) {
       made.errors.push_back(resource.name.value + ": the request does not include the type " +
                             resource.type);
       continue;
     }
     Resource merged = resource;
-    const auto before = known.find(resource.name);
-    const Resource* stored = before == known.end() ? nullptr : before->second.resource.get();
+    const DesiredResource* const was = desired.find(resource.name);
+    const Resource* stored = was ? was->resource.get() : nullptr;
     merged.revision = stored ? stored->revision : 0;
     std::ranges::move(restore_hidden_secrets(merged, stored), std::back_inserter(made.errors));
     fill_secrets(merged, *type, stored, generate_secret);
@@ -374,11 +372,9 @@ Declared declared(const Declarations& request, const Desired& desired,
       choose_remaining_slots(*stored, merged, cluster);
       carry_over_leaving_slots(*stored, merged, *type, taken);
     }
-    const DesiredResource* const was = stored ? &before->second : nullptr;
     const std::vector<RoleDisk> disks = choose_disks(merged, *type, was, cluster);
-    made.resources.push_back(make_desired(
-        std::make_shared<const Resource>(merged), type,
-        before == known.end() ? std::map<RoleKey, Outputs>{} : before->second.outputs));
+    made.resources.push_back(make_desired(std::make_shared<const Resource>(merged), type,
+                                          was ? was->outputs : std::map<RoleKey, Outputs>{}));
     made.changes.push_back(change_of(was, made.resources.back(), cluster));
     report_disks(disks, was, resource, request, cluster, made);
     check_planned(request, made.changes.back(), made.errors);
@@ -406,21 +402,17 @@ Declared declared(const Declarations& request, const Desired& desired,
   }
   std::ranges::move(find_space_shortages(made.resources, cluster), std::back_inserter(made.errors));
   static const Places no_locations;
-  const auto places_of = [&](const ResourceName& name) {
-    const auto found = request.places.find(name.value);
-    return found == request.places.end() ? &no_locations : &found->second;
-  };
   std::map<ResourceName, ConflictCandidate> all;
   for (const auto& [name, resource] : known) all[name] = {resource.resource.get(), nullptr};
   for (const DesiredResource& resource : made.resources) {
     const Resource& changed = *resource.resource;
-    const Places* places = places_of(changed.name);
-    const auto before = known.find(changed.name);
-    if (before != known.end() && before->second.resource->type != changed.type) {
-      made.errors.push_back((places->title.empty() ? "" : places->title + ": ") +
-                            changed.name.value + ": a resource of type " +
-                            before->second.resource->type + " already has this name" +
-                            (before->second.resource->ensure == Ensure::absent
+    const Places* places = find_value(request.places, changed.name.value);
+    if (places == nullptr) places = &no_locations;
+    const DesiredResource* before = desired.find(changed.name);
+    if (before && before->resource->type != changed.type) {
+      made.errors.push_back(title_place(*places) + changed.name.value + ": a resource of type " +
+                            before->resource->type + " already has this name" +
+                            (before->resource->ensure == Ensure::absent
                                  ? " and is being deleted; see: agentctl status "
                                  : "; delete it first: agentctl delete ") +
                             changed.name.value);
@@ -434,13 +426,11 @@ Declared declared(const Declarations& request, const Desired& desired,
   // stopped, that can take hours.
   const StateIndex index(cluster);
   const auto may_run = [&](const ResourceName& name) {
-    const auto before = known.find(name);
-    if (before == known.end()) return false;
-    const DesiredResource& was = before->second;
-    return std::any_of(was.instances.begin(), was.instances.end(),
-                       [&](const Instance& one) { return index.may_run(one.name) != nullptr; }) ||
-           std::any_of(was.surplus.begin(), was.surplus.end(),
-                       [&](const auto& one) { return index.may_run(one.first) != nullptr; });
+    const DesiredResource* was = desired.find(name);
+    const auto runs = [&](const InstanceName& one) { return index.may_run(one) != nullptr; };
+    return was &&
+           (std::ranges::any_of(was->instances, runs, &Instance::name) ||
+            std::ranges::any_of(was->surplus, runs, [](const auto& one) { return one.first; }));
   };
   std::map<ResourceName, const DesiredResource*> expanded;
   for (const auto& [name, resource] : known) expanded[name] = &resource;

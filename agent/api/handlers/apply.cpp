@@ -33,9 +33,8 @@ std::optional<backup::History> end_lineage(Leader& leader, const DesiredResource
   const auto& histories = leader.backups().records().histories;
   const auto found = histories.find(after.resource->name.value);
   if (found == histories.end()) return std::nullopt;
-  const auto before = leader.desired().resources().find(after.resource->name);
-  if (before != leader.desired().resources().end() &&
-      !replaces_backed_up_disks(leader.cluster(), before->second, after, new_disks))
+  const DesiredResource* before = leader.desired().find(after.resource->name);
+  if (before && !replaces_backed_up_disks(leader.cluster(), *before, after, new_disks))
     return std::nullopt;
   backup::History history = found->second;
   history.clear_lineage();
@@ -56,10 +55,9 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
                                        const Desired& desired) {
   std::vector<std::string> errors;
   for (auto& [name, number] : request.rollback) {
-    const auto now = desired.resources().find(ResourceName{name});
-    const bool known = now != desired.resources().end();
+    const DesiredResource* now = desired.find({name});
     const std::vector<Revision> all = history_of(catalog, ResourceName{name});
-    const std::uint32_t current = known         ? now->second.resource->revision
+    const std::uint32_t current = now           ? now->resource->revision
                                   : all.empty() ? 0
                                                 : all.front().number;
     const auto found = std::find_if(all.begin(), all.end(), [&](const Revision& one) {
@@ -77,7 +75,7 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
     }
     number = found->number;
     Resource resource = found->resource;
-    if (known) copy_secrets(*now->second.resource, resource);
+    if (now) copy_secrets(*now->resource, resource);
     const auto type = desired.type(resource.type_digest);
     if (type && lacks_ssh_key(resource, *type)) {
       errors.push_back(name +
@@ -187,9 +185,7 @@ struct Admission {
       return made.errors.push_back(error);
     if (identity.role == Role::admin) return;
     const ResourceName& name = resource.resource->name;
-    const auto stored = desired.resources().find(name);
-    for (const auto& [key, text] : find_host_access(
-             resource, stored == desired.resources().end() ? nullptr : &stored->second, allowed)) {
+    for (const auto& [key, text] : find_host_access(resource, desired.find(name), allowed)) {
       forbidden.push_back(name.value + ": only an admin may use " + text);
     }
   }
@@ -247,9 +243,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
   [[nodiscard]] const char* strand() const {
     return !is_large_ ? nullptr : dry_run_ ? plan_strand : change_strand;
   }
-  std::function<void(Leader&)> then(Step step) {
-    return [self = shared_from_this(), step](Leader& leader) { ((*self).*step)(leader); };
-  }
+  std::function<void(Leader&)> then(Step step) { return std::bind_front(step, shared_from_this()); }
   void later(Step step) {
     call_.executor.after(std::chrono::milliseconds(50), [self = shared_from_this(), step] {
       const Call& call = self->call_;
@@ -322,12 +316,7 @@ class Submission : public std::enable_shared_from_this<Submission> {
   }
 
   void reply(Leader& leader) {
-    const auto json = std::make_shared<std::string>();
-    compute_aside(
-        call_, leader, strand(), give_up_, [view = view_, json] { *json = to_json(*view); },
-        [answer = call_.answer, json](Leader&) {
-          answer({200, std::move(*json)});
-        });
+    reply_aside(call_, leader, strand(), give_up_, [view = view_] { return to_json(*view); });
   }
 
   // The admission is valid only while the stored resources are the ones that it has seen.

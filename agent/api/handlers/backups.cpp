@@ -41,10 +41,9 @@ void answer_pending(const Call& call) {
 const backup::Repository* find_repository(const Call& call, const Leader& leader, std::string name,
                                           const std::string& resource = {}) {
   const auto& all = leader.backups().records().repositories;
-  const auto declared = leader.desired().resources().find({resource});
-  if (name.empty() && declared != leader.desired().resources().end()) {
-    name = declared->second.resource->backup.value_or(BackupPolicy{}).repository;
-  }
+  const DesiredResource* declared = leader.desired().find({resource});
+  if (name.empty() && declared)
+    name = declared->resource->backup.value_or(BackupPolicy{}).repository;
   if (name.empty() && all.size() == 1) name = all.begin()->first;
   if (const auto found = all.find(name); found != all.end()) return &found->second;
   const std::string names = manifests::join(all, ", ", [](const auto& one) { return one.first; });
@@ -58,10 +57,8 @@ const backup::Repository* find_repository(const Call& call, const Leader& leader
 
 const DesiredResource* find_backed_up(const Call& call, const Leader& leader,
                                       const std::string& name) {
-  const auto found = leader.desired().resources().find({name});
-  if (found != leader.desired().resources().end() &&
-      found->second.resource->ensure != Ensure::absent)
-    return &found->second;
+  const DesiredResource* found = leader.desired().find({name});
+  if (found && found->resource->ensure != Ensure::absent) return found;
   call.answer(not_found("there is no resource " + name, "list the resources: agentctl status"));
   return nullptr;
 }
@@ -95,10 +92,8 @@ bool lacks_dry_run(const Call& call, const BackupRequest& request) {
 // the repository, so the next one repeats a failed task. The error names the hosts.
 std::optional<jobs::Status> await_query(const Call& call, Leader& leader, jobs::Task task) {
   std::vector<HostId> hosts = backup_hosts(leader.cluster());
-  if (hosts.empty()) {
-    call.answer(refused("no host with a hypervisor is online", {}, "see: agentctl hosts"));
-    return std::nullopt;
-  }
+  if (hosts.empty())
+    return call.finish(refused("no host with a hypervisor is online", {}, "see: agentctl hosts"));
   // A second attempt to create a repository could leave two.
   hosts.resize(std::min(hosts.size(), task.kind() == jobs::INIT ? 1 : query_hosts_max));
   const std::string id = task.id();
@@ -124,8 +119,7 @@ std::optional<jobs::Status> await_query(const Call& call, Leader& leader, jobs::
 std::optional<jobs::Status> await_success(const Call& call, Leader& leader, jobs::Task task) {
   auto result = await_query(call, leader, std::move(task));
   if (!result || result->state() == jobs::SUCCEEDED) return result;
-  call.answer(refused(result->message(), {}));
-  return std::nullopt;
+  return call.finish(refused(result->message(), {}));
 }
 
 void add_rows(const Leader& leader, const std::string& repository, const jobs::Status& result,
@@ -214,7 +208,7 @@ std::string read_repository(const RepositoryChange& change, const backup::Reposi
 // One host opens or creates the repository. The others must then find it, or their backups fail.
 void add_repository(const Call& call, Leader& leader, const RepositoryChange& change) {
   const auto& all = leader.backups().records().repositories;
-  const backup::Repository* stored = all.contains(change.name()) ? &all.at(change.name()) : nullptr;
+  const backup::Repository* stored = find_value(all, change.name());
   backup::Repository repository;
   if (const std::string error = read_repository(change, stored, repository); !error.empty())
     return call.answer(refused(error, {}));
@@ -275,9 +269,7 @@ std::string whole_resource_hint(const Leader& leader, const std::string& name) {
   if (resources.contains(ResourceName{name})) return {};
   std::string owner = name.substr(0, name.find('/'));
   for (const auto& [resource, desired] : resources) {
-    for (const Instance& instance : desired.instances) {
-      if (instance.name.value == name) owner = resource.value;
-    }
+    if (find_instance(desired, name)) owner = resource.value;
   }
   if (owner.empty() || owner == name) return {};
   return "only whole resources are restored; to get the data of " + name +
@@ -517,9 +509,8 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
         "another cluster made this backup: " + describe_cluster(listed.cluster(), listed.origin()) +
         "; make sure that its VMs no longer run with the same addresses");
   }
-  const auto target = leader.desired().resources().find(resource.name);
-  if (target != leader.desired().resources().end())
-    return restore_into(call, leader, request, source, target->second, listed, answer);
+  if (const DesiredResource* target = leader.desired().find(resource.name))
+    return restore_into(call, leader, request, source, *target, listed, answer);
   if (const Instance* user = find_address_user(leader, source)) {
     return call.answer(refused("the address " + user->address + " is used by " + user->name.value,
                                {}, "give the restored VMs free addresses with --first-address IP"));

@@ -43,6 +43,16 @@ WriteDone answer_when_stored(std::string body, const Answer& answer) {
   };
 }
 
+Call with_disk_event(const Call& call, const std::string& subject, const std::string& message) {
+  Call logged = call;
+  logged.answer = [call, subject, message](const ApiResponse& response) {
+    if (response.status == 200)
+      call.events.add("disk", subject, message + " (requested by " + call.request.user + ")");
+    call.answer(response);
+  };
+  return logged;
+}
+
 void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    const ApplyAnswer& accepted) {
   if (changes.empty()) return call.reply(accepted);

@@ -18,6 +18,10 @@ namespace cierzo::api {
 // Returns a callback that answers with `body` once a write is committed, or else with an error.
 [[nodiscard]] WriteDone answer_when_stored(std::string body, const Answer& answer);
 
+// Returns a copy of the call that emits the event "`message` (requested by USER)" if it succeeds.
+[[nodiscard]] Call with_disk_event(const Call& call, const std::string& subject,
+                                   const std::string& message);
+
 // Writes the changes and then answers with `body`.
 void store_changes(const Call& call, std::vector<election::CatalogChange> changes,
                    std::string body);

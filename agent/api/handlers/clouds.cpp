@@ -128,8 +128,8 @@ std::optional<Cloud> admit_cloud(const Call& call, const ClusterState& cluster,
   } else {
     errors.push_back("there is no driver for the provider '" + name + "'");
   }
-  call.answer(refused("cloud " + request.cloud().name() + " was not stored", std::move(errors)));
-  return std::nullopt;
+  return call.finish(
+      refused("cloud " + request.cloud().name() + " was not stored", std::move(errors)));
 }
 
 }  // namespace
@@ -179,11 +179,11 @@ void add_cloud(const Call& call, Leader& leader, const CloudRequest& request) {
   if (!is_new && stored->second == *cloud) {
     return call.reply(accepted_answer(cloud->name, ChangeKind::unchanged));
   }
-  std::vector<election::CatalogChange> changes = {{cloud_key(cloud->name), encode_cloud(*cloud)}};
+  std::vector<election::CatalogChange> changes = {{cloud_key(cloud->name), encode_record(*cloud)}};
   if (entries_under(call.cluster.committed(), cloud_identity_key).empty()) {
     const CloudIdentity identity{sha256(call.host.random_id()).substr(0, 24),
                                  call.host.cloud_drivers().make_tunnel_key()};
-    changes.push_back({cloud_identity_key, encode_cloud_identity(identity)});
+    changes.push_back({cloud_identity_key, encode_record(identity)});
   }
   write_changes(call, std::move(changes),
                 accepted_answer(cloud->name, is_new ? ChangeKind::created : ChangeKind::changed));

@@ -14,6 +14,7 @@
 #include "resources/common/text.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/resource.hpp"
+#include "resources/model/state_index.hpp"
 #include "resources/reconciler/plan.hpp"
 
 namespace cierzo {
@@ -28,19 +29,8 @@ std::string ago(Time then, Time now) {
 }
 
 const char* word(RunState run) {
-  switch (run) {
-    case RunState::running:
-      return "running";
-    case RunState::paused:
-      return "paused";
-    case RunState::stopping:
-      return "stopping";
-    case RunState::shut_off:
-      return "shut off";
-    case RunState::crashed:
-      return "crashed";
-  }
-  return "";
+  constexpr const char* words[] = {"running", "paused", "stopping", "shut off", "crashed"};
+  return words[static_cast<int>(run)];
 }
 
 class Describer {
@@ -59,19 +49,12 @@ class Describer {
       if (desired.resource->name.value == name_) return resource(desired);
     }
     for (const DesiredResource& desired : cluster_.desired) {
-      for (const Instance& one : desired.instances) {
-        if (one.name.value == name_) return instance(desired, one);
-      }
-      const auto idle = desired.surplus.find(InstanceName{name_});
-      if (idle != desired.surplus.end()) return instance(desired, idle->second);
+      if (const Instance* one = find_instance_or_surplus(desired, {name_}))
+        return instance(desired, *one);
     }
-    for (const HostView& one : cluster_.hosts) {
-      if (one.name == name_) return host(one);
-    }
+    if (const HostView* one = find_by(cluster_.hosts, &HostView::name, name_)) return host(*one);
     // Witnesses are not in the ClusterState.
-    for (const api::HostRow& row : hosts_) {
-      if (row.name() == name_) return host_row(row);
-    }
+    if (const api::HostRow* row = find_row(name_)) return host_row(*row);
     return std::nullopt;
   }
 
@@ -83,8 +66,7 @@ class Describer {
       for (const api::InstanceRow& one : resource.instances()) known.push_back(one.name());
     }
     for (const api::HostRow& row : hosts_) known.push_back(row.name());
-    const auto near = manifests::nearest(name_, known);
-    return near ? "did you mean '" + *near + "'?" : "list the names with: agentctl status";
+    return manifests::did_you_mean(name_, known, "list the names with: agentctl status");
   }
 
  private:
@@ -101,16 +83,8 @@ class Describer {
          counted(failed.count, "time") + ", last " + ago(failed.last, cluster_.now) + ": " +
              failed.error);
   }
-  [[nodiscard]] std::string host_name(HostId id) const {
-    for (const HostView& one : cluster_.hosts) {
-      if (one.id == id) return one.name;
-    }
-    return "host " + std::to_string(id.value);
-  }
-  void show_host(const std::string& name) {
-    for (const api::HostRow& row : hosts_) {
-      if (row.name() == name) *view_.add_hosts() = row;
-    }
+  [[nodiscard]] const api::HostRow* find_row(const std::string& host) const {
+    return find_by(hosts_, &api::HostRow::name, host);
   }
 
   // Adds the instances that match the filter, grouped by resource.
@@ -142,19 +116,19 @@ class Describer {
     for (const InFlight& sent : cluster_.in_flight) {
       if (!wanted(sent.action)) continue;
       fact(sent.action.instance.value, "in progress",
-           to_string(sent.action, host_name(sent.action.on)));
+           to_string(sent.action, index_.host_name(sent.action.on)));
     }
   }
 
   api::DescribeView resource(const DesiredResource& desired) {
     const Resource& it = *desired.resource;
+    const auto is_own = [&](const InstanceName& name) {
+      return find_instance_or_surplus(desired, name) != nullptr;
+    };
     view_.set_kind("resource");
-    show_instances([&](const api::InstanceRow& one) { return is_of(desired, {one.name()}); });
-    if (view_.resources().empty()) {
-      for (const api::ResourceRow& row : resources_) {
-        if (row.name() == it.name.value) *view_.add_resources() = row;
-      }
-    }
+    show_instances([&](const api::InstanceRow& one) { return is_own({one.name()}); });
+    const api::ResourceRow* whole = find_by(resources_, &api::ResourceRow::name, it.name.value);
+    if (whole && view_.resources().empty()) *view_.add_resources() = *whole;
     for (const RoleType& role : desired.type->roles) {
       if (!it.roles.contains(role.name)) continue;
       api::RoleRow& row = *view_.add_roles();
@@ -178,15 +152,9 @@ class Describer {
       fact("", name, value.find('\n') == value.npos ? value : brief(value));
     }
     for (const auto& [name, value] : print_attributes(it, true)) fact("", name, "(secret)");
-    breakers([&](const InstanceName& name) { return is_of(desired, name); }, it.name);
-    commands([&](const Action& action) { return is_of(desired, action.instance); });
+    breakers(is_own, it.name);
+    commands([&](const Action& action) { return is_own(action.instance); });
     return std::move(view_);
-  }
-
-  static bool is_of(const DesiredResource& desired, const InstanceName& name) {
-    return desired.surplus.contains(name) ||
-           std::any_of(desired.instances.begin(), desired.instances.end(),
-                       [&](const Instance& one) { return one.name == name; });
   }
 
   api::DescribeView instance(const DesiredResource& desired, const Instance& it) {
@@ -200,7 +168,8 @@ class Describer {
     for (const Observed& seen : cluster_.observed) {
       if (seen.name != it.name) continue;
       add_vm_facts(desired, it, seen);
-      if (shown.insert(host_name(seen.host)).second) show_host(host_name(seen.host));
+      const api::HostRow* row = find_row(index_.host_name(seen.host));
+      if (row && shown.insert(row->name()).second) *view_.add_hosts() = *row;
     }
     for (const HostView& on : cluster_.hosts) {
       for (const Replica& replica : on.replicas) {
@@ -219,7 +188,7 @@ class Describer {
 
   // Adds the facts about the instance's VM or disk on one host. Several hosts may have one.
   void add_vm_facts(const DesiredResource& desired, const Instance& it, const Observed& seen) {
-    const std::string on = "on " + host_name(seen.host);
+    const std::string on = "on " + index_.host_name(seen.host);
     const bool there = seen.presence == Presence::present;
     if (seen.presence == Presence::unknown) {
       fact(on, "VM", "unknown (no recent report from the host)");
@@ -246,8 +215,7 @@ class Describer {
     failure(on, "network", seen.configure);
     if (!there) return;
     for (const RoleName& name : it.roles) {
-      const auto role = seen.roles.find(name);
-      if (role != seen.roles.end()) add_role_facts(desired, name, role->second);
+      if (const auto* role = find_value(seen.roles, name)) add_role_facts(desired, name, *role);
     }
   }
 
@@ -283,9 +251,7 @@ class Describer {
 
   api::DescribeView host(const HostView& it) {
     view_.set_kind("host");
-    for (const api::HostRow& row : hosts_) {
-      if (row.name() == it.name) host_row(row);
-    }
+    if (const api::HostRow* row = find_row(it.name)) host_row(*row);
     if (it.state == HostState::lost && !it.confirmed_lost) {
       view_.add_hints("if the host is powered off, run: agentctl confirm-lost " + it.name);
     }
@@ -322,6 +288,7 @@ class Describer {
 
   const std::string name_;
   const ClusterState cluster_;
+  const StateIndex index_{cluster_};
   const std::vector<api::ResourceRow> resources_;
   const std::vector<api::HostRow> hosts_;
   api::DescribeView view_;

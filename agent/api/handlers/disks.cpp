@@ -100,13 +100,8 @@ void record_decision(const Call& call, const DiskRequest& request, const DiskDec
   }
   const ApplyAnswer accepted = answer_of(name.value, change, decision.text);
   if (request.dry_run()) return call.reply(accepted);
-  const std::string message = decision.text + " (requested by " + call.request.user + ")";
-  Call logged = call;
-  logged.answer = [call, name, message](const ApiResponse& response) {
-    if (response.status == 200) call.events.add("disk", name.value, message);
-    call.answer(response);
-  };
-  write_changes(logged, {store_disk_record(decision.record)}, accepted);
+  write_changes(with_disk_event(call, name.value, decision.text),
+                {store_disk_record(decision.record)}, accepted);
 }
 
 }  // namespace
@@ -140,6 +135,7 @@ void list_disks(const Call& call, Leader& leader) {
     row.set_expires_at(format_wall_time(disk->expires_at));
     row.set_reason(disk->reason);
     if (disk->switched) row.set_reason_code(DiskReason::switched);
+    if (disk->outdated_replica) row.set_reason_code(DiskReason::outdated_replica);
     row.set_restoring(is_restoring(cluster, *disk));
   }
   add_replicas(cluster, call.cluster.hosts(), view);
@@ -175,24 +171,20 @@ void promote_disk(const Call& call, Leader& leader, const DiskRequest& request) 
 std::optional<InstanceHost> locate_retained_disk(const Call& call, Leader& leader) {
   const auto asked = read_body<DiskRequest>(call);
   if (!asked) return std::nullopt;
-  const auto finish = [&call](const ApiResponse& response) {
-    call.answer(response);
-    return std::nullopt;
-  };
   const ClusterState cluster = leader.cluster();
   for (const HostView& host : cluster.hosts) {
     const RetainedDisk* disk = find_retained(&host, asked->id());
     if (disk == nullptr || disk->instance.value != asked->instance()) continue;
     if (is_restoring(cluster, *disk)) {
-      return finish(refused("disk " + disk->id + " is being restored", {}));
+      return call.finish(refused("disk " + disk->id + " is being restored", {}));
     }
-    if (asked->dry_run()) return finish(purged(*asked));
+    if (asked->dry_run()) return call.finish(purged(*asked));
     for (const HostFacts& facts : call.cluster.hosts()) {
       if (facts.id == host.id) return InstanceHost{asked->instance(), facts};
     }
   }
-  return finish(not_found(asked->instance() + " has no retained disk " + asked->id(),
-                          "list its disks with: agentctl disk list " + asked->instance()));
+  return call.finish(not_found(asked->instance() + " has no retained disk " + asked->id(),
+                               "list its disks with: agentctl disk list " + asked->instance()));
 }
 
 }  // namespace cierzo::api

@@ -29,11 +29,9 @@ EventsView list_events(const Call& call, const std::string& about) {
   view.set_source(call.events.source());
   view.set_last(to_number(call.events.last()));
   for (const LoggedEvent& event : call.events.list(wanted)) {
-    using Clock = std::chrono::system_clock;
     EventRow& row = *view.add_events();
     row.set_sequence(to_number(event.sequence));
-    row.set_time(
-        wall_clock(Clock::time_point(std::chrono::duration_cast<Clock::duration>(event.at))));
+    row.set_time(wall_clock(event.at));
     row.set_host(event.host);
     row.set_kind(event.kind);
     row.set_subject(event.subject);

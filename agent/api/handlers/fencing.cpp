@@ -5,9 +5,9 @@
 
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/proto/codec.hpp"
-#include "manifests/nearest.hpp"
 #include "resources/reconciler/steps/host_shutdown.hpp"
 
 namespace cierzo::api {
@@ -23,15 +23,11 @@ struct Confirmed {
 
 Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostFacts>& hosts) {
   Confirmed made;
-  std::vector<std::string> known;
-  for (const HostFacts& host : hosts) known.push_back(host.name);
   if (names.empty()) made.errors.push_back("no host was given");
   for (const std::string& name : names) {
     const auto host = std::ranges::find(hosts, name, &HostFacts::name);
     if (host == hosts.end()) {
-      const auto near = manifests::nearest(name, known);
-      made.errors.push_back(name + " is not a host of this cluster" +
-                            (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
+      made.errors.push_back(name + " is not a host of this cluster; " + suggest_host(name, hosts));
       continue;
     }
     if (host->state == cierzo::HostState::online || host->returning) {
@@ -98,7 +94,7 @@ void record_stopped_host(const Call& call, HostId host, const std::string& run) 
   // The host is reachable, so its fencing record is void. If it stayed, it would cancel this one.
   write_changes(call,
                 {{election::stopped_key(host), run},
-                 {instances_at_stop_key(host), encode_stopped_host(record)},
+                 {instances_at_stop_key(host), encode_record(record)},
                  {election::lost_key(host), std::nullopt}},
                 accepted_answer());
 }

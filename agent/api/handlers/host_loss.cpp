@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "agent/api/route_table.hpp"
+#include "agent/api/views/hosts_view.hpp"
 #include "manifests/join.hpp"
-#include "manifests/nearest.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/desired/bounds.hpp"
 #include "resources/reconciler/mass_failure.hpp"
@@ -11,22 +11,10 @@
 namespace cierzo::api {
 namespace {
 
-LossEffect::Value loss_effect_of(cierzo::LossEffect::Kind kind) {
-  using Kind = cierzo::LossEffect::Kind;
-  switch (kind) {
-    case Kind::restart:
-      return LossEffect::restart;
-    case Kind::replace:
-      return LossEffect::replace;
-    case Kind::no_host:
-      return LossEffect::no_host;
-    case Kind::unavailable:
-      return LossEffect::unavailable;
-    case Kind::degraded:
-      return LossEffect::degraded;
-  }
-  return LossEffect::unknown;
+constexpr LossEffect::Value loss_effect_of(cierzo::LossEffect::Kind kind) {
+  return in_same_order(kind, LossEffect::restart);
 }
+static_assert(loss_effect_of(cierzo::LossEffect::Kind::degraded) == LossEffect::Value_MAX);
 
 // Adds what would keep the leader from failing over at all.
 void add_failover_obstacles(const Call& call, const ClusterState& cluster,
@@ -76,8 +64,7 @@ LossView with_loss_effects(LossView view, const ClusterState& cluster,
 
 void preview_host_loss(const Call& call, Leader& leader, const LossRequest& request) {
   const std::vector<HostFacts> hosts = call.cluster.hosts();
-  std::vector<std::string> known, errors;
-  for (const HostFacts& host : hosts) known.push_back(host.name);
+  std::vector<std::string> errors;
   LossView view;
   std::set<HostId> lost;
   for (const std::string& name : request.hosts()) {
@@ -85,23 +72,16 @@ void preview_host_loss(const Call& call, Leader& leader, const LossRequest& requ
       if (lost.insert(host->id).second) view.add_hosts(name);
       continue;
     }
-    const auto near = manifests::nearest(name, known);
-    errors.push_back(name + " is not a host of this cluster" +
-                     (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
+    errors.push_back(name + " is not a host of this cluster; " + suggest_host(name, hosts));
   }
   if (request.hosts().empty()) errors.emplace_back("no host was given");
   if (!errors.empty())
     return call.answer(refused("the loss cannot be simulated", std::move(errors)));
   const auto cluster = std::make_shared<const ClusterState>(leader.cluster());
   add_failover_obstacles(call, *cluster, lost, view);
-  const auto json = std::make_shared<std::string>();
-  compute_aside(
-      call, leader, is_large_cluster(*cluster) ? plan_strand : nullptr,
-      call.executor.now() + planning_limit,
-      [=] { *json = to_json(with_loss_effects(view, *cluster, lost)); },
-      [answer = call.answer, json](Leader&) {
-        answer({200, std::move(*json)});
-      });
+  reply_aside(call, leader, is_large_cluster(*cluster) ? plan_strand : nullptr,
+              call.executor.now() + planning_limit,
+              [=] { return to_json(with_loss_effects(view, *cluster, lost)); });
 }
 
 }  // namespace cierzo::api

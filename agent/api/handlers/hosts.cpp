@@ -8,23 +8,13 @@
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/proto/codec.hpp"
-#include "manifests/nearest.hpp"
 #include "resources/reconciler/rebalance.hpp"
 
 namespace cierzo::api {
 namespace {
 
 ApiResponse no_host(const std::vector<HostFacts>& hosts, const std::string& name) {
-  std::vector<std::string> known;
-  for (const HostFacts& host : hosts) known.push_back(host.name);
-  const auto near = manifests::nearest(name, known);
-  return not_found("there is no host " + name,
-                   near ? "did you mean '" + *near + "'?" : "see: agentctl hosts");
-}
-
-const HostFacts* find(const std::vector<HostFacts>& hosts, const std::string& name) {
-  const auto found = std::ranges::find(hosts, name, &HostFacts::name);
-  return found == hosts.end() ? nullptr : &*found;
+  return not_found("there is no host " + name, suggest_host(name, hosts));
 }
 
 // Returns the first online voter, preferring one that is neither drained nor in maintenance.
@@ -46,7 +36,7 @@ const HostFacts* successor_of(const std::vector<HostFacts>& hosts, const electio
 
 void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   const std::vector<HostFacts> hosts = call.cluster.hosts();
-  const HostFacts* host = find(hosts, request.host());
+  const HostFacts* host = find_by(hosts, &HostFacts::name, request.host());
   if (!host) return call.answer(no_host(hosts, request.host()));
   ClusterState cluster = leader.cluster();
   const auto there = std::ranges::find(cluster.hosts, host->id, &HostView::id);
@@ -102,7 +92,8 @@ void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest&
 
 void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest& request) {
   const std::vector<HostFacts> hosts = call.cluster.hosts();
-  const HostFacts* host = request.host().empty() ? nullptr : find(hosts, request.host());
+  const HostFacts* host =
+      request.host().empty() ? nullptr : find_by(hosts, &HostFacts::name, request.host());
   if (!host && !request.host().empty()) return call.answer(no_host(hosts, request.host()));
   const HostId id = host ? host->id : HostId{};
   const auto& under = leader.desired().maintenance().maintenance;
@@ -130,7 +121,7 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
   }
   if (host && host->state != cierzo::HostState::lost)
     record.instances = leader.possible_instances(id);
-  write_changes(call, {{maintenance_key(id), encode_maintenance(record)}}, accepted);
+  write_changes(call, {{maintenance_key(id), encode_record(record)}}, accepted);
 }
 
 // Answers first, because this host cannot answer as the leader afterwards.
@@ -139,7 +130,7 @@ void hand_over_leadership(const Call& call, Leader& leader, const HandOverReques
   const std::vector<HostFacts> hosts = call.cluster.hosts();
   const election::Members members = call.cluster.members();
   const HostId self = call.host.config().self;
-  const HostFacts* to = find(hosts, wanted);
+  const HostFacts* to = find_by(hosts, &HostFacts::name, wanted);
   if (wanted.empty()) {
     to = successor_of(hosts, members, leader.desired().maintenance(), self);
     if (!to) return call.answer(refused("no other voter is online", {}, "see: agentctl hosts"));

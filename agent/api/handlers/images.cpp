@@ -12,22 +12,13 @@
 namespace cierzo::api {
 namespace {
 
-ImageRow row_of(const std::string& image, const HostView& host, const std::string& difference) {
-  ImageRow row;
-  row.set_image(image);
-  row.set_host(host.name);
-  const auto content = host.contents.find(image);
-  if (content == host.contents.end()) {
-    row.set_reason("checksum pending");
-    return row;
-  }
-  row.set_bytes(to_number(bytes_of(content->second)));
-  const auto& files = content->second.files;
+void describe_image(ImageRow& row, const ImageContent* content, const std::string& difference) {
+  if (content == nullptr) return row.set_reason("checksum pending");
+  row.set_bytes(to_number(bytes_of(*content)));
+  const auto& files = content->files;
   if (!files.empty())
-    row.set_sha256(files.size() == 1 ? files.front().sha256 : digest_of(content->second));
-  row.set_reason(content->second.problem.empty() ? difference
-                                                 : "cannot be copied: " + content->second.problem);
-  return row;
+    row.set_sha256(files.size() == 1 ? files.front().sha256 : digest_of(*content));
+  row.set_reason(content->problem.empty() ? difference : "cannot be copied: " + content->problem);
 }
 
 // The catalog keeps the claim of each imported or built image. It may outlast the image.
@@ -35,8 +26,7 @@ std::string image_claim_key(const std::string& image) { return "image/" + image;
 
 ImageClaim stored_claim(const election::Catalog& catalog, const std::string& image) {
   ImageClaim claim;
-  const auto found = catalog.entries.find(image_claim_key(image));
-  if (found != catalog.entries.end() && !claim.ParseFromString(found->second)) claim.Clear();
+  if (!claim.ParseFromString(value_or(catalog.entries, image_claim_key(image)))) claim.Clear();
   return claim;
 }
 
@@ -70,25 +60,27 @@ void list_images(const Call& call, Leader& leader) {
   ImagesView view;
   std::map<std::string, std::string> differences;
   for (const HostView& host : cluster.hosts) {
+    const auto add_row = [&](const std::string& image) -> ImageRow& {
+      ImageRow& row = *view.add_images();
+      row.set_image(image);
+      row.set_host(host.name);
+      return row;
+    };
     for (const auto& [image, digest] : host.images) {
       if (image.starts_with('/')) continue;
       const auto [known, added] = differences.try_emplace(image);
       if (added) known->second = image_difference(cluster.hosts, image);
-      *view.add_images() = row_of(image, host, known->second);
+      describe_image(add_row(image), find_value(host.contents, image), known->second);
     }
     for (const auto& [image, content] : host.contents) {
       if (host.images.contains(image)) continue;
-      ImageRow& row = *view.add_images();
-      row.set_image(image);
-      row.set_host(host.name);
+      ImageRow& row = add_row(image);
       row.set_reason("cannot be used: " + content.problem);
       row.set_unusable(true);
     }
     for (const ImageCopy& copy : host.copies) {
       if (host.images.contains(copy.image)) continue;
-      ImageRow& row = *view.add_images();
-      row.set_image(copy.image);
-      row.set_host(host.name);
+      ImageRow& row = add_row(copy.image);
       row.set_bytes(to_number(copy.bytes));
       row.set_reason(describe_copy(copy, leader.host_name(copy.from)));
     }

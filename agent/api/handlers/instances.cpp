@@ -30,10 +30,6 @@ std::optional<HostId> host_of(const InstanceStatus& instance, const ClusterState
 }
 
 std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool must_run) {
-  const auto refuse = [&call](const ApiResponse& response) {
-    call.answer(response);
-    return std::nullopt;
-  };
   const std::string& name = call.target.name;
   std::optional<InstanceStatus> found;
   std::vector<std::string> names;
@@ -44,10 +40,9 @@ std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool 
     }
   }
   if (!found) {
-    const auto near = manifests::nearest(name, names);
-    return refuse(not_found(
+    return call.finish(not_found(
         "there is no instance " + name,
-        near ? "did you mean '" + *near + "'?" : "list the instances with: agentctl status"));
+        manifests::did_you_mean(name, names, "list the instances with: agentctl status")));
   }
   using State = cierzo::InstanceState;
   const State state = found->state;
@@ -56,13 +51,14 @@ std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool 
                     state == State::unknown;
   if (!where || (must_run && down)) {
     const std::string& reason = found->reason.text;
-    return refuse(refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason),
-                          {}, "see: agentctl describe " + name));
+    return call.finish(
+        refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason), {},
+                "see: agentctl describe " + name));
   }
   for (const HostFacts& host : call.cluster.hosts()) {
     if (host.id == *where) return InstanceHost{name, host};
   }
-  return refuse(refused("the host of " + name + " is no longer a member of the cluster", {}));
+  return call.finish(refused("the host of " + name + " is no longer a member of the cluster", {}));
 }
 
 }  // namespace

@@ -32,10 +32,6 @@ std::vector<MemberRow> rows(const election::Members& members) {
   return all;
 }
 
-std::string expiry(std::int64_t seconds) {
-  return wall_clock(std::chrono::system_clock::time_point(std::chrono::seconds(seconds)));
-}
-
 // Returns a callback that calls `then` once a write is committed, or else answers with an error.
 WriteDone when_committed(const Call& call, std::function<void()> then) {
   return
@@ -54,7 +50,7 @@ void revoke_invitations(const Call& call, const std::string& name) {
     const auto open = decode_invitation(catalog.entries.at(invitation_key(key)));
     if (!open || !open->key.empty() || (!name.empty() && open->name != name)) continue;
     view.add_revoked("for " + (open->name.empty() ? "any host" : open->name) + ", valid until " +
-                     expiry(open->expires));
+                     wall_clock(std::chrono::seconds(open->expires)));
     changes.push_back({invitation_key(key), std::nullopt});
   }
   if (changes.empty()) return call.reply(view);
@@ -72,26 +68,20 @@ JoinView cluster_settings(const Config& own, const election::Timing& timing) {
     row.set_gateway(network.gateway);
     append(*row.mutable_dns(), network.dns);
   }
+  const auto add = [&view](const std::string& key, const std::string& value) {
+    *view.add_settings() = setting_row(key, value);
+  };
   const auto in_force = timing_rows(timing), usual = timing_rows(election::default_timing());
   for (std::size_t i = 0; i < in_force.size(); ++i) {
-    if (in_force[i].value() == usual[i].value()) continue;
-    *view.add_settings() = setting_row("timing." + in_force[i].key(), in_force[i].value());
+    if (in_force[i].value() != usual[i].value())
+      add("timing." + in_force[i].key(), in_force[i].value());
   }
-  if (own.mass_failure_share != Config().mass_failure_share) {
-    *view.add_settings() =
-        setting_row("recovery.mass_failure_threshold", config::percent(own.mass_failure_share));
-  }
-  if (own.starts_max != 0) {
-    *view.add_settings() =
-        setting_row("recovery.max_concurrent_starts", std::to_string(own.starts_max));
-  }
-  if (own.reserve) {
-    *view.add_settings() = setting_row("recovery.failover_capacity", std::to_string(*own.reserve));
-  }
-  if (own.boot_grace_period != Config().boot_grace_period) {
-    *view.add_settings() =
-        setting_row("recovery.boot_grace_period", config::length(own.boot_grace_period));
-  }
+  if (own.mass_failure_share != Config().mass_failure_share)
+    add("recovery.mass_failure_threshold", config::percent(own.mass_failure_share));
+  if (own.starts_max != 0) add("recovery.max_concurrent_starts", std::to_string(own.starts_max));
+  if (own.reserve) add("recovery.failover_capacity", std::to_string(*own.reserve));
+  if (own.boot_grace_period != Config().boot_grace_period)
+    add("recovery.boot_grace_period", config::length(own.boot_grace_period));
   return view;
 }
 
@@ -108,11 +98,8 @@ void invite_host(const Call& call, const InviteRequest& request) {
     errors.emplace_back("ttl: must be between 1 second and 7 days");
   }
   const election::Members members = call.cluster.members();
-  for (const election::Member& member : members.all()) {
-    if (!request.name().empty() && member.name == request.name()) {
-      errors.push_back("a host named " + request.name() + " already exists");
-    }
-  }
+  if (!request.name().empty() && find_by(members.all(), &election::Member::name, request.name()))
+    errors.push_back("a host named " + request.name() + " already exists");
   const std::int64_t now = call.host.wall_seconds();
   const Invitations known = invitations(call.cluster.committed(), now);
   if (known.open.size() >= invitations_max) {
@@ -122,7 +109,7 @@ void invite_host(const Call& call, const InviteRequest& request) {
   if (!errors.empty()) return call.answer(refused("no invitation was created", std::move(errors)));
   InviteView view;
   const Invitation invitation{now + request.seconds(), request.name(), {}, false};
-  view.set_expires(expiry(invitation.expires));
+  view.set_expires(wall_clock(std::chrono::seconds(invitation.expires)));
   // Only voters store the catalog, so only they know the invitation.
   for (MemberRow& row : rows(members)) {
     if (row.voter()) *view.add_members() = std::move(row);

@@ -35,10 +35,9 @@ const DesiredResource* find_lab(const Call& call, const Leader& leader) {
 ApiResponse no_seat(const Resource& lab, const std::string& seat) {
   std::vector<std::string> users;
   for (const Seat& one : seats_of(lab)) users.push_back(one.user);
-  const auto near = manifests::nearest(seat, users);
   return not_found(
       lab.name.value + " has no seat " + seat,
-      near ? "did you mean '" + *near + "'?" : "its seats are: " + manifests::join(users, ", "));
+      manifests::did_you_mean(seat, users, "its seats are: " + manifests::join(users, ", ")));
 }
 
 std::vector<SeatCapacity> capacity_of(const ClusterState& cluster,
@@ -66,14 +65,14 @@ void admit_labs(Declarations& request, const Desired& desired, std::int64_t now,
       warnings.push_back(subject + ": " + expired +
                          ", so it is stopped; to run it, change expires");
     }
-    const auto stored = desired.resources().find(lab.name);
-    if (stored == desired.resources().end()) continue;
-    const std::string renaming = find_renaming(*stored->second.resource, lab);
+    const DesiredResource* stored = desired.find(lab.name);
+    if (stored == nullptr) continue;
+    const std::string renaming = find_renaming(*stored->resource, lab);
     if (!renaming.empty() && !request.new_disks) {
       errors.push_back(subject + ": " + renaming +
                        ". Keep the old names, or add --new-disks to start with empty disks");
     }
-    const std::string error = keep_seat_addresses(*stored->second.resource, lab);
+    const std::string error = keep_seat_addresses(*stored->resource, lab);
     if (!error.empty()) errors.push_back(subject + ".ips: " + error);
   }
 }
@@ -146,16 +145,9 @@ void reset_seats(const Call& call, Leader& leader, const SeatResetRequest& reque
     row.add_effects(decision.text);
     changes.push_back(store_disk_record(decision.record));
   }
-  Call logged = call;
-  logged.answer = [call, names = manifests::join(seats, ", ")](const ApiResponse& response) {
-    if (response.status == 200) {
-      call.events.add("disk", call.target.name,
-                      call.target.name + ": resetting the seats of " + names + " (requested by " +
-                          call.request.user + ")");
-    }
-    call.answer(response);
-  };
-  write_changes(logged, std::move(changes), accepted);
+  const std::string message =
+      call.target.name + ": resetting the seats of " + manifests::join(seats, ", ");
+  write_changes(with_disk_event(call, call.target.name, message), std::move(changes), accepted);
 }
 
 }  // namespace cierzo::api

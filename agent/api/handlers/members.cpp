@@ -48,9 +48,8 @@ HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, Ho
   ties.only_copies = std::move(replicas.only_copy);
   // A witness is not in the ClusterState, so the defaults come from its report.
   const Report* report = leader.report_of(host);
-  ties.reachable = std::any_of(hosts.begin(), hosts.end(), [&](const HostFacts& one) {
-    return one.id == host && one.state == cierzo::HostState::online;
-  });
+  const HostFacts* facts = find_by(hosts, &HostFacts::id, host);
+  ties.reachable = facts && facts->state == cierzo::HostState::online;
   ties.reporting =
       ties.reachable && report != nullptr && report->polled && report->hypervisor_answers;
   std::set<std::string> names;

@@ -33,10 +33,9 @@ ApiResponse no_resource(const Desired& desired, const ResourceName& name) {
 // Returns the resource that the path names. If there is none, it answers the call and returns null.
 const DesiredResource* find_resource(const Call& call, const Leader& leader) {
   const ResourceName name{call.target.name};
-  const auto found = leader.desired().resources().find(name);
-  if (found != leader.desired().resources().end()) return &found->second;
-  call.answer(no_resource(leader.desired(), name));
-  return nullptr;
+  const DesiredResource* found = leader.desired().find(name);
+  if (found == nullptr) call.answer(no_resource(leader.desired(), name));
+  return found;
 }
 
 // Writes a changed resource and a revision for its history, together with `changes`.
@@ -55,11 +54,10 @@ void write_resource(const Call& call, const DesiredResource& before, Resource ch
 
 void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const ResourceName name{call.target.name};
-  const auto& resources = leader.desired().resources();
-  const auto found = resources.find(name);
+  const DesiredResource* found = leader.desired().find(name);
   std::vector<election::CatalogChange> changes;
   if (wanted == Ensure::absent) changes = leader.desired().settlement_changes(name);
-  if (found == resources.end()) {
+  if (found == nullptr) {
     // An undeclared resource may have VMs or disks from before a recovery. (rule 22)
     if (changes.empty() || std::ranges::count(leader.kept(), name, &Kept::resource) == 0) {
       return call.answer(no_resource(leader.desired(), name));
@@ -67,7 +65,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     return write_changes(call, std::move(changes),
                          accepted_answer(name.value, ChangeKind::removed));
   }
-  Resource resource = *found->second.resource;
+  Resource resource = *found->resource;
   if (resource.ensure == Ensure::absent && wanted != Ensure::absent) {
     return call.answer(refused(resource.name.value + " is being deleted", {},
                                "wait until the deletion has finished, then apply its manifest"));
@@ -88,7 +86,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   resource.ensure = wanted;
   if (!resource.imported_from.empty()) {
     const std::string why =
-        reconciler::find_unchecked_original(*found->second.resource, resource, leader.cluster());
+        reconciler::find_unchecked_original(*found->resource, resource, leader.cluster());
     if (!why.empty()) return call.answer(refused(why, {}));
   }
   const ApplyAnswer accepted = accepted_answer(
@@ -96,7 +94,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const std::string what = wanted == Ensure::stopped   ? "stopped"
                            : wanted == Ensure::running ? "started"
                                                        : "deleted";
-  write_resource(call, found->second, std::move(resource), what, std::move(changes), accepted);
+  write_resource(call, *found, std::move(resource), what, std::move(changes), accepted);
 }
 
 }  // namespace
@@ -172,7 +170,7 @@ void retry_resource(const Call& call, Leader& leader, const RetryRequest& reques
   for (const CircuitBreaker& breaker : breakers_to_reset(leader.cluster(), name, only)) {
     *accepted.add_changes() =
         change_row(breaker.instance.value + " " + breaker.role.value, ChangeKind::reset);
-    changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
+    changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_record(breaker)});
   }
   if (changes.empty()) {
     *accepted.add_changes() =
@@ -190,9 +188,7 @@ void get_outputs(const Call& call, Leader& leader) {
     const RoleType* role = found->type->role(key.second);
     for (const auto& [output, value] : outputs) {
       // An output that the type no longer declares may have been a secret.
-      const auto declared =
-          role ? role->outputs.find(output) : std::map<std::string, bool>::const_iterator{};
-      const bool shown = role && declared != role->outputs.end() && !declared->second;
+      const bool shown = role && !value_or(role->outputs, output, true);
       OutputRow& row = *view.add_outputs();
       row.set_instance(key.first.value);
       row.set_role(key.second.value);
@@ -211,7 +207,16 @@ void get_history(const Call& call) {
     return call.answer(not_found("there is no history for " + name.value,
                                  "list the resources with: agentctl status"));
   }
-  call.reply(history_view(revisions));
+  HistoryView view;
+  for (const Revision& one : revisions) {
+    RevisionRow& row = *view.add_revisions();
+    row.set_revision(one.number);
+    row.set_time(one.time);
+    row.set_user(one.who);
+    row.set_change(one.what);
+    append(*row.mutable_details(), one.details);
+  }
+  call.reply(view);
 }
 
 }  // namespace cierzo::api

@@ -14,9 +14,8 @@ constexpr std::uint64_t migration_seconds_max = 24 * 3600;
 
 Duration shutdown_timeout_of(const ClusterState& cluster, const InstanceName& name) {
   for (const DesiredResource& desired : cluster.desired) {
-    const auto found = std::ranges::find(desired.instances, name, &Instance::name);
-    if (found != desired.instances.end()) return found->timeouts.shutdown;
-    if (desired.surplus.contains(name)) return desired.surplus.at(name).timeouts.shutdown;
+    if (const Instance* one = find_instance_or_surplus(desired, name))
+      return one->timeouts.shutdown;
   }
   return GuestTimeouts{}.shutdown;
 }
@@ -66,7 +65,7 @@ void shut_down_host(const Call& call, Leader& leader, const HostShutdownRequest&
   if (is_stored && (wanted.migrate_for > Duration::zero() || wanted == known->second))
     return call.reply(view);
   view.set_done(false);
-  store_changes(call, {{shutdown_key(host->id), encode_host_shutdown(wanted)}}, to_json(view));
+  store_changes(call, {{shutdown_key(host->id), encode_record(wanted)}}, to_json(view));
 }
 
 void cancel_migrations(const Call& call) {
@@ -98,9 +97,9 @@ void shut_down_cluster(const Call& call, Leader& leader, const ClusterShutdownRe
         change_row(name.value, runs ? ChangeKind::changed : ChangeKind::unchanged);
     if (!runs) continue;
     record.revisions[name] = resource.revision;
-    changes.push_back({resource_key(name), encode_resource(resource)});
+    changes.push_back({resource_key(name), encode_record(resource)});
   }
-  changes.push_back({cluster_shutdown_key, encode_cluster_shutdown(record)});
+  changes.push_back({cluster_shutdown_key, encode_record(record)});
   store_changes(call, std::move(changes), to_json(accepted));
 }
 

@@ -84,12 +84,7 @@ void get_status(const Call& call) {
     add_autoscale_rows(still.autoscaling(), WithHistory::no, *view->mutable_resources());
     add_backup_summaries(still, still.wall_seconds(), *view->mutable_resources());
     keep_scope(call.request.identity, *view);
-    const auto json = std::make_shared<std::string>();
-    compute_aside(
-        call, still, strand, give_up, [view, json] { *json = to_json(*view); },
-        [call, json](Leader&) {
-          call.answer({200, std::move(*json)});
-        });
+    reply_aside(call, still, strand, give_up, [view] { return to_json(*view); });
   });
 }
 

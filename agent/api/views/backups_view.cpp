@@ -43,9 +43,7 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
   BackupSummary summary;
   if (const auto& policy = desired.resource->backup) summary.set_repository(policy->repository);
   for (const RoleName& role : unprotected_roles(desired)) summary.add_unprotected_roles(role.value);
-  const auto found = records.histories.find(name);
-  const backup::History history =
-      found == records.histories.end() ? backup::History() : found->second;
+  const backup::History history = value_or(records.histories, name);
   const auto age = [now](std::int64_t at) {
     return static_cast<double>(std::max<std::int64_t>(now - at, 0));
   };
@@ -85,10 +83,9 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
 void add_backup_summaries(const Leader& leader, std::int64_t now,
                           google::protobuf::RepeatedPtrField<ResourceRow>& resources) {
   for (ResourceRow& row : resources) {
-    const auto found = leader.desired().resources().find({row.name()});
-    if (found == leader.desired().resources().end()) continue;
-    if (found->second.resource->ensure == Ensure::absent) continue;
-    BackupSummary summary = summarize(leader, found->second, now);
+    const DesiredResource* found = leader.desired().find({row.name()});
+    if (found == nullptr || found->resource->ensure == Ensure::absent) continue;
+    BackupSummary summary = summarize(leader, *found, now);
     if (!summary.text().empty()) *row.mutable_backup() = std::move(summary);
   }
 }

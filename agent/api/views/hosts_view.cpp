@@ -4,6 +4,7 @@
 
 #include "agent/api/views/status_view.hpp"
 #include "agent/proto/json.hpp"
+#include "manifests/nearest.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
@@ -17,17 +18,10 @@ api::DrainMode::Value drain_mode(HostDrain drain) {
   return drain == HostDrain::all ? api::DrainMode::all : api::DrainMode::keep_disks;
 }
 
-api::Evacuation::Value evacuation_of(Leaving::State way) {
-  switch (way) {
-    case Leaving::State::in_progress:
-      return api::Evacuation::in_progress;
-    case Leaving::State::waiting:
-      return api::Evacuation::waiting;
-    case Leaving::State::blocked:
-      return api::Evacuation::blocked;
-  }
-  return api::Evacuation::unknown;
+constexpr api::Evacuation::Value evacuation_of(Leaving::State state) {
+  return api::in_same_order(state, api::Evacuation::in_progress);
 }
+static_assert(evacuation_of(Leaving::State::blocked) == api::Evacuation::blocked);
 
 std::string until(Duration left) {
   return left == Duration::zero() ? "" : " for another " + format_duration(left);
@@ -38,6 +32,15 @@ const DesiredResource* resource_of(const ClusterState& cluster, const InstanceNa
     if (std::ranges::count(desired.instances, name, &Instance::name) > 0) return &desired;
   }
   return nullptr;
+}
+
+api::EvacuationRow& add_evacuation(api::DrainView& view, const std::string& instance,
+                                   api::Evacuation::Value state, const std::string& reason) {
+  api::EvacuationRow& row = *view.add_instances();
+  row.set_instance(instance);
+  row.set_state(state);
+  row.set_reason(reason);
+  return row;
 }
 
 // Describes an instance that the plan does not evacuate: it has left, or only its disk is there.
@@ -75,12 +78,11 @@ class DrainedDisks {
 
   void add(const DiskRedundancy& disk, api::DrainView& view) const {
     auto& rows = *view.mutable_instances();
-    const auto listed = std::ranges::find_if(
-        rows, [&](const auto& row) { return row.instance() == disk.instance.value; });
+    auto* listed = find_by(rows, &api::EvacuationRow::instance, disk.instance.value);
     api::EvacuationRow row = describe(disk);
     if (row.state() == api::Evacuation::unknown) return;
     row.set_instance(disk.instance.value);
-    if (listed == rows.end()) {
+    if (listed == nullptr) {
       *view.add_instances() = std::move(row);
     } else if (listed->state() == api::Evacuation::disk_only) {
       *listed = std::move(row);
@@ -91,36 +93,29 @@ class DrainedDisks {
   void add_surplus(api::DrainView& view) const {
     for (const std::string& name : only_copies_) {
       if (resource_of(cluster_, {name}) || !cluster_.disk_records.at({name}).may_be_lost) continue;
-      api::EvacuationRow& row = *view.add_instances();
-      row = make_row(api::Evacuation::blocked,
+      add_evacuation(view, name, api::Evacuation::blocked,
                      "its replica on this host is the only current copy, and the instance is "
                      "scaled in; scale its role out first");
-      row.set_instance(name);
     }
     for (const RetainedDisk& disk : host_.retained) {
       if (!is_only_copy_of_surplus(disk)) continue;
-      api::EvacuationRow& row = *view.add_instances();
-      row = make_row(api::Evacuation::blocked,
+      add_evacuation(view, disk.instance.value, api::Evacuation::blocked,
                      "its retained disk on this host is the only current copy, and the instance is "
                      "scaled in; " +
                          advise_replica_host(disk) +
                          "scale its role out first, or delete the data: agentctl disk purge " +
                          disk.instance.value + " --id " + disk.id);
-      row.set_instance(disk.instance.value);
     }
   }
 
  private:
   [[nodiscard]] bool is_only_copy_of_surplus(const RetainedDisk& disk) const {
-    const auto found = cluster_.disk_records.find(disk.instance);
+    const DiskRecord* found = find_value(cluster_.disk_records, disk.instance);
     const auto is_surplus = [&](const DesiredResource& one) {
       return one.surplus.contains(disk.instance);
     };
-    if (found == cluster_.disk_records.end() ||
-        std::ranges::none_of(cluster_.desired, is_surplus)) {
-      return false;
-    }
-    const DiskRecord& record = found->second;
+    if (!found || std::ranges::none_of(cluster_.desired, is_surplus)) return false;
+    const DiskRecord& record = *found;
     const ReplicationState state = record.replication.state;
     const HostedReplica* replica = find_current_replica(index_, record);
     return record.host == host_.id && record.incarnation == disk.last &&
@@ -192,12 +187,17 @@ class DrainedDisks {
 
 }  // namespace
 
+std::string suggest_host(const std::string& name, const std::vector<HostFacts>& hosts) {
+  std::vector<std::string> known;
+  for (const HostFacts& host : hosts) known.push_back(host.name);
+  return manifests::did_you_mean(name, known, "see: agentctl hosts");
+}
+
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left) {
   const HostId host{row.id()};
 
-  const auto drained = maintenance.drained.find(host);
-  row.set_drain(drain_mode(drained == maintenance.drained.end() ? HostDrain::no : drained->second));
-  if (drained != maintenance.drained.end()) {
+  row.set_drain(drain_mode(value_or(maintenance.drained, host, HostDrain::no)));
+  if (maintenance.drained.contains(host)) {
     add_reason(row, api::HostReason::drained,
                "drained; to accept VMs again, run: agentctl undrain " + row.name());
   }
@@ -221,23 +221,19 @@ std::string cluster_in_maintenance(Duration left) {
 
 api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId host) {
   api::DrainView view;
-  for (const HostView& one : cluster.hosts) {
-    if (one.id != host) continue;
-    view.set_host(one.name);
-    view.set_drain(drain_mode(one.drain));
+  if (const HostView* one = find_by(cluster.hosts, &HostView::id, host)) {
+    view.set_host(one->name);
+    view.set_drain(drain_mode(one->drain));
     // The catalog has the instances of a stopped host, and those of a lost one fail over.
-    view.set_unreported(!one.inventory_known && one.state != HostState::stopped &&
-                        one.state != HostState::lost);
+    view.set_unreported(!one->inventory_known && one->state != HostState::stopped &&
+                        one->state != HostState::lost);
   }
   std::set<std::string> listed;
   for (const Leaving& one : plan.leaving) {
     if (one.host != host) continue;
     listed.insert(one.instance.value);
-    api::EvacuationRow& row = *view.add_instances();
-    row.set_instance(one.instance.value);
-    row.set_state(evacuation_of(one.state));
+    auto& row = add_evacuation(view, one.instance.value, evacuation_of(one.state), one.reason);
     row.set_loses_disk(one.loses_disk);
-    row.set_reason(one.reason);
     row.set_live(one.live);
   }
   for (const Observed& seen : cluster.observed) {
@@ -249,10 +245,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
     const std::string& name = sent.action.instance.value;
     if (std::holds_alternative<Replicate>(sent.action.work)) continue;
     if (sent.action.on != host || !listed.insert(name).second) continue;
-    api::EvacuationRow& row = *view.add_instances();
-    row.set_instance(name);
-    row.set_state(api::Evacuation::in_progress);
-    row.set_reason("an action is in progress");
+    add_evacuation(view, name, api::Evacuation::in_progress, "an action is in progress");
   }
   if (view.drain() == api::DrainMode::no) return view;
   const DrainedDisks disks(cluster, host);

@@ -10,6 +10,10 @@
 
 namespace cierzo {
 
+// Returns the hint for a name that is not one of the hosts.
+[[nodiscard]] std::string suggest_host(const std::string& name,
+                                       const std::vector<HostFacts>& hosts);
+
 // Adds the host's drain and maintenance. `left` is the rest of the maintenance; zero means no end.
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left);
 

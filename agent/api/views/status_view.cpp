@@ -5,31 +5,33 @@
 
 #include "agent/config/address.hpp"
 #include "agent/proto/json.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo {
 namespace {
 
 std::string name_of(HostId id, const std::vector<HostFacts>& hosts) {
-  for (const HostFacts& host : hosts) {
-    if (host.id == id) return host.name;
-  }
-  return "host " + std::to_string(id.value);
+  const HostFacts* host = find_by(hosts, &HostFacts::id, id);
+  return host ? host->name : "host " + std::to_string(id.value);
 }
+
+// Indexed by FencingStatus.
+constexpr struct {
+  api::Fencing::Value value;
+  const char* explanation;
+} fencing_statuses[] = {
+    {api::Fencing::lease_expired, "its lease has expired, so its VMs on local disks are fenced"},
+    {api::Fencing::disks_released,
+     "its lease has expired, so its VMs are fenced and its shared disks are released"},
+    {api::Fencing::fenced, "its fence agent has powered it off"}};
+static_assert(std::ssize(fencing_statuses) == static_cast<int>(FencingStatus::proven) + 1);
 
 api::Fencing::Value fencing_status_of(const HostFacts& host) {
   if (host.added) return api::Fencing::never_seen;
   if (host.confirmed_lost) return api::Fencing::confirmed;
   if (host.state != HostState::lost) return api::Fencing::none;
-  switch (host.fencing_status) {
-    case FencingStatus::lease_expired:
-      return api::Fencing::lease_expired;
-    case FencingStatus::disks_released:
-      return api::Fencing::disks_released;
-    case FencingStatus::proven:
-      return api::Fencing::fenced;
-  }
-  return api::Fencing::none;
+  return fencing_statuses[static_cast<int>(host.fencing_status)].value;
 }
 
 // Adds the reason of a host that is unreachable or lost.
@@ -60,15 +62,8 @@ void explain_unreachable(api::HostRow& row, const HostFacts& host, const Report*
     row.set_reason_has_advice(true);
   }
   if (host.confirmed_lost) return add("an administrator confirmed that it is down");
-  if (host.state != HostState::lost) return;
-  switch (host.fencing_status) {
-    case FencingStatus::proven:
-      return add("its fence agent has powered it off");
-    case FencingStatus::lease_expired:
-      return add("its lease has expired, so its VMs on local disks are fenced");
-    case FencingStatus::disks_released:
-      return add("its lease has expired, so its VMs are fenced and its shared disks are released");
-  }
+  if (host.state == HostState::lost)
+    add(fencing_statuses[static_cast<int>(host.fencing_status)].explanation);
 }
 
 // Returns the API's enumerator that has the same word as one of the model's.
@@ -93,27 +88,16 @@ void add_cloud_place(const CloudPlace& place, api::InstanceRow& to) {
   row.set_hours(place.hours);
 }
 
-api::LinkState::Value link_state_of(LinkState state) {
-  switch (state) {
-    case LinkState::up:
-      return api::LinkState::up;
-    case LinkState::partial:
-      return api::LinkState::partial;
-    case LinkState::down:
-      return api::LinkState::down;
-    case LinkState::unused:
-      return api::LinkState::unused;
-    case LinkState::unknown:
-      break;
-  }
-  return api::LinkState::unknown;
+constexpr api::LinkState::Value link_state_of(LinkState state) {
+  return api::in_same_order(state, api::LinkState::unknown);
 }
+static_assert(link_state_of(LinkState::unused) == api::LinkState::Value_MAX);
 
 void add_link(api::HostRow& row, const HostLink& link, const election::Members& members) {
   const auto number = static_cast<std::uint32_t>(row.links_size());
   api::LinkRow& made = *row.add_links();
   made.set_number(number);
-  made.set_address(host_of(endpoint_of(link.address).value_or(link.address)));
+  made.set_address(without_port(link.address));
   made.set_state(link_state_of(link.state));
   for (const HostId other : link.unreachable) made.add_unreachable(members.name(other));
   if (link.state != LinkState::down && link.state != LinkState::partial) return;
@@ -124,25 +108,6 @@ void add_link(api::HostRow& row, const HostLink& link, const election::Members& 
 }
 
 }  // namespace
-
-std::string to_string(const Incarnation& incarnation) {
-  return std::to_string(incarnation.term.counter) + "." +
-         std::to_string(incarnation.term.owner.value) + "." + std::to_string(incarnation.sequence);
-}
-
-std::string to_string(HostState state) {
-  switch (state) {
-    case HostState::online:
-      return "online";
-    case HostState::unreachable:
-      return "unreachable";
-    case HostState::lost:
-      return "lost";
-    case HostState::stopped:
-      return "stopped";
-  }
-  return "unknown";
-}
 
 api::DesiredState::Value desired_state(Ensure ensure) {
   if (ensure == Ensure::running) return api::DesiredState::running;

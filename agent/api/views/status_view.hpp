@@ -50,8 +50,6 @@ void add_links(std::vector<api::HostRow>& rows, const HostLinks& links,
 
 [[nodiscard]] api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts);
 
-[[nodiscard]] std::string to_string(const Incarnation& incarnation);  // "counter.owner.sequence"
-[[nodiscard]] std::string to_string(HostState state);
 [[nodiscard]] api::DesiredState::Value desired_state(Ensure ensure);
 
 // `plan` must be plan(cluster).

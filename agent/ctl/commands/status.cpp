@@ -26,9 +26,8 @@ constexpr Duration status_deadline = std::chrono::seconds(10);
 Refusal unknown_name(const std::string& name, const api::StatusView& view) {
   std::vector<std::string> known;
   for (const api::ResourceRow& resource : view.resources()) known.push_back(resource.name());
-  const auto near = manifests::nearest(name, known);
   return {exit_failed, "no resource '" + name + "'",
-          near ? "did you mean '" + *near + "'?" : "to list all resources, run: agentctl status"};
+          manifests::did_you_mean(name, known, "to list all resources, run: agentctl status")};
 }
 
 std::variant<api::StatusView, Refusal> fetch_status(const Context& context,
@@ -36,11 +35,9 @@ std::variant<api::StatusView, Refusal> fetch_status(const Context& context,
   auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status", {}, status_deadline);
   if (options.name.empty() || std::holds_alternative<Refusal>(answer)) return answer;
   auto& view = std::get<api::StatusView>(answer);
-  const auto named = [&](const api::ResourceRow& r) { return r.name() == options.name; };
-  if (std::ranges::none_of(view.resources(), named)) {
-    return unknown_name(options.name, view);
-  }
-  erase_rows(*view.mutable_resources(), [&](const api::ResourceRow& r) { return !named(r); });
+  if (!find_named(view.resources(), options.name)) return unknown_name(options.name, view);
+  erase_rows(*view.mutable_resources(),
+             [&](const auto& row) { return row.name() != options.name; });
   return answer;
 }
 
@@ -123,8 +120,6 @@ std::vector<Option> declare_status(StatusOptions& options) {
 }
 
 const Registration status_subcommand({.name = "status",
-                                      .category = Category::monitoring,
-                                      .position = 10,
                                       .summary = "Show the leader, problems and resources",
                                       .description = R"(
 Lists each problem with a suggested fix. With more than 20 instances, healthy

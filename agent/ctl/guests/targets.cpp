@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "agent/ctl/output/format.hpp"
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/common/shell.hpp"
@@ -23,9 +24,9 @@ constexpr std::chrono::seconds progress_every(5);
 
 Refusal no_such_target(const std::string& message, const std::string& name,
                        const std::set<std::string>& known) {
-  const auto near = manifests::nearest(name, {known.begin(), known.end()});
   return {exit_failed, message,
-          near ? "did you mean '" + *near + "'?" : "list the instances with: agentctl status"};
+          manifests::did_you_mean(name, {known.begin(), known.end()},
+                                  "list the instances with: agentctl status")};
 }
 
 // The VMs of a removed seat are listed without their seat.
@@ -85,9 +86,8 @@ GuestTargets select_targets(const api::StatusView& status, const std::string& na
     }
   }
   const std::string first = name.substr(0, name.find('/'));
-  for (const api::ResourceRow& resource : status.resources()) {
-    if (resource.name() == first) return select_in(resource, name);
-  }
+  if (const auto* resource = find_named(status.resources(), first))
+    return select_in(*resource, name);
   throw no_such_target("there is no instance or resource " + first, first, known);
 }
 

@@ -9,7 +9,6 @@
 #include "agent/leader/leader.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
-#include "agent/runtime/clock.hpp"
 #include "monitor/autoscale/resize.hpp"
 #include "monitor/autoscale/stalled_queue.hpp"
 
@@ -86,12 +85,12 @@ class AutoscaleController final : public Controller {
 
   // Returns null unless the role is autoscaled and its resource is to run.
   [[nodiscard]] const AutoscalePolicy* find_policy(const AutoscaledRole& key) const {
-    const auto desired = leader_.desired().resources().find(key.first);
-    if (desired == leader_.desired().resources().end()) return nullptr;
-    const Resource& resource = *desired->second.resource;
+    const DesiredResource* desired = leader_.desired().find(key.first);
+    if (desired == nullptr) return nullptr;
+    const Resource& resource = *desired->resource;
     const auto& policy = resource.role(key.second).autoscale;
-    const bool applies = policy && resource.ensure == Ensure::running &&
-                         desired->second.type->role(key.second) != nullptr;
+    const bool applies =
+        policy && resource.ensure == Ensure::running && desired->type->role(key.second) != nullptr;
     return applies ? &*policy : nullptr;
   }
 
@@ -143,8 +142,7 @@ class AutoscaleController final : public Controller {
   int minimum_of_windows(const AutoscalePolicy& policy, std::string& problem) const {
     int minimum = 0;
     for (const TimeWindow& window : policy.time_windows) {
-      const auto minute = minute_of_week(
-          window.time_zone, host_.wall_seconds ? host_.wall_seconds() : wall_seconds());
+      const auto minute = minute_of_week(window.time_zone, host_.wall_seconds());
       if (!minute) {
         problem = context_.config.name + " lacks the time zone " + window.time_zone +
                   "; install tzdata and restart its agent";
@@ -199,10 +197,8 @@ class AutoscaleController final : public Controller {
         fmt::format("scaled {} from {} to {}: {}", wanted > current ? "out" : "in", current,
                     resized.count, why);
     context_.catalog.write(
-        {{resource_key(key.first), encode_resource(resized.resource)}},
-        lifetime_.bind([this, key, text](WriteOutcome outcome, const std::string&) {
-          if (outcome == WriteOutcome::committed) emit(key, text);
-        }));
+        {{resource_key(key.first), encode_record(resized.resource)}},
+        context_.emit_on_commit("autoscale", key.first.value, name_of(key) + ": " + text));
     return true;
   }
 
@@ -215,8 +211,7 @@ class AutoscaleController final : public Controller {
       tracked.reclaim_at = context_.now() + capacity_retry;
       return false;
     }
-    context_.catalog.write({{resource_key(key.first), encode_resource(*changed)}},
-                           [](WriteOutcome, const std::string&) {});
+    context_.catalog.write({{resource_key(key.first), encode_record(*changed)}}, {});
     return true;
   }
 
@@ -226,7 +221,6 @@ class AutoscaleController final : public Controller {
   const AutoscaleHost host_;
   std::map<AutoscaledRole, Tracked> tracked_;
   bool is_current_ = false;  // The readings are from the committed catalog.
-  Lifetime lifetime_;
 };
 
 }  // namespace

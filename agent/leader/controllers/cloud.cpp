@@ -9,9 +9,9 @@
 #include "agent/cluster/cloud_catalog.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
-#include "agent/runtime/clock.hpp"
 #include "resources/cloud/lifecycle.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/providers/clouds/providers.hpp"
 
@@ -63,7 +63,7 @@ class CloudController final : public Controller {
     for (const auto& [name, poll] : polls_) {
       if (!poll.error.empty()) state.cloud_errors[name] = poll.error;
     }
-    state.wall_seconds = wall_time();
+    state.wall_seconds = host_.wall_seconds();
     derive_cloud_vms(cluster);
   }
 
@@ -108,10 +108,6 @@ class CloudController final : public Controller {
     std::set<std::string> swept;  // The IDs that the last sweep terminated.
   };
 
-  [[nodiscard]] std::int64_t wall_time() const {
-    return host_.wall_seconds ? host_.wall_seconds() : wall_seconds();
-  }
-
   [[nodiscard]] Duration pause_after(int errors) const {
     const double jitter =
         static_cast<double>(std::hash<std::string>{}(host_.random_id()) % 100) / 100;
@@ -129,8 +125,7 @@ class CloudController final : public Controller {
   // Returns the stored record, unless a change of it is pending. A record changes one step at a
   // time. What is dropped meanwhile comes again with the next plan, listing or call.
   [[nodiscard]] const CloudLaunch* find_unchanged(const InstanceName& name) const {
-    const auto found = stored_.launches.find(name);
-    return found == stored_.launches.end() || changes_.contains(name) ? nullptr : &found->second;
+    return changes_.contains(name) ? nullptr : find_value(stored_.launches, name);
   }
 
   // Returns the instance's history under the settings that its role has now.
@@ -185,8 +180,9 @@ class CloudController final : public Controller {
     const auto cloud = stored_.clouds.find(launch.cloud);
     if (!overflow || cloud == stored_.clouds.end()) return nullptr;
     History& history = history_of(launch.instance, *overflow);
-    const bool served = answered_.contains(launch.request.token) &&
-                        std::chrono::seconds(seconds_used(launch, wall_time())) >= useful_lifetime;
+    const bool served =
+        answered_.contains(launch.request.token) &&
+        std::chrono::seconds(seconds_used(launch, host_.wall_seconds())) >= useful_lifetime;
     // The pauses after lost instances grow to hours, so unbilled failures do not count toward them.
     const bool is_loss = update.cause == LaunchUpdate::Cause::halted;
     if (is_loss) history.failures = history.losses;
@@ -202,10 +198,9 @@ class CloudController final : public Controller {
   // Makes a call on a thread. An overdue one has an unknown outcome.
   template <class Call, class Done>
   void call(const Cloud& cloud, const std::string& subject, Call work, Done done) {
-    const auto driver = host_.drivers.providers.find(cloud.provider);
     offload<CloudReply>(
         context_.executor, "cloud " + subject, 2 * cloud_call_limit,
-        [found = driver == host_.drivers.providers.end() ? nullptr : driver->second, cloud, work] {
+        [found = value_or(host_.drivers.providers, cloud.provider), cloud, work] {
           if (found) return work(*found, cloud);
           return CloudReply{CloudError::refused, "the leader has no driver for " + cloud.provider};
         },
@@ -255,11 +250,11 @@ class CloudController final : public Controller {
     progress.calling = false;
     LaunchUpdate update{launch};
     if (made == LaunchCall::launch) {
-      update = take_launch_reply(launch, reply, progress, wall_time());
+      update = take_launch_reply(launch, reply, progress, host_.wall_seconds());
     } else if (reply.ok()) {
       progress.termination_accepted = true;
       if (!reply.instances.empty())
-        update = take_sighting(launch, reply.instances.front(), wall_time());
+        update = take_sighting(launch, reply.instances.front(), host_.wall_seconds());
     }
     const bool is_retried = !reply.ok() && update.launch.phase != LaunchPhase::terminated;
     progress.errors = is_retried ? progress.errors + 1 : 0;
@@ -343,7 +338,8 @@ class CloudController final : public Controller {
       LaunchProgress& progress = progress_[launch.request.token];
       if (!reply.ok()) progress.unlisted_since.reset();
       if (!reply.ok()) continue;
-      take(launch, take_listing(launch, reply.instances, progress, context_.now(), wall_time()));
+      take(launch,
+           take_listing(launch, reply.instances, progress, context_.now(), host_.wall_seconds()));
     }
     if (reply.ok() && complete_) sweep(cloud->second, reply.instances, poll);
   }
@@ -384,11 +380,11 @@ class CloudController final : public Controller {
       names.push_back(name);
       batch.push_back({launch_key(name), std::nullopt});
       if (change.launch) {
-        batch.back().value = encode_launch(*change.launch);
+        batch.back().value = encode_record(*change.launch);
       } else {
         const CloudLaunch& ended = stored_.launches.at(name);
         used.try_emplace(ended.cloud, stored_.seconds_used[ended.cloud]).first->second +=
-            seconds_used(ended, wall_time());
+            seconds_used(ended, host_.wall_seconds());
       }
     }
     for (const auto& [cloud, seconds] : used) {

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "resources/common/lookup.hpp"
+
 namespace cierzo {
 namespace {
 
@@ -16,9 +18,7 @@ void MaintenanceController::observe(ClusterState& cluster) const {
   cluster.maintenance = declared.maintenance.contains(HostId{});
   cluster.move = declared.move;
   for (HostView& host : cluster.hosts) {
-    if (const auto drained = declared.drained.find(host.id); drained != declared.drained.end()) {
-      host.drain = drained->second;
-    }
+    host.drain = value_or(declared.drained, host.id, host.drain);
     for (const HostId id : {host.id, HostId{}}) {
       if (const auto ended = ended_.find(id); ended != ended_.end())
         host.maintenance_ended = std::max(host.maintenance_ended, ended->second.value_or(Time{}));
@@ -58,7 +58,7 @@ void MaintenanceController::before_plan() {
     } else if (now - limit.stored >= store_time_left_every) {
       MaintenanceRecord record = desired_.maintenance().maintenance.at(host);
       record.left = limit.end - now;
-      changes.push_back({maintenance_key(host), encode_maintenance(record)});
+      changes.push_back({maintenance_key(host), encode_record(record)});
     }
   }
   if (!changes.empty()) deps_.catalog.write(std::move(changes), {});

@@ -55,7 +55,7 @@ class OutageController final : public Controller {
                               " may still be booting after a full-cluster outage; VMs whose disks "
                               "may be there wait for it");
     }
-    context_.catalog.write({{boots_key, encode_boots(current.record)}}, {});
+    context_.catalog.write({{boots_key, encode_record(current.record)}}, {});
   }
 
  private:
@@ -72,7 +72,7 @@ class OutageController final : public Controller {
     const auto entry = entries.find(boots_key);
     if (entry == entries.end()) return {};
     std::string error;
-    return decode_boots(entry->second, error).value_or(BootRecord{});
+    return decode_record<BootRecord>(entry->second, error).value_or(BootRecord{});
   }
 
   // Compares the stored record with the hosts as they are now.

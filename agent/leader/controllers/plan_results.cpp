@@ -55,7 +55,7 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
     } else if (!desired.resource->leaving.empty()) {
       Resource less = *desired.resource;
       if (prune_leaving_slots(less, desired.surplus, instances_left)) {
-        changes.push_back({resource_key(name), encode_resource(less)});
+        changes.push_back({resource_key(name), encode_record(less)});
       }
     }
   }
@@ -105,7 +105,7 @@ class PlanResultsController final : public Controller {
   [[nodiscard]] static Changes breaker_changes(const Plan& plan) {
     Changes changes;
     for (const CircuitBreaker& breaker : plan.opened) {
-      changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
+      changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_record(breaker)});
     }
     for (const CircuitBreakerKey& key : plan.closed) {
       changes.push_back({breaker_key(key), std::nullopt});
@@ -116,7 +116,7 @@ class PlanResultsController final : public Controller {
   [[nodiscard]] static Changes output_changes(const Plan& plan) {
     Changes changes;
     for (const RoleOutputs& outputs : plan.new_outputs) {
-      changes.push_back({outputs_key(outputs.key), encode_outputs(outputs)});
+      changes.push_back({outputs_key(outputs.key), encode_record(outputs)});
     }
     for (const RoleKey& key : plan.obsolete_outputs)
       changes.push_back({outputs_key(key), std::nullopt});

@@ -12,9 +12,8 @@ namespace {
 constexpr Duration build_vm_deletion_limit = std::chrono::minutes(2);
 
 void finish_once_vm_is_deleted(JobRound& round, jobs::Job job) {
-  const auto& resources = round.deps.desired.resources();
-  const auto vm = resources.find({job.resource()});
-  if (vm != resources.end() && vm->second.resource->temporary) {
+  const DesiredResource* vm = round.deps.desired.find({job.resource()});
+  if (vm && vm->resource->temporary) {
     const bool is_lost = std::ranges::any_of(round.cluster().hosts, [&](const HostView& host) {
       return host.id.value == job.parts(0).host() && host.state == HostState::lost;
     });
@@ -93,7 +92,7 @@ void delete_unused_build_vms(JobRound& round) {
       continue;
     Resource deleted = resource;
     deleted.ensure = Ensure::absent;
-    round.changes[resource_key(name)] = encode_resource(deleted);
+    round.changes[resource_key(name)] = encode_record(deleted);
   }
 }
 

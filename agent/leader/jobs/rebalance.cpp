@@ -73,7 +73,7 @@ void begin_move(JobRound& round, jobs::Job& job, const Move& move) {
                                          " to " + index.host_name(move.to));
   if (job.state() == jobs::WAITING) job.set_started_at(round.deps.wall_seconds());
   job.set_state(jobs::RUNNING);
-  round.changes[move_key] = encode_move(move);
+  round.changes[move_key] = encode_record(move);
   round.put(job);
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "manifests/ascii.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo {
@@ -12,11 +13,7 @@ constexpr std::size_t output_line_bytes_max = 1024;
 
 }  // namespace
 
-std::string kind_name(jobs::Kind kind) {
-  std::string name = jobs::Kind_Name(kind);
-  for (char& letter : name) letter = static_cast<char>(letter | 0x20);
-  return name;
-}
+std::string kind_name(jobs::Kind kind) { return manifests::to_lowercase(jobs::Kind_Name(kind)); }
 
 void append_line(jobs::Output& output, const std::string& line) {
   if (output.lines_size() >= output_lines_max) output.mutable_lines()->DeleteSubrange(0, 1);

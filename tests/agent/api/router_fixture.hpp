@@ -55,6 +55,7 @@ class RouterTest : public ::testing::Test,
   std::vector<HostFacts> hosts() const override { return hosts_; }
   std::vector<api::HostRow> host_rows() const override { return {}; }
   std::string agent_run(HostId) const override { return "run"; }
+  std::string boot_id(HostId) const override { return {}; }
   ClusterAddresses addresses() const override { return addresses_; }
   std::vector<ResourceStatus> local_status() const override { return {}; }
 
@@ -64,6 +65,17 @@ class RouterTest : public ::testing::Test,
   std::int64_t wall_seconds() const override { return wall_seconds_; }
   std::string random_id() override { return "request-" + std::to_string(++requests_made_); }
   std::string random_secret() override { return "secret-" + std::to_string(++secrets_made_); }
+  CloudDrivers cloud_drivers() const override { return {}; }
+  void test_addresses(const election::Member&, std::function<void(AddressVerdict)> done) override {
+    done({});
+  }
+  std::string reload_key() override { return {}; }
+  std::string key() const override { return {}; }
+  void cancel_migrations() override {}
+  void feed_task(const std::string&, std::uint64_t, std::string,
+                 std::function<void(bool)> done) override {
+    done(false);
+  }
   void hand_over(HostId) override {}
   Stamp stored_stamp() const override { return {}; }
   std::optional<election::RecoveryRefusal> check_recovery(const std::set<HostId>&) const override {
@@ -107,7 +119,7 @@ class RouterTest : public ::testing::Test,
   std::optional<api::ApiResponse> ask(const std::string& method, const std::string& target,
                                       const std::string& body = "", Duration timeout = 5s) {
     auto answer = std::make_shared<std::optional<api::ApiResponse>>();
-    router_.handle({method, target, body, 0, 0}, [answer](const api::ApiResponse& response) {
+    router_.handle({method, target, body}, [answer](const api::ApiResponse& response) {
       if (!*answer) *answer = response;
     });
     executor_.run_until([answer] { return answer->has_value(); }, timeout);
@@ -130,7 +142,7 @@ class RouterTest : public ::testing::Test,
   void store(const Declarations& request) {
     Resource resource = request.resources.at(0);
     resource.revision = 1;
-    catalog_.entries[resource_key(resource.name)] = encode_resource(resource);
+    catalog_.entries[resource_key(resource.name)] = encode_record(resource);
     catalog_.entries[type_key(resource.type_digest)] = encode_type_files(type_files);
     leader_->catalog_changed(catalog_);
   }

@@ -137,7 +137,7 @@ TEST_F(RouterTest, ScaleOverridesTheCountOfTheManifest) {
   ASSERT_EQ(scale("shop", "app", 0)->status, 200);
   ASSERT_EQ(written_.size(), 1U);
   std::string error;
-  const auto stored = decode_resource(written_[0].at(0).value.value(), error);
+  const auto stored = decode_record<Resource>(written_[0].at(0).value.value(), error);
   ASSERT_TRUE(stored) << error;
   EXPECT_EQ(stored->role({"app"}).scaled, 0);
   EXPECT_FALSE(stored->any_role(&RoleSpec::count));
@@ -159,7 +159,8 @@ TEST_F(RouterTest, ScaleOverridesTheCountOfTheManifest) {
   ASSERT_EQ(written_.size(), 2U);
   for (const election::CatalogChange& change : written_[1]) {
     if (change.key == resource_key(ResourceName{"shop"})) {
-      EXPECT_FALSE(decode_resource(change.value.value(), error)->any_role(&RoleSpec::scaled));
+      EXPECT_FALSE(
+          decode_record<Resource>(change.value.value(), error)->any_role(&RoleSpec::scaled));
     }
   }
 }
@@ -206,10 +207,10 @@ TEST_F(RouterTest, ShowsOutputsExceptSecrets) {
   const Declarations request = with_outputs("10.0.0.11");
   const RoleOutputs outputs{
       {"shop"}, {{"shop-app-1"}, {"app"}}, {{"port", "80"}, {"token", "hush"}, {"old", "hush"}}};
-  catalog_.entries[resource_key(ResourceName{"shop"})] = encode_resource(request.resources[0]);
+  catalog_.entries[resource_key(ResourceName{"shop"})] = encode_record(request.resources[0]);
   catalog_.entries[type_key(request.resources[0].type_digest)] =
       encode_type_files(outputs_type_files);
-  catalog_.entries[outputs_key(outputs.key)] = encode_outputs(outputs);
+  catalog_.entries[outputs_key(outputs.key)] = encode_record(outputs);
   leader_->catalog_changed(catalog_);
   const auto answer = ask("GET", "/v1/resources/shop/outputs");
   ASSERT_EQ(answer->status, 200);
@@ -235,7 +236,7 @@ TEST_F(RouterTest, ReaderRoutesRevealNoSecrets) {
     }
     const RoleOutputs outputs{
         {"shop"}, {{"shop-app-1"}, {"app"}}, {{"token", secret}, {"old", secret}}};
-    catalog_.entries[outputs_key(outputs.key)] = encode_outputs(outputs);
+    catalog_.entries[outputs_key(outputs.key)] = encode_record(outputs);
     leader_->catalog_changed(catalog_);
   }
   for (const char* path :
@@ -260,13 +261,13 @@ TEST_F(RouterTest, RetryResetsOpenCircuitBreakers) {
   const CircuitBreaker open{
       InstanceName{"shop-app-1"}, RoleName{"app"}, {}, "inputs", "it failed", false};
   const CircuitBreakerKey key{open.instance, open.role};
-  catalog_.entries[breaker_key(key)] = encode_breaker(open);
+  catalog_.entries[breaker_key(key)] = encode_record(open);
   leader_->catalog_changed(catalog_);
   ASSERT_EQ(reset("shop", "shop-app-1")->status, 200);
   ASSERT_EQ(written_.size(), 1U);
   EXPECT_EQ(written_[0].at(0).key, breaker_key(key));
   std::string error;
-  const auto stored = decode_breaker(written_[0].at(0).value.value(), error);
+  const auto stored = decode_record<CircuitBreaker>(written_[0].at(0).value.value(), error);
   ASSERT_TRUE(stored) << error;
   EXPECT_TRUE(stored->reset);
 }
@@ -302,7 +303,7 @@ TEST_F(RouterTest, RecordsAllInstancesOfAStoppedHost) {
   EXPECT_EQ(written_[0][0].key, election::stopped_key(HostId{2}));
   EXPECT_EQ(written_[0][0].value, "run");
   std::string error;
-  const auto recorded = decode_stopped_host(*written_[0][1].value, error);
+  const auto recorded = decode_record<StoppedHostRecord>(*written_[0][1].value, error);
   ASSERT_TRUE(recorded) << error;
   EXPECT_EQ(recorded->instances.size(), 3U);
   EXPECT_EQ(written_[0][2].key, election::lost_key(HostId{2}));

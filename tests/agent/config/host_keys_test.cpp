@@ -112,7 +112,7 @@ TEST(Clock, is_monotonic) {
 }
 
 TEST(Clock, formats_wall_time_as_rfc_3339) {
-  const auto at = std::chrono::system_clock::time_point(std::chrono::milliseconds(1772384645007));
+  const auto at = std::chrono::milliseconds(1772384645007);
   EXPECT_EQ(wall_clock(at), "2026-03-01T17:04:05.007Z");
   EXPECT_EQ(boot_id().size(), 36U);
   EXPECT_NE(random_id(), random_id());

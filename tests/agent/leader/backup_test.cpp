@@ -49,7 +49,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     vm.guest_answers = vm.overlay = true;
   }
   void declare() {
-    catalog_.entries[resource_key(resource_.name)] = encode_resource(resource_);
+    catalog_.entries[resource_key(resource_.name)] = encode_record(resource_);
     change_leader();
   }
   ClusterState cluster() const {
@@ -209,7 +209,7 @@ TEST_F(BackupJobs, ALineageEndsWithTheDataOfItsResource) {
   EXPECT_NE(second, first);
   for (const Ensure wanted : {Ensure::absent, Ensure::running}) {
     resource_.ensure = wanted;
-    commit({{resource_key(resource_.name), encode_resource(resource_)}});
+    commit({{resource_key(resource_.name), encode_record(resource_)}});
   }
   EXPECT_NE(lineage_after(1h), second);
 }

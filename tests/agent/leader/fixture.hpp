@@ -32,7 +32,7 @@ class LeaderTest : public ::testing::Test, public test::FakeCluster {
     resource.type_digest = read.type->digest;
     resource.roles[RoleName{"app"}].slots = {{"10.0.0.11", "app.qcow2", 1}};
     resource.memory_kib = 1024;
-    catalog_.entries[resource_key(resource.name)] = encode_resource(resource);
+    catalog_.entries[resource_key(resource.name)] = encode_record(resource);
     catalog_.entries[type_key(read.type->digest)] = encode_type_files(type_files);
     for (std::uint32_t id : {1U, 2U, 3U}) {
       hosts_.push_back({HostId{id}, "node" + std::to_string(id), "", HostState::online, {}});

@@ -25,7 +25,7 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
     resource.roles[{"vm"}].slots = {{"10.0.0.1", "a.qcow2", 1}};
     resource.temporary = temporary;
     commit({{type_key(resource.type_digest), encode_type_files(files)},
-            {resource_key(resource.name), encode_resource(resource)}});
+            {resource_key(resource.name), encode_record(resource)}});
   }
   ClusterState cluster() const {
     ClusterState state;

@@ -17,9 +17,9 @@ TEST_F(LeaderTest, WaitsBrieflyForAllHostsToReportAnImage) {
   const std::string image = "/srv/app.qcow2";
   std::string error;
   auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
-  Resource resource = decode_resource(entry, error).value();
+  Resource resource = decode_record<Resource>(entry, error).value();
   resource.roles[RoleName{"app"}].slots = {{"10.0.0.11", image, 1}, {"10.0.0.12", image, 2}};
-  entry = encode_resource(resource);
+  entry = encode_record(resource);
   all_report_nothing();
   leader_->catalog_changed(catalog_);
   const auto answers = [&](std::uint32_t id) {
@@ -192,10 +192,10 @@ TEST_F(LeaderTest, StopsTheOlderOfTwoDuplicateVms) {
 
 TEST_F(LeaderTest, RemovesADeletedResourceOnlyAfterItsVmsAndDisks) {
   std::string error;
-  auto resource = decode_resource(catalog_.entries.at("resource/shop"), error);
+  auto resource = decode_record<Resource>(catalog_.entries.at("resource/shop"), error);
   ASSERT_TRUE(resource) << error;
   resource->ensure = Ensure::absent;
-  catalog_.entries["resource/shop"] = encode_resource(*resource);
+  catalog_.entries["resource/shop"] = encode_record(*resource);
   leader_->catalog_changed(catalog_);
   leader_->report(empty_report(1));
   leader_->report(empty_report(2));
@@ -217,8 +217,8 @@ TEST_F(LeaderTest, RemovesADeletedResourceOnlyAfterItsVmsAndDisks) {
 TEST_F(LeaderTest, MassFailureProtectionIgnoresHostsInMaintenance) {
   hosts_[1].state = hosts_[2].state = HostState::lost;
   EXPECT_TRUE(leader_->mass_failure().on);
-  catalog_.entries[maintenance_key(HostId{2})] = encode_maintenance({});
-  catalog_.entries[maintenance_key(HostId{3})] = encode_maintenance({});
+  catalog_.entries[maintenance_key(HostId{2})] = encode_record(MaintenanceRecord{});
+  catalog_.entries[maintenance_key(HostId{3})] = encode_record(MaintenanceRecord{});
   leader_->catalog_changed(catalog_);
   EXPECT_FALSE(leader_->mass_failure().on);
 }
@@ -226,10 +226,10 @@ TEST_F(LeaderTest, MassFailureProtectionIgnoresHostsInMaintenance) {
 // A pending write may declare the resource again.
 TEST_F(LeaderTest, RemovesNoResourceDuringAPendingWrite) {
   std::string error;
-  auto resource = decode_resource(catalog_.entries.at("resource/shop"), error);
+  auto resource = decode_record<Resource>(catalog_.entries.at("resource/shop"), error);
   ASSERT_TRUE(resource) << error;
   resource->ensure = Ensure::absent;
-  catalog_.entries["resource/shop"] = encode_resource(*resource);
+  catalog_.entries["resource/shop"] = encode_record(*resource);
   leader_->catalog_changed(catalog_);
   writing_ = true;
   all_report_nothing();
@@ -345,9 +345,9 @@ TEST_F(LeaderTest, MassFailureProtectionCoversHostsItNeverSaw) {
 TEST_F(LeaderTest, StoresWhereAStatefulVmStartsBeforeItSendsTheStart) {
   std::string error;
   auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
-  Resource resource = decode_resource(entry, error).value();
+  Resource resource = decode_record<Resource>(entry, error).value();
   resource.roles.at({"app"}).stateful = true;
-  entry = encode_resource(resource);
+  entry = encode_record(resource);
   leader_->catalog_changed(catalog_);
   all_report_nothing();
   executor_.run_for(1s);
@@ -362,9 +362,9 @@ TEST_F(LeaderTest, StoresWhereAStatefulVmStartsBeforeItSendsTheStart) {
 TEST_F(LeaderTest, FailsOverASharedDiskOnceItIsReleased) {
   std::string error;
   auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
-  Resource resource = decode_resource(entry, error).value();
+  Resource resource = decode_record<Resource>(entry, error).value();
   resource.disk = Disk::shared;
-  entry = encode_resource(resource);
+  entry = encode_record(resource);
   leader_->catalog_changed(catalog_);
   for (Report report : {empty_report(1), empty_report(2), report_with(3, {{4, HostId{3}}, 1})}) {
     report.storage["app.qcow2"] = "file:1/app.qcow2";

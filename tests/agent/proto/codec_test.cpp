@@ -47,73 +47,75 @@ TEST(Codec, stored_records_survive_a_round_trip) {
   Filler().fill(resource);
   resource.roles.begin()->second.count = 0;
   resource.roles[RoleName{"empty"}] = {};
-  const auto resource_again = decode_resource(encode_resource(resource), error);
+  const auto resource_again = decode_record<Resource>(encode_record(resource), error);
   ASSERT_TRUE(resource_again) << error;
   EXPECT_EQ(*resource_again, resource);
   EXPECT_EQ(Dump::of(*resource_again), Dump::of(resource));
 
   election::Record record;
   Filler().fill(record);
-  const auto record_again = decode_record(encode_record(record), error);
+  const auto record_again = decode_record<election::Record>(encode_record(record), error);
   ASSERT_TRUE(record_again) << error;
   EXPECT_EQ(Dump::of(*record_again), Dump::of(record));
-  EXPECT_EQ(decode_record(encode_record({}), error), election::Record{});
+  EXPECT_EQ(decode_record<election::Record>(encode_record(election::Record{}), error),
+            election::Record{});
 
   Command command;
   Filler().fill(command);
-  const auto command_again = decode_command(encode_command(command), error);
+  const auto command_again = decode_record<Command>(encode_record(command), error);
   ASSERT_TRUE(command_again) << error;
   EXPECT_EQ(Dump::of(*command_again), Dump::of(command));
 
   const TypeFiles files = {{"type.yaml", "roles: []\n"}, {"start.sh", std::string("\0\xff", 2)}};
   EXPECT_EQ(decode_type_files(encode_type_files(files), error), files);
   const StoppedHostRecord stopped{{InstanceName{"a"}, InstanceName{"b"}}};
-  EXPECT_EQ(decode_stopped_host(encode_stopped_host(stopped), error), stopped);
-  EXPECT_EQ(decode_stopped_host(encode_stopped_host({}), error), StoppedHostRecord{});
+  EXPECT_EQ(decode_record<StoppedHostRecord>(encode_record(stopped), error), stopped);
+  EXPECT_EQ(decode_record<StoppedHostRecord>(encode_record(StoppedHostRecord{}), error),
+            StoppedHostRecord{});
   CircuitBreaker breaker;
   fields::Filler().fill(breaker);
-  EXPECT_EQ(decode_breaker(encode_breaker(breaker), error), breaker);
-  EXPECT_FALSE(decode_breaker(encode_breaker({}), error));
+  EXPECT_EQ(decode_record<CircuitBreaker>(encode_record(breaker), error), breaker);
+  EXPECT_FALSE(decode_record<CircuitBreaker>(encode_record(CircuitBreaker{}), error));
   EXPECT_EQ(error, "BreakerRecord.instance: is missing");
   DiskRecord disk;
   fields::Filler().fill(disk);
-  EXPECT_EQ(decode_disk_record(encode_disk_record(disk), error), disk);
-  EXPECT_FALSE(decode_disk_record(encode_disk_record({}), error));
+  EXPECT_EQ(decode_record<DiskRecord>(encode_record(disk), error), disk);
+  EXPECT_FALSE(decode_record<DiskRecord>(encode_record(DiskRecord{}), error));
   EXPECT_EQ(error, "DiskRecord.instance: is missing");
   Move move;
   fields::Filler().fill(move);
-  EXPECT_EQ(decode_move(encode_move(move), error), move);
-  EXPECT_FALSE(decode_move(encode_move({}), error));
+  EXPECT_EQ(decode_record<Move>(encode_record(move), error), move);
+  EXPECT_FALSE(decode_record<Move>(encode_record(Move{}), error));
   EXPECT_EQ(error, "MoveRecord.instance: is missing");
   const BootRecord boots{
       {{HostId{1}, "a"}, {HostId{2}, "b"}}, {HostId{2}}, {ResourceName{"web"}}, Duration{9}};
-  EXPECT_EQ(decode_boots(encode_boots(boots), error), boots);
-  EXPECT_FALSE(decode_boots(encode_boots({{{HostId{0}, "a"}}, {}, {}, {}}), error));
+  EXPECT_EQ(decode_record<BootRecord>(encode_record(boots), error), boots);
+  EXPECT_FALSE(
+      decode_record<BootRecord>(encode_record(BootRecord{{{HostId{0}, "a"}}, {}, {}, {}}), error));
   EXPECT_EQ(error, "BootRecord: a host without its ID");
 }
 
 template <class Record>
-void expect_round_trip(std::string (*encode_it)(const Record&),
-                       std::optional<Record> (*decode_it)(std::string_view, std::string&)) {
+void expect_round_trip() {
   Record record;
   Filler().fill(record);
   std::string error;
-  const auto again = decode_it(encode_it(record), error);
+  const auto again = decode_record<Record>(encode_record(record), error);
   ASSERT_TRUE(again) << error;
   EXPECT_EQ(Dump::of(*again), Dump::of(record));
 }
 
 TEST(Codec, every_field_of_the_other_records_is_stored) {
-  expect_round_trip(encode_revision, decode_revision);
-  expect_round_trip(encode_stopped_host, decode_stopped_host);
-  expect_round_trip(encode_host_shutdown, decode_host_shutdown);
-  expect_round_trip(encode_cluster_shutdown, decode_cluster_shutdown);
-  expect_round_trip(encode_maintenance, decode_maintenance);
-  expect_round_trip(encode_boots, decode_boots);
-  expect_round_trip(encode_outputs, decode_outputs);
-  expect_round_trip(encode_cloud, decode_cloud);
-  expect_round_trip(encode_cloud_identity, decode_cloud_identity);
-  expect_round_trip(encode_launch, decode_launch);
+  expect_round_trip<Revision>();
+  expect_round_trip<StoppedHostRecord>();
+  expect_round_trip<HostShutdownRecord>();
+  expect_round_trip<ClusterShutdownRecord>();
+  expect_round_trip<MaintenanceRecord>();
+  expect_round_trip<BootRecord>();
+  expect_round_trip<RoleOutputs>();
+  expect_round_trip<Cloud>();
+  expect_round_trip<CloudIdentity>();
+  expect_round_trip<CloudLaunch>();
   std::string error;
   for (const HostDrain drain : {HostDrain::keep_disks, HostDrain::all})
     EXPECT_EQ(decode_drain(encode_drain(drain), error), drain);
@@ -318,20 +320,24 @@ TEST(Codec, the_fuzzers_seeds_of_records_are_accepted) {
   };
   const auto resource = filled<Resource>();
   const InstanceName instance{"web-server-1"};
-  seed("resource", encode_resource(resource), decode_resource);
+  seed("resource", encode_record(resource), decode_record<Resource>);
   seed("revision",
-       encode_revision({2, "2026-01-01T00:00:00Z", "alice on node2", "scaled", {"3"}, resource}),
-       decode_revision);
-  seed("record", encode_record(filled<election::Record>()), decode_record);
-  seed("command", encode_command(filled<Command>()), decode_command);
-  seed("breaker", encode_breaker(filled<CircuitBreaker>()), decode_breaker);
-  seed("move", encode_move(filled<Move>()), decode_move);
+       encode_record(
+           Revision{2, "2026-01-01T00:00:00Z", "alice on node2", "scaled", {"3"}, resource}),
+       decode_record<Revision>);
+  seed("record", encode_record(filled<election::Record>()), decode_record<election::Record>);
+  seed("command", encode_record(filled<Command>()), decode_record<Command>);
+  seed("breaker", encode_record(filled<CircuitBreaker>()), decode_record<CircuitBreaker>);
+  seed("move", encode_record(filled<Move>()), decode_record<Move>);
   seed("type", encode_type_files({{"type.yaml", "roles: []\n"}}), decode_type_files);
-  seed("maintenance", encode_maintenance({{instance}, Duration{9}}), decode_maintenance);
-  seed("boots", encode_boots({{{HostId{1}, "a"}}, {HostId{1}}, {resource.name}, Duration{9}}),
-       decode_boots);
-  seed("outputs", encode_outputs({resource.name, {instance, RoleName{"server"}}, {{"port", "80"}}}),
-       decode_outputs);
+  seed("maintenance", encode_record(MaintenanceRecord{{instance}, Duration{9}}),
+       decode_record<MaintenanceRecord>);
+  seed("boots",
+       encode_record(BootRecord{{{HostId{1}, "a"}}, {HostId{1}}, {resource.name}, Duration{9}}),
+       decode_record<BootRecord>);
+  seed("outputs",
+       encode_record(RoleOutputs{resource.name, {instance, RoleName{"server"}}, {{"port", "80"}}}),
+       decode_record<RoleOutputs>);
 }
 
 }  // namespace

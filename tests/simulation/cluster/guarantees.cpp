@@ -39,7 +39,7 @@ void Promises::compare(HostIndex host, const election::Catalog& committed,
   Write found;
   if (const auto entry = committed.entries.find(key); entry != committed.entries.end()) {
     std::string error;
-    const auto resource = decode_resource(entry->second, error);
+    const auto resource = decode_record<Resource>(entry->second, error);
     if (!resource) return fail_("S3: " + name_of(host) + " cannot read " + key + ": " + error);
     found.ensure = resource->ensure;
     found.instances = 0;
