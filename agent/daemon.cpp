@@ -1,5 +1,8 @@
 #include "agent/daemon.hpp"
 
+#include <unistd.h>
+
+#include <csignal>
 #include <filesystem>
 #include <functional>
 #include <set>
@@ -39,19 +42,17 @@ using namespace std::chrono_literals;
 
 constexpr Duration exit_delay = 50ms;         // Lets the last messages leave before the exit.
 constexpr Duration removed_peer_linger = 1s;  // Lets a removed host learn of its removal.
+constexpr unsigned exit_timeout_seconds = 10;
 // DNS lookups use the thread pool of the clouds, whose calls wait for the network too.
 constexpr const char* name_lookup_strand = "cloud name lookup";
 constexpr Duration name_lookup_timeout = 800ms;  // Leaves time to answer an AddressTest.
 
+// It has no peers, because Agent::start() sets the members.
 TransportConfig transport_config(const Config& config) {
   TransportConfig made;
   made.self = config.self;
   made.listen = config.listen;
   made.secret_key = config.secret_key;
-  for (const HostConfig& host : config.hosts) {  // Agent::start() replaces these with the members.
-    Peer& peer = made.peers.emplace_back(Peer{host.id, host.name, host.more_addresses, host.key});
-    peer.addresses.insert(peer.addresses.begin(), host.address);
-  }
   made.software = software_version;
   made.data_link = config.migration_link;
   return made;
@@ -99,11 +100,10 @@ std::unique_ptr<Guard> make_guard(const Config& config, const std::string& boot)
   return std::make_unique<NoGuard>();
 }
 
-}  // namespace
-
-class Daemon::Impl final : private PeerNetwork, private AgentProcess, private TunnelCarrier {
+class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCarrier {
  public:
-  Impl(asio::io_context& io, const Config& config)
+  // Locks the state directory, binds the sockets and connects to the hypervisor.
+  Daemon(asio::io_context& io, const Config& config)
       : io_(io),
         boot_(boot_id()),
         store_(io, config.state, boot_,
@@ -122,7 +122,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
         transport_(std::in_place, io, transport_config_, transport_events()),
         tunnel_(io, tunnel_config(config), *this, log_),
         backups_(*drivers_->backup, config.state + "/backup"),
-        tasks_(executor_, *this, std::bind_front(&Impl::perform_task, this, config.socket)),
+        tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config.socket)),
         server_(std::make_unique<api::Server>(
             io, config.socket,
             api::find_groups(config.operators, !config.operators_given, config.readers,
@@ -251,14 +251,9 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
               if (!up) agent_.connection_broken(peer);
             },
             [this](const api::JoinRequest& request, const JoinReply& answer) {
+              const api::Identity host{api::Role::admin, "invited host", "cluster link"};
               agent_.request(
-                  {"POST",
-                   "/v1/cluster/join",
-                   api::to_json(request),
-                   0,
-                   0,
-                   {},
-                   {api::Role::admin, "invited host", "cluster link"}},
+                  {"POST", "/v1/cluster/join", api::to_json(request), {}, host},
                   [answer](const api::ApiResponse& done) { answer(done.status, done.body); });
             },
             [](const std::string& line) { log::info(line); },
@@ -297,6 +292,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   int exit_code_ = 0;
 };
 
+}  // namespace
+
 MissingPrerequisites missing_prerequisites(const Config& config) {
   MissingPrerequisites missing;
   try {
@@ -332,11 +329,32 @@ MissingPrerequisites missing_prerequisites(const Config& config) {
   return missing;
 }
 
-Daemon::Daemon(asio::io_context& io, const Config& config)
-    : impl_(std::make_unique<Impl>(io, config)) {}
-Daemon::~Daemon() = default;
-void Daemon::start() { impl_->start(); }
-void Daemon::stop() { impl_->stop(); }
-int Daemon::exit_code() const { return impl_->exit_code(); }
+int run_daemon(const Config& config) {
+  static volatile std::sig_atomic_t exit_code = 0;
+  log::start(config.log_level);
+  log::on_every_line({"host", config.name});
+  asio::io_context io(1);
+  {
+    Daemon daemon(io, config);
+    asio::signal_set signals(io, SIGTERM, SIGINT);
+    signals.async_wait([&](boost::system::error_code error, int) {
+      if (error) return;
+      daemon.stop();
+      // A second signal skips the graceful stop.
+      signals.async_wait([&io](boost::system::error_code again, int) {
+        if (!again) io.stop();
+      });
+    });
+    daemon.start();
+    log::info("agentd " + std::string(software_version) + " started on " + config.name);
+    io.run();
+    // A hanging hypervisor call must not prevent the exit. All state is on disk already.
+    exit_code = daemon.exit_code();
+    std::signal(SIGALRM, [](int) { ::_exit(exit_code); });
+    ::alarm(exit_timeout_seconds);
+  }
+  log::info("agentd stopped");
+  return exit_code;
+}
 
 }  // namespace cierzo

@@ -1,15 +1,10 @@
 // The agent of a real host, as agentd runs it. Connects an Agent to ZeroMQ, SQLite, libvirt and the
 // control socket.
 #pragma once
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "agent/config/config.hpp"
-
-namespace boost::asio {
-class io_context;
-}
 
 namespace cierzo {
 
@@ -20,26 +15,9 @@ struct MissingPrerequisites {
 };
 [[nodiscard]] MissingPrerequisites missing_prerequisites(const Config& config);
 
-class Daemon {
- public:
-  // Locks the state directory, binds the sockets and connects to the hypervisor. Throws
-  // std::runtime_error with a message for the user.
-  Daemon(boost::asio::io_context& io, const Config& config);
-  ~Daemon();
-  Daemon(const Daemon&) = delete;
-  Daemon& operator=(const Daemon&) = delete;
-
-  void start();
-
-  // Stops the agent gracefully, and then the event loop.
-  void stop();
-
-  // Returns 0, or 2 if the agent stopped because it could not write its state.
-  [[nodiscard]] int exit_code() const;
-
- private:
-  class Impl;
-  std::unique_ptr<Impl> impl_;
-};
+// Runs the agent until SIGTERM or SIGINT has stopped it. Returns 0, or 2 if it stopped because it
+// could not write its state. Throws std::runtime_error with a message for the user if it cannot
+// lock the state directory, bind the sockets or connect to the hypervisor.
+[[nodiscard]] int run_daemon(const Config& config);
 
 }  // namespace cierzo

@@ -1,6 +1,4 @@
 // agentd: the agent of one host.
-#include <unistd.h>
-
 #include <CLI/CLI.hpp>
 #include <csignal>
 #include <iostream>
@@ -8,44 +6,11 @@
 #include "agent/agent.hpp"
 #include "agent/config/config.hpp"
 #include "agent/daemon.hpp"
-#include "agent/runtime/asio.hpp"
-#include "agent/runtime/log.hpp"
 
 namespace {
 
 constexpr int exit_usage = 1;
 constexpr int exit_failed = 2;
-constexpr unsigned exit_timeout_seconds = 10;
-volatile std::sig_atomic_t exit_code = 0;
-
-int run(const cierzo::Config& config) {
-  using cierzo::asio::signal_set;
-  cierzo::log::start(config.log_level);
-  cierzo::log::on_every_line({"host", config.name});
-  boost::asio::io_context io(1);
-  {
-    cierzo::Daemon daemon(io, config);
-    signal_set signals(io, SIGTERM, SIGINT);
-    signals.async_wait([&](boost::system::error_code error, int) {
-      if (error) return;
-      daemon.stop();
-      // A second signal skips the graceful stop.
-      signals.async_wait([&io](boost::system::error_code again, int) {
-        if (!again) io.stop();
-      });
-    });
-    daemon.start();
-    cierzo::log::info("agentd " + std::string(cierzo::software_version) + " started on " +
-                      config.name);
-    io.run();
-    // A hanging hypervisor call must not prevent the exit. All state is on disk already.
-    exit_code = daemon.exit_code();
-    std::signal(SIGALRM, [](int) { ::_exit(exit_code); });
-    ::alarm(exit_timeout_seconds);
-  }
-  cierzo::log::info("agentd stopped");
-  return exit_code;
-}
 
 }  // namespace
 
@@ -88,7 +53,7 @@ int main(int count, char** words) {
   }
   std::signal(SIGPIPE, SIG_IGN);
   try {
-    return run(*read.config);
+    return cierzo::run_daemon(*read.config);
   } catch (const std::exception& error) {
     std::cerr << "agentd: " << error.what() << '\n';
     return exit_failed;

@@ -106,14 +106,9 @@ void Router::forwarded(HostId from, const Forward& forward) {
   if (!remember(from, forward.id)) return;
   const auto parsed = parse_target(forward.method, forward.target);
   const auto* target = std::get_if<Target>(&parsed);
+  const Identity identity{role_named(forward.role), {}, {}, forward.token};
   const Call call{deps_,
-                  {forward.method,
-                   forward.target,
-                   forward.body,
-                   0,
-                   0,
-                   forward.user,
-                   {role_named(forward.role), {}, {}, forward.token}},
+                  {forward.method, forward.target, forward.body, forward.user, identity},
                   target != nullptr ? *target : Target{},
                   [this, from, id = forward.id](const ApiResponse& response) {
                     forwarder_.send_response(from, id, response);

@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "agent/cluster/member_source.hpp"
 #include "agent/guard/client/guard.hpp"
 #include "agent/proto/peer_sender.hpp"
 #include "agent/store/store.hpp"
@@ -32,14 +31,13 @@ class ElectionListener {
   virtual void after_election_step() = 0;
 };
 
-class ElectionDriver final : public MemberSource {
+class ElectionDriver {
  public:
   // Loads the node's state from `store`. Nothing is sent before the first tick().
   ElectionDriver(Executor& executor, Store& store, Guard& guard, PeerSender& peers,
                  ElectionListener& listener, election::Config config);
 
   [[nodiscard]] const election::Node& node() const { return node_; }
-  [[nodiscard]] const election::Members& members() const override { return node_.members(); }
 
   // The inputs of election::Node, with the current time. Only the first tick() is the caller's.
   void tick();

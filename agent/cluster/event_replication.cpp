@@ -19,12 +19,12 @@ void keep_newest(std::vector<Event>& events) {
 }  // namespace
 
 EventReplication::EventReplication(Executor& executor, EventLog& events, HostId self,
-                                   const MemberSource& cluster, PeerSender& peers,
+                                   const election::Members& members, PeerSender& peers,
                                    EventArchive* archive, bool is_audit_log)
     : executor_(executor),
       events_(events),
       self_(self),
-      cluster_(cluster),
+      members_(members),
       peers_(peers),
       archive_(archive),
       is_audit_log_(is_audit_log) {
@@ -40,7 +40,7 @@ void EventReplication::await_next_event() {
 }
 
 bool EventReplication::is_other_voter(HostId host) const {
-  return host != self_ && cluster_.members().is_voter(host);
+  return host != self_ && members_.is_voter(host);
 }
 
 void EventReplication::flush() {
@@ -49,7 +49,7 @@ void EventReplication::flush() {
   keep_newest(own);
   if (!own.empty()) {
     const PeerMessage message = ReplicatedEvents{std::move(own), {}, false, is_audit_log_};
-    for (const HostId host : cluster_.members().voters()) {
+    for (const HostId host : members_.voters()) {
       if (host != self_) peers_.send(host, message);
     }
   }
@@ -68,7 +68,7 @@ void EventReplication::receive(HostId from, const ReplicatedEvents& message) {
   std::size_t taken = 0;
   for (const Event& event : message.events) {
     if (++taken > events_per_message_max) break;
-    if (voter || event.host == cluster_.members().name(from)) events_.take(event);
+    if (voter || event.host == members_.name(from)) events_.take(event);
   }
   if (!voter || message.known.empty()) return;
   send_missing(from, message.known);
@@ -76,9 +76,9 @@ void EventReplication::receive(HostId from, const ReplicatedEvents& message) {
 }
 
 void EventReplication::leader_changed(HostId leader) {
-  if (cluster_.members().is_voter(self_) && is_other_voter(leader)) request_missing(leader, true);
+  if (members_.is_voter(self_) && is_other_voter(leader)) request_missing(leader, true);
   // A non-voter cannot ask what the voters have, and may have acted while it was cut off.
-  if (is_audit_log_ && !cluster_.members().is_voter(self_)) send_missing(leader, {});
+  if (is_audit_log_ && !members_.is_voter(self_)) send_missing(leader, {});
 }
 
 // With `ask_back` the other host makes the same request once, since it may have missed events too.

@@ -11,9 +11,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "agent/cluster/member_source.hpp"
 #include "agent/proto/peer_sender.hpp"
 #include "agent/store/store.hpp"
+#include "election/membership/members.hpp"
 #include "monitor/events/event_log.hpp"
 #include "resources/common/executor.hpp"
 
@@ -21,9 +21,11 @@ namespace cierzo {
 
 class EventReplication {
  public:
-  // Loads the archived events into `events`. `archive` may be null.
-  EventReplication(Executor& executor, EventLog& events, HostId self, const MemberSource& cluster,
-                   PeerSender& peers, EventArchive* archive, bool is_audit_log = false);
+  // Loads the archived events into `events`. `archive` may be null. `members` outlives this, and
+  // always has the members in force.
+  EventReplication(Executor& executor, EventLog& events, HostId self,
+                   const election::Members& members, PeerSender& peers, EventArchive* archive,
+                   bool is_audit_log = false);
 
   void receive(HostId from, const ReplicatedEvents& message);
   // Asks the new leader for the events that this host has missed.
@@ -39,7 +41,7 @@ class EventReplication {
   Executor& executor_;
   EventLog& events_;
   const HostId self_;
-  const MemberSource& cluster_;
+  const election::Members& members_;
   PeerSender& peers_;
   EventArchive* const archive_;
   const bool is_audit_log_;

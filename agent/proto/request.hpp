@@ -30,7 +30,6 @@ struct ApiRequest {
   std::string method;  // GET POST DELETE
   std::string target;  // "/v1/events?after=3&wait=10"
   std::string body;
-  std::uint32_t uid = 0, gid = 0;  // The client's credentials from the kernel.
   std::string user{};  // Identity::user and the host, "alice on node2". The Router sets it.
   Identity identity{};
 };

@@ -143,13 +143,7 @@ void Connection::dispatch() {
   waiting_ = true;
   is_long_poll_ = header.method == "GET" && known != nullptr && known->wait > Duration::zero();
   // The pointer is weak, so that a late or missing response does not keep the connection alive.
-  service->handler({header.method,
-                    header.target,
-                    std::move(request.body()),
-                    caller_.uid,
-                    caller_.gid,
-                    {},
-                    identity_},
+  service->handler({header.method, header.target, std::move(request.body()), {}, identity_},
                    [weak = weak_from_this(), number = ++requests_](ApiResponse response) {
                      if (const auto self = weak.lock()) self->answer(number, std::move(response));
                    });

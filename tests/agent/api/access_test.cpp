@@ -14,7 +14,7 @@ class AccessTest : public test::RouterTest {
   api::ApiResponse ask_as(const api::Identity& identity, const std::string& method,
                           const std::string& target, const std::string& body = "") {
     std::optional<api::ApiResponse> answer;
-    audited_.handle({method, target, body, 0, 0, {}, identity},
+    audited_.handle({method, target, body, {}, identity},
                     [&answer](const api::ApiResponse& response) { answer = response; });
     executor_.run_until([&answer] { return answer.has_value(); }, std::chrono::seconds(20));
     for (const auto& changes : std::exchange(written_, {}))

@@ -18,7 +18,7 @@ class ChangeTest : public test::RouterTest {
   api::ApiResponse change(const std::string& method, const std::string& target,
                           const std::string& body = "", const std::string& user = "alice") {
     std::optional<api::ApiResponse> answer;
-    router_.handle({method, target, body, 0, 0, {}, {api::Role::admin, user}},
+    router_.handle({method, target, body, {}, {api::Role::admin, user}},
                    [&answer](const api::ApiResponse& response) { answer = response; });
     executor_.run_until([&answer] { return answer.has_value(); }, std::chrono::seconds(5));
     for (const auto& changes : written_) {

@@ -52,7 +52,7 @@ class InspectTest : public RouterTest {
 TEST_F(InspectTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
   std::optional<api::ApiResponse> got;
   const std::string body = test::json<api::ExecRequest>(test::Texts{"id"}, "input");
-  router_.handle({"POST", "/v1/instances/shop-app-1/exec?wait=60", body, 0, 0},
+  router_.handle({"POST", "/v1/instances/shop-app-1/exec?wait=60", body},
                  [&](const api::ApiResponse& response) { got = response; });
   ASSERT_EQ(forwards().size(), 1U);
   EXPECT_EQ(sent_[0].first, HostId{2});

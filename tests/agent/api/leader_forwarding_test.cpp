@@ -20,7 +20,7 @@ TEST_F(RouterTest, IgnoresAResponseFromAnotherHost) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  router_.handle({"GET", "/v1/status", "", 0, 0},
+  router_.handle({"GET", "/v1/status", ""},
                  [&answer](const api::ApiResponse& response) { answer = response; });
   router_.forward_answered(HostId{3}, {forwards().at(0).id, 200, "forged"});
   EXPECT_FALSE(answer);
@@ -37,7 +37,7 @@ TEST_F(RouterTest, ReassemblesALongResponse) {
   std::optional<api::ApiResponse> answer;
   const auto ask_again = [&] {
     answer.reset();
-    router_.handle({"GET", "/v1/catalog", "", 0, 0},
+    router_.handle({"GET", "/v1/catalog", ""},
                    [&answer](const api::ApiResponse& response) { answer = response; });
     return forwards().back().id;
   };
@@ -57,7 +57,7 @@ TEST_F(RouterTest, RetriesWhileTheLeaderIsNotReady) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  router_.handle({"GET", "/v1/status", "", 0, 0},
+  router_.handle({"GET", "/v1/status", ""},
                  [&answer](const api::ApiResponse& response) { answer = response; });
   router_.forward_answered(HostId{2}, {forwards().at(0).id, 503, ""});
   executor_.run_for(500ms);
@@ -73,7 +73,7 @@ TEST_F(RouterTest, ReportsAnUnknownOutcomeAfterALeaderChange) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  router_.handle({"POST", "/v1/resources/shop/stop", "", 0, 0},
+  router_.handle({"POST", "/v1/resources/shop/stop", ""},
                  [&answer](const api::ApiResponse& response) { answer = response; });
   elsewhere_ = HostId{3};
   elsewhere_term_ = 10;
@@ -90,7 +90,7 @@ TEST_F(RouterTest, WaitsWhileAChangeMayStillBegin) {
   std::optional<api::ApiResponse> answer;
   const auto stop = [&] {
     answer.reset();
-    router_.handle({"POST", "/v1/resources/shop/stop", "", 0, 0},
+    router_.handle({"POST", "/v1/resources/shop/stop", ""},
                    [&answer](const api::ApiResponse& response) { answer = response; });
   };
   stop();
@@ -179,7 +179,7 @@ TEST_F(RouterTest, RetriesALateChangeWithAnotherId) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  router_.handle({"POST", "/v1/resources/shop/stop", "", 0, 0},
+  router_.handle({"POST", "/v1/resources/shop/stop", ""},
                  [&answer](const api::ApiResponse& response) { answer = response; });
   router_.forward_answered(HostId{2}, {forwards().at(0).id, 503, "late"});
   executor_.run_for(1s);

@@ -83,10 +83,10 @@ TEST(Api, PassesARequestAndItsResponse) {
 
 TEST(Api, GetsTheUserFromTheKernel) {
   ApiServer server([](const ApiRequest& request, const Answer& answer) {
-    answer({200, std::to_string(request.uid)});
+    answer({200, request.identity.user});
   });
-  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", timeout)).body,
-            std::to_string(::geteuid()));
+  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/v1/host", "", timeout)).body,
+            user_name(::geteuid()));
 }
 
 TEST(Api, AnswersLaterAndOnlyOnce) {

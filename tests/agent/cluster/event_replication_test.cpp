@@ -12,7 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // Hosts 1 to 3 are voters, and host 4 is not. Each has a disk that outlives its agent.
-class ReplicatedLogs : public ::testing::Test, public MemberSource {
+class ReplicatedLogs : public ::testing::Test {
  protected:
   struct Host : PeerSender, EventArchive {
     bool send(HostId to, const PeerMessage& message) override {
@@ -45,10 +45,8 @@ class ReplicatedLogs : public ::testing::Test, public MemberSource {
     host.network = this;
     host.id = HostId{id};
     host.history =
-        std::make_unique<EventReplication>(executor_, *host.events, host.id, *this, host, &host);
+        std::make_unique<EventReplication>(executor_, *host.events, host.id, members_, host, &host);
   }
-
-  const election::Members& members() const override { return members_; }
 
   void deliver(HostId from, HostId to, const ReplicatedEvents& message) {
     ++sent_;

@@ -49,7 +49,7 @@ class Joining : public test::RouterTest {
 
   api::ApiResponse post(const std::string& target, const std::string& body) {
     std::optional<api::ApiResponse> answer;
-    router_.handle({"POST", target, body, 0, 0}, [&answer](const api::ApiResponse& response) {
+    router_.handle({"POST", target, body}, [&answer](const api::ApiResponse& response) {
       if (!answer) answer = response;
     });
     executor_.run_until([&answer] { return answer.has_value(); }, 20s);
