@@ -23,6 +23,8 @@ struct GuestCommand {
   std::string input{};
 };
 
+inline constexpr std::size_t command_token_digits = 16;  // Of GuestHandle::token.
+
 struct GuestHandle {  // A command that runs in a guest.
   std::int64_t pid = 0;
   std::string token{};  // The command prints it first, because a rebooted guest reuses pids.
@@ -31,8 +33,7 @@ struct GuestHandle {  // A command that runs in a guest.
 };
 
 struct GuestProgress {
-  Outcome
-      outcome;  // A failure means that the guest is unreachable or does not know the command.
+  Outcome outcome;  // A failure means that the guest is unreachable or does not know the command.
   bool finished = false;
   int exit_code = 0;  // 128 + signal if it was killed.
   // The end of the output as valid UTF-8: at most 20 lines and 4 KiB, or 64 KiB without a log.

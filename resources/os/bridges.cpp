@@ -8,18 +8,14 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <array>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <memory>
-
-#include "resources/os/unique_fd.hpp"
-
-#include <array>
-#include <set>
 
 #include "resources/common/ipv4.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 namespace {
@@ -32,6 +28,33 @@ bool change_bridge(const BridgePort& plug, unsigned long change) {
   request.ifr_ifindex = static_cast<int>(index);
   const UniqueFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   return socket && ioctl(socket.get(), change, &request) == 0;
+}
+
+std::string print_ip(int family, const void* address) {
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  return ::inet_ntop(family, address, text.data(), text.size());
+}
+
+std::set<std::string> list_addresses(bool (*is_wanted)(const ifaddrs&)) {
+  ifaddrs* all = nullptr;
+  if (::getifaddrs(&all) != 0) return {};
+  std::set<std::string> found;
+  for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
+    if (one->ifa_addr == nullptr || !is_wanted(*one)) continue;
+    const int family = one->ifa_addr->sa_family;
+    if (family == AF_INET) {
+      found.insert(print_ip(family, &reinterpret_cast<sockaddr_in*>(one->ifa_addr)->sin_addr));
+    } else if (family == AF_INET6) {
+      found.insert(print_ip(family, &reinterpret_cast<sockaddr_in6*>(one->ifa_addr)->sin6_addr));
+    } else if (const auto* link = reinterpret_cast<sockaddr_ll*>(one->ifa_addr);
+               family == AF_PACKET && link->sll_halen == 6) {
+      std::uint64_t mac = 0;
+      for (int i = 0; i < 6; ++i) mac = mac << 8 | link->sll_addr[i];
+      found.insert(print_mac(mac));
+    }
+  }
+  ::freeifaddrs(all);
+  return found;
 }
 
 }  // namespace
@@ -60,24 +83,15 @@ std::string interface_kind(const std::string& interface) {
   return {};
 }
 
+std::set<std::string> all_own_addresses() {
+  return list_addresses([](const ifaddrs&) { return true; });
+}
+
 bool is_own_address(const std::string& address) {
-  in_addr v4{};
-  in6_addr v6{};
-  const int family = inet_pton(AF_INET, address.c_str(), &v4) == 1 ? AF_INET : AF_INET6;
-  ifaddrs* first = nullptr;
-  if (family == AF_INET6 && inet_pton(AF_INET6, address.c_str(), &v6) != 1) return false;
-  if (getifaddrs(&first) != 0) return false;
-  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> freed(first, &freeifaddrs);
-  for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
-    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != family) continue;
-    const bool same =
-        family == AF_INET
-            ? reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr.s_addr == v4.s_addr
-            : IN6_ARE_ADDR_EQUAL(&reinterpret_cast<const sockaddr_in6*>(one->ifa_addr)->sin6_addr,
-                                 &v6);
-    if (same) return true;
-  }
-  return false;
+  const int family = address.find(':') == address.npos ? AF_INET : AF_INET6;
+  in6_addr bytes{};  // It is large enough for both.
+  return inet_pton(family, address.c_str(), &bytes) == 1 &&
+         all_own_addresses().contains(print_ip(family, &bytes));
 }
 
 bool is_interface(const std::string& name) { return if_nametoindex(name.c_str()) != 0; }
@@ -85,32 +99,12 @@ bool is_interface(const std::string& name) { return if_nametoindex(name.c_str())
 bool is_linux_bridge(const std::string& name) { return has_interface_entry(name, "bridge"); }
 
 std::vector<std::string> own_addresses() {
-  ifaddrs* all = nullptr;
-  if (::getifaddrs(&all) != 0) return {};
-  std::set<std::string> found;
-  for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
-    if (one->ifa_addr == nullptr || (one->ifa_flags & IFF_LOOPBACK) != 0) continue;
-    const int family = one->ifa_addr->sa_family;
+  const std::set<std::string> found = list_addresses([](const ifaddrs& one) {
+    if ((one.ifa_flags & IFF_LOOPBACK) != 0) return false;
     // A tap device may be that of a VPN, and its IPv4 address is then the host's.
-    if (family != AF_INET && (has_interface_entry(one->ifa_name, "tun_flags") ||
-                              has_interface_entry(one->ifa_name, "macvtap"))) {
-      continue;
-    }
-    std::array<char, INET6_ADDRSTRLEN> text{};
-    if (family == AF_INET) {
-      found.insert(::inet_ntop(family, &reinterpret_cast<sockaddr_in*>(one->ifa_addr)->sin_addr,
-                               text.data(), text.size()));
-    } else if (family == AF_INET6) {
-      found.insert(::inet_ntop(family, &reinterpret_cast<sockaddr_in6*>(one->ifa_addr)->sin6_addr,
-                               text.data(), text.size()));
-    } else if (const auto* link = reinterpret_cast<sockaddr_ll*>(one->ifa_addr);
-               family == AF_PACKET && link->sll_halen == 6) {
-      std::uint64_t mac = 0;
-      for (int i = 0; i < 6; ++i) mac = mac << 8 | link->sll_addr[i];
-      found.insert(print_mac(mac));
-    }
-  }
-  ::freeifaddrs(all);
+    return one.ifa_addr->sa_family == AF_INET || !(has_interface_entry(one.ifa_name, "tun_flags") ||
+                                                   has_interface_entry(one.ifa_name, "macvtap"));
+  });
   return {found.begin(), found.end()};
 }
 

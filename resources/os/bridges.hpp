@@ -1,5 +1,6 @@
 // The host's network bridges, and the VM interfaces attached to them.
 #pragma once
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,8 @@ namespace cierzo {
 // Returns the kernel's DEVTYPE, such as "bridge" or "bond". It may be empty.
 [[nodiscard]] std::string interface_kind(const std::string& interface);
 
+// Returns the IP and MAC addresses of all of the host's interfaces, in their canonical form.
+[[nodiscard]] std::set<std::string> all_own_addresses();
 // True when an interface of the host has this IPv4 or IPv6 address.
 [[nodiscard]] bool is_own_address(const std::string& address);
 

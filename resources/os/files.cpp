@@ -10,7 +10,6 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <sys/stat.h>
 
 #include "resources/common/units.hpp"
 #include "resources/os/unique_fd.hpp"
@@ -37,8 +36,19 @@ void remove_file(const std::string& path) {
   if (std::remove(path.c_str()) != 0 && errno != ENOENT) refuse_errno(path);
 }
 
+bool remove_tree(const std::string& path) {
+  std::error_code error;
+  const bool removed = std::filesystem::remove_all(path, error) > 0;
+  check_error(error, path);
+  return removed;
+}
+
 void rename_file(const std::string& from, const std::string& to) {
   if (std::rename(from.c_str(), to.c_str()) != 0) refuse_errno(to);
+}
+
+void make_private_directory(const std::string& path) {
+  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(path);
 }
 
 void make_qemu_directory(const std::string& path) {
@@ -46,6 +56,22 @@ void make_qemu_directory(const std::string& path) {
   std::filesystem::create_directories(path, error);
   if (!error) std::filesystem::permissions(path, std::filesystem::perms(0711), error);
   check_error(error, path);
+}
+
+Paths try_list_directory(const std::string& path, std::error_code* error) {
+  Paths entries;
+  std::error_code failure;
+  std::filesystem::directory_iterator at(path, failure), end;
+  for (; !failure && at != end; at.increment(failure)) entries.push_back(at->path());
+  if (error != nullptr) *error = failure;
+  return entries;
+}
+
+Paths list_directory(const std::string& path) {
+  std::error_code error;
+  Paths entries = try_list_directory(path, &error);
+  if (error != std::errc::no_such_file_or_directory) check_error(error, path);
+  return entries;
 }
 
 std::string file_text(const std::string& path) {

@@ -1,8 +1,10 @@
 // File operations for the drivers. They throw Refused with the path and the system's error text.
 #pragma once
 #include <cstdint>
+#include <filesystem>
 #include <string>
 #include <system_error>
+#include <vector>
 
 #include "resources/os/error.hpp"
 
@@ -17,10 +19,20 @@ void check_error(const std::error_code& error, const std::string& path);
 [[nodiscard]] bool path_exists(const std::string& path);
 // Succeeds when there is no such file.
 void remove_file(const std::string& path);
+// Deletes a directory with everything in it. Returns false if there was none.
+bool remove_tree(const std::string& path);
 void rename_file(const std::string& from, const std::string& to);
+// Creates a directory with mode 0700, unless it exists.
+void make_private_directory(const std::string& path);
 // Creates the directory and its parents. Its mode is 0711: QEMU may run as a user of its own, which
 // must reach the files that libvirt gives it, but not list them.
 void make_qemu_directory(const std::string& path);
+
+using Paths = std::vector<std::filesystem::path>;
+// Returns the entries in no particular order. A missing directory has none.
+[[nodiscard]] Paths list_directory(const std::string& path);
+// Does not throw: it returns the entries that could be read.
+[[nodiscard]] Paths try_list_directory(const std::string& path, std::error_code* error = nullptr);
 
 // Does not throw: a file that cannot be read is empty.
 [[nodiscard]] std::string file_text(const std::string& path);

@@ -6,10 +6,12 @@
 
 #include <cstdlib>
 #include <fstream>
+#include <random>
 #include <sstream>
 #include <string_view>
 
 #include "resources/os/files.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 
@@ -44,6 +46,20 @@ std::uint64_t process_start_ticks(std::int64_t pid) {
   return std::strtoull(field.c_str(), nullptr, 10);
 }
 
+char process_state(const std::string& directory) {
+  std::string stat;
+  std::getline(std::ifstream(directory + "/stat"), stat);
+  const auto end = stat.rfind(") ");
+  return end == stat.npos ? '\0' : stat[end + 2];
+}
+
+std::string random_hex(std::size_t digits) {
+  std::random_device random;
+  std::string text;
+  while (text.size() < digits) text += "0123456789abcdef"[random() % 16];
+  return text;
+}
+
 Processor host_processor() {
   Processor found;
   std::ifstream in("/proc/cpuinfo");
@@ -72,15 +88,9 @@ std::string hypervisor_socket(const std::string& uri) {
 }
 
 std::string detect_virtualization() {
-  const int device = open("/dev/kvm", O_RDWR | O_CLOEXEC);
-  if (device < 0) return "qemu";
-  close(device);
-  std::ifstream in("/proc/cpuinfo");
-  std::string word;
-  while (in >> word) {
-    if (word == "vmx" || word == "svm") return "kvm";
-  }
-  return "qemu";
+  const UniqueFd device(open("/dev/kvm", O_RDWR | O_CLOEXEC));
+  const std::set<std::string> flags = host_processor().flags;
+  return device && (flags.contains("vmx") || flags.contains("svm")) ? "kvm" : "qemu";
 }
 
 }  // namespace cierzo

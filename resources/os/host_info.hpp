@@ -15,6 +15,13 @@ namespace cierzo {
 // Returns when a process started, in ticks since boot, or 0 if it does not exist.
 [[nodiscard]] std::uint64_t process_start_ticks(std::int64_t pid);
 
+// Returns the state of the process or thread with this directory in /proc, as a letter of proc(5),
+// or 0 if it does not exist.
+[[nodiscard]] char process_state(const std::string& directory);
+
+// Returns this number of hexadecimal digits from the kernel's random numbers.
+[[nodiscard]] std::string random_hex(std::size_t digits);
+
 // The CPU properties on which a guest with host-passthrough depends.
 struct Processor {
   std::string kind;  // Vendor, family and model.

@@ -62,6 +62,14 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
   return {*status == 0, false, *status, output};
 }
 
+void run_checked(const std::vector<std::string>& words, Duration limit, const std::string& failure,
+                 const std::string& input) {
+  const ProgramResult ended = run_program(words, limit, input);
+  if (ended.ok) return;
+  refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
+         failure + ": " + ended.output);
+}
+
 ProgramResult stream_program(const std::vector<std::string>& words,
                              const std::function<void(std::string_view)>& consume,
                              const std::string& input) {

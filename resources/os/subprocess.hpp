@@ -32,6 +32,10 @@ struct ProgramOptions {
                                         const std::string& input = {},
                                         const ProgramOptions& options = {});
 
+// Like run_program(), but throws Refused with the text "FAILURE: OUTPUT" unless it succeeds.
+void run_checked(const std::vector<std::string>& words, Duration limit, const std::string& failure,
+                 const std::string& input = {});
+
 // Runs a program with a low priority, however long it takes. `consume` gets its standard output in
 // pieces, and an empty one ten times a second while there is none. An exception from it ends the
 // program. The result's `output` is the end of the standard error. Throws Refused if it cannot

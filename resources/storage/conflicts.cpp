@@ -24,12 +24,6 @@ struct Use {
   }
 };
 
-template <class Call>
-void for_each_instance(const DesiredResource& desired, Call call) {
-  for (const Instance& instance : desired.instances) call(instance);
-  for (const auto& [name, surplus] : desired.surplus) call(surplus);
-}
-
 // True when no host can run both. The same path then names two disks, unless hosts say otherwise.
 bool have_disjoint_pools(const Instance& a, const Instance& b) {
   return !a.pool.empty() && !b.pool.empty() &&
@@ -115,20 +109,20 @@ std::vector<std::string> find_disk_conflicts(const std::vector<DiskClaimant>& cl
   Finder finder;
   bool any_writer = false;
   for (const DiskClaimant& claimant : claimants) {
-    for_each_instance(*claimant.desired, [&](const Instance& instance) {
-      for (const ExternalDisk& disk : instance.external_disks) {
+    for (const Instance* instance : claimant.desired->instances_and_surplus()) {
+      for (const ExternalDisk& disk : instance->external_disks) {
         if (disk.source == pool_source) continue;
-        finder.add({&instance, claimant.places, disk.source, true, disk.shareable}, hosts);
+        finder.add({instance, claimant.places, disk.source, true, disk.shareable}, hosts);
         any_writer = true;
       }
-    });
+    }
   }
   if (!any_writer) return {};
   for (const DiskClaimant& claimant : claimants) {
-    for_each_instance(*claimant.desired, [&](const Instance& instance) {
-      if (!storage_traits(instance.disk).managed) return;
-      finder.add({&instance, claimant.places, instance.image, false, false}, hosts);
-    });
+    for (const Instance* instance : claimant.desired->instances_and_surplus()) {
+      if (!storage_traits(instance->disk).managed) continue;
+      finder.add({instance, claimant.places, instance->image, false, false}, hosts);
+    }
   }
   return finder.find();
 }
@@ -137,13 +131,13 @@ HostQuestions questions_for_hosts(const std::vector<const DesiredResource*>& res
   HostQuestions asked;
   std::set<std::string> images;
   for (const DesiredResource* desired : resources) {
-    for_each_instance(*desired, [&](const Instance& instance) {
-      images.insert(instance.image);
-      asked.requirements.insert(instance.requirements.begin(), instance.requirements.end());
-      for (const ExternalDisk& disk : instance.external_disks) {
+    for (const Instance* instance : desired->instances_and_surplus()) {
+      images.insert(instance->image);
+      asked.requirements.insert(instance->requirements.begin(), instance->requirements.end());
+      for (const ExternalDisk& disk : instance->external_disks) {
         if (!is_network_source(disk.source)) asked.disks.insert(disk.source);
       }
-    });
+    }
   }
   asked.sources = asked.disks;
   if (asked.disks.size() > asked.disks.count(pool_source)) asked.sources.merge(images);

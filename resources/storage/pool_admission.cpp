@@ -4,6 +4,7 @@
 #include <map>
 
 #include "manifests/join.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -54,8 +55,7 @@ std::vector<std::string> find_pool_problems(const DesiredResource* before,
   std::uint64_t needed = 0;
   for (const Instance& instance : after.instances) {
     if (!storage_traits(instance.disk).pooled) continue;
-    const auto found = existing.find(instance.name);
-    const Instance* old = found == existing.end() ? nullptr : found->second;
+    const Instance* old = value_or(existing, instance.name);
     const std::uint64_t wanted = declared_disk_bytes(instance);
     const std::uint64_t growth = wanted - std::min(wanted, old ? declared_disk_bytes(*old) : 0);
     if (old && growth == 0 && old->image == instance.image) continue;

@@ -1,5 +1,6 @@
 #include "resources/storage/same_storage.hpp"
 
+#include "resources/common/lookup.hpp"
 #include "resources/storage/driver.hpp"
 
 namespace cierzo {
@@ -27,9 +28,8 @@ std::string why_unavailable(const std::string& identity) {
 
 const std::string* identity_on(const HostView& host, const std::string& source) {
   if (is_network_source(source)) return &source;
-  const auto found = host.storage.find(source);
-  const bool known = found != host.storage.end() && !found->second.starts_with(unmarked_identity);
-  return known ? &found->second : nullptr;
+  const std::string* identity = find_value(host.storage, source);
+  return identity && !identity->starts_with(unmarked_identity) ? identity : nullptr;
 }
 
 void update_identities(const Instance& instance, const HostView& host, bool in_use,

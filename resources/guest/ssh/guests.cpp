@@ -1,21 +1,18 @@
 #include "resources/guest/ssh/guests.hpp"
 
-#include <sys/stat.h>
-
 #include <algorithm>
-#include <cctype>
-#include <cerrno>
 #include <chrono>
 #include <cstdio>
 #include <iterator>
-#include <random>
 #include <sstream>
 #include <utility>
 #include <vector>
 
+#include "manifests/ascii.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
 
 namespace cierzo {
 namespace {
@@ -35,17 +32,6 @@ std::string shell_of(const std::string& user) {
   return (user == "root" ? "exec " : "exec sudo -n ") + shell;
 }
 
-std::string lower(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return text;
-}
-
-std::string new_token() {
-  std::random_device random;
-  return "cierzo-" + std::to_string(random()) + "-" + std::to_string(random());
-}
-
 }  // namespace
 
 struct SshGuests::Guest {
@@ -62,7 +48,7 @@ struct SshGuests::Guest {
 
 SshGuests::SshGuests(std::string directory, SshAccess access)
     : directory_(std::move(directory)), access_(std::move(access)) {
-  if (mkdir(directory_.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(directory_);
+  make_private_directory(directory_);
 }
 
 SshGuests::~SshGuests() = default;
@@ -156,7 +142,7 @@ void SshGuests::verify_uuid(const InstanceName& name, Guest& guest, Until until)
     refuse(where + guest.user + " can log in, but cannot read the VM's UUID as root: " +
            brief(last_lines(result.errors + result.output)));
   }
-  if (lower(result.output) != lower(guest.uuid) + "\n") {
+  if (manifests::to_lowercase(result.output) != manifests::to_lowercase(guest.uuid) + "\n") {
     refuse(where + "the system at this address is not " + name.value +
            "; check the VM's network configuration");
   }
@@ -199,7 +185,8 @@ void SshGuests::ping(const InstanceName& name, const std::string& uuid) {
 GuestHandle SshGuests::start(const InstanceName& name, const std::string& uuid,
                              const GuestCommand& command) {
   if (const auto error = command_error(command)) refuse(*error);
-  GuestHandle handle{0, new_token(), command.log.empty(), command.separate_streams};
+  GuestHandle handle{0, random_hex(command_token_digits), command.log.empty(),
+                     command.separate_streams};
   const Until until = steady_clock::now() + start_timeout;
   with_connection(name, uuid, until, [&](Guest& guest) {
     handle.pid = guest.link->start(shell_of(guest.user), shell_input(command, handle.token), until);
@@ -249,14 +236,13 @@ void SshGuests::set_clock(const InstanceName& name, const std::string& uuid) {
 
 void SshGuests::request_power_off(const InstanceName& name, const std::string& uuid) {
   const Until until = steady_clock::now() + power_off_timeout;
-  try {
+  (void)guarded([&] {  // The caller also presses the ACPI power button.
     with_connection(name, uuid, until, [&](Guest& guest) {
       (void)guest.link->start(shell_of(guest.user),
                               "{ poweroff || shutdown -h now; } >/dev/null 2>&1 </dev/null\n",
                               until);
     });
-  } catch (const Refused&) {  // The caller also presses the ACPI power button.
-  }
+  });
 }
 
 }  // namespace cierzo

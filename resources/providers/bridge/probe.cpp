@@ -1,16 +1,14 @@
 #include "resources/providers/bridge/probe.hpp"
 
-#include <arpa/inet.h>
-#include <ifaddrs.h>
 #include <linux/if_bridge.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <fstream>
 
 #include "manifests/join.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/os/bridges.hpp"
+#include "resources/os/files.hpp"
 #include "resources/providers/bridge/arp.hpp"
 
 namespace cierzo::bridge {
@@ -33,10 +31,8 @@ bool is_cloud_port(const std::string& port) {
 // of a physical uplink, so those count only if there is no other.
 std::set<std::string> find_uplinks(const std::string& bridge) {
   std::set<std::string> physical, others;
-  std::error_code error;
-  for (std::filesystem::directory_iterator at("/sys/class/net/" + bridge + "/brif", error), end;
-       !error && at != end; at.increment(error)) {
-    const std::string port = at->path().filename();
+  for (const auto& entry : try_list_directory("/sys/class/net/" + bridge + "/brif")) {
+    const std::string port = entry.filename();
     if (!has_interface_entry(port, "tun_flags") && !is_cloud_port(port))
       (is_physical(port) ? physical : others).insert(port);
   }
@@ -67,19 +63,6 @@ std::optional<std::uint64_t> find_foreign_mac(std::set<std::uint64_t> macs, cons
     if (macs.contains(mac) && !own_ports.contains(entry.port_hi << 8 | entry.port_no)) return mac;
   }
   return std::nullopt;
-}
-
-// The host does not answer its own probes, so they cannot find these addresses.
-std::set<std::uint32_t> list_own_addresses() {
-  std::set<std::uint32_t> addresses;
-  ifaddrs* first = nullptr;
-  if (getifaddrs(&first) != 0) return addresses;
-  for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
-    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET) continue;
-    addresses.insert(ntohl(reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr.s_addr));
-  }
-  freeifaddrs(first);
-  return addresses;
 }
 
 // A booting guest would take a probe of its address for a conflict, and give the address up. It
@@ -138,11 +121,12 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
     all[gateways[network.cidr] = {network.bridge, *gateway}] = {0};
   }
   std::map<const ProbeTarget*, ArpTarget> vms;
-  const auto own = request.targets.empty() ? std::set<std::uint32_t>{} : list_own_addresses();
+  // The host does not answer its own probes, so they cannot find its own addresses.
+  const auto own = request.targets.empty() ? std::set<std::string>{} : all_own_addresses();
   for (const ProbeTarget& vm : request.targets) {
     const NetworkConfig* network = network_of(networks_, vm.address);
     if (!can_probe(network) || vm.ports.empty()) continue;
-    if (own.contains(parse_ipv4(vm.address).value_or(0))) {
+    if (own.contains(vm.address)) {
       result.targets[vm.instance] =
           "its host uses its address " + vm.address + ". Give one of the two another address";
     } else if (std::ranges::count(vm.ports, network->bridge, &BridgePort::bridge) > 0) {

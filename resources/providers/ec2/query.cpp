@@ -1,6 +1,7 @@
 #include "resources/providers/ec2/query.hpp"
 
 #include <curl/curl.h>
+#include <fmt/core.h>
 
 #include <array>
 #include <chrono>
@@ -19,16 +20,14 @@ constexpr std::size_t response_bytes_max = 16 * 1024 * 1024;
 
 // Encodes a value as application/x-www-form-urlencoded.
 std::string form_encode(const std::string& text) {
-  constexpr const char* digits = "0123456789ABCDEF";
   std::string encoded;
   for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
     if (manifests::is_alnum(c) || c == '-' || c == '_' || c == '.' || c == '~') {
       encoded += c;
     } else if (c == ' ') {
       encoded += '+';
     } else {
-      encoded += {'%', digits[byte / 16], digits[byte % 16]};
+      encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
     }
   }
   return encoded;

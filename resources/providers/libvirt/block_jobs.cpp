@@ -85,16 +85,15 @@ void BlockJobs::release_disks(const InstanceName& name, const std::string& cause
     refuse(FailureKind::timeout, "the backup of " + name.value + " has not ended yet");
 }
 
-void BlockJobs::begin_migration(const Connection& connection, DomainFound domain,
-                                const MigrationSockets& sockets, const std::string& destination,
-                                const LeavingDisk& disk) {
+void BlockJobs::begin_migration(DomainFound domain, const MigrationSockets& sockets,
+                                const std::string& destination, const LeavingDisk& disk) {
   const InstanceName name = domain.metadata->instance;
   release_disks(name, "the live migration");
   if (is_unfinished_ && is_unfinished_(name)) {
     refuse(FailureKind::timeout, "a backup has yet to thaw " + name.value +
                                      " or to run its `post_backup`; check its guest agent");
   }
-  migrations_.begin(connection, std::move(domain), sockets, destination, disk);
+  migrations_.begin(std::move(domain), sockets, destination, disk);
 }
 
 }  // namespace cierzo::libvirt

@@ -39,9 +39,8 @@ class BlockJobs {
 
   // Migrations::begin(), after a backup has ended. It refuses while a backup is unfinished, because
   // no host would finish it after the migration.
-  void begin_migration(const Connection& connection, DomainFound domain,
-                       const MigrationSockets& sockets, const std::string& destination,
-                       const LeavingDisk& disk);
+  void begin_migration(DomainFound domain, const MigrationSockets& sockets,
+                       const std::string& destination, const LeavingDisk& disk);
   [[nodiscard]] MigrationProgress migration_progress(Link& link, const InstanceName& name) {
     return migrations_.progress(link, name);
   }

@@ -8,6 +8,7 @@ namespace cierzo::libvirt {
 
 void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connection,
                       const std::vector<DomainRow>& rows) {
+  HostCapacity& reported = poll.host.capacity;
   {
     // The host's size is queried once per connection to libvirtd.
     const std::lock_guard lock(mutex_);
@@ -17,26 +18,22 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     }
     const Share share =
         share_of_vms(capacity_, node_info_.memory, static_cast<int>(node_info_.cpus));
-    poll.host.capacity.memory_total_kib = share.memory_kib;
-    poll.host.capacity.memory_reserved_kib = share.memory_reserved_kib;
-    poll.host.capacity.cpus_total = share.cpus;
+    reported.memory_total_kib = share.memory_kib;
+    reported.memory_reserved_kib = share.memory_reserved_kib;
+    reported.cpus_total = share.cpus;
   }
   for (const auto& row : rows) {  // Foreign domains use capacity too.
     poll.memory_used_kib += row.memory_kib;
     poll.cpus_used += row.vcpus;
   }
-  const std::uint64_t host_memory =
-      poll.host.capacity.memory_total_kib + poll.host.capacity.memory_reserved_kib;
-  poll.host.capacity.memory_returning_kib =
-      host_memory - std::min(host_memory, poll.memory_used_kib);
+  const std::uint64_t host_memory = reported.memory_total_kib + reported.memory_reserved_kib;
+  reported.memory_returning_kib = host_memory - std::min(host_memory, poll.memory_used_kib);
   if (invented_) return;
   // Report no more than is really free, because other programs use memory too.
   const auto available = memory_available_kib();
-  poll.host.capacity.memory_returning_kib =
-      std::min(poll.host.capacity.memory_returning_kib, available);
-  if (poll.host.capacity.memory_total_kib > available) {
-    poll.memory_used_kib =
-        std::max(poll.memory_used_kib, poll.host.capacity.memory_total_kib - available);
+  reported.memory_returning_kib = std::min(reported.memory_returning_kib, available);
+  if (reported.memory_total_kib > available) {
+    poll.memory_used_kib = std::max(poll.memory_used_kib, reported.memory_total_kib - available);
   }
 }
 

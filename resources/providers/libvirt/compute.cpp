@@ -247,7 +247,7 @@ void LibvirtCompute::wait_for_name(const Connection& connection, const InstanceN
                                    steady_clock::time_point until) {
   const auto nudge_from = steady_clock::now() + nudge_after;
   for (;;) {
-    const auto found = hypervisor_.find(connection, name);
+    const auto found = hypervisor_.find(name, connection);
     if (!found) return;
     // The domain was defined manually and has since stopped: see DomainList::undefine_ours().
     const bool is_left = found->metadata && virDomainIsActive(found->handle.get()) == 0;
@@ -280,7 +280,7 @@ void LibvirtCompute::create_domain(const Connection& connection, const StartVm& 
         outcome_of(hypervisor_.link, connection, last_error(), "starting " + name.value);
     // The current state decides, not the error: the name may still belong to the dead domain, or
     // the domain may exist although the call failed.
-    const auto found = hypervisor_.find(connection, name);
+    const auto found = hypervisor_.find(name, connection);
     if (found && found->metadata && found->metadata->incarnation == start.incarnation) return;
     if (!found || !found->metadata || !name_is_dying(*found)) throw Refused{refused};
   }
@@ -291,7 +291,7 @@ void LibvirtCompute::claim_disks(const DomainFound& domain, const Incarnation& i
                                  Claim claim) {
   const VmMetadata& vm = *domain.metadata;
   if (storage_.of(vm.disk).claim(vm.instance, incarnation, claim)) return;
-  if (Outcome gone = destroy(vm.instance, vm.incarnation); !gone.ok()) throw Refused{gone};
+  require_ok(destroy(vm.instance, vm.incarnation));
   refuse(FailureKind::not_found, "the VM no longer had access to its disks, and was destroyed");
 }
 
@@ -314,26 +314,26 @@ Outcome LibvirtCompute::create(const StartVm& start) {
       if (text.find(image.path) != std::string::npos) text += private_directory_advice(image);
       throw;
     }
-    const auto made = hypervisor_.must_find(connection, name, start.incarnation);
+    const auto made = hypervisor_.must_find(name, start.incarnation, connection);
     hypervisor_.processes.follow(made.name, start.incarnation);
     claim_disks(made, start.incarnation, Claim::created);
   });
 }
 
-void LibvirtCompute::resume_cpus(const Connection& connection, const DomainFound& domain) {
+void LibvirtCompute::resume_cpus(const DomainFound& domain) {
   const auto before = run_state(domain.handle);
   if (before == RunState::running) return;
   const bool resumed = virDomainResume(domain.handle.get()) == 0;
   const auto error = resumed ? Error{} : last_error();
   if (resumed || run_state(domain.handle) == RunState::running) return;
-  throw Refused{outcome_of(hypervisor_.link, connection, error, "resuming " + domain.name.domain)};
+  throw Refused{
+      outcome_of(hypervisor_.link, domain.connection, error, "resuming " + domain.name.domain)};
 }
 
 Outcome LibvirtCompute::find_process(const InstanceName& name, const Incarnation& incarnation,
                                      HypervisorProcess& found) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto domain = hypervisor_.must_find(connection, name, incarnation);
+    const auto domain = hypervisor_.must_find(name, incarnation);
     hypervisor_.processes.follow(domain.name, incarnation);
     found = hypervisor_.processes.process(domain.name);
     if (found.pid != 0 || test_driver_) return;
@@ -344,20 +344,18 @@ Outcome LibvirtCompute::find_process(const InstanceName& name, const Incarnation
 
 Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarnation) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto found = hypervisor_.must_find(connection, name, incarnation);
+    const auto found = hypervisor_.must_find(name, incarnation);
     storage_.of(found.metadata->disk).note_use(name, incarnation);  // Before the VM can write.
-    resume_cpus(connection, found);
+    resume_cpus(found);
   });
 }
 
 Outcome LibvirtCompute::suspend(const InstanceName& name, const Incarnation& incarnation) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto found = hypervisor_.must_find(connection, name, incarnation);
+    const auto found = hypervisor_.must_find(name, incarnation);
     if (run_state(found.handle) == RunState::paused) return;
     if (virDomainSuspend(found.handle.get()) != 0) {
-      hypervisor_.refuse_last(connection, "pausing " + name.value);
+      hypervisor_.refuse_last(found.connection, "pausing " + name.value);
     }
   });
 }
@@ -365,12 +363,12 @@ Outcome LibvirtCompute::suspend(const InstanceName& name, const Incarnation& inc
 Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
   return guarded([&] {
     const auto connection = hypervisor_.link.get();
-    const auto current = hypervisor_.find(connection, name);
+    const auto current = hypervisor_.find(name, connection);
     // A repeated request, after a lost response, finds the new incarnation in place.
     const bool renewed =
         current && current->metadata && current->metadata->incarnation == resume.incarnation;
     const auto found =
-        hypervisor_.must_find(connection, name, renewed ? resume.incarnation : resume.paused);
+        hypervisor_.must_find(name, renewed ? resume.incarnation : resume.paused, connection);
     StorageDriver& storage = storage_.of(found.metadata->disk);
     claim_disks(found, resume.incarnation,
                 storage.is_expected(name) ? Claim::arrived : Claim::paused);
@@ -379,22 +377,20 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
     if (renewed) return;
     if (is_occupied(found.handle)) {
       hypervisor_.pending.write(found.name, resume.incarnation);
-      hypervisor_.processes.follow(found.name, resume.incarnation);
-      return;
+    } else {
+      auto metadata = *found.metadata;
+      metadata.incarnation = resume.incarnation;
+      write_metadata(found, metadata);
     }
-    auto metadata = *found.metadata;
-    metadata.incarnation = resume.incarnation;
-    write_metadata(connection, found, metadata);
     hypervisor_.processes.follow(found.name, resume.incarnation);
   });
 }
 
-void LibvirtCompute::write_metadata(const Connection& connection, const DomainFound& domain,
-                                    const VmMetadata& metadata) {
+void LibvirtCompute::write_metadata(const DomainFound& domain, const VmMetadata& metadata) {
   if (virDomainSetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT,
                            metadata_xml(metadata).c_str(), metadata_prefix, metadata_uri,
                            VIR_DOMAIN_AFFECT_LIVE) != 0) {
-    hypervisor_.refuse_last(connection, "writing the metadata of " + domain.name.domain);
+    hypervisor_.refuse_last(domain.connection, "writing the metadata of " + domain.name.domain);
   }
   hypervisor_.domains.forget(domain.name);
 }
@@ -402,12 +398,11 @@ void LibvirtCompute::write_metadata(const Connection& connection, const DomainFo
 Outcome LibvirtCompute::pin_address(const InstanceName& name, const Incarnation& incarnation,
                                     const std::string& address) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto found = hypervisor_.must_find(connection, name, incarnation);
+    const auto found = hypervisor_.must_find(name, incarnation);
     VmMetadata metadata = *found.metadata;
     if (!metadata.port_filter) return;
     metadata.port_filter->address = address;
-    write_metadata(connection, found, metadata);
+    write_metadata(found, metadata);
     if (!test_driver_) firewall_.admit(name, {incarnation, metadata.port_filter});
   });
 }
@@ -416,11 +411,10 @@ Outcome LibvirtCompute::pin_address(const InstanceName& name, const Incarnation&
 
 Outcome LibvirtCompute::shutdown(const InstanceName& name, const Incarnation& incarnation) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto found = hypervisor_.must_find(connection, name, incarnation);
+    const auto found = hypervisor_.must_find(name, incarnation);
     const auto domain = found.handle.get();
     if (virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_ACPI_POWER_BTN) != 0) {
-      hypervisor_.refuse_last(connection, "shutting down " + name.value);
+      hypervisor_.refuse_last(found.connection, "shutting down " + name.value);
     }
     // A guest that ignores the power button may still obey its guest channel.
     if (!ssh_.has(name)) return libvirt::request_power_off(found);
@@ -433,7 +427,7 @@ Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& inc
     const auto connection = hypervisor_.link.get();
     const auto until = steady_clock::now() + destroy_timeout;
     for (bool first = true;; first = false) {
-      const auto found = hypervisor_.find(connection, name);
+      const auto found = hypervisor_.find(name, connection);
       if (!found) return storage_.of(Disk::replicated).note_stop(name);
       // Another incarnation or a foreign domain with this name is left alone.
       if (!found->metadata || found->metadata->incarnation != incarnation) return;
@@ -454,12 +448,10 @@ Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& inc
 
 Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incarnation) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto found = hypervisor_.must_find(connection, name, incarnation);
-    if (monitor_hangs(found.handle)) {
-      if (Outcome gone = destroy(name, incarnation); !gone.ok()) throw Refused{gone};
-    } else if (virDomainReset(found.handle.get(), 0) != 0) {
-      hypervisor_.refuse_last(connection, "resetting " + name.value);
+    const auto found = hypervisor_.must_find(name, incarnation);
+    if (monitor_hangs(found.handle)) return require_ok(destroy(name, incarnation));
+    if (virDomainReset(found.handle.get(), 0) != 0) {
+      hypervisor_.refuse_last(found.connection, "resetting " + name.value);
     }
   });
 }
@@ -470,7 +462,7 @@ std::optional<GuestActivity> LibvirtCompute::read_activity(const InstanceName& n
 
 void LibvirtCompute::require_no_domain(const InstanceName& name) {
   if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid disk name");
-  if (hypervisor_.find(hypervisor_.link.get(), name)) {
+  if (hypervisor_.find(name)) {
     refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
   }
   hypervisor_.block_jobs.release_disks(name, "a change of the disk");

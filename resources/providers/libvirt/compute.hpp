@@ -60,10 +60,9 @@ class LibvirtCompute : public ComputeDriver {
   [[nodiscard]] std::string identity_of(const Instance& instance) const;
   void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
   void maintain_ports(const std::vector<DomainRow>& rows, HostPoll& poll);
-  void write_metadata(const Connection& connection, const DomainFound& domain,
-                      const VmMetadata& metadata);
+  void write_metadata(const DomainFound& domain, const VmMetadata& metadata);
   void require_no_domain(const InstanceName& name);
-  void resume_cpus(const Connection& connection, const DomainFound& domain);
+  void resume_cpus(const DomainFound& domain);
   [[nodiscard]] bool name_is_dying(const DomainFound& domain);
   void wait_for_name(const Connection& connection, const InstanceName& name,
                      std::chrono::steady_clock::time_point until);

@@ -1,12 +1,12 @@
 #include "resources/providers/libvirt/connection.hpp"
 
 #include <libvirt/libvirt-qemu.h>
-#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <map>
 #include <mutex>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "resources/common/backoff.hpp"

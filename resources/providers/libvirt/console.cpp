@@ -15,12 +15,9 @@ namespace cierzo::libvirt {
 
 ConsoleText LibvirtConsole::read_log(const InstanceName& name, std::optional<std::uint64_t> from) {
   if (!is_file_name(name.value)) return {{FailureKind::not_found, "no such console"}, {}, 0};
-  ConsoleText read;
   std::ifstream file(log_path(name), std::ios::binary | std::ios::ate);
-  if (!file) {
-    read.outcome = {FailureKind::not_found, "the VM has no console log on this host"};
-    return read;
-  }
+  if (!file) return {{FailureKind::not_found, "the VM has no console log on this host"}, {}, 0};
+  ConsoleText read;
   const auto size = static_cast<std::uint64_t>(file.tellg());
   std::uint64_t begin = size > console_part_max ? size - console_part_max : 0;
   if (from) begin = *from <= size ? *from : 0;  // Each start truncates the file.
@@ -34,12 +31,12 @@ ConsoleText LibvirtConsole::read_log(const InstanceName& name, std::optional<std
 
 Outcome LibvirtConsole::open(const InstanceName& name, bool take) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto domain = hypervisor_.find_guest(connection, name);
+    const auto domain = hypervisor_.find_guest(name);
     if (!domain)
       refuse(FailureKind::not_found, "VM " + name.value + " does not exist on this host");
     const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
-    if (!xml) hypervisor_.refuse_last(connection, "looking up the console of " + name.value);
+    if (!xml)
+      hypervisor_.refuse_last(domain->connection, "looking up the console of " + name.value);
     const std::string device = console_device(xml.get());
     if (device.empty()) {
       refuse(name.value + " was started without an interactive serial console");

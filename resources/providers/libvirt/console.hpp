@@ -1,26 +1,25 @@
 // The serial consoles of libvirt's domains: the log file of each, and QEMU's terminal device.
 #pragma once
-#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "resources/os/unique_fd.hpp"
 #include "resources/providers/console.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
+#include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo::libvirt {
 
 class LibvirtConsole : public Console {
  public:
-  using LogPath = std::function<std::string(const InstanceName&)>;
+  LibvirtConsole(Hypervisor& hypervisor, const Disks& disks)
+      : hypervisor_(hypervisor), disks_(disks) {}
 
-  LibvirtConsole(Hypervisor& hypervisor, LogPath path)
-      : hypervisor_(hypervisor), log_path_(std::move(path)) {}
-
-  [[nodiscard]] std::string log_path(const InstanceName& name) const { return log_path_(name); }
+  [[nodiscard]] std::string log_path(const InstanceName& name) const {
+    return disks_.console_path(name);
+  }
 
   ConsoleText read_log(const InstanceName& name, std::optional<std::uint64_t> from) override;
   Outcome open(const InstanceName& name, bool take) override;
@@ -37,7 +36,7 @@ class LibvirtConsole : public Console {
   void open_device(const InstanceName& name, const std::string& device, bool take);
 
   Hypervisor& hypervisor_;
-  const LogPath log_path_;
+  const Disks& disks_;
   std::mutex mutex_;
   std::map<InstanceName, Device> open_;
 };

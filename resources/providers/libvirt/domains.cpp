@@ -65,6 +65,7 @@ Outcome outcome_of(Link& link, const Connection& connection, const Error& error,
 std::optional<DomainFound> find_domain(Link& link, const Connection& connection,
                                        const std::string& name) {
   DomainFound found;
+  found.connection = connection;
   found.handle.reset(virDomainLookupByName(connection.get(), name.c_str()));
   Error error;
   if (!found.handle) {
@@ -87,8 +88,7 @@ bool is_occupied(const Domain& domain) {
          info.state != VIR_DOMAIN_CONTROL_OK;
 }
 
-bool monitor_hangs(const Domain& domain) {
-  constexpr unsigned long long limit_ms = 10'000;
+bool monitor_hangs(const Domain& domain, unsigned long long limit_ms) {
   virDomainControlInfo info{};
   return virDomainGetControlInfo(domain.get(), &info, 0) == 0 &&
          info.state == VIR_DOMAIN_CONTROL_OCCUPIED && info.stateTime >= limit_ms;
@@ -125,7 +125,8 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
     const auto name = name_of(domain);
     auto known = known_.find(name);
     if (known == known_.end()) {
-      Known fresh;
+      DomainRow fresh;
+      fresh.name = name;
       Error error;
       fresh.metadata = metadata_of(domain, error);
       if (error.code == VIR_ERR_NO_DOMAIN) continue;  // It has stopped since the listing.
@@ -137,19 +138,18 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
       const Text xml(fresh.metadata ? virDomainGetXMLDesc(domain, 0) : nullptr);
       if (xml) fresh.plugs = bridge_ports(xml.get());
       fresh.bypasses_filter = xml && has_unfiltered_interface(xml.get());
-      known = known_.insert_or_assign(name, std::move(fresh)).first;
+      known = known_.insert_or_assign(name, Known{{}, {}, std::move(fresh)}).first;
     }
     virDomainRef(domain);
     known->second.handle = {domain, FreeDomain{}};
     int state = VIR_DOMAIN_NOSTATE, reason = 0;
     virTypedParamsGetInt(records[i]->params, records[i]->nparams, "state.state", &state);
     virTypedParamsGetInt(records[i]->params, records[i]->nparams, "state.reason", &reason);
-    const Known& it = known->second;
-    rows.push_back({name, it.metadata, run_state_of(state), it.memory_kib, it.vcpus,
-                    is_coming(state, reason),
-                    state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR, it.plugs,
-                    it.bypasses_filter});
-    seen.emplace(name, it);
+    DomainRow& row = rows.emplace_back(known->second.row);
+    row.run = run_state_of(state);
+    row.coming = is_coming(state, reason);
+    row.disk_fails = state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR;
+    seen.insert(*known);
   }
   known_ = std::move(seen);
   return rows;
@@ -209,7 +209,7 @@ std::optional<DomainFound> DomainList::listed(const Connection& connection,
     lock.unlock();
   }
   virDomainRef(handle.get());
-  return DomainFound{Domain(handle.get()), key, known.metadata};
+  return DomainFound{connection, Domain(handle.get()), key, known.row.metadata};
 }
 
 void DomainList::drop_handles() {

@@ -15,6 +15,7 @@
 namespace cierzo::libvirt {
 
 struct DomainFound {
+  Connection connection;  // The one that `handle` belongs to. It is lent for as long.
   Domain handle;
   ProcessName name;
   std::optional<VmMetadata> metadata;  // None for a foreign domain, which is never touched.
@@ -49,8 +50,8 @@ struct DomainRow {
 
 // True when another job holds the domain or its QEMU hangs, so that most calls would block.
 [[nodiscard]] bool is_occupied(const Domain& domain);
-// True when QEMU has left one of libvirt's requests unanswered for 10 s.
-[[nodiscard]] bool monitor_hangs(const Domain& domain);
+// True when QEMU has left one of libvirt's requests unanswered for that long.
+[[nodiscard]] bool monitor_hangs(const Domain& domain, unsigned long long limit_ms = 10'000);
 
 // Makes the domain transient. Returns false on failure.
 bool undefine(virDomainPtr domain);
@@ -83,11 +84,7 @@ class DomainList {
   struct Known {
     std::shared_ptr<virDomain> handle;
     std::shared_ptr<virDomain> other;  // A handle on another connection.
-    std::optional<VmMetadata> metadata;
-    std::uint64_t memory_kib = 0;
-    int vcpus = 0;
-    std::vector<BridgePort> plugs;
-    bool bypasses_filter = false;
+    DomainRow row;                     // Without the state, which each list reads again.
   };
   mutable std::mutex mutex_;
   std::map<ProcessName, Known> known_;

@@ -19,8 +19,7 @@ struct Host {
   explicit Host(LibvirtConfig given) : config(std::move(given)) {}
 
   std::optional<std::string> find_uuid(const InstanceName& name) {
-    const auto connection = hypervisor.link.get();
-    const auto found = hypervisor.find_guest(connection, name);
+    const auto found = hypervisor.find_guest(name);
     return found ? std::optional(found->name.uuid) : std::nullopt;
   }
 
@@ -40,7 +39,7 @@ struct Host {
                           {Disk::rbd, &ceph}}};
   SshGuests ssh{config.state_directory + "/ssh"};
   Hypervisor hypervisor{config};
-  LibvirtConsole console{hypervisor, std::bind_front(&Disks::console_path, &disks)};
+  LibvirtConsole console{hypervisor, disks};
   Firewall firewall{config};
   LibvirtReplication replication{config, hypervisor, disks, firewall};
   LibvirtCompute compute{config, hypervisor, storage, images, ssh, console, replication, firewall};

@@ -28,8 +28,7 @@ struct LibvirtConfig {
   std::vector<std::string> shared_storage;  // `storage.shared` of agentd.yaml.
   ReplicationConfig replication{};
   CephConfig ceph{};
-  std::vector<std::string> trusted_vms{},
-      shared_addresses{};  // Those of `filter` in agentd.yaml.yaml.
+  std::vector<std::string> trusted_vms{}, shared_addresses{};  // Of `filter` in agentd.yaml.
 };
 
 // The drivers live as long as the pointer. This does not wait for libvirtd: while it is down, calls

@@ -21,6 +21,10 @@ struct FreeText {
 };
 using Text = std::unique_ptr<char, FreeText>;
 
+// Any other object, with the function that frees it.
+template <class Object>
+using Owned = std::unique_ptr<Object, int (*)(Object*)>;
+
 // A copy of this thread's last libvirt error. The next call overwrites it, so read it right after
 // the failed call, before anything is freed.
 struct Error {

@@ -20,16 +20,16 @@ Hypervisor::~Hypervisor() {
   domains.drop_handles();
 }
 
-std::optional<DomainFound> Hypervisor::find(const Connection& connection,
-                                            const InstanceName& name) {
+std::optional<DomainFound> Hypervisor::find(const InstanceName& name, Connection connection) {
+  if (!connection) connection = link.get();
   auto found = find_domain(link, connection, name.value);
   if (found && found->metadata) pending.apply(found->name, *found->metadata);
   return found;
 }
 
-DomainFound Hypervisor::must_find(const Connection& connection, const InstanceName& name,
-                                  const Incarnation& incarnation) {
-  auto found = find(connection, name);
+DomainFound Hypervisor::must_find(const InstanceName& name, const Incarnation& incarnation,
+                                  const Connection& connection) {
+  auto found = find(name, connection);
   if (!found) refuse(FailureKind::not_found, "VM " + name.value + " does not exist on this host");
   if (!found->metadata || found->metadata->incarnation != incarnation) {
     refuse(FailureKind::not_found, found->metadata
@@ -39,10 +39,10 @@ DomainFound Hypervisor::must_find(const Connection& connection, const InstanceNa
   return std::move(*found);
 }
 
-std::optional<DomainFound> Hypervisor::find_guest(const Connection& connection,
-                                                  const InstanceName& name) {
+std::optional<DomainFound> Hypervisor::find_guest(const InstanceName& name) {
+  const auto connection = link.get();
   auto found = domains.listed(connection, name.value);
-  if (!found) found = find(connection, name);
+  if (!found) found = find(name, connection);
   if (!found || !found->metadata) return std::nullopt;
   // A call to a dead domain would block until libvirt has cleaned it up.
   if (processes.state(found->name) == ProcessState::dead) return std::nullopt;
@@ -51,7 +51,7 @@ std::optional<DomainFound> Hypervisor::find_guest(const Connection& connection,
 
 void Hypervisor::define_ceph_secret(const CephLogin& login, const std::string& key) {
   const auto connection = link.get();
-  const std::unique_ptr<virSecret, decltype(&virSecretFree)> secret(
+  const Owned<virSecret> secret(
       virSecretDefineXML(connection.get(), ceph_secret_xml(login).c_str(), 0), &virSecretFree);
   const auto* bytes = reinterpret_cast<const unsigned char*>(key.data());
   if (!secret || virSecretSetValue(secret.get(), bytes, key.size(), 0) != 0)

@@ -26,17 +26,17 @@ struct Hypervisor {
   Hypervisor& operator=(const Hypervisor&) = delete;
   ~Hypervisor();
 
-  // The lookups throw Refused when libvirtd does not answer.
+  // The lookups throw Refused when libvirtd does not answer. They borrow a connection unless the
+  // caller passes one.
 
   // Returns the domain that has this name now, even a foreign one.
-  [[nodiscard]] std::optional<DomainFound> find(const Connection& connection,
-                                                const InstanceName& name);
+  [[nodiscard]] std::optional<DomainFound> find(const InstanceName& name,
+                                                Connection connection = {});
   // Returns our domain with this incarnation, or refuses with `not_found`.
-  [[nodiscard]] DomainFound must_find(const Connection& connection, const InstanceName& name,
-                                      const Incarnation& incarnation);
+  [[nodiscard]] DomainFound must_find(const InstanceName& name, const Incarnation& incarnation,
+                                      const Connection& connection = {});
   // Returns our live domain of this name. It uses the last poll, so frequent calls are cheap.
-  [[nodiscard]] std::optional<DomainFound> find_guest(const Connection& connection,
-                                                      const InstanceName& name);
+  [[nodiscard]] std::optional<DomainFound> find_guest(const InstanceName& name);
   // Gives libvirt the decoded key, which it passes to QEMU encrypted. The secret is ephemeral, so
   // each start and each arriving live migration defines it again.
   void define_ceph_secret(const CephLogin& login, const std::string& key);

@@ -70,21 +70,10 @@ bool is_gone(virDomainPtr domain) {
          last_error().code == VIR_ERR_NO_DOMAIN;
 }
 
-// True when QEMU has not answered its current command for a while. It connects to the destination's
-// disks in its main loop, which then serves neither its monitor nor the guest's devices.
-bool has_hanging_monitor(virDomainPtr domain) {
-  virDomainControlInfo info{};
-  return virDomainGetControlInfo(domain, &info, 0) == 0 &&
-         info.state == VIR_DOMAIN_CONTROL_OCCUPIED && info.stateTime >= downtime_ms;
-}
-
-QemuUser qemu_user_of(const Connection& connection) {
+void chown_to_qemu(const std::string& path, const Connection& connection) {
   const Text capabilities(virConnectGetCapabilities(connection.get()));
   if (!capabilities) refuse("cannot determine QEMU's user: " + last_error().text);
-  return qemu_user(capabilities.get());
-}
-
-void chown_to_qemu(const std::string& path, const QemuUser& to) {
+  const QemuUser to = qemu_user(capabilities.get());
   if (::chown(path.c_str(), to.user, to.group) != 0)
     refuse("cannot make QEMU's user the owner of " + path);
 }
@@ -127,9 +116,8 @@ Migrations::~Migrations() {
   }
 }
 
-void Migrations::begin(const Connection& connection, DomainFound migrating,
-                       const MigrationSockets& sockets, const std::string& destination,
-                       const LeavingDisk& disk) {
+void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
+                       const std::string& destination, const LeavingDisk& disk) {
   const std::string name = migrating.name.domain;
   const std::lock_guard lock(mutex_);
   if (const auto last = runs_.find(name); last != runs_.end()) {
@@ -161,7 +149,7 @@ void Migrations::begin(const Connection& connection, DomainFound migrating,
       parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, device);
     }
     parameters->add(VIR_MIGRATE_PARAM_DISKS_URI, "unix://" + sockets.disks);
-    chown_to_qemu(sockets.disks, qemu_user_of(connection));  // QEMU connects to this socket itself.
+    chown_to_qemu(sockets.disks, migrating.connection);  // QEMU connects to this socket itself.
   }
   // On failure, the default applies.
   virDomainMigrateSetMaxDowntime(migrating.handle.get(), downtime_ms, 0);
@@ -169,8 +157,9 @@ void Migrations::begin(const Connection& connection, DomainFound migrating,
   auto run = std::make_shared<Run>();
   runs_[name] = run;
   // A migration takes minutes, so it gets its own thread. The call ends if libvirtd dies.
-  std::thread([run, connection, handle = std::shared_ptr<virDomain>(std::move(migrating.handle)),
-               parameters, flags, name, to = "qemu+unix:///system?socket=" + sockets.hypervisor] {
+  std::thread([run, connection = migrating.connection,
+               handle = std::shared_ptr<virDomain>(std::move(migrating.handle)), parameters, flags,
+               name, to = "qemu+unix:///system?socket=" + sockets.hypervisor] {
     const bool left = virDomainMigrateToURI3(handle.get(), to.c_str(), parameters->list(),
                                              parameters->count(), flags) == 0;
     const Error error = left ? Error{} : last_error();
@@ -206,17 +195,16 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
   run_lock.unlock();
   virDomainJobInfo info{};
   bool holds_vm = false;
-  try {
+  (void)guarded([&] {  // The migration's thread reports the loss of libvirtd.
     const auto connection = link.get();
     const Domain domain(virDomainLookupByName(connection.get(), name.value.c_str()));
-    if (domain) {
-      // The job's figures need the monitor, so the call would block too.
-      const bool hangs = has_hanging_monitor(domain.get());
-      if (!hangs) virDomainGetJobInfo(domain.get(), &info);
-      holds_vm = hangs || run_state(domain) == RunState::paused;
-    }
-  } catch (const Refused&) {  // The migration's thread reports the loss of libvirtd.
-  }
+    if (!domain) return;
+    // QEMU connects to the destination's disks in its main loop, which then serves neither its
+    // monitor nor the guest's devices. The job's figures need the monitor too.
+    const bool hangs = monitor_hangs(domain, downtime_ms);
+    if (!hangs) virDomainGetJobInfo(domain.get(), &info);
+    holds_vm = hangs || run_state(domain) == RunState::paused;
+  });
   run_lock.lock();
   run->progress.holds_vm = holds_vm;
   if (info.dataTotal > 0) {
@@ -243,7 +231,7 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
   return guarded([&] {
     const Instance& instance = like.instance;
     const auto connection = hypervisor_.link.get();
-    if (!is_file_name(instance.name.value) || hypervisor_.find(connection, instance.name)) {
+    if (!is_file_name(instance.name.value) || hypervisor_.find(instance.name, connection)) {
       refuse(FailureKind::already_exists, "a VM named " + instance.name.value + " already exists");
     }
     if (!instance.ssh.user.empty()) {
@@ -253,7 +241,7 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
     const auto image = storage.image_to_start(instance);
     storage.expect(instance, image, disk_bytes);
     make_qemu_directory(directory_);
-    chown_to_qemu(directory_, qemu_user_of(connection));
+    chown_to_qemu(directory_, connection);
     destination = describe_destination(compute_.prepare_domain(like, image));
   });
 }
@@ -268,8 +256,7 @@ Outcome LibvirtMigration::disk_size(const InstanceName& name, std::uint64_t& byt
 Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& incarnation,
                                   const MigrationSockets& sockets, const std::string& destination) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    auto found = hypervisor_.must_find(connection, name, incarnation);
+    auto found = hypervisor_.must_find(name, incarnation);
     if (virDomainSnapshotNum(found.handle.get(), 0) > 0) {
       refuse(
           "a VM with snapshots cannot be live-migrated; remove each with: virsh snapshot-delete "
@@ -279,7 +266,7 @@ Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& i
     const StorageDriver& storage = storage_.of(found.metadata->disk);
     const bool copied = storage_traits(found.metadata->disk).copied_on_migration;
     hypervisor_.block_jobs.begin_migration(
-        connection, std::move(found), sockets, destination,
+        std::move(found), sockets, destination,
         {copied ? storage.copied_path(name) : "", storage.disk_id(name)});
   });
 }
@@ -290,8 +277,7 @@ MigrationProgress LibvirtMigration::progress(const InstanceName& name) {
 
 void LibvirtMigration::abort(const InstanceName& name) {
   (void)guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto found = hypervisor_.find(connection, name);
+    const auto found = hypervisor_.find(name);
     if (found && found->metadata) virDomainAbortJob(found->handle.get());
   });
 }

@@ -28,10 +28,10 @@ class Migrations {
   Migrations& operator=(const Migrations&) = delete;
   ~Migrations();  // Waits a few seconds for running migrations.
 
-  // Starts a migration on its own thread. `migrating` must belong to `connection`, which no other
-  // thread may use. `destination` is the text from Migration::expect(). Throws Refused.
-  void begin(const Connection& connection, DomainFound migrating, const MigrationSockets& sockets,
-             const std::string& destination, const LeavingDisk& disk);
+  // Starts a migration on its own thread. No other thread may use the connection of `migrating`.
+  // `destination` is the text from Migration::expect(). Throws Refused.
+  void begin(DomainFound migrating, const MigrationSockets& sockets, const std::string& destination,
+             const LeavingDisk& disk);
   [[nodiscard]] MigrationProgress progress(Link& link, const InstanceName& name);
 
  private:

@@ -42,8 +42,7 @@ std::vector<std::string> words_of(const std::string& command_line) {
 
 // True when the VM has a device that writes to its memory directly: -device vfio-pci,... or
 // {"driver":"vfio-pci",...}
-bool has_passed_through_device(const std::string& command_line) {
-  const std::vector<std::string> words = words_of(command_line);
+bool has_passed_through_device(const std::vector<std::string>& words) {
   for (std::size_t i = 0; i + 1 < words.size(); ++i) {
     const std::string& device = words[i + 1];
     const bool vfio =
@@ -53,8 +52,7 @@ bool has_passed_through_device(const std::string& command_line) {
   return false;
 }
 
-bool is_process_of(const std::string& command_line, const ProcessName& name) {
-  const std::vector<std::string> words = words_of(command_line);
+bool is_process_of(const std::vector<std::string>& words, const ProcessName& name) {
   const auto follows = [&](const std::string& option, const std::string& value, bool whole) {
     const auto at = std::find(words.begin(), words.end(), option);
     if (at == words.end() || std::next(at) == words.end()) return false;
@@ -68,13 +66,6 @@ bool is_process_of(const std::string& command_line, const ProcessName& name) {
   };
   if (std::ranges::any_of(words, is_of_other_start)) return false;
   return follows("-name", "guest=" + name.domain, false) && follows("-uuid", name.uuid, true);
-}
-
-// A stopped process reacts only to SIGKILL.
-bool is_stopped(std::int64_t pid) {
-  const std::string stat = file_text("/proc/" + std::to_string(pid) + "/stat");
-  const auto end = stat.rfind(") ");
-  return end != std::string::npos && stat.size() > end + 2 && stat[end + 2] == 'T';
 }
 
 }  // namespace
@@ -101,11 +92,8 @@ ProcessWatch::~ProcessWatch() {
   thread_.join();
 }
 
-void ProcessWatch::wake() const {
-  const std::uint64_t one = 1;
-  // It fails only when the counter is full, and then the thread is awake anyway.
-  [[maybe_unused]] const auto written = write(wakeup_.get(), &one, sizeof one);
-}
+// It fails only when the counter is full, and then the thread is awake anyway.
+void ProcessWatch::wake() const { eventfd_write(wakeup_.get(), 1); }
 
 bool ProcessWatch::follow(const ProcessName& name, const Incarnation& incarnation) {
   const std::lock_guard lock(mutex_);
@@ -119,9 +107,9 @@ bool ProcessWatch::follow(const ProcessName& name, const Incarnation& incarnatio
   // glibc 2.36 declares it for C only.
   UniqueFd pidfd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
   if (!pidfd) return false;
-  const std::string command_line = file_text("/proc/" + std::to_string(pid) + "/cmdline");
-  if (!is_process_of(command_line, name)) return false;
-  const bool dma = has_passed_through_device(command_line);
+  const auto words = words_of(file_text("/proc/" + std::to_string(pid) + "/cmdline"));
+  if (!is_process_of(words, name)) return false;
+  const bool dma = has_passed_through_device(words);
   epoll_event event{};
   event.events = EPOLLIN;
   event.data.u64 = next_number_;
@@ -151,7 +139,8 @@ void ProcessWatch::kill_after(const ProcessName& name, Duration delay) {
     const std::lock_guard lock(mutex_);
     const auto found = processes_.find(name);
     if (found == processes_.end() || found->second.dead) return;
-    const bool stopped = is_stopped(found->second.process.pid);
+    // A stopped process reacts only to SIGKILL.
+    const bool stopped = process_state("/proc/" + std::to_string(found->second.process.pid)) == 'T';
     found->second.kill_at = now() + (stopped ? Duration::zero() : delay);
   }
   wake();
@@ -194,8 +183,8 @@ void ProcessWatch::run() {
     for (int i = 0; i < count; ++i) {
       const auto number = events[static_cast<std::size_t>(i)].data.u64;
       if (number == 0) {
-        std::uint64_t counter = 0;
-        [[maybe_unused]] const auto got = read(wakeup_.get(), &counter, sizeof counter);
+        eventfd_t counter = 0;
+        eventfd_read(wakeup_.get(), &counter);
         continue;
       }
       std::unique_lock lock(mutex_);

@@ -8,7 +8,6 @@
 #include <map>
 #include <mutex>
 #include <optional>
-#include <sstream>
 #include <utility>
 
 #include "resources/cloud/user_data.hpp"
@@ -55,15 +54,6 @@ std::string run_or_refuse(const std::vector<std::string>& words, const std::stri
   const ProgramResult result = run_program(words, command_limit, input);
   if (!result.ok) refuse(brief(result.output));
   return result.output;
-}
-
-int mtu_of(const std::string& interface) {
-  std::istringstream words(run_or_refuse({"ip", "link", "show", "dev", interface}));
-  int mtu = 0;
-  for (std::string word; words >> word;) {
-    if (word == "mtu" && words >> mtu) return mtu;
-  }
-  refuse("cannot read the MTU of " + interface);
 }
 
 // The values end up in the input of `ip -batch` and `wg`.
@@ -213,7 +203,7 @@ class Router {
                     "mtu {6} netns {3}\n"
                     "link set {0} master {4} up\n",
                     interface(number), number, peer.mac, holder_.pid(), network.bridge,
-                    peer.mac.substr(5), mtu_of(network.bridge)));
+                    peer.mac.substr(5), read_mtu(network.bridge)));
     const int table = first_peer_table + number;
     std::string commands = fmt::format(
         "address add {0}/32 dev peer{1}\nlink set peer{1} up\n"
@@ -241,8 +231,8 @@ class Router {
   // Its input stays open and empty until this object or this process ends.
   Child holder_{{"unshare", "--net", "--mount-proc", "sh", "-c", namespace_script}, in_background};
   const std::string tunnel_ = fmt::format("cierzo{}", holder_.pid());
-  std::optional<Child> userspace_;              // It ends when its interface is deleted.
-  std::map<int, GatewayPeer> ports_;            // By the number in the names of the veths.
+  std::optional<Child> userspace_;    // It ends when its interface is deleted.
+  std::map<int, GatewayPeer> ports_;  // By the number in the names of the veths.
 };
 
 class Gateway final : public GatewayDriver, private GuestChannel {
@@ -325,9 +315,8 @@ class Gateway final : public GatewayDriver, private GuestChannel {
   }
   // The old state is destroyed without the lock, because that waits for its processes.
   void replace(State state) {
-    std::unique_lock lock(mutex_);
+    const std::lock_guard lock(mutex_);
     std::swap(state_, state);
-    lock.unlock();
   }
 
   // Calls `work` with the SSH logins and the launch ID of a peer.

@@ -69,8 +69,7 @@ BackupSource LocalStorage::backup_source(const Instance& instance) const {
 // QEMU's lock keeps a VM away from each file while it is read.
 std::vector<DiskReader> LocalStorage::open_for_reading(const Instance& instance) const {
   const InstanceName& name = instance.name;
-  VolumePaths paths = disks_.volumes(name);
-  paths[""] = disks_.overlay_path(name);
+  VolumePaths paths = disks_.files(name);
   if (!storage_traits(instance.disk).managed || !path_exists(paths[""]) || is_expected(name))
     return {};
   std::vector<DiskReader> readers;
@@ -94,7 +93,7 @@ void LocalStorage::adopt(const Instance& instance, const std::string& id, const 
   // With the same ID, cloud-init does not set the guest up again. It must do that to authorize the
   // SSH key of another host.
   const bool needs_new_key = !instance.ssh.user.empty() && instance.ssh.key.empty();
-  owner.id = disks.disk_id.empty() || needs_new_key ? random_hex(16) : disks.disk_id;
+  owner.id = disks.disk_id.empty() || needs_new_key ? new_disk_id() : disks.disk_id;
   owner.image = instance.image;
   owner.stateful = true;
   owner.switched = true;  // `disk restore` takes it only by its ID.

@@ -133,13 +133,6 @@ bool blames_the_host(const std::string& output) {
                              is_in_output);
 }
 
-VolumePaths files_in_use(const Disks& disks, const Instance& instance) {
-  VolumePaths files = disks.volumes(instance.name);
-  std::erase_if(files, [&](const auto& one) { return !instance.volumes.contains(one.first); });
-  files[""] = disks.overlay_path(instance.name);
-  return files;
-}
-
 // A line of the stamp file. It tells the file that a VM had open from one that was moved over it.
 std::string inode_line(const std::string& path) {
   struct stat status {};
@@ -196,7 +189,7 @@ DiskSample sample_disk(const std::string& path) {
 }
 
 void check_disk(const Disks& disks, const StartVm& start) {
-  const VolumePaths files = files_in_use(disks, start.instance);
+  const VolumePaths files = disks.files(start.instance.name, &start.instance.volumes);
   if (!start.existing_disk || start.new_disk || !path_exists(files.at(""))) return;
   const bool is_quick = check_structure(files, start_check_limit);
   const std::string stamp_file = disks.stamp_path(start.instance.name);
@@ -222,7 +215,7 @@ void check_disk(const Disks& disks, const StartVm& start) {
 void stamp_disk(const Disks& disks, const StartVm& start) {
   const std::string stamp = stamp_block(start.incarnation, false);
   std::string text = stamp.substr(0, stamp.find('\0'));
-  for (const auto& [volume, path] : files_in_use(disks, start.instance)) {
+  for (const auto& [volume, path] : disks.files(start.instance.name, &start.instance.volumes)) {
     text += inode_line(path);
     const Qcow2File file(path, O_RDWR);
     if (file.has_our_layout()) file.write_durably(stamp_offset, stamp);
@@ -234,9 +227,7 @@ void seal_disk(const Disks& disks, const InstanceName& name) {
   const std::string stamped = file_text(disks.stamp_path(name));
   const Incarnation start = parse_stamp(stamped);
   if (start == Incarnation{}) return;
-  VolumePaths files = disks.volumes(name);
-  files[""] = disks.overlay_path(name);
-  for (const auto& [volume, path] : files) {
+  for (const auto& [volume, path] : disks.files(name)) {
     const Qcow2File file(path, O_RDWR);
     if (file.read(stamp_offset, stamp_bytes) != stamp_block(start, false)) continue;
     if (stamped.find(inode_line(path)) == stamped.npos) continue;

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -121,12 +120,10 @@ FileImageStore::FileImageStore(const Disks& disks, std::string images_directory,
     : disks_(disks),
       directory_(std::move(images_directory)),
       digests_path_(state_directory + "/images.digests") {
-  std::error_code error;
-  for (fs::directory_iterator at(directory_, error), end; !error && at != end;
-       at.increment(error)) {
-    const std::string name = at->path().filename().string();
+  for (const fs::path& file : try_list_directory(directory_)) {
+    const std::string name = file.filename();
     std::error_code ignored;
-    if (name.starts_with('.') && name.ends_with(partial_copy_suffix)) fs::remove(*at, ignored);
+    if (name.starts_with('.') && name.ends_with(partial_copy_suffix)) fs::remove(file, ignored);
   }
   load_digests();
 }
@@ -145,15 +142,13 @@ std::map<std::string, std::string> FileImageStore::unusable_files() const {
   const std::map<std::string, std::string> before = examined_;
   lock.unlock();
   std::map<std::string, std::string> examined, unusable;
-  std::error_code error;
-  for (fs::directory_iterator at(directory_, error), end; !error && at != end;
-       at.increment(error)) {
-    const std::string name = at->path().filename().string();
+  for (const fs::path& file : try_list_directory(directory_)) {
+    const std::string name = file.filename();
     if (name.starts_with('.') || name.ends_with(".yaml")) continue;
-    const std::string identity = file_identity(at->path()), key = identity + " " + name;
+    const std::string identity = file_identity(file), key = identity + " " + name;
     const auto known = before.find(key);
     const std::string problem =
-        known == before.end() ? directory_entry_problem(at->path()) : known->second;
+        known == before.end() ? directory_entry_problem(file) : known->second;
     if (!identity.empty()) examined[key] = problem;
     if (!problem.empty()) unusable[name] = problem;
   }
@@ -337,11 +332,9 @@ void FileImageStore::save_digests() {
     }
   }
   digests_ = std::move(now);
-  const std::string made = digests_path_ + ".new";
-  std::ofstream out(made, std::ios::trunc);
-  for (const auto& [file, digest] : digests_) out << digest << ' ' << file << '\n';
-  out.close();
-  if (out) rename_file(made, digests_path_);
+  std::string text;
+  for (const auto& [file, digest] : digests_) text += digest + " " + file + "\n";
+  write_whole_file(digests_path_, text);
 }
 
 Outcome FileImageStore::read(const std::string& image, const std::string& digest,
@@ -378,10 +371,10 @@ std::string FileImageStore::part_path(const std::string& image, ImagePart part) 
 }
 
 void FileImageStore::check_capacity(std::uint64_t bytes) const {
-  struct statvfs status {};
-  if (::statvfs(directory_.c_str(), &status) != 0) refuse_errno(directory_);
-  const std::uint64_t free = std::uint64_t{status.f_bavail} * status.f_frsize;
-  const std::uint64_t reserved = std::uint64_t{status.f_blocks} * status.f_frsize / kept_free_share;
+  std::error_code error;
+  const fs::space_info space = fs::space(directory_, error);
+  check_error(error, directory_);
+  const std::uint64_t free = space.available, reserved = space.capacity / kept_free_share;
   if (free >= reserved && free - reserved >= bytes) return;
   refuse(FailureKind::no_capacity,
          "not enough space for the image (" + format_bytes(bytes) + ") in " + directory_ + ": " +

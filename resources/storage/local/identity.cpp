@@ -9,6 +9,7 @@
 #include <set>
 
 #include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/local/owner_file.hpp"
 
@@ -89,11 +90,8 @@ std::string identify_path(const fs::path& path, const IdentityConfig& config) {
 std::string identify_mapped(const fs::path& device, const std::string& uuid,
                             const IdentityConfig& config) {
   std::set<std::string> below;
-  std::error_code error;
-  for (fs::directory_iterator at(device / "slaves", error), end; !error && at != end;
-       at.increment(error)) {
-    below.insert(identify_block_device(first_line(at->path() / "dev"), config));
-  }
+  for (const fs::path& slave : try_list_directory(device / "slaves"))
+    below.insert(identify_block_device(first_line(slave / "dev"), config));
   if (below.empty() || std::any_of(below.begin(), below.end(), is_local)) return {};
   if (uuid.starts_with("mpath-")) return *below.begin();  // All paths lead to one LUN.
   std::string identity = "dm:" + uuid;

@@ -19,14 +19,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr off_t floppy_bytes =
-    1440 * 1024;             // mtools knows the geometry of a floppy disk.
-constexpr auto limit = 10s;  // Each call takes about 5 ms.
+constexpr off_t floppy_bytes = 1440 * 1024;  // mtools knows the geometry of a floppy disk.
+constexpr auto limit = 10s;                  // Each call takes about 5 ms.
 
 void run(const std::vector<std::string>& words, const std::string& input = {}) {
-  const auto ended = run_program(words, limit, input);
-  if (ended.ok) return;
-  refuse(words.front() + " (package mtools) failed to create the cloud-init seed: " + ended.output);
+  run_checked(words, limit,
+              words.front() + " (package mtools) failed to create the cloud-init seed", input);
 }
 
 }  // namespace

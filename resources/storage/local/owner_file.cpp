@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include <random>
 #include <sstream>
 #include <string_view>
+#include <utility>
 
 #include "resources/os/files.hpp"
 
@@ -13,14 +13,18 @@ namespace cierzo {
 namespace {
 
 // The stored format: flag lines, and keys that a value follows. Unknown lines are ignored.
-constexpr std::string_view switched_line = "switched", spare_line = "spare";
-constexpr std::string_view sized_line = "sized", volumes_only_line = "only volumes",
-                           volume_key = "volume ";
-constexpr std::string_view fresh_line = "in place of another one", stateful_line = "stateful",
-                           image_changed_line = "superseded by another image";
-constexpr std::string_view id_key = "id ",
-                           sample_key = "image ",  // The sample, a space, and the path.
-    declared_key = "declared image ", used_key = "last used by ", made_key = "made for ",
+constexpr std::pair<std::string_view, bool DiskOwner::*> flag_lines[] = {
+    {"sized", &DiskOwner::sized},
+    {"only volumes", &DiskOwner::volumes_only},
+    {"in place of another one", &DiskOwner::fresh},
+    {"switched", &DiskOwner::switched},
+    {"spare", &DiskOwner::spare},
+    {"outdated replica", &DiskOwner::outdated_replica},
+    {"stateful", &DiskOwner::stateful},
+    {"superseded by another image", &DiskOwner::image_changed}};
+constexpr std::string_view sample_key = "image ";  // The sample, a space, and the path.
+constexpr std::string_view id_key = "id ", declared_key = "declared image ", volume_key = "volume ",
+                           used_key = "last used by ", made_key = "made for ",
                            retained_key = "retained at ", reason_key = "reason ";
 
 // "3 1 17": term, its owner, sequence.
@@ -54,13 +58,9 @@ void read_line(const std::string& line, DiskOwner& owner) {
   if (has(retained_key)) std::istringstream(value) >> owner.retained_at;
   if (has(reason_key)) owner.reason = value;
   if (has(volume_key)) owner.volumes.insert(value);
-  if (line == sized_line) owner.sized = true;
-  if (line == volumes_only_line) owner.volumes_only = true;
-  if (line == fresh_line) owner.fresh = true;
-  if (line == switched_line) owner.switched = true;
-  if (line == spare_line) owner.spare = true;
-  if (line == stateful_line) owner.stateful = true;
-  if (line == image_changed_line) owner.image_changed = true;
+  for (const auto& [flag, member] : flag_lines) {
+    if (line == flag) owner.*member = true;
+  }
 }
 
 }  // namespace
@@ -86,26 +86,15 @@ void write_owner(const std::string& path, const InstanceName& instance, const Di
     text << (owner.unused ? made_key : used_key) << print_incarnation(owner.last) << "\n";
   }
   for (const std::string& volume : owner.volumes) text << volume_key << volume << "\n";
-  if (owner.sized) text << sized_line << "\n";
-  if (owner.volumes_only) text << volumes_only_line << "\n";
-  if (owner.fresh) text << fresh_line << "\n";
-  if (owner.switched) text << switched_line << "\n";
-  if (owner.spare) text << spare_line << "\n";
-  if (owner.stateful) text << stateful_line << "\n";
-  if (owner.image_changed) text << image_changed_line << "\n";
+  for (const auto& [flag, member] : flag_lines) {
+    if (owner.*member) text << flag << "\n";
+  }
   if (owner.retained_at != 0) {
     std::string reason = owner.reason;
     std::replace(reason.begin(), reason.end(), '\n', ' ');
     text << retained_key << owner.retained_at << "\n" << reason_key << reason << "\n";
   }
   write_whole_file(path, text.str());
-}
-
-std::string random_hex(std::size_t digits) {
-  std::random_device random;
-  std::string text;
-  while (text.size() < digits) text += "0123456789abcdef"[random() % 16];
-  return text;
 }
 
 }  // namespace cierzo

@@ -26,9 +26,7 @@ namespace cierzo {
 namespace {
 
 namespace fs = std::filesystem;
-using namespace std::chrono_literals;
 
-constexpr auto overlay_limit = 20s;  // qemu-img needs 5 ms, but far more on slow network storage.
 constexpr std::uint64_t full_below = 1 << 20;  // Free bytes.
 constexpr std::string_view overlay_suffix = ".qcow2";
 constexpr std::string_view owner_suffix = ".owner";
@@ -39,8 +37,6 @@ constexpr std::string_view unfinished_suffix = ".new";
 std::string resolved(const fs::path& directory, const std::string& path) {
   return path.empty() ? path : (directory / path).lexically_normal().string();
 }
-
-std::string new_id() { return random_hex(16); }
 
 // Refuses when the image is not the one that the disk was created on.
 void check_image(const InstanceName& name, const DiskOwner& owner, const std::string& image,
@@ -231,9 +227,8 @@ std::vector<InstanceName> Disks::expected() const { return named(expected_suffix
 std::vector<InstanceName> Disks::named(std::string_view suffix) const {
   std::vector<InstanceName> names;
   std::error_code error;
-  for (fs::directory_iterator at(disks_directory_, error), end; !error && at != end;
-       at.increment(error)) {
-    if (at->path().extension() == suffix) names.push_back({at->path().stem().string()});
+  for (const fs::path& file : try_list_directory(disks_directory_, &error)) {
+    if (file.extension() == suffix) names.push_back({file.stem().string()});
   }
   // Recreating the directory now would give VMs empty disks, although theirs may come back.
   if (error == std::errc::no_such_file_or_directory) {
@@ -247,14 +242,12 @@ std::vector<InstanceName> Disks::named(std::string_view suffix) const {
 
 std::map<std::string, std::string> Disks::images() const {
   std::map<std::string, std::string> images;
-  std::error_code error;  // A missing directory has no images.
-  for (fs::directory_iterator at(images_directory_, error), end; at != end; at.increment(error)) {
-    if (error) break;
-    const std::string name = at->path().filename().string();
-    const std::string digest = is_image_name(name) ? file_identity(at->path()) : std::string();
+  for (const fs::path& file : try_list_directory(images_directory_)) {
+    const std::string name = file.filename();
+    const std::string digest = is_image_name(name) ? file_identity(file) : std::string();
     if (digest.empty()) continue;
     images[name] = digest;
-    images[fs::absolute(at->path()).lexically_normal().string()] = digest;
+    images[fs::absolute(file).lexically_normal().string()] = digest;
   }
   return images;
 }
@@ -324,6 +317,14 @@ std::map<std::string, std::string> Disks::volumes(const InstanceName& name) cons
   return volumes_in(volumes_path(name));
 }
 
+VolumePaths Disks::files(const InstanceName& name, const Volumes* attached) const {
+  VolumePaths paths = volumes(name);
+  if (attached)
+    std::erase_if(paths, [&](const auto& one) { return !attached->contains(one.first); });
+  paths[""] = overlay_path(name);
+  return paths;
+}
+
 std::string Disks::volumes_path(const InstanceName& name) const {
   return disks_directory_ + "/" + name.value + ".volumes";
 }
@@ -361,23 +362,6 @@ void Disks::change_owner(const InstanceName& name,
   if (owner != before) write_owner(owner_path(name), name, owner);
 }
 
-void Disks::make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
-                         const std::string& path) const {
-  std::error_code error;
-  fs::remove(path, error);
-  std::vector<std::string> command = {"qemu-img", "create",     "-q", "-f",       "qcow2",
-                                      "-F",       image.format, "-b", image.path, path};
-  if (bytes) command.push_back(std::to_string(*bytes));
-  const auto ended = run_program(command, overlay_limit);
-  if (!ended.ok)
-    refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
-           "qemu-img failed to create the disk: " + ended.output);
-  // Other users can traverse the directory, so the file must be private. libvirt gives it to QEMU's
-  // user (`dynamic_ownership`, the default).
-  fs::permissions(path, fs::perms(0600), error);
-  check_error(error, path);
-}
-
 void Disks::note_use(const InstanceName& name, const Incarnation& incarnation) const {
   if (!path_exists(owner_path(name))) return;
   change_owner(name, [&](DiskOwner& owner) {
@@ -398,11 +382,9 @@ void Disks::rebase_onto_moved_image(const InstanceName& name, const Image& image
       fs::path(before).filename() != fs::path(image.path).filename()) {
     return;
   }
-  const auto ended = run_program(
+  run_checked(
       {"qemu-img", "rebase", "-u", "-f", "qcow2", "-F", image.format, "-b", image.path, path},
-      overlay_limit);
-  if (ended.ok) return;
-  refuse("qemu-img failed to rebase the disk onto " + image.path + ": " + ended.output);
+      qemu_img_limit, "qemu-img failed to rebase the disk onto " + image.path);
 }
 
 InstanceDisks Disks::describe(const InstanceName& name) const {
@@ -474,7 +456,7 @@ void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Im
   const std::string path = overlay_path(name);
   if (!plan.superseded) clear_volumes(name);
   DiskOwner owner;
-  owner.id = new_id();
+  owner.id = new_disk_id();
   owner.image = instance.image;
   owner.samples[image.path] = sample;
   owner.fresh = plan.fresh;
@@ -489,7 +471,8 @@ void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Im
   // The old disk stays in place until the new one exists. No disk is ever without an owner file.
   if (!plan.superseded) write();
   const std::string made = path + std::string(unfinished_suffix);
-  make_overlay(image, {}, made);
+  (void)std::remove(made.c_str());
+  create_qcow2(made, &image, {}, "the disk");
   if (Outcome size = check_root_size(instance, plan, virtual_size(made)); !size.ok()) {
     remove(name);
     throw Refused{std::move(size)};
@@ -568,7 +551,7 @@ void Disks::bring_back(const InstanceName& name, const std::string& id,
                        const Incarnation& last) const {
   DiskOwner owner = retention_.owner(name, id);
   owner.last = std::max(owner.last, last);
-  owner.fresh = owner.image_changed = owner.switched = owner.spare = false;
+  owner.fresh = owner.image_changed = owner.switched = owner.spare = owner.outdated_replica = false;
   owner.retained_at = 0;
   change_owner(name, [&](DiskOwner& stored) { stored = owner; });
   remove_file(stamp_path(name));
@@ -641,12 +624,12 @@ void Disks::expect(const Instance& instance, const Image& image,
   if (!bytes) return;
   drop_snapshots(path);
   change_owner(name, [&](DiskOwner& owner) {
-    owner.id = new_id();
+    owner.id = new_disk_id();
     owner.image = instance.image;
     owner.stateful = instance.stateful;
     note_sizes(instance, owner);
   });
-  make_overlay(image, bytes, path);
+  create_qcow2(path, &image, bytes, "the disk");
   provide_volumes(volumes_path(name), instance.volumes);
 }
 

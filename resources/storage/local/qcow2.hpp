@@ -54,6 +54,9 @@ class Disks {
   // Maps the name of each volume that the instance has here to its file,
   // DISKS/INSTANCE.volumes/VOLUME.qcow2.
   [[nodiscard]] std::map<std::string, std::string> volumes(const InstanceName& name) const;
+  // The same with the overlay, which has the empty name. `attached` limits the volumes.
+  [[nodiscard]] VolumePaths files(const InstanceName& name,
+                                  const Volumes* attached = nullptr) const;
   // The file with the stamp that the disk's files must have (disk_check.hpp). It is removed when
   // one of them is replaced on purpose.
   [[nodiscard]] std::string stamp_path(const InstanceName& name) const;
@@ -119,8 +122,6 @@ class Disks {
   [[nodiscard]] std::string expected_path(const InstanceName& name) const;
   // Lists the instances that have a file with this suffix.
   [[nodiscard]] std::vector<InstanceName> named(std::string_view suffix) const;
-  void make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
-                    const std::string& path) const;
   // Reads the owner file, and writes what `change` makes of it.
   void change_owner(const InstanceName& name, const std::function<void(DiskOwner&)>& change) const;
   [[nodiscard]] InstanceDisks describe(const InstanceName& name) const;

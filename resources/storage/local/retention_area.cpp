@@ -3,13 +3,13 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <filesystem>
 #include <sstream>
 #include <tuple>
 
 #include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
 #include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/local/snapshots.hpp"
 
@@ -29,30 +29,15 @@ bool is_id(const std::string& text) {
   return text.size() == id_digits && text.find_first_not_of("0123456789abcdef") == text.npos;
 }
 
-// A directory that is missing has no entries.
-std::vector<fs::path> entries_of(const fs::path& directory) {
-  std::vector<fs::path> entries;
-  std::error_code error;
-  for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
-    entries.push_back(at->path());
-  }
-  if (error != std::errc::no_such_file_or_directory) check_error(error, directory);
-  return entries;
-}
-
 // The entries that are named INSTANCE.ID. Anything else is an administrator's, and is left alone.
 std::vector<fs::path> disk_directories(const fs::path& root) {
-  std::vector<fs::path> found = entries_of(root);
+  std::vector<fs::path> found = list_directory(root);
   std::erase_if(found, [](const fs::path& path) {
     const std::string extension = path.extension().string();
     std::error_code error;
     return extension.empty() || !is_id(extension.substr(1)) || !fs::is_directory(path, error);
   });
   return found;
-}
-
-void make_private_directory(const fs::path& path) {
-  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(path);
 }
 
 // Hard links keep the files in both places until the rename of the disk decides where they belong.
@@ -82,12 +67,6 @@ void move_durably(const fs::path& from, const fs::path& to) {
 
 // The file name of the disk's base image, for a disk whose owner file is missing or incomplete.
 std::string base_image_of(const fs::path& disk) { return fs::path(backing_file(disk)).filename(); }
-
-void remove_tree(const fs::path& path) {
-  std::error_code error;
-  fs::remove_all(path, error);
-  check_error(error, path);
-}
 
 }  // namespace
 
@@ -121,6 +100,10 @@ std::vector<RetainedDisk> RetentionArea::list() const {
                      owner.switched});
     disks.back().partial = owner.volumes_only || (!owner.volumes.empty() && files.empty());
     disks.back().spare = owner.spare;
+    disks.back().outdated_replica = owner.outdated_replica;
+    for (const auto& [name, path] : files) {
+      if (owner.volumes_only) disks.back().only_volumes.insert(name);
+    }
   }
   std::sort(disks.begin(), disks.end(), [](const RetainedDisk& a, const RetainedDisk& b) {
     return std::tie(a.retained_at, a.last, a.id) < std::tie(b.retained_at, b.last, b.id);
@@ -209,7 +192,7 @@ void RetentionArea::take(const InstanceName& instance, const std::string& id,
                          const DiskFiles& to) const {
   const fs::path directory = find(instance, id);
   drop_snapshots(to.overlay);
-  link_into(entries_of(directory / snapshots_directory), disks_);
+  link_into(list_directory(directory / snapshots_directory), disks_);
   remove_tree(to.nvram);
   duplicate_if_there(directory / nvram_file, to.nvram);
   link_volumes(volumes_in(directory / retained_volumes), to.volumes);

@@ -19,12 +19,11 @@ constexpr auto commit_timeout = std::chrono::minutes(10);  // For all writes dur
 std::vector<std::string> snapshots_on(const std::string& disk) {
   const fs::path directory = fs::path(disk).parent_path();
   const std::string begins = fs::path(disk).stem().string() + ".";
-  std::vector<std::string> beside;
   std::error_code error;
-  for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
-    if (at->path().filename().string().starts_with(begins)) beside.push_back(at->path());
-  }
+  Paths beside = try_list_directory(directory, &error);
   check_error(error, directory);
+  std::erase_if(beside,
+                [&](const fs::path& one) { return !one.filename().native().starts_with(begins); });
   std::vector<std::string> found;
   for (std::string below = disk;;) {
     const auto next = std::find_if(beside.begin(), beside.end(), [&](const std::string& path) {

@@ -1,5 +1,6 @@
 #include "resources/storage/local/volume_files.hpp"
 
+#include <endian.h>
 #include <sys/stat.h>
 
 #include <filesystem>
@@ -13,15 +14,6 @@ namespace cierzo {
 namespace {
 
 namespace fs = std::filesystem;
-
-void run_qemu_img(const std::string& verb, const std::string& path, std::uint64_t bytes) {
-  const auto ended =
-      run_program({"qemu-img", verb, "-q", "-f", "qcow2", path, std::to_string(bytes)},
-                  std::chrono::seconds(20));
-  if (ended.ok) return;
-  refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
-         "qemu-img failed to " + verb + " " + path + ": " + ended.output);
-}
 
 void make_volume_directory(const std::string& directory) {
   if (path_exists(directory)) return;
@@ -41,13 +33,10 @@ std::string volume_path(const std::string& directory, const std::string& name) {
 
 VolumePaths volumes_in(const std::string& directory) {
   VolumePaths volumes;
-  std::error_code error;
-  for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
-    const fs::path name = at->path().stem();
+  for (const fs::path& file : list_directory(directory)) {
     // VOLUME.NAME.qcow2 is an external snapshot.
-    if (at->path().extension() == ".qcow2" && !name.has_extension()) volumes[name] = at->path();
+    if (file.extension() == ".qcow2" && !file.stem().has_extension()) volumes[file.stem()] = file;
   }
-  if (error != std::errc::no_such_file_or_directory) check_error(error, directory);
   return volumes;
 }
 
@@ -60,10 +49,7 @@ void provide_volumes(const std::string& directory, const Volumes& declared) {
     }
     make_volume_directory(directory);
     remove_file(made);
-    run_qemu_img("create", made, volume.bytes);
-    std::error_code error;
-    fs::permissions(made, fs::perms(0600), error);  // libvirt gives it to QEMU's user.
-    check_error(error, made);
+    create_qcow2(made, nullptr, volume.bytes, made);
     rename_file(made, path);
     sync_directory(directory);
   }
@@ -83,20 +69,24 @@ void link_volumes(const VolumePaths& volumes, const std::string& directory) {
 }
 
 void remove_volumes(const std::string& directory) {
-  std::error_code error;
-  const bool removed = fs::remove_all(directory, error) > 0;
-  check_error(error, directory);
-  if (removed) sync_directory(fs::path(directory).parent_path());
+  if (remove_tree(directory)) sync_directory(fs::path(directory).parent_path());
+}
+
+void create_qcow2(const std::string& path, const Image* image, std::optional<std::uint64_t> bytes,
+                  const std::string& what) {
+  std::vector<std::string> command{"qemu-img", "create", "-q", "-f", "qcow2"};
+  if (image) command.insert(command.end(), {"-F", image->format, "-b", image->path});
+  command.push_back(path);
+  if (bytes) command.push_back(std::to_string(*bytes));
+  run_checked(command, qemu_img_limit, "qemu-img failed to create " + what);
+  if (::chmod(path.c_str(), 0600) != 0) refuse_errno(path);
 }
 
 std::uint64_t virtual_size(const std::string& path) {
   // The size is the 8 big-endian bytes at offset 24 (docs/interop/qcow2.txt in QEMU).
-  char bytes[8];
-  std::ifstream in(path, std::ios::binary);
-  if (!in.seekg(24).read(bytes, sizeof bytes)) return 0;
   std::uint64_t size = 0;
-  for (const char byte : bytes) size = size << 8 | static_cast<unsigned char>(byte);
-  return size;
+  std::ifstream in(path, std::ios::binary);
+  return in.seekg(24).read(reinterpret_cast<char*>(&size), sizeof size) ? be64toh(size) : 0;
 }
 
 std::uint64_t allocated_size(const std::string& path) {
@@ -106,7 +96,9 @@ std::uint64_t allocated_size(const std::string& path) {
 }
 
 void grow_disk(const std::string& path, std::uint64_t bytes) {
-  if (virtual_size(path) < bytes) run_qemu_img("resize", path, bytes);
+  if (virtual_size(path) >= bytes) return;
+  run_checked({"qemu-img", "resize", "-q", "-f", "qcow2", path, std::to_string(bytes)},
+              qemu_img_limit, "qemu-img failed to resize " + path);
 }
 
 }  // namespace cierzo

@@ -3,11 +3,16 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
+#include "resources/model/image.hpp"
 #include "resources/storage/disk_rules.hpp"
 
 namespace cierzo {
+
+// qemu-img needs 5 ms to change a header, but far more on slow network storage.
+inline constexpr Duration qemu_img_limit = std::chrono::seconds(20);
 
 // Lists the volumes. A directory that is missing has none.
 [[nodiscard]] VolumePaths volumes_in(const std::string& directory);
@@ -23,6 +28,11 @@ void remove_volumes(const std::string& directory);
 
 // The following are for any qcow2 file. The sizes are in bytes, and 0 if there is no such file.
 
+// Creates a file with mode 0600, because other users can traverse its directory. libvirt gives it
+// to QEMU's user (`dynamic_ownership`, the default). An overlay without `bytes` has the size of its
+// `image`. `what` names the file in an error.
+void create_qcow2(const std::string& path, const Image* image, std::optional<std::uint64_t> bytes,
+                  const std::string& what);
 // The size that the guest sees.
 [[nodiscard]] std::uint64_t virtual_size(const std::string& path);
 // The space that the file occupies.

@@ -1,8 +1,6 @@
 #include "resources/storage/rbd/base_images.hpp"
 
-#include <filesystem>
 #include <fstream>
-#include <vector>
 
 #include "resources/common/digest.hpp"
 #include "resources/os/error.hpp"

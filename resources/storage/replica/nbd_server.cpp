@@ -13,6 +13,7 @@
 
 #include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
 
@@ -111,9 +112,8 @@ std::uint16_t NbdServers::start(const std::string& directory,
     const auto port = static_cast<std::uint16_t>(listener_.first_port + next_++ % ports);
     if (!is_port_free(port)) continue;
     if (listener_.admit) listener_.admit(port, client);
-    const ProgramResult ended = run_program(
-        server_command(directory, exports, listener_.address, port), server_start_limit);
-    if (!ended.ok) refuse("cannot start the replica's server: " + ended.output);
+    run_checked(server_command(directory, exports, listener_.address, port), server_start_limit,
+                "cannot start the replica's server");
     return port;
   }
   refuse("all ports for replicas are in use; extend replication.ports in agentd.yaml");
@@ -121,9 +121,7 @@ std::uint16_t NbdServers::start(const std::string& directory,
 
 void FrozenServers::check(const std::string& directory, Clock::time_point now) {
   const pid_t pid = server_pid(directory);
-  const bool stopped =
-      pid != 0 &&
-      file_text("/proc/" + std::to_string(pid) + "/status").find("State:\tT") != std::string::npos;
+  const bool stopped = pid != 0 && process_state("/proc/" + std::to_string(pid)) == 'T';
   const std::lock_guard lock(mutex_);
   if (stopped && now - stopped_since_.try_emplace(directory, now).first->second < limit) return;
   stopped_since_.erase(directory);

@@ -1,17 +1,15 @@
 #include "resources/storage/replica/replica_store.hpp"
 
-#include <sys/stat.h>
-
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
 #include <optional>
 #include <sstream>
 #include <tuple>
 
+#include "manifests/number.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/os/files.hpp"
-#include "resources/os/subprocess.hpp"
+#include "resources/os/host_info.hpp"
 #include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
@@ -21,7 +19,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr auto create_limit = std::chrono::seconds(20);
 constexpr std::uint64_t allocation_step = 64 << 20;
 constexpr std::size_t key_digits = 64;
 constexpr const char* marker_file = "/replica";
@@ -77,46 +74,23 @@ void check_replica_name(const std::string& name) {
   }
 }
 
-std::vector<fs::path> replica_directories(const std::string& root) {
-  std::vector<fs::path> found;
-  std::error_code error;
-  for (fs::directory_iterator at(root, error), end; !error && at != end; at.increment(error)) {
-    found.push_back(at->path());
-  }
-  if (error != std::errc::no_such_file_or_directory) check_error(error, root);
-  return found;
-}
-
 // Returns 0 for an entry that is not named INSTANCE.GENERATION.
 std::uint64_t generation_in(const fs::path& directory) {
   const std::string text = directory.extension().string();
-  std::uint64_t generation = 0;
-  const char* const end = text.data() + text.size();
-  return !text.empty() && std::from_chars(text.data() + 1, end, generation).ptr == end ? generation
-                                                                                       : 0;
+  return text.empty() ? 0 : manifests::parse_number<std::uint64_t>(text.substr(1)).value_or(0);
 }
 
 void remove_replica_directory(const std::string& directory) {
   stop_nbd_server(directory);
   remove_file(directory + marker_file);
-  std::error_code error;
-  fs::remove_all(directory, error);
-  check_error(error, directory);
-}
-
-void make_replica_directory(const std::string& path) {
-  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(path);
+  remove_tree(directory);
 }
 
 }  // namespace
 
-std::uint64_t rounded_allocation(const std::vector<std::string>& files) {
+std::uint64_t rounded_allocation(const VolumePaths& files) {
   std::uint64_t bytes = 0;
-  for (const std::string& file : files) {
-    struct stat status {};
-    if (::stat(file.c_str(), &status) == 0)
-      bytes += static_cast<std::uint64_t>(status.st_blocks) * 512;
-  }
+  for (const auto& [volume, path] : files) bytes += allocated_size(path);
   return (bytes + allocation_step - 1) / allocation_step * allocation_step;
 }
 
@@ -131,11 +105,9 @@ std::string ReplicaStore::directory_of(const InstanceName& name, std::uint64_t g
 
 std::vector<Replica> ReplicaStore::list(std::uint64_t& promised_bytes) const {
   std::vector<Replica> replicas;
-  for (const fs::path& directory : replica_directories(root_)) {
+  for (const fs::path& directory : list_directory(root_)) {
     const auto marker = read_marker(directory);
     if (!marker || generation_in(directory) == 0) continue;
-    std::vector<std::string> files;
-    for (const auto& [volume, path] : replica_files(directory)) files.push_back(path);
     frozen_.check(directory, FrozenServers::Clock::now());
     const InstanceName name{directory.stem()};
     const bool serves = is_nbd_server_running(directory);
@@ -144,7 +116,7 @@ std::vector<Replica> ReplicaStore::list(std::uint64_t& promised_bytes) const {
                         generation_in(directory),
                         name.value + "-" + read_owner(directory / "owner").id,
                         marker->complete,
-                        rounded_allocation(files),
+                        rounded_allocation(replica_files(directory)),
                         serves ? marker->port : std::uint16_t{0},
                         serves && !marker->complete ? nbd_server_key(directory) : ""});
     if (serves) {
@@ -184,13 +156,8 @@ void ReplicaStore::create_disks(const InstanceName& name, const Replicate& step,
   write_owner(directory + "/owner", name, owner);
   for (const auto& [volume, bytes] : step.layout.sizes) {
     const std::string path = replica_file(directory, volume);
-    std::vector<std::string> command{"qemu-img", "create", "-q", "-f", "qcow2"};
-    if (volume.empty()) command.insert(command.end(), {"-F", image.format, "-b", image.path});
-    if (!volume.empty()) make_replica_directory(directory + "/volumes");
-    command.insert(command.end(), {path, std::to_string(bytes)});
-    const ProgramResult ended = run_program(command, create_limit);
-    if (!ended.ok) refuse("qemu-img failed to create the replica: " + ended.output);
-    if (::chmod(path.c_str(), 0600) != 0) refuse_errno(path);
+    if (!volume.empty()) make_private_directory(directory + "/volumes");
+    create_qcow2(path, volume.empty() ? &image : nullptr, bytes, "the replica");
     sync_directory(fs::path(path).parent_path());
   }
 }
@@ -202,12 +169,12 @@ void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
   if (!step.layout.sizes.contains("") || step.resource.value.empty()) {
     refuse("the description of the disk is incomplete");
   }
-  for (const fs::path& other : replica_directories(root_)) {
+  for (const fs::path& other : list_directory(root_)) {
     const bool is_ours = other.stem() == name.value && generation_in(other) != 0;
     if (is_ours && !path_exists(other.string() + marker_file)) remove_replica_directory(other);
   }
-  make_replica_directory(root_);
-  make_replica_directory(directory);
+  make_private_directory(root_);
+  make_private_directory(directory);
   try {
     create_disks(name, step, directory);
     std::map<std::string, std::string> exports;
@@ -282,6 +249,7 @@ void ReplicaStore::retain(const InstanceName& name, std::uint64_t generation, bo
   stop_nbd_server(directory);
   DiskOwner owner = read_owner(directory + "/owner");
   owner.spare = spare;
+  owner.outdated_replica = true;
   write_owner(directory + "/owner", name, owner);
   disks_.retention().adopt(name, random_hex(8), directory, outdated_replica_reason);
 }

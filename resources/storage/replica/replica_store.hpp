@@ -62,6 +62,6 @@ class ReplicaStore {
 };
 
 // Returns the space that the files occupy, rounded up so that reports seldom change.
-[[nodiscard]] std::uint64_t rounded_allocation(const std::vector<std::string>& files);
+[[nodiscard]] std::uint64_t rounded_allocation(const VolumePaths& files);
 
 }  // namespace cierzo

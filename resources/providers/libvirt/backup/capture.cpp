@@ -116,8 +116,7 @@ class Capturer::Capture final : public DiskCapture {
 
   void begin(const Instance& instance, bool running, const BackupScripts& scripts) {
     owner_.undo(name_);
-    const auto connection = hypervisor_.link.get();
-    const auto domain = hypervisor_.find(connection, name_);
+    const auto domain = hypervisor_.find(name_);
     if (domain ? !domain->metadata || run_state(domain->handle) != RunState::running : running)
       refuse(name_.value + " is not running on this host");
     // The VM may have been started with other settings than are declared now.
@@ -129,7 +128,7 @@ class Capturer::Capture final : public DiskCapture {
     const StorageDriver& storage = owner_.storage_.of(own.disk);
     const BackupSource source = storage.backup_source(own);
     if (domain) {
-      begin_running(connection, *domain, scripts, source.root_file);
+      begin_running(*domain, scripts, source.root_file);
     } else {
       disks = storage.open_for_reading(own);
       if (disks.empty()) refuse(name_.value + " has neither a VM nor a disk on this host");
@@ -152,10 +151,10 @@ class Capturer::Capture final : public DiskCapture {
   }
 
  private:
-  void begin_running(const Connection& connection, const DomainFound& domain,
-                     const BackupScripts& scripts, const std::string& root_file) {
+  void begin_running(const DomainFound& domain, const BackupScripts& scripts,
+                     const std::string& root_file) {
     require_free_space(directory_);
-    const std::string job = describe_job(connection, domain, root_file);
+    const std::string job = describe_job(domain, root_file);
     if (is_guest_frozen(domain) == true) refuse(name_.value + ": " + frozen_guest_error(name_));
     marker_ = {domain.name.uuid, domain.name.id};
     start_watchdog();
@@ -181,7 +180,7 @@ class Capturer::Capture final : public DiskCapture {
     if (!frozen) thaw(domain);
     control_.check();
     if (!BlockJobs::begin_backup(domain.handle.get(), job))
-      hypervisor_.refuse_last(connection, "starting the backup of " + name_.value);
+      hypervisor_.refuse_last(domain.connection, "starting the backup of " + name_.value);
     thaw(domain);
     control_.check();
     if (!frozen) {
@@ -233,16 +232,15 @@ class Capturer::Capture final : public DiskCapture {
   }
 
   // Fills in `disks`, and returns the XML of the job.
-  std::string describe_job(const Connection& connection, const DomainFound& domain,
-                           const std::string& root_file) {
+  std::string describe_job(const DomainFound& domain, const std::string& root_file) {
     const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
-    if (!xml) hypervisor_.refuse_last(connection, "reading the XML of " + name_.value);
+    if (!xml) hypervisor_.refuse_last(domain.connection, "reading the XML of " + name_.value);
     const auto targets = backup_targets(xml.get(), *domain.metadata, root_file);
     const std::string socket = private_directory(domain.handle.get()) + "/backup.sock";
     for (const auto& [volume, target] : targets) {
       virDomainBlockInfo info{};
       if (virDomainGetBlockInfo(domain.handle.get(), target.c_str(), &info, 0) != 0)
-        hypervisor_.refuse_last(connection, "reading the size of a disk of " + name_.value);
+        hypervisor_.refuse_last(domain.connection, "reading the size of a disk of " + name_.value);
       disks.push_back(
           {volume, info.capacity, {"nbdcopy", "nbd+unix:///" + target + "?socket=" + socket, "-"}});
     }
@@ -303,8 +301,7 @@ void Capturer::undo(const InstanceName& name) {
   const std::string path = marker_path(name);
   if (!path_exists(path)) return;
   const Marker marker = Marker::read(path);
-  const auto connection = hypervisor_.link.get();
-  const auto domain = hypervisor_.find(connection, name);
+  const auto domain = hypervisor_.find(name);
   if (domain && domain->name.uuid == marker.uuid && domain->name.id == marker.id) {
     // A thaw writes to the disks, which may need the space of the job, so neither waits for the
     // other.
@@ -320,16 +317,12 @@ void Capturer::undo(const InstanceName& name) {
 }
 
 void Capturer::recover() {
-  std::error_code error;
-  std::vector<InstanceName> names;
-  for (std::filesystem::directory_iterator at(markers_, error), end; !error && at != end;
-       at.increment(error)) {
-    if (!at->path().has_extension()) names.push_back({at->path().filename().string()});
-  }
-  for (const InstanceName& name : names) {
+  for (const std::filesystem::path& marker : try_list_directory(markers_)) {
+    if (marker.has_extension()) continue;
     TaskControl control;
     // The constructor refuses a capture that is in progress, and the destructor does the work.
-    (void)guarded([&] { const Capture leftover(*this, name, {}, control); });
+    (void)guarded(
+        [&] { const Capture leftover(*this, {marker.filename().string()}, {}, control); });
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/providers/libvirt/backup/sandbox.hpp"
 #include "resources/storage/local/retention_area.hpp"

@@ -63,7 +63,7 @@ class LibvirtSandbox final : public Sandbox {
 
   bool answers(const InstanceName& name) override {
     require_free_space(directory_);
-    if (!hypervisor_.find(connection_, domain_of(name)))
+    if (!hypervisor_.find(domain_of(name), connection_))
       refuse("the test VM of " + name.value + " has powered off or crashed");
     return guests_.ping(domain_of(name)).ok();
   }

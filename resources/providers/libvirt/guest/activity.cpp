@@ -1,11 +1,11 @@
 #include "resources/providers/libvirt/guest/activity.hpp"
 
 #include <algorithm>
-#include <filesystem>
-#include <fstream>
 #include <string>
 
 #include "resources/domain_xml/inspect.hpp"
+#include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -13,15 +13,8 @@ namespace {
 // QEMU counts a request only when it has completed. One that waits for a dead NFS server or a
 // suspended device shows as a thread in uninterruptible sleep, the state D of proc(5).
 bool has_blocked_thread(std::int64_t pid) {
-  std::error_code error;
-  for (std::filesystem::directory_iterator at("/proc/" + std::to_string(pid) + "/task", error), end;
-       !error && at != end; at.increment(error)) {
-    std::string stat;
-    std::getline(std::ifstream(at->path() / "stat"), stat);
-    const std::size_t name_end = stat.rfind(") ");
-    if (name_end != stat.npos && stat.compare(name_end + 2, 1, "D") == 0) return true;
-  }
-  return false;
+  const Paths threads = try_list_directory("/proc/" + std::to_string(pid) + "/task");
+  return std::ranges::count(threads, 'D', process_state) > 0;
 }
 
 }  // namespace
@@ -29,8 +22,7 @@ bool has_blocked_thread(std::int64_t pid) {
 std::optional<GuestActivity> read_guest_activity(Hypervisor& hypervisor, const InstanceName& name) {
   std::optional<GuestActivity> activity;
   (void)guarded([&] {
-    const auto connection = hypervisor.link.get();
-    const auto domain = hypervisor.find_guest(connection, name);
+    const auto domain = hypervisor.find_guest(name);
     if (!domain) return;
     // A hung process makes no disk request. An earlier call of this function may be what waits.
     const bool hangs = monitor_hangs(domain->handle);

@@ -4,12 +4,12 @@
 #include <libvirt/virterror.h>
 
 #include <chrono>
-#include <random>
 #include <string>
 #include <thread>
 
 #include "resources/domain_xml/inspect.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
+#include "resources/os/host_info.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -37,12 +37,6 @@ Text ask_despite_pause(const DomainFound& domain, const std::string& request, in
     const bool is_frozen = error.text.find("has been disabled") != std::string::npos;
     if (error.code != VIR_ERR_OPERATION_INVALID && !is_frozen) return answer;
   }
-}
-
-// Returns a token that distinguishes one command's output from another's. It is not secret.
-std::string new_token() {
-  std::random_device random;
-  return "cierzo-" + std::to_string(random()) + "-" + std::to_string(random());
 }
 
 bool guest_answers(const DomainFound& domain) {
@@ -90,9 +84,8 @@ bool thaw_guest(const DomainFound& domain) {
          is_guest_frozen(domain) == false;
 }
 
-DomainFound AgentChannel::require_guest(const Connection& connection, const InstanceName& name) {
-  auto found = reach_ == Reach::instances ? hypervisor_.find_guest(connection, name)
-                                          : hypervisor_.find(connection, name);
+DomainFound AgentChannel::require_guest(const InstanceName& name) {
+  auto found = reach_ == Reach::instances ? hypervisor_.find_guest(name) : hypervisor_.find(name);
   if (!found) refuse(FailureKind::not_found, "VM " + name.value + " does not exist on this host");
   return std::move(*found);
 }
@@ -100,8 +93,7 @@ DomainFound AgentChannel::require_guest(const Connection& connection, const Inst
 Outcome AgentChannel::ping(const InstanceName& name) {
   Outcome outcome{FailureKind::unreachable, {}};  // Also if libvirtd is unreachable.
   (void)guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const DomainFound domain = require_guest(connection, name);
+    const DomainFound domain = require_guest(name);
     if (!guest_answers(domain)) return;
     outcome = {};
     if (is_guest_frozen(domain) == true) outcome = {FailureKind::frozen, frozen_guest_error(name)};
@@ -112,12 +104,11 @@ Outcome AgentChannel::ping(const InstanceName& name) {
 Outcome AgentChannel::start_command(const InstanceName& name, const GuestCommand& command,
                                     GuestHandle& handle) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const DomainFound domain = require_guest(connection, name);
+    const DomainFound domain = require_guest(name);
     if (const auto error = command_error(command)) refuse(*error);
-    const std::string token = new_token();
+    const std::string token = random_hex(command_token_digits);
     const auto answer = ask_despite_pause(domain, exec_request(command, token), start_seconds);
-    if (!answer) hypervisor_.refuse_last(connection, "starting a command in the guest");
+    if (!answer) hypervisor_.refuse_last(domain.connection, "starting a command in the guest");
     const auto pid = read_exec(answer.get());
     if (!pid) refuse("the guest agent sent an invalid response");
     handle = {*pid, token, command.log.empty(), command.separate_streams};
@@ -127,12 +118,11 @@ Outcome AgentChannel::start_command(const InstanceName& name, const GuestCommand
 GuestProgress AgentChannel::command_progress(const InstanceName& name, const GuestHandle& handle) {
   GuestProgress progress;
   const auto outcome = guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const DomainFound domain = require_guest(connection, name);
+    const DomainFound domain = require_guest(name);
     const auto answer = ask_despite_pause(domain, status_request(handle.pid), status_seconds);
     if (!answer) {
-      Outcome failure =
-          outcome_of(hypervisor_.link, connection, last_error(), "polling a command in the guest");
+      Outcome failure = outcome_of(hypervisor_.link, domain.connection, last_error(),
+                                   "polling a command in the guest");
       // If the agent still responds to a ping, it does not know the command, because the guest has
       // rebooted. This avoids parsing its error text.
       if (failure.kind == FailureKind::other) {
@@ -150,8 +140,7 @@ GuestProgress AgentChannel::command_progress(const InstanceName& name, const Gue
 
 Outcome AgentChannel::set_clock(const InstanceName& name) {
   return guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto found = hypervisor_.find_guest(connection, name);
+    const auto found = hypervisor_.find_guest(name);
     if (found && set_guest_clock(*found)) return;
     refuse(FailureKind::unreachable, "the guest of " + name.value + " did not set its clock");
   });

@@ -19,7 +19,7 @@ class AgentChannel : public GuestChannel {
   Outcome set_clock(const InstanceName& name) override;
 
  private:
-  DomainFound require_guest(const Connection& connection, const InstanceName& name);
+  DomainFound require_guest(const InstanceName& name);
 
   Hypervisor& hypervisor_;
   const Reach reach_;

@@ -10,9 +10,9 @@ namespace {
 
 std::string original_disk_path(const Connection& connection, const OriginalDisk& disk) {
   if (disk.volume.empty()) return disk.path;
-  const std::unique_ptr<virStoragePool, decltype(&virStoragePoolFree)> pool(
-      virStoragePoolLookupByName(connection.get(), disk.pool.c_str()), virStoragePoolFree);
-  const std::unique_ptr<virStorageVol, decltype(&virStorageVolFree)> volume(
+  const Owned<virStoragePool> pool(virStoragePoolLookupByName(connection.get(), disk.pool.c_str()),
+                                   virStoragePoolFree);
+  const Owned<virStorageVol> volume(
       pool ? virStorageVolLookupByName(pool.get(), disk.volume.c_str()) : nullptr,
       virStorageVolFree);
   const Text path(volume ? virStorageVolGetPath(volume.get()) : nullptr);

@@ -62,10 +62,7 @@ LibvirtReplication::LibvirtReplication(const LibvirtConfig& config, Hypervisor& 
            std::bind_front(&Firewall::admit_replica, &firewall)}) {}
 
 VolumePaths LibvirtReplication::paths_of(const VmMetadata& vm) const {
-  VolumePaths paths = disks_.volumes(vm.instance);
-  std::erase_if(paths, [&](const auto& entry) { return !vm.volumes.contains(entry.first); });
-  paths[""] = disks_.overlay_path(vm.instance);
-  return paths;
+  return disks_.files(vm.instance, &vm.volumes);
 }
 
 Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& step) {
@@ -88,7 +85,7 @@ Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& s
       case Replicate::Step::inspect:
         return replicas_.inspect(name, step.generation);
       case Replicate::Step::promote:
-        if (hypervisor_.find(hypervisor_.link.get(), name)) {
+        if (hypervisor_.find(name)) {
           refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
         }
         if (step.verify) replicas_.verify(name, step.generation);
@@ -98,8 +95,7 @@ Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& s
 }
 
 void LibvirtReplication::change_link(const InstanceName& name, const Replicate& step) {
-  const auto connection = hypervisor_.link.get();
-  const auto domain = hypervisor_.find(connection, name);
+  const auto domain = hypervisor_.find(name);
   if (!domain || !domain->metadata || !storage_traits(domain->metadata->disk).replicated) {
     refuse(FailureKind::not_found, "this host has no VM " + name.value + " with a replicated disk");
   }
@@ -180,8 +176,7 @@ void LibvirtReplication::remember(const DomainFound& domain, GraphState graph) {
 
 void LibvirtReplication::refresh(const InstanceName& name) {
   (void)guarded([&] {
-    const auto connection = hypervisor_.link.get();
-    const auto domain = hypervisor_.find(connection, name);
+    const auto domain = hypervisor_.find(name);
     if (!domain || !domain->metadata || is_occupied(domain->handle)) return;
     remember(*domain, BlockGraph(domain->handle.get(), paths_of(*domain->metadata)).state());
   });
@@ -253,9 +248,7 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
     check_link(vm, known);
     vm.link = known.graph.link;
     if (is_connected(vm.link)) continue;
-    std::vector<std::string> files;
-    for (const auto& [volume, path] : paths_of(vm.metadata)) files.push_back(path);
-    vm.link.layout.used_bytes = rounded_allocation(files);
+    vm.link.layout.used_bytes = rounded_allocation(paths_of(vm.metadata));
   }
 }
 

@@ -15,7 +15,7 @@
 #include <memory>
 #include <string>
 
-#include "resources/os/error.hpp"
+#include "resources/os/files.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -46,13 +46,12 @@ std::optional<LinkSockets> LinkSockets::of(std::int64_t pid, std::uint16_t port)
   if (!process) return std::nullopt;
   LinkSockets found;
   std::error_code error, closed;
-  for (std::filesystem::directory_iterator at("/proc/" + std::to_string(pid) + "/fd", error), end;
-       !error && at != end; at.increment(error)) {
-    if (!std::filesystem::read_symlink(at->path(), closed).native().starts_with("socket:")) {
+  for (const auto& entry : try_list_directory("/proc/" + std::to_string(pid) + "/fd", &error)) {
+    if (!std::filesystem::read_symlink(entry, closed).native().starts_with("socket:")) {
       if (closed && closed != std::errc::no_such_file_or_directory) return std::nullopt;
       continue;
     }
-    const int number = std::stoi(at->path().filename());
+    const int number = std::stoi(entry.filename());
     UniqueFd socket(static_cast<int>(::syscall(SYS_pidfd_getfd, process.get(), number, 0)));
     if (!socket && errno != EBADF) return std::nullopt;
     if (socket && has_peer_port(socket, port)) found.sockets_.push_back(std::move(socket));

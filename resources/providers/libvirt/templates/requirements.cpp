@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include <memory>
 
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
@@ -21,12 +20,7 @@ std::string first_word_of(const std::filesystem::path& file) {
 }
 
 bool has_child(const char* directory, const auto& matches) {
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
-       at.increment(error)) {
-    if (matches(at->path())) return true;
-  }
-  return false;
+  return std::ranges::any_of(try_list_directory(directory), matches);
 }
 
 bool has_usb_device(const std::string& id) {
@@ -141,9 +135,6 @@ RequirementAnswer check_cpu_features(const Connection& connection, const Require
   });
   return unmet_if(!feature.empty(), "lacks the CPU feature " + feature);
 }
-
-template <class Object>
-using Owned = std::unique_ptr<Object, int (*)(Object*)>;
 
 // Any other failure of a lookup leaves the answer unknown.
 RequirementAnswer unless_found(bool found, std::initializer_list<int> absent, std::string problem) {
