@@ -60,7 +60,7 @@ struct HostPoll {
   // the totals.
   std::uint64_t memory_used_kib = 0;
   int cpus_used = 0;
-  std::set<std::string> bridges_missing;  // Bridges of configured networks that do not exist.
+  std::set<std::string> bridges_missing;    // Bridges of configured networks that do not exist.
   std::map<std::string, long> bridge_mtus;  // Of the others, in bytes.
   std::vector<std::string> repairs;         // One sentence for each problem that the poll fixed.
 };
@@ -106,11 +106,7 @@ class ComputeDriver {
   // of earlier calls. Returns their states in the same order, without those that it cannot find
   // out. One thread at a time may call it.
   [[nodiscard]] virtual std::vector<OriginalVm> hold_originals(
-      const std::vector<std::string>& uuids) {
-    std::vector<OriginalVm> absent;
-    for (const std::string& uuid : uuids) absent.push_back({uuid});
-    return absent;
-  }
+      const std::vector<std::string>& uuids) = 0;
 
   // Creates a transient VM, paused: its CPUs do not run before run() (rule 17). Creates its disk if
   // there is none or `new_disk` is set, and retains a disk that the new one supersedes. Fails
@@ -139,19 +135,15 @@ class ComputeDriver {
   [[nodiscard]] virtual Outcome reset(const InstanceName& name, const Incarnation& incarnation) = 0;
   // Returns none if the VM is gone or the hypervisor cannot tell now. It may run beside other calls
   // for the instance.
-  [[nodiscard]] virtual std::optional<GuestActivity> read_activity(const InstanceName& /*name*/) {
-    return std::nullopt;
-  }
+  [[nodiscard]] virtual std::optional<GuestActivity> read_activity(const InstanceName& name) = 0;
 
   // Names the addresses and ports that the packet filter keeps guests from. It does not block, and
   // takes effect with the next poll or start.
-  virtual void protect_hosts(const ProtectedHosts& /*cluster*/) {}
+  virtual void protect_hosts(const ProtectedHosts& cluster) = 0;
   // Pins a running VM to the address that its guest is about to get.
-  [[nodiscard]] virtual Outcome pin_address(const InstanceName& /*name*/,
-                                            const Incarnation& /*incarnation*/,
-                                            const std::string& /*address*/) {
-    return {};
-  }
+  [[nodiscard]] virtual Outcome pin_address(const InstanceName& name,
+                                            const Incarnation& incarnation,
+                                            const std::string& address) = 0;
 
   // These two are StorageDriver::remove() and restore(), but they refuse while a VM of that name
   // exists. Only the compute driver can check that.
@@ -162,9 +154,7 @@ class ComputeDriver {
 
   // Answers whether the host meets the requirement. For a file it hangs as long as the storage
   // does.
-  [[nodiscard]] virtual RequirementAnswer check_requirement(const Requirement& /*requirement*/) {
-    return {};
-  }
+  [[nodiscard]] virtual RequirementAnswer check_requirement(const Requirement& requirement) = 0;
 
   // Replaces the one listener, which is called from any thread. When this returns, the previous
   // listener is no longer called. The listener may be empty.

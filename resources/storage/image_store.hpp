@@ -35,7 +35,7 @@ class ImageStore {
   // True when there is an image at this absolute path, which may be outside that directory.
   [[nodiscard]] virtual bool has_path(const std::string& path) const = 0;
   // Returns why no VM can use the file at this path, and what to do. Empty if it is missing.
-  [[nodiscard]] virtual std::string path_problem(const std::string& /*path*/) const { return {}; }
+  [[nodiscard]] virtual std::string path_problem(const std::string& path) const = 0;
 
   // Hashes a few more MiB of the images without a checksum. Returns false if there are none.
   [[nodiscard]] virtual bool hash_next() = 0;

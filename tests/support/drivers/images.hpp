@@ -27,6 +27,7 @@ class FakeImageStore : public ImageStore {
   [[nodiscard]] bool has_path(const std::string& path) const override {
     return path.starts_with("/shared/") || (path.starts_with('/') && has(path));
   }
+  [[nodiscard]] std::string path_problem(const std::string&) const override { return {}; }
   [[nodiscard]] bool hash_next() override { return false; }
   [[nodiscard]] Outcome read(const std::string& image, const std::string& digest,
                              std::uint64_t offset, std::size_t count, std::string& bytes) override;
