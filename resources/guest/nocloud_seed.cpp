@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "manifests/join.hpp"
 #include "resources/common/json.hpp"
 #include "resources/common/shell.hpp"
 
@@ -74,9 +75,7 @@ std::string vendor_data(const Instance& instance, const std::string& ssh_key) {
 }
 
 std::string json_list(const std::vector<std::string>& texts) {
-  std::string list = "[";
-  for (const std::string& text : texts) list += (list.size() > 1 ? ", " : "") + json_string(text);
-  return list + "]";
+  return "[" + manifests::join(texts, ", ", json_string) + "]";
 }
 
 std::string meta_data(const Instance& instance, const std::string& disk_id,

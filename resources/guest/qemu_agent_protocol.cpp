@@ -4,18 +4,21 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "manifests/ascii.hpp"
 #include "manifests/utf8.hpp"
 #include "manifests/value.hpp"
 #include "resources/common/base64.hpp"
 #include "resources/common/shell.hpp"
 #include "resources/common/text.hpp"
+#include "resources/guest/exec.hpp"
 
 namespace cierzo {
 namespace {
 
 using Json = nlohmann::json;
 
-constexpr std::size_t lines_kept = 20, bytes_kept = 4096, bytes_kept_whole = 65536;
+constexpr int lines_kept = 20;
+constexpr std::size_t bytes_kept = 4096, bytes_kept_whole = 65536;
 
 // Linux limits one environment string to 128 KiB, so a longer script is split.
 constexpr std::size_t part_size = 112 * 1024;
@@ -111,9 +114,7 @@ std::optional<std::string> base64_field(const Json& object, const char* name) {
 }  // namespace
 
 std::string readable(std::string_view bytes) {
-  const auto is_control = [](unsigned char c) {
-    return (c < 0x20 && c != '\n' && c != '\t') || c == 0x7f;
-  };
+  const auto is_control = [](char c) { return manifests::is_control(c) && c != '\n' && c != '\t'; };
   std::string text = manifests::replace_invalid_utf8(bytes);
   std::replace_if(text.begin(), text.end(), is_control, '?');
   return strip_control_characters(text);
@@ -129,23 +130,12 @@ std::string last_lines(std::string_view output, bool whole) {
       output.remove_prefix(1);
     }
   }
-  std::size_t lines = 1;
-  for (auto at = whole ? 0 : output.size(); at > 0; --at) {
-    if (output[at - 1] == '\n' && lines++ == lines_kept) {
-      output.remove_prefix(at);
-      break;
-    }
-  }
-  return readable(output);
+  return readable(whole ? output : tail_of(output, lines_kept));
 }
 
 std::optional<std::string> command_error(const GuestCommand& command) {
-  const auto plain = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '-' || c == '.';
-  };
-  if (command.log.size() > 100 || command.log.starts_with('.') ||
-      !std::all_of(command.log.begin(), command.log.end(), plain)) {
+  const bool is_plain = command.log.empty() || manifests::is_alnum_or(command.log, "_-.");
+  if (command.log.size() > 100 || command.log.starts_with('.') || !is_plain) {
     return "'" + readable(command.log) + "' is not a valid name for a log file in the guest";
   }
   const auto good = [](const std::string& text) {
