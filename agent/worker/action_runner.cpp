@@ -1,8 +1,10 @@
 #include "agent/worker/action_runner.hpp"
 
+#include <functional>
 #include <utility>
 #include <variant>
 
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/scripts.hpp"
 
@@ -25,10 +27,8 @@ constexpr Duration cloud_init_timeout = 90s;  // The script waits up to a minute
 constexpr Duration volumes_timeout = 60min;   // A new volume gets a copy of the existing data.
 
 using Done = std::function<void(ActionResult)>;
-
-Outcome call_timed_out(const std::string& what) {
-  return {FailureKind::timeout, what + " timed out, and its outcome is unknown"};
-}
+using Call = std::function<Outcome()>;
+using Then = std::function<void(Outcome)>;
 
 // Returns a failure such as "exit status 1: port 80 is in use". The text goes into reports, so it
 // is one short line. The full output stays in the guest.
@@ -76,8 +76,20 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   }
 
   // Returns a callback that ends the action with the outcome of its last step.
-  std::function<void(Outcome)> finisher() {
-    return [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); };
+  Then finisher() { return std::bind_front(&ActionRunner::finish, shared_from_this()); }
+
+  // Returns a callback that takes the next step after a success, and otherwise ends the action. It
+  // keeps this object alive for `next`.
+  Then after_success(std::function<void()> next) {
+    return [self = shared_from_this(), next = std::move(next)](Outcome outcome) {
+      outcome.ok() ? next() : self->finish(std::move(outcome));
+    };
+  }
+
+  // Returns a call of the compute driver for the action's instance.
+  template <class Method, class... Arguments>
+  Call on_vm(Method method, const Arguments&... arguments) const {
+    return std::bind_front(method, context_.compute, action_.instance, arguments...);
   }
 
   void refuse() {
@@ -85,19 +97,15 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   }
 
   // Calls a driver on the pool; a call that overruns is a failure with an unknown outcome.
-  template <class Call>
-  void call(const std::string& what, Duration deadline, Call function,
-            std::function<void(Outcome)> then) {
-    offload<Outcome>(*context_.executor, action_.instance.value, deadline, std::move(function),
-                     [what, then = std::move(then)](std::optional<Outcome> outcome) {
-                       then(outcome ? std::move(*outcome) : call_timed_out(what));
-                     });
+  void call(const std::string& what, Duration deadline, Call function, Then then) {
+    offload_call(*context_.executor, action_.instance.value, deadline,
+                 what + " timed out, and its outcome is unknown", std::move(function),
+                 std::move(then));
   }
 
   // The same for a call that waits for QEMU, in an action that does not need the VM's memory.
-  template <class Call>
   void call_qemu(const std::string& what, Duration deadline, const Incarnation& incarnation,
-                 Call function, std::function<void(Outcome)> then) {
+                 Call function, Then then) {
     // It lives as long as the executor has the call, which may still block after its deadline.
     const auto pending = std::make_shared<char>();
     call(
@@ -128,7 +136,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void undo(const StartVm& start, std::function<void()> then);
   void start_cpus(const StartVm& start);
   void resume_vm(const Resume& resume);
-  void set_clock(const Resume& resume, Time give_up);
+  void set_clock(Time give_up);
   void press_power_button(const StopVm& stop, Time deadline);
   void await_gone(const StopVm& stop, Time deadline, Time press_again);
   [[nodiscard]] bool guest_hangs(const StopVm& stop) const;
@@ -151,14 +159,11 @@ void ActionRunner::unblock_if_paused(const Incarnation& incarnation,
     const InstanceName& name = self->action_.instance;
     if (self->context_.guard->stopped_under(name) == 0)
       return self->unblock_if_paused(incarnation, pending);
-    offload<Outcome>(
-        *self->context_.executor, "unblock " + name.value, destroy_deadline,
-        [compute = self->context_.compute, name, incarnation] {
-          return compute->destroy(name, incarnation);
-        },
-        [self, incarnation, pending](const std::optional<Outcome>& /*outcome*/) {
-          self->unblock_if_paused(incarnation, pending);
-        });
+    offload<Outcome>(*self->context_.executor, "unblock " + name.value, destroy_deadline,
+                     self->on_vm(&ComputeDriver::destroy, incarnation),
+                     [self, incarnation, pending](const std::optional<Outcome>& /*outcome*/) {
+                       self->unblock_if_paused(incarnation, pending);
+                     });
   });
 }
 
@@ -166,10 +171,7 @@ void ActionRunner::begin(const StartVm& start) {
   call_qemu(
       "creating the VM", create_deadline, start.incarnation,
       [compute = context_.compute, start] { return compute->create(start); },
-      [self = shared_from_this(), start](Outcome outcome) {
-        if (!outcome.ok()) return self->finish(std::move(outcome));
-        self->register_with_guard(start);
-      });
+      after_success([this, start] { register_with_guard(start); }));
 }
 
 // Registers the new, still paused VM with the guard before its CPUs run, so that self-fencing
@@ -194,24 +196,15 @@ void ActionRunner::register_with_guard(const StartVm& start) {
 
 // Destroys a newly created VM that must not run.
 void ActionRunner::undo(const StartVm& start, std::function<void()> then) {
-  call(
-      "destroying the VM", destroy_deadline,
-      [compute = context_.compute, name = start.instance.name, incarnation = start.incarnation] {
-        return compute->destroy(name, incarnation);
-      },
-      [then = std::move(then)](const Outcome&) { then(); });
+  call("destroying the VM", destroy_deadline, on_vm(&ComputeDriver::destroy, start.incarnation),
+       [then = std::move(then)](const Outcome&) { then(); });
 }
 
 // Starts the VM's CPUs if the command is still valid.
 void ActionRunner::start_cpus(const StartVm& start) {
-  const InstanceName name = start.instance.name;
   if (!context_.may_begin()) return undo(start, [self = shared_from_this()] { self->refuse(); });
-  call_qemu(
-      "starting the VM's CPUs", call_deadline, start.incarnation,
-      [compute = context_.compute, name, incarnation = start.incarnation] {
-        return compute->run(name, incarnation);
-      },
-      finisher());
+  call_qemu("starting the VM's CPUs", call_deadline, start.incarnation,
+            on_vm(&ComputeDriver::run, start.incarnation), finisher());
 }
 
 void ActionRunner::begin(const StopVm& stop) {
@@ -224,19 +217,16 @@ void ActionRunner::begin(const StopVm& stop) {
 
 void ActionRunner::press_power_button(const StopVm& stop, Time deadline) {
   const Time press_again = context_.executor->now() + press_every;
-  call_qemu(
-      "shutting down the guest", call_deadline, stop.incarnation,
-      [compute = context_.compute, name = action_.instance, stop] {
-        return compute->shutdown(name, stop.incarnation);
-      },
-      [self = shared_from_this(), stop, deadline, press_again](const Outcome& outcome) {
-        // After any other failure, as during a restart of libvirtd, the request is repeated.
-        if (outcome.kind == FailureKind::not_found) {
-          self->forced_off_ = false;
-          return self->destroy(stop);
-        }
-        self->await_gone(stop, deadline, press_again);
-      });
+  call_qemu("shutting down the guest", call_deadline, stop.incarnation,
+            on_vm(&ComputeDriver::shutdown, stop.incarnation),
+            [self = shared_from_this(), stop, deadline, press_again](const Outcome& outcome) {
+              // After any other failure, as during a restart of libvirtd, the request is repeated.
+              if (outcome.kind == FailureKind::not_found) {
+                self->forced_off_ = false;
+                return self->destroy(stop);
+              }
+              self->await_gone(stop, deadline, press_again);
+            });
 }
 
 // A guest that has begun to shut down keeps its whole grace period, however silent it is.
@@ -282,15 +272,9 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
 void ActionRunner::destroy(const StopVm& stop) {
   // During the grace period a new leader may have decided to keep the VM. (rule 17)
   if (!context_.may_begin()) return refuse();
-  call(
-      "destroying the VM", destroy_deadline,
-      [compute = context_.compute, name = action_.instance, stop] {
-        return compute->destroy(name, stop.incarnation);
-      },
-      [self = shared_from_this(), stop](Outcome outcome) {
-        if (!outcome.ok() || !stop.remove_disk) return self->finish(std::move(outcome));
-        self->remove_disk({stop.disposal});
-      });
+  call("destroying the VM", destroy_deadline, on_vm(&ComputeDriver::destroy, stop.incarnation),
+       after_success(
+           [this, stop] { stop.remove_disk ? remove_disk({stop.disposal}) : finish({}); }));
 }
 
 void ActionRunner::remove_disk(const RemoveDisk& remove) {
@@ -306,51 +290,33 @@ void ActionRunner::remove_disk(const RemoveDisk& remove) {
 }
 
 void ActionRunner::begin(const RestoreDisk& restore) {
-  call(
-      "restoring the disk", call_deadline,
-      [compute = context_.compute, name = action_.instance, restore] {
-        return compute->restore_disk(name, restore);
-      },
-      finisher());
+  call("restoring the disk", call_deadline, on_vm(&ComputeDriver::restore_disk, restore),
+       finisher());
 }
 
 void ActionRunner::begin(const ResetVm& reset) {
   // The leader decided by a report, which may be older than the guest's recovery.
   if (reset.hung && context_.silence().phase == Silence::Phase::none)
     return finish(Outcome{FailureKind::other, "its guest is no longer silent"});
-  call_qemu(
-      "resetting the VM", call_deadline, reset.incarnation,
-      [compute = context_.compute, name = action_.instance, reset] {
-        return compute->reset(name, reset.incarnation);
-      },
-      [self = shared_from_this()](Outcome outcome) {
-        if (const auto watch = self->context_.watch(); watch && outcome.ok()) watch->was_reset();
-        self->finish(std::move(outcome));
-      });
+  call_qemu("resetting the VM", call_deadline, reset.incarnation,
+            on_vm(&ComputeDriver::reset, reset.incarnation),
+            [self = shared_from_this()](Outcome outcome) {
+              if (const auto watch = self->context_.watch(); watch && outcome.ok())
+                watch->was_reset();
+              self->finish(std::move(outcome));
+            });
 }
 
 void ActionRunner::begin(const PauseVm& pause) {
-  call(
-      "pausing the VM", call_deadline,
-      [compute = context_.compute, name = action_.instance, pause] {
-        return compute->suspend(name, pause.incarnation);
-      },
-      finisher());
+  call("pausing the VM", call_deadline, on_vm(&ComputeDriver::suspend, pause.incarnation),
+       finisher());
 }
 
 // Writes the new incarnation before the VM runs, so that a running VM never shows the old one, even
 // if this agent crashes in between. (rule 16)
 void ActionRunner::begin(const Resume& resume) {
-  call(
-      "writing the new incarnation", call_deadline,
-      [compute = context_.compute, name = action_.instance, resume] {
-        return compute->renew(name, resume);
-      },
-      [self = shared_from_this(), resume](Outcome outcome) {
-        if (!outcome.ok()) return self->finish(std::move(outcome));
-        if (!self->context_.may_begin()) return self->refuse();
-        self->resume_vm(resume);
-      });
+  call("writing the new incarnation", call_deadline, on_vm(&ComputeDriver::renew, resume),
+       after_success([this, resume] { context_.may_begin() ? resume_vm(resume) : refuse(); }));
 }
 
 // Resumes the VM. Only the guard may continue its process, and only from the pause that the command
@@ -369,37 +335,28 @@ void ActionRunner::resume_vm(const Resume& resume) {
         }
         return outcome.ok() ? compute->run(name, resume.incarnation) : outcome;
       },
-      [self = shared_from_this(), resume](Outcome outcome) {
-        if (!outcome.ok()) return self->finish(std::move(outcome));
-        self->set_clock(resume, self->context_.executor->now() + set_clock_timeout);
-      });
+      after_success([this] { set_clock(context_.executor->now() + set_clock_timeout); }));
 }
 
 // Corrects the guest's clock after a pause. The action succeeds even if this fails, since the guest
 // may be booting or have no guest agent.
-void ActionRunner::set_clock(const Resume& resume, Time give_up) {
+void ActionRunner::set_clock(Time give_up) {
   call(
       "setting the guest's clock", call_deadline,
       [guests = context_.guests, name = action_.instance] { return guests->set_clock(name); },
-      [self = shared_from_this(), resume, give_up](const Outcome& outcome) {
+      [self = shared_from_this(), give_up](const Outcome& outcome) {
         Executor& executor = *self->context_.executor;
         if (outcome.ok() || executor.now() >= give_up) return self->finish({});
-        executor.after(set_clock_retry,
-                       [self, resume, give_up] { self->set_clock(resume, give_up); });
+        executor.after(set_clock_retry, [self, give_up] { self->set_clock(give_up); });
       });
 }
 
 void ActionRunner::begin(Configure configure) {
   if (const std::string pinned = std::exchange(context_.pinned_address, {});
       !pinned.empty() && pinned != configure.address) {
-    return call(
-        "changing the packet filter", call_deadline,
-        [compute = context_.compute, name = action_.instance, configure] {
-          return compute->pin_address(name, configure.incarnation, configure.address);
-        },
-        [self = shared_from_this(), configure](Outcome outcome) {
-          outcome.ok() ? self->begin(configure) : self->finish(std::move(outcome));
-        });
+    return call("changing the packet filter", call_deadline,
+                on_vm(&ComputeDriver::pin_address, configure.incarnation, configure.address),
+                after_success([this, configure] { begin(configure); }));
   }
   if (context_.in_cloud) configure.network = NetworkBy::cloud_init;
   const auto watch = context_.watch();
@@ -409,11 +366,9 @@ void ActionRunner::begin(Configure configure) {
     return finish({FailureKind::other, no_network(configure.address)});
   }
   GuestNetwork settings;
-  if (network != nullptr) {
-    const auto mtu = context_.bridge_mtus.find(network->bridge);
+  if (network != nullptr)
     settings =
-        guest_network(*network, mtu == context_.bridge_mtus.end() ? default_mtu : mtu->second);
-  }
+        guest_network(*network, value_or(context_.bridge_mtus, network->bridge, default_mtu));
   GuestCommand command;
   command.script = configure_script(configure, settings, configure.mac, context_.disks);
   command.log = "configure";

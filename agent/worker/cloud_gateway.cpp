@@ -30,14 +30,13 @@ void CloudGateway::abort(const std::function<void(Outcome)>& done, const Outcome
 // Runs `then` if the work succeeds.
 void CloudGateway::call(std::function<Outcome()> work, const std::function<void(Outcome)>& done,
                         std::function<void()> then) {
-  offload<Outcome>(executor_, gateway_name.value, gateway_call_deadline, std::move(work),
-                   lifetime_.bind([this, done, then = std::move(then),
-                                   closings = closings_](const std::optional<Outcome>& result) {
-                     Outcome outcome = result.value_or(
-                         Outcome{FailureKind::timeout, "the setup of the gateway timed out"});
-                     if (outcome.ok() && closings != closings_) outcome = gateway_lease_ended();
-                     outcome.ok() ? then() : abort(done, outcome);
-                   }));
+  offload_call(
+      executor_, gateway_name.value, gateway_call_deadline, "the setup of the gateway timed out",
+      std::move(work),
+      lifetime_.bind([this, done, then = std::move(then), closings = closings_](Outcome outcome) {
+        if (outcome.ok() && closings != closings_) outcome = gateway_lease_ended();
+        outcome.ok() ? then() : abort(done, outcome);
+      }));
 }
 
 void CloudGateway::set(const SetGateway& settings, const std::function<bool()>& may_begin,
@@ -108,16 +107,6 @@ void CloudGateway::monitor(const std::vector<GatewayPeer>& peers) {
     guest.watch->start();
   }
   reports_.report_soon();
-}
-
-LocalInstance* CloudGateway::find(const InstanceName& name) {
-  const auto found = guests_.find(name);
-  return found == guests_.end() ? nullptr : &found->second;
-}
-
-const LocalInstance* CloudGateway::find(const InstanceName& name) const {
-  const auto found = guests_.find(name);
-  return found == guests_.end() ? nullptr : &found->second;
 }
 
 void CloudGateway::note_health() {

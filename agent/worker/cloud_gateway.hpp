@@ -11,6 +11,7 @@
 #include "agent/worker/report_trigger.hpp"
 #include "resources/cloud/gateway_driver.hpp"
 #include "resources/common/executor.hpp"
+#include "resources/common/lookup.hpp"
 
 namespace cierzo {
 
@@ -28,8 +29,10 @@ class CloudGateway {
   void close();
 
   // Returns the state of a connected cloud instance, or null.
-  [[nodiscard]] LocalInstance* find(const InstanceName& name);
-  [[nodiscard]] const LocalInstance* find(const InstanceName& name) const;
+  [[nodiscard]] LocalInstance* find(const InstanceName& name) { return find_value(guests_, name); }
+  [[nodiscard]] const LocalInstance* find(const InstanceName& name) const {
+    return find_value(guests_, name);
+  }
   void note_health();
   [[nodiscard]] GatewayReport report(HostId self) const;  // Its times are ages.
 

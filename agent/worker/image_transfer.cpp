@@ -148,10 +148,8 @@ void ImageCopier::arrived() {
 void ImageCopier::fail(const std::string& why) {
   const Copy failed = *std::exchange(copy_, std::nullopt);
   ImageCopy& known = ended_[failed.order.image];
-  known = {failed.order.image, failed.order.from, failed.bytes, failed.done, false, known.failure};
-  ++known.failure.count;
-  known.failure.last = executor_.now();
-  known.failure.error = why;
+  const Failure failure{known.failure.count + 1, executor_.now(), why};
+  known = {failed.order.image, failed.order.from, failed.bytes, failed.done, false, failure};
   log_.info("failed to copy image " + failed.order.image + " from " + failed.order.from_name +
             ": " + why);
   trigger_.report_soon();
@@ -159,20 +157,17 @@ void ImageCopier::fail(const std::string& why) {
 
 void ImageCopier::tidy() {
   const Time now = executor_.now();
-  for (auto at = ended_.begin(); at != ended_.end();) {
-    const auto& [image, copy] = *at;
+  std::erase_if(ended_, [&](const auto& entry) {
+    const auto& [image, copy] = entry;
     const bool old = now - copy.failure.last >= (copy.in_progress ? seen_within : kept_for);
-    if (!old || (copy_ && copy_->order.image == image)) {
-      ++at;
-      continue;
-    }
+    if (!old || (copy_ && copy_->order.image == image)) return false;
     if (!copy.in_progress) {
       executor_.offload(
           write_strand, disk_deadline, [&store = store_, image = image] { store.drop(image); },
           [](bool) {});
     }
-    at = ended_.erase(at);
-  }
+    return true;
+  });
 }
 
 std::vector<ImageCopy> ImageCopier::copies() const {

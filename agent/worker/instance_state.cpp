@@ -34,13 +34,7 @@ Failure& script_failure(LocalInstance& local, const RunScript& run) {
 
 void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, Time now) {
   const auto note = [&](Failure& failure) {
-    if (outcome.ok()) {
-      failure = Failure{};
-    } else {
-      ++failure.count;
-      failure.last = now;
-      failure.error = outcome.text;
-    }
+    failure = outcome.ok() ? Failure{} : Failure{failure.count + 1, now, outcome.text};
   };
   if (const auto* start_vm = std::get_if<StartVm>(&action.work)) {
     // An unreachable hypervisor does not count against the instance or its disk.

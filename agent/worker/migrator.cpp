@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo {
@@ -24,8 +25,6 @@ constexpr Duration hold_timeout = 10s, hold_timeout_max = 30s;
 // How long the destination may take to start its QEMU. It grows in the same way, for large VMs.
 constexpr Duration begin_timeout = 30s;
 constexpr Duration supervise_interval = 1s;
-
-Outcome timed_out(const std::string& what) { return {FailureKind::timeout, what + " timed out"}; }
 
 // Migration calls have their own strand. libvirt blocks indefinitely on a process that the guard
 // has paused, and the command that resumes it must not queue behind such a call.
@@ -72,7 +71,7 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
   call<Outcome>(
       name, [driver = driver_, name, bytes] { return driver->disk_size(name, *bytes); },
       [this, name, bytes](std::optional<Outcome> outcome) {
-        if (!outcome) return end(name, timed_out("reading the disk size"));
+        if (!outcome) return end(name, {FailureKind::timeout, "reading the disk size timed out"});
         if (!outcome->ok()) return end(name, *outcome);
         outgoing_.at(name).asked = executor_.now();
         ask(name, *bytes);
@@ -191,18 +190,13 @@ void Migrator::take_progress(const InstanceName& name, const MigrationProgress& 
 }
 
 void Migrator::end(const InstanceName& name, const Outcome& outcome) {
-  const auto found = outgoing_.find(name);
-  const Outgoing move = std::move(found->second);
-  outgoing_.erase(found);
+  const Outgoing move = std::move(outgoing_.extract(name).mapped());
   tunnel_->close(name);
   Leave& leave = leaves_[name];
   leave.state = outcome.ok() ? Leave::State::left : Leave::State::none;
   leave.bytes = leave.done = 0;
-  if (outcome.ok()) {
-    leave.failure = {};
-  } else {
-    leave.failure = {leave.failure.count + 1, executor_.now(), outcome.text};
-  }
+  leave.failure =
+      outcome.ok() ? Failure{} : Failure{leave.failure.count + 1, executor_.now(), outcome.text};
   move.done(outcome);
 }
 
@@ -222,10 +216,7 @@ void Migrator::cancel_for_shutdown() {
   }
 }
 
-const Leave* Migrator::leave(const InstanceName& name) const {
-  const auto found = leaves_.find(name);
-  return found == leaves_.end() ? nullptr : &found->second;
-}
+const Leave* Migrator::leave(const InstanceName& name) const { return find_value(leaves_, name); }
 
 void Migrator::forget(const InstanceName& name) {
   if (!outgoing_.contains(name)) leaves_.erase(name);
@@ -262,20 +253,17 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
                                      : owner_.arrival_problem(name);
   if (!why.empty()) return answer(from, {wanted.id, name, why, {}});
   auto there = std::make_shared<std::string>();
-  offload<Outcome>(
-      executor_, name.value, expect_deadline,
+  offload_call(
+      executor_, name.value, expect_deadline, "creating the destination disk timed out",
       [driver = driver_, wanted, there] {
         return driver->expect(wanted.like, wanted.disk_bytes, *there);
       },
-      lifetime_.bind([this, from, id = wanted.id, name, there](std::optional<Outcome> outcome) {
-        if (!outcome) outcome = timed_out("creating the destination disk");
-        if (outcome->ok()) {
-          admitted_[name] = false;
-          tunnel_->admit(from, name);
-          owner_.arrival_expected(name);
-        }
-        answer(from, {id, name, outcome->ok() ? std::string() : outcome->text,
-                      outcome->ok() ? *there : std::string()});
+      lifetime_.bind([this, from, id = wanted.id, name, there](const Outcome& outcome) {
+        if (!outcome.ok()) return answer(from, {id, name, outcome.text, {}});
+        admitted_[name] = false;
+        tunnel_->admit(from, name);
+        owner_.arrival_expected(name);
+        answer(from, {id, name, {}, *there});
       }));
 }
 

@@ -36,12 +36,10 @@ void Replicator::call_driver(const InstanceName& name, const Replicate& step,
                              std::function<void(Outcome)> done) {
   // A promotion changes the instance's disk, which only one call at a time may do.
   const bool changes_disk = step.step == Replicate::Step::promote;
-  offload<Outcome>(
-      executor_, changes_disk ? name.value : replication_strand(name), step_deadline,
+  offload_call(
+      executor_, changes_disk ? name.value : replication_strand(name), step_deadline, "timed out",
       [driver = driver_, name, step] { return driver->perform(name, step); },
-      lifetime_.bind([done](std::optional<Outcome> outcome) {
-        done(outcome.value_or(Outcome{FailureKind::timeout, "timed out"}));
-      }));
+      lifetime_.bind(std::move(done)));
 }
 
 void Replicator::follow(const PolledVm& vm) {

@@ -4,6 +4,7 @@
 #include <bit>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/restart_policy.hpp"
 
 namespace cierzo {
@@ -194,10 +195,7 @@ void Worker::command(const Command& command) {
   report_soon();
 }
 
-LocalInstance* Worker::find_local(const InstanceName& name) {
-  const auto found = locals_.find(name);
-  return found == locals_.end() ? nullptr : &found->second;
-}
+LocalInstance* Worker::find_local(const InstanceName& name) { return find_value(locals_, name); }
 
 // Returns the cloud instance in whose guest the action works, or null. Other actions for that name
 // concern what it has left on this host.
@@ -244,8 +242,8 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   action_context.in_cloud = in_cloud != nullptr;
   action_context.watch = [this, name, cloud_watch = in_cloud ? in_cloud->watch : nullptr] {
     if (cloud_watch) return cloud_watch;
-    const auto local = locals_.find(name);
-    return local == locals_.end() ? nullptr : local->second.watch;
+    const LocalInstance* local = find_local(name);
+    return local != nullptr ? local->watch : nullptr;
   };
   if (subject.vm) {
     const VmMetadata& metadata = subject.vm->metadata;
@@ -321,12 +319,11 @@ void Worker::end_commands_shown_by(unsigned poll) {
 
 void Worker::event(const VmEvent& event) {
   if (event.what == VmEvent::What::died) process_died(event.instance, event.incarnation);
-  if (event.what == VmEvent::What::guest_connected || event.what == VmEvent::What::guest_gone) {
-    const auto found = locals_.find(event.instance);
-    if (found != locals_.end() && found->second.watch) found->second.watch->probe_now();
-  }
-  if (LocalInstance* local = find_local(event.instance);
-      local != nullptr && local->watch && event.what == VmEvent::What::rebooted) {
+  LocalInstance* const local = find_local(event.instance);
+  if (local == nullptr || !local->watch) return poll_soon();
+  if (event.what == VmEvent::What::guest_connected || event.what == VmEvent::What::guest_gone)
+    local->watch->probe_now();
+  if (event.what == VmEvent::What::rebooted) {
     // A guest that reboots again and again without ever answering is still in one boot.
     if (local->watch->answers() || local->hang.agent_has_answered() ||
         local->hang.address_has_answered()) {
@@ -459,9 +456,8 @@ void Worker::take_vms(const HostPoll& poll) {
     // A VM that this agent has started is known to be booting, even before a poll has shown it.
     if (here && !local.vm && !local.started) local.hang = HangDetector(now);
     local.vm = here ? std::optional<PolledVm>(*found->second) : std::nullopt;
-    const auto overlay = poll.disks.overlays.find(name);
-    local.overlay =
-        overlay == poll.disks.overlays.end() ? std::nullopt : std::optional(overlay->second);
+    const DiskUse* overlay = find_value(poll.disks.overlays, name);
+    local.overlay = overlay ? std::optional(*overlay) : std::nullopt;
     if (here) {
       const VmMetadata& metadata = found->second->metadata;
       const bool is_shared = storage_traits(metadata.disk).survives_host_loss;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "resources/common/ids.hpp"
+#include "resources/common/outcome.hpp"
 
 namespace cierzo {
 
@@ -58,6 +59,16 @@ void offload(Executor& executor, const std::string& strand, Duration deadline, C
       [slot, done = std::move(done)](bool in_time) {
         done(in_time ? std::move(*slot) : std::optional<Result>());
       });
+}
+
+// Offloads a driver's call. If the deadline passes, `done` receives a `timeout` with that text.
+inline void offload_call(Executor& executor, const std::string& strand, Duration deadline,
+                         const std::string& timeout_text, std::function<Outcome()> call,
+                         std::function<void(Outcome)> done) {
+  offload<Outcome>(executor, strand, deadline, std::move(call),
+                   [timeout_text, done = std::move(done)](const std::optional<Outcome>& outcome) {
+                     done(outcome.value_or(Outcome{FailureKind::timeout, timeout_text}));
+                   });
 }
 
 }  // namespace cierzo

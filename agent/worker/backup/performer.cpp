@@ -35,8 +35,7 @@ void BackupPerformer::begin_recovery() {
 void BackupPerformer::perform(RunningTask& running) {
   begin_recovery();
   make_qemu_directory(directory_);
-  perform_backup_task(running.task, driver_, directory_, running.control, running.free_memory_kib,
-                      running.result);
+  perform_backup_task(running, driver_, directory_);
 }
 
 }  // namespace cierzo

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <filesystem>
-#include "manifests/ascii.hpp"
 
 #include "agent/proto/json.hpp"
 #include "agent/worker/storage_monitor.hpp"
+#include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "resources/storage/local/disk_format.hpp"
 
@@ -108,9 +108,8 @@ StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskC
 
 }  // namespace
 
-void perform_backup_task(const jobs::Task& task, BackupDriver& driver, const std::string& directory,
-                         TaskControl& control, const std::atomic<std::uint64_t>& free_memory_kib,
-                         jobs::Status& result) {
+void perform_backup_task(RunningTask& running, BackupDriver& driver, const std::string& directory) {
+  const jobs::Task& task = running.task;
   const backup::Repository& given = task.repository();
   Restic repository({given.name(),
                      given.url(),
@@ -118,8 +117,9 @@ void perform_backup_task(const jobs::Task& task, BackupDriver& driver, const std
                      {given.credentials().begin(), given.credentials().end()},
                      given.rate(),
                      task.kind() == jobs::VERIFY},
-                    directory, control);
-  const TaskContext context{task, driver, repository, control, free_memory_kib, result};
+                    directory, running.control);
+  const TaskContext context{
+      task, driver, repository, running.control, running.free_memory_kib, running.result};
   switch (task.kind()) {
     case jobs::BACKUP:
       return store_part(context);
@@ -130,7 +130,7 @@ void perform_backup_task(const jobs::Task& task, BackupDriver& driver, const std
     case jobs::PRUNE:
       return prune_backups(context);
     case jobs::INIT:
-      return result.set_created(repository.open_or_create());
+      return running.result.set_created(repository.open_or_create());
     case jobs::LIST:
       return list_complete(context);
     case jobs::INSPECT:

@@ -6,15 +6,14 @@
 #include <string>
 
 #include "agent/cluster/backup_records.hpp"
+#include "agent/worker/jobs/task.hpp"
 #include "resources/backup/restic/repository.hpp"
 #include "resources/providers/backup.hpp"
 
 namespace cierzo {
 
-// Performs a task of any kind, and fills in the details of `result`. `directory` is for restic.
-void perform_backup_task(const jobs::Task& task, BackupDriver& driver, const std::string& directory,
-                         TaskControl& control, const std::atomic<std::uint64_t>& free_memory_kib,
-                         jobs::Status& result);
+// Performs a task of any kind, and fills in the details of its result. `directory` is for restic.
+void perform_backup_task(RunningTask& running, BackupDriver& driver, const std::string& directory);
 
 inline constexpr std::uint32_t backup_format = 2;  // backup::Manifest::format
 inline constexpr const char* backup_manifest_name = "manifest.json";
