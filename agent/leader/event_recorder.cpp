@@ -109,13 +109,9 @@ void EventRecorder::record_maintenance() {
 
 void EventRecorder::record_mass_failure(const Plan& plan) {
   if (plan.mass_failure == mass_failure_) return;
-  if (plan.mass_failure.empty()) {
-    deps_.events.add("mass-failure", "",
-                     "mass-failure protection has ended: VMs of lost hosts fail over again");
-  } else {
-    deps_.events.add("mass-failure", "", plan.mass_failure);
-  }
   mass_failure_ = plan.mass_failure;
+  const char* ended = "mass-failure protection has ended: VMs of lost hosts fail over again";
+  deps_.events.add("mass-failure", "", mass_failure_.empty() ? ended : mass_failure_);
 }
 
 // Reports undeclared VMs and disks that date from before a cluster recovery. (rule 22)

@@ -84,11 +84,9 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
 void Leader::update_images_wanted() {
   std::set<std::string> images;
   for (const auto& [name, resource] : desired_.resources()) {
-    for (const Instance& instance : resource.instances) {
-      if (instance.image.starts_with('/')) images.insert(instance.image);
-    }
-    for (const auto& [unused, instance] : resource.surplus) {  // A backup stores their images too.
-      if (instance.image.starts_with('/')) images.insert(instance.image);
+    // A backup stores the images of surplus instances too.
+    for (const Instance* instance : resource.instances_and_surplus()) {
+      if (instance->image.starts_with('/')) images.insert(instance->image);
     }
   }
   images_wanted_.assign(images.begin(), images.end());
@@ -224,11 +222,9 @@ ClusterState Leader::cluster(const std::vector<DesiredResource>& changed) const 
   cluster.desired = desired_.list();  // Sorted by name.
   cluster.disk_records = desired_.disk_records();
   for (const DesiredResource& resource : changed) {
-    const auto at = std::lower_bound(cluster.desired.begin(), cluster.desired.end(), resource,
-                                     [](const DesiredResource& a, const DesiredResource& b) {
-                                       return a.resource->name < b.resource->name;
-                                     });
-    if (at != cluster.desired.end() && at->resource->name == resource.resource->name) {
+    const auto name_of = [](const DesiredResource& one) { return one.resource->name; };
+    const auto at = std::ranges::lower_bound(cluster.desired, name_of(resource), {}, name_of);
+    if (at != cluster.desired.end() && name_of(*at) == name_of(resource)) {
       *at = resource;
     } else {
       cluster.desired.insert(at, resource);

@@ -70,12 +70,10 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
 // Returns the images from which the resource's disks are made, now or after a scale-out.
 std::set<std::string> base_images(const DesiredResource& desired) {
   std::set<std::string> images;
-  const auto add = [&](const Instance& instance) {
-    if (storage_traits(instance.disk).managed && has_host_image(*desired.resource, instance))
-      images.insert(instance.image);
-  };
-  for (const Instance& instance : desired.instances) add(instance);
-  for (const auto& [name, instance] : desired.surplus) add(instance);
+  for (const Instance* instance : desired.instances_and_surplus()) {
+    if (storage_traits(instance->disk).managed && has_host_image(*desired.resource, *instance))
+      images.insert(instance->image);
+  }
   return images;
 }
 
@@ -414,11 +412,11 @@ Assignment check_switchover(const ClusterState& cluster, const jobs::Job& job) {
       return give_up(name + " was lost while " + part.instance() + " was switched to its disks");
     if (!StateIndex::answers(*host)) return wait_for(name + " is not responding");
     if (find_retained(host, part.disk_id()) == nullptr) continue;
-    const auto failure = cluster.action_failures.find(
-        action_key({part.instance()}, host->id, RestoreDisk{part.disk_id(), {}}));
+    const Failure* failure =
+        cluster.failure_of({part.instance()}, host->id, RestoreDisk{part.disk_id(), {}});
     return give_up(part.instance() +
                    " could not be switched to the restored disks, and keeps its own" +
-                   (failure == cluster.action_failures.end() ? "" : ": " + failure->second.error));
+                   (failure ? ": " + failure->error : ""));
   }
   return {};
 }

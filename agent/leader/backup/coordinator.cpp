@@ -28,9 +28,8 @@ constexpr std::size_t running_seats_max = 4;
 
 // Returns an empty string for a part that is not a VM of a lab.
 std::string seat_of_part(const Desired& desired, const jobs::Job& job, int part) {
-  const auto found = desired.resources().find({job.resource()});
-  if (found == desired.resources().end()) return {};
-  const Instance* instance = find_instance(found->second, job.parts(part).instance());
+  const DesiredResource* lab = desired.find({job.resource()});
+  const Instance* instance = lab ? find_instance(*lab, job.parts(part).instance()) : nullptr;
   return instance ? instance->seat : "";
 }
 
@@ -158,10 +157,10 @@ struct BackupCoordinator::Round {
     all.changes[backup_history_key(resource)] = history.SerializeAsString();
     records.histories[resource] = history;
   }
-  template <class Predicate>
-  [[nodiscard]] bool has_job(Predicate matches) const {
+  [[nodiscard]] bool has_open_job(const std::string& resource, jobs::Kind kind) const {
     return std::ranges::any_of(all.jobs, [&](const auto& entry) {
-      return !has_ended(entry.second.state()) && matches(entry.second);
+      const jobs::Job& job = entry.second;
+      return !has_ended(job.state()) && job.resource() == resource && job.kind() == kind;
     });
   }
 };
@@ -180,10 +179,8 @@ void BackupCoordinator::catalog_changed(const election::Catalog& catalog) {
       emptied_.insert(record.resource.value);
   }
   for (const auto& [name, history] : records_.histories) {
-    const auto found = deps_.desired.resources().find({name});
-    if (found != deps_.desired.resources().end() &&
-        found->second.resource->ensure == Ensure::absent)
-      emptied_.insert(name);
+    const DesiredResource* desired = deps_.desired.find({name});
+    if (desired && desired->resource->ensure == Ensure::absent) emptied_.insert(name);
   }
 }
 
@@ -296,15 +293,11 @@ void BackupCoordinator::schedule(Round& round) {
     const auto& policy = desired.resource->backup;
     if (!policy || desired.resource->ensure == Ensure::absent) continue;
     backup::History history = round.records.histories[name];
-    const auto add = [&](jobs::Kind kind, const std::string& id) {
-      jobs::Job job = make_job(deps_.random_id(), kind, name, policy->repository);
-      if (!id.empty()) job.set_backup(id);
-      round.put(job);
+    const auto add = [&](jobs::Kind kind) {
+      round.put(make_job(deps_.random_id(), kind, name, policy->repository));
       round.put(name, history);
     };
-    const auto has = [&](jobs::Kind kind) {
-      return round.has_job([&](auto& job) { return job.resource() == name && job.kind() == kind; });
-    };
+    const auto has = [&](jobs::Kind kind) { return round.has_open_job(name, kind); };
     if (has(jobs::RESTORE) || !round.records.repositories.contains(policy->repository)) continue;
     const ScheduleState backups{history.backup_scheduled_at(), history.backup_failed_at(),
                                 history.backup_failures()};
@@ -312,7 +305,7 @@ void BackupCoordinator::schedule(Round& round) {
                                       history.verify_failures()};
     if (history.prune_due() && !has(jobs::PRUNE)) {
       history.set_prune_due(false);
-      add(jobs::PRUNE, "");
+      add(jobs::PRUNE);
     } else if (is_run_due(policy->every, backup_first_retry, backups, now) && !has(jobs::BACKUP) &&
                desired.resource->ensure == Ensure::running &&
                (backups.scheduled_at != 0 || is_provisioned(round.cluster(), desired))) {
@@ -321,11 +314,11 @@ void BackupCoordinator::schedule(Round& round) {
       if (backups.scheduled_at != 0 && now - backups.scheduled_at > policy->every + delay)
         history.set_clock_epoch(history.clock_epoch() + 1);
       history.set_backup_scheduled_at(now);
-      add(jobs::BACKUP, "");
+      add(jobs::BACKUP);
     } else if (is_run_due(policy->verify, verify_first_retry, verifications, now) &&
                history.repository() == policy->repository && !has(jobs::VERIFY)) {
       history.set_verify_scheduled_at(now);
-      add(jobs::VERIFY, "");
+      add(jobs::VERIFY);
     }
   }
 }

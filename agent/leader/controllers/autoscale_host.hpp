@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "agent/runtime/clock.hpp"
 #include "resources/common/ids.hpp"
 
 namespace cierzo {
@@ -31,7 +32,7 @@ struct ProgramCount {
 struct AutoscaleHost {
   // It is called on a thread of the executor.
   std::function<decltype(run_scaling_program)> run_program = run_scaling_program;
-  std::function<std::int64_t()> wall_seconds{};  // If it is empty, the system clock is used.
+  std::function<std::int64_t()> wall_seconds = cierzo::wall_seconds;
 };
 
 }  // namespace cierzo

@@ -1,5 +1,6 @@
 // The factories of the controllers that need no header of their own. See controller.hpp.
 #pragma once
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -8,14 +9,21 @@
 #include "agent/config/config.hpp"
 #include "agent/leader/controller.hpp"
 #include "agent/leader/controllers/autoscale_host.hpp"
-#include "agent/leader/controllers/cloud_host.hpp"
 #include "election/node.hpp"
 #include "monitor/events/event_sink.hpp"
+#include "resources/cloud/driver.hpp"
 #include "resources/common/executor.hpp"
 
 namespace cierzo {
 
 class Leader;
+
+// What cloud overflow needs from the leader's host.
+struct CloudHost {
+  CloudDrivers drivers{};
+  std::function<std::string()> random_id{};  // AgentProcess::random_id()
+  std::function<std::int64_t()> wall_seconds = cierzo::wall_seconds;
+};
 
 // The parts of the agent that a controller can use. The context lives as long as the agent.
 struct ControllerContext {
@@ -29,6 +37,13 @@ struct ControllerContext {
   CloudHost cloud{};
 
   [[nodiscard]] Time now() const { return executor.now(); }
+  // Returns a callback for a write, which emits the event if the write is committed.
+  [[nodiscard]] WriteDone emit_on_commit(const std::string& kind, const std::string& subject,
+                                         const std::string& text) const {
+    return [&sink = events, kind, subject, text](WriteOutcome outcome, const std::string&) {
+      if (outcome == WriteOutcome::committed) sink.add(kind, subject, text);
+    };
+  }
 };
 
 // Stores what a plan has decided, and removes deleted resources from the catalog.

@@ -4,10 +4,7 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
-#include <memory>
-#include <sstream>
 #include <utility>
-#include <vector>
 
 #include "resources/common/backoff.hpp"
 #include "resources/common/text.hpp"
@@ -23,18 +20,7 @@ constexpr Duration off_limit = 60s, status_limit = 20s;
 constexpr int status_off = 2;
 constexpr Backoff fence_backoff{5s, 5min};
 
-// Hides the secret, since devices often echo their input.
-std::string redact(std::string text, const std::string& secret) {
-  constexpr std::string_view hidden = "***";
-  if (secret.empty()) return text;
-  // The search continues after the replacement, since a secret may consist of asterisks.
-  for (std::size_t at = text.find(secret); at != text.npos;
-       at = text.find(secret, at + hidden.size())) {
-    text.replace(at, secret.size(), hidden);
-  }
-  return text;
-}
-
+// Hides the password, since devices often echo their input.
 std::string failure_message(const FenceDevice& device, const std::string& action,
                             const ProgramResult& end, const std::string& password) {
   const std::string output = brief(redact(end.output, password));

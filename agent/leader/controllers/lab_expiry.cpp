@@ -3,7 +3,6 @@
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
 #include "agent/runtime/clock.hpp"
-#include "agent/runtime/lifetime.hpp"
 #include "resources/lab/expiry.hpp"
 
 namespace cierzo {
@@ -33,17 +32,13 @@ class LabExpiryController final : public Controller {
                             lab};
     context_.catalog.write(
         revise(context_.node.committed(), {revision}),
-        lifetime_.bind([this, name, expired](WriteOutcome outcome, const std::string&) {
-          if (outcome != WriteOutcome::committed) return;
-          context_.events.add(
-              "resource", name,
-              name + " " + expired + ": its VMs are stopped, and its disks are kept");
-        }));
+        context_.emit_on_commit(
+            "resource", name,
+            name + " " + expired + ": its VMs are stopped, and its disks are kept"));
   }
 
   const ControllerContext& context_;
   const Leader& leader_;
-  Lifetime lifetime_;
 };
 
 }  // namespace

@@ -7,7 +7,6 @@
 
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
-#include "agent/runtime/lifetime.hpp"
 
 namespace cierzo {
 namespace {
@@ -66,13 +65,11 @@ class ShutdownController final : public Controller {
     if (is_shutdown_superseded())
       return context_.catalog.write(leader_.desired().cluster_startup_changes(), {});
     if (!has_cluster_returned()) return;
-    context_.catalog.write(leader_.desired().cluster_startup_changes(),
-                           lifetime_.bind([this](WriteOutcome outcome, const std::string&) {
-                             if (outcome != WriteOutcome::committed) return;
-                             context_.events.add("host", "",
-                                                 "the cluster is back from its shutdown, and "
-                                                 "starts the resources that were running");
-                           }));
+    context_.catalog.write(
+        leader_.desired().cluster_startup_changes(),
+        context_.emit_on_commit(
+            "host", "",
+            "the cluster is back from its shutdown, and starts the resources that were running"));
   }
 
  private:
@@ -209,7 +206,6 @@ class ShutdownController final : public Controller {
   bool has_started_ = false;
   std::map<HostId, Progress> shutdowns_;  // One for each record.
   std::map<HostId, Stop> stops_;          // The stopped hosts.
-  Lifetime lifetime_;
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/jobs/kinds.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo {
@@ -68,12 +69,10 @@ void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
   backups_->after_plan(cluster, plan);
   for (const auto& [id, job] : records_) {
     for (int i = 0; job.state() == jobs::RUNNING && i < job.parts_size(); ++i) {
-      const auto host =
-          std::ranges::find(cluster.hosts, HostId{job.parts(i).host()}, &HostView::id);
+      const HostView* host = find_by(cluster.hosts, &HostView::id, HostId{job.parts(i).host()});
       const auto task = tasks_.find(task_id(job, i));
       const bool is_done = task != tasks_.end() && has_ended(task->second.status.state());
-      if (!is_done && host != cluster.hosts.end() && host->state == HostState::lost)
-        cancel(job, host->name + " was lost");
+      if (!is_done && host && host->state == HostState::lost) cancel(job, host->name + " was lost");
     }
   }
 }

@@ -73,14 +73,8 @@ struct Answer {
 
 // An error message may quote the request.
 std::string without_credentials(std::string text, const Cloud& cloud) {
-  for (const char* key : {secret_key, session_token, key_id}) {
-    const std::string secret = credential(cloud, key);
-    constexpr std::string_view mask = "***";
-    for (auto at = text.find(secret); !secret.empty() && at != text.npos;
-         at = text.find(secret, at + mask.size())) {
-      text.replace(at, secret.size(), mask);
-    }
-  }
+  for (const char* key : {secret_key, session_token, key_id})
+    text = redact(std::move(text), credential(cloud, key));
   return text;
 }
 

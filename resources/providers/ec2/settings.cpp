@@ -1,5 +1,7 @@
 #include "resources/providers/ec2/settings.hpp"
 
+#include "resources/common/lookup.hpp"
+
 namespace cierzo::ec2 {
 namespace {
 
@@ -44,8 +46,7 @@ std::string setting(const CloudSettings& settings, const char* key) {
 }
 
 std::string credential(const Cloud& cloud, const char* key) {
-  const auto found = cloud.credentials.find(key);
-  return found == cloud.credentials.end() ? "" : found->second;
+  return value_or(cloud.credentials, key);
 }
 
 }  // namespace cierzo::ec2
