@@ -2,20 +2,17 @@
 
 #include <fmt/core.h>
 
-#include <cctype>
 #include <filesystem>
 #include <utility>
 
 #include "agent/api/http/client.hpp"
+#include "agent/ctl/output/format.hpp"
+#include "manifests/ascii.hpp"
 #include "resources/common/shell.hpp"
 #include "resources/os/error.hpp"
 
 namespace cierzo::ctl {
 namespace {
-
-bool is_plain(char c) {
-  return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.';
-}
 
 int exit_code_for(int status) {
   if (status == 400) return exit_usage;
@@ -64,6 +61,12 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
                  "check that it is the control socket of agentd"};
 }
 
+api::StatusView get_leader_status(const Context& context) {
+  auto status = api_get<api::StatusView>(context, "/v1/status");
+  if (status.local_view()) throw Refusal{exit_no_leader, "no leader: " + status.no_leader()};
+  return status;
+}
+
 Refusal to_refusal(int exit, const api::ErrorView& error) {
   return {exit, error.error(), error.hint(), {error.errors().begin(), error.errors().end()}};
 }
@@ -76,9 +79,21 @@ void print(Context& context, const google::protobuf::Message& view, const std::s
   }
 }
 
+int print_answer(Context& context, const google::protobuf::Message& view, const std::string& text) {
+  print(context, view, text);
+  return exit_done;
+}
+
+void print_record(Context& context, const google::protobuf::Message& view,
+                  const std::string& text) {
+  if (context.output == Output::yaml) context.out << "---\n";
+  print(context, view, text);
+  context.out.flush();
+}
+
 void print_warnings(Context& context,
                     const google::protobuf::RepeatedPtrField<std::string>& warnings) {
-  for (const std::string& warning : warnings) context.err << "warning: " << warning << "\n";
+  context.err << warning_lines(warnings);
 }
 
 int fail(Context& context, const Refusal& refusal) {
@@ -101,12 +116,18 @@ void report_file_errors(const std::string& subject, const std::function<void()>&
 }
 
 std::string quote_argument(const std::string& text) {
-  const bool plain = std::ranges::all_of(text, [](char c) { return is_plain(c) || c == '/'; });
-  return plain ? text : shell_quote(text);
+  return text.empty() || manifests::is_alnum_or(text, "-_./") ? text : shell_quote(text);
 }
 
 std::string command_hint(const Context& context, const std::string& arguments) {
   return "agentctl --socket " + quote_argument(context.socket) + " " + arguments;
+}
+
+void require_terminal(const Context& context, const std::string& purpose,
+                      const std::string& arguments) {
+  if (context.interactive) return;
+  throw Refusal{exit_failed, "confirmation is required" + purpose + ", but there is no terminal",
+                "to confirm, run: " + command_hint(context, arguments)};
 }
 
 void require_confirmation(Context& context, const std::string& question) {
@@ -123,7 +144,8 @@ std::string resource_path(const std::string& name) {
 std::string encode_path_segment(const std::string& name) {
   std::string out;
   for (const char c : name) {
-    out += is_plain(c) ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    const bool is_plain = manifests::is_alnum_or({&c, 1}, "-_.");
+    out += is_plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
   }
   return out;
 }

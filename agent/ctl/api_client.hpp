@@ -77,6 +77,9 @@ template <class View = api::ApplyAnswer>
   return value_or_throw(ask_view<View>(context, "POST", target, api::to_request_json(request)));
 }
 
+// Returns the leader's status. Throws Refusal if the agent has only its local view.
+[[nodiscard]] api::StatusView get_leader_status(const Context& context);
+
 // Prints the details, "SUBCOMMAND failed: ..." and the next step to stderr. With --output json or
 // yaml it also prints them to stdout as an object. Returns the exit code.
 int fail(Context& context, const Refusal& refusal);
@@ -87,12 +90,15 @@ void report_file_errors(const std::string& subject, const std::function<void()>&
 // Prints `view` to stdout as JSON or YAML, or `text` for the other output formats.
 void print(Context& context, const google::protobuf::Message& view, const std::string& text);
 
-// Prints the result of a subcommand, with `format` for the text form. Returns exit_done.
+// The same for the result of a subcommand. Returns exit_done.
+int print_answer(Context& context, const google::protobuf::Message& view, const std::string& text);
+// `format` gives the text.
 template <class View>
 int print_answer(Context& context, const View& view, std::string (*format)(const View&)) {
-  print(context, view, format(view));
-  return exit_done;
+  return print_answer(context, view, format(view));
 }
+// Prints one object of a stream at once. In YAML, each is a document.
+void print_record(Context& context, const google::protobuf::Message& view, const std::string& text);
 
 void print_warnings(Context& context,
                     const google::protobuf::RepeatedPtrField<std::string>& warnings);
@@ -103,11 +109,23 @@ void erase_rows(Rows& rows, Predicate predicate) {
   rows.erase(std::remove_if(rows.begin(), rows.end(), predicate), rows.end());
 }
 
+// Removes all but the last `count` rows of a repeated field.
+template <class Rows>
+void keep_last(Rows& rows, std::size_t count) {
+  if (static_cast<std::size_t>(rows.size()) <= count) return;
+  rows.erase(rows.begin(), rows.end() - static_cast<std::ptrdiff_t>(count));
+}
+
 // Quotes an argument for the shell if it contains special characters.
 [[nodiscard]] std::string quote_argument(const std::string& text);
 
 // Asks a yes-or-no question. Throws Declined unless the answer is "y" or "yes".
 void require_confirmation(Context& context, const std::string& question);
+
+// Throws Refusal unless a terminal can confirm. `purpose` is such as " to replace disks", and
+// `arguments` make the command that confirms without one.
+void require_terminal(const Context& context, const std::string& purpose,
+                      const std::string& arguments);
 
 // Returns a command line for a hint: "agentctl --socket PATH " and the arguments.
 [[nodiscard]] std::string command_hint(const Context& context, const std::string& arguments);

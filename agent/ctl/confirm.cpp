@@ -41,10 +41,7 @@ Option new_disks_option(bool& new_disks) {
 Stored store_declarations(Context& context, const ChangeOptions& options, Declarations request,
                           const std::string& command) {
   bool shown = false;
-  if (!context.interactive && !options.yes && !command.empty()) {
-    throw Refusal{exit_failed, "confirmation is required, but there is no terminal",
-                  "to confirm, run: " + command_hint(context, command)};
-  }
+  if (!options.yes && !command.empty()) require_terminal(context, "", command);
   PendingImports imports(context, request);
   if (context.interactive && !options.yes) {
     const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));

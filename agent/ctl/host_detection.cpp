@@ -11,13 +11,14 @@
 #include <bit>
 #include <climits>
 #include <filesystem>
-#include <fstream>
 #include <memory>
 #include <sstream>
 
 #include "agent/config/address.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/model/network/network.hpp"
+#include "resources/os/files.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -93,9 +94,7 @@ std::vector<Interface> interfaces() {
   if (::getifaddrs(&all) != 0) return found;
   const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner(all, ::freeifaddrs);
   const auto find_or_add = [&](const std::string& name) -> Interface& {
-    for (Interface& known : found) {
-      if (known.name == name) return known;
-    }
+    if (Interface* known = find_by(found, &Interface::name, name)) return *known;
     std::error_code ignored;
     const bool bridge = std::filesystem::exists("/sys/class/net/" + name + "/bridge", ignored);
     return found.emplace_back(Interface{name, {}, 0, bridge});
@@ -113,9 +112,7 @@ std::vector<Interface> interfaces() {
 }
 
 std::optional<DefaultRoute> default_route() {
-  std::ostringstream text;
-  text << std::ifstream("/proc/net/route").rdbuf();
-  return read_default_route(text.str());
+  return read_default_route(file_text("/proc/net/route"));
 }
 
 bool has_interface(const std::string& name) { return ::if_nametoindex(name.c_str()) != 0; }

@@ -27,13 +27,6 @@ namespace fs = std::filesystem;
 using manifests::Declaration;
 using manifests::Diagnostic;
 
-void add_diagnostics(const std::vector<Diagnostic>& diagnostics, LoadedManifests& out) {
-  for (const Diagnostic& diagnostic : diagnostics) {
-    const bool warns = diagnostic.severity == manifests::Severity::warning;
-    (warns ? out.warnings : out.errors).push_back(to_string(diagnostic));
-  }
-}
-
 // Expands a directory to its manifests, sorted by name. Subdirectories are ignored.
 std::vector<std::string> expand_directory(const std::string& argument, LoadedManifests& out) {
   std::error_code error;
@@ -73,21 +66,19 @@ void read_declaration(const Declaration& declaration, const TypesRead& types,
   const auto type = types.types.find(declaration.type);
   if (type == types.types.end()) {
     if (types.unusable.contains(declaration.type)) {
-      add_diagnostics(
-          {manifests::error_at(declaration.at, declaration.type, "the type definition has errors")},
-          out);
+      out.add({manifests::error_at(declaration.at, declaration.type,
+                                   "the type definition has errors")});
       return;
     }
     std::vector<std::string> known;
     for (const auto& [name, value] : types.types) known.push_back(name);
-    add_diagnostics({manifests::unknown_name(declaration.type_at, declaration.type,
-                                             declaration.type, std::move(known), "unknown type")},
-                    out);
+    out.add({manifests::unknown_name(declaration.type_at, declaration.type, declaration.type,
+                                     std::move(known), "unknown type")});
     return;
   }
   ResourceRead read = read_resource(declaration, type->second, reader);
   manifests::sort_and_truncate(read.diagnostics);
-  add_diagnostics(read.diagnostics, out);
+  out.add(read.diagnostics);
   if (read.draft.ensure != Ensure::absent) {
     compared.push_back({std::move(read.draft), read.places});
   }
@@ -107,6 +98,13 @@ void read_declaration(const Declaration& declaration, const TypesRead& types,
 }
 
 }  // namespace
+
+void LoadedManifests::add(const std::vector<Diagnostic>& diagnostics) {
+  for (const Diagnostic& diagnostic : diagnostics) {
+    const bool warns = diagnostic.severity == manifests::Severity::warning;
+    (warns ? warnings : errors).push_back(to_string(diagnostic));
+  }
+}
 
 Option manifests_argument(std::vector<std::string>& files) {
   return {"FILE", &files, "Manifest, directory of manifests, or - for standard input"};
@@ -142,6 +140,13 @@ std::optional<std::string> read_text(const std::string& file, std::istream& in,
   return std::nullopt;
 }
 
+std::string read_input(const Context& context, const std::string& file, std::size_t max_bytes,
+                       const std::string& preface) {
+  std::string error;
+  if (auto text = read_text(file, context.in, max_bytes, error)) return std::move(*text);
+  throw Refusal{exit_failed, file + ": " + preface + error};
+}
+
 std::string describe_files(const std::vector<std::string>& files) {
   return files.size() == 1 ? files.front() : counted(files.size(), "file");
 }
@@ -161,7 +166,7 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
         continue;
       }
       const manifests::Parsed parsed = manifests::parse(*text, file);
-      add_diagnostics(parsed.diagnostics, out);
+      out.add(parsed.diagnostics);
       for (const Declaration& declaration : parsed.declarations) {
         used.insert(declaration.type);
         read_declaration(declaration, types, relative_reader(file), out, compared);
@@ -180,7 +185,7 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
   for (const auto& [name, errors] : types.unusable) {
     for (Diagnostic diagnostic : errors) {
       if (!used.contains(name)) diagnostic.severity = manifests::Severity::warning;
-      add_diagnostics({diagnostic}, out);
+      out.add({diagnostic});
     }
   }
   if (out.errors.empty() && out.request.resources.empty()) {

@@ -19,6 +19,9 @@ struct LoadedManifests {
   // The diagnostics of all files, in the order of the files.
   std::vector<std::string> errors, warnings;
   std::vector<std::string> files;  // The manifests that were read.
+
+  // Appends each diagnostic to `errors` or `warnings`.
+  void add(const std::vector<manifests::Diagnostic>& diagnostics);
 };
 
 [[nodiscard]] Option manifests_argument(std::vector<std::string>& files);
@@ -41,5 +44,8 @@ void require_valid(Context& context, const LoadedManifests& declared);
 // it returns nothing and sets `error`.
 [[nodiscard]] std::optional<std::string> read_text(const std::string& file, std::istream& in,
                                                    std::size_t max_bytes, std::string& error);
+// The same, but throws Refusal: "FILE: ", `preface` and the error.
+[[nodiscard]] std::string read_input(const Context& context, const std::string& file,
+                                     std::size_t max_bytes, const std::string& preface = {});
 
 }  // namespace cierzo::ctl

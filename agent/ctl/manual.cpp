@@ -7,6 +7,7 @@
 
 #include "agent/config/keys.hpp"
 #include "agent/ctl/output/wrap.hpp"
+#include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 
 namespace cierzo::ctl {
@@ -28,34 +29,12 @@ const Definitions exit_codes = {
     {"124", "`exec` only: the command timed out"},
     {"125", "`exec` only: the command did not run, or its result is unknown"}};
 
-const char* category_title(Category category) {
-  switch (category) {
-    case Category::manifests:
-      return "Deploy from manifests";
-    case Category::resources:
-      return "Manage resources";
-    case Category::monitoring:
-      return "Monitor the cluster";
-    case Category::vms:
-      return "Access VMs";
-    case Category::maintenance:
-      return "Maintain hosts";
-    case Category::cluster:
-      return "Set up the cluster";
-    case Category::backups:
-      return "Back up and restore";
-    case Category::recovery:
-      return "Recover data and hosts";
-    case Category::other:
-      break;
-  }
-  return "Other";
-}
-
-std::map<Category, std::vector<const Subcommand*>> by_category(const Subcommand& table) {
-  std::map<Category, std::vector<const Subcommand*>> categories;
-  for (const Subcommand* leaf : table.leaves()) categories[leaf->info.category].push_back(leaf);
-  return categories;
+// The keys point into one table, so the map has its order.
+std::map<const Category*, std::vector<const Subcommand*>> by_category(const Subcommand& table) {
+  std::map<const Category*, std::vector<const Subcommand*>> found;
+  for (const Subcommand* leaf : table.leaves())
+    found[&category_of(leaf->info.name)].push_back(leaf);
+  return found;
 }
 
 // Returns "agentctl scale [OPTIONS] NAME ROLE=N...".
@@ -115,7 +94,7 @@ std::string help_overview(const Subcommand& table) {
   for (const auto& [category, leaves] : by_category(table)) {
     Definitions items;
     for (const Subcommand* leaf : leaves) items.emplace_back(leaf->info.name, leaf->info.summary);
-    out += help_section(category_title(category), items, name_width);
+    out += help_section(category->title, items, name_width);
   }
   return out;
 }
@@ -162,12 +141,7 @@ std::string markdown_body(const Subcommand& subcommand) {
 
 // Escapes the characters that would end a table cell or start an HTML tag.
 std::string markdown_cell(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '|' || c == '<') out += '\\';
-    out += c;
-  }
-  return out;
+  return manifests::backslash_escaped(text, "|<");
 }
 
 }  // namespace
@@ -199,8 +173,7 @@ std::string manual_page(const Subcommand& table, const std::string& version) {
       version, escape_roff(table.info.summary), synopsis(table),
       escape_roff(table.info.description), roff_list(option_definitions(table)));
   for (const auto& [category, leaves] : by_category(table)) {
-    out += fmt::format(".SH {}\n{}", category_title(category),
-                       manifests::join(leaves, "", roff_subsection));
+    out += fmt::format(".SH {}\n{}", category->title, manifests::join(leaves, "", roff_subsection));
   }
   return out + ".SH EXIT STATUS\n" + roff_list(exit_codes) + ".SH FILES\n" +
          roff_list({{default_socket, "Control socket of the agent"}}) +
@@ -215,9 +188,8 @@ std::string subcommand_reference(const Subcommand& table) {
     return fmt::format("[{}](#{})", leaf->info.name, anchor);
   };
   for (const auto& [category, leaves] : by_category(table)) {
-    index +=
-        fmt::format("| {} | {} |\n", category_title(category), manifests::join(leaves, ", ", link));
-    sections += fmt::format("\n## {}\n", category_title(category));
+    index += fmt::format("| {} | {} |\n", category->title, manifests::join(leaves, ", ", link));
+    sections += fmt::format("\n## {}\n", category->title);
     for (const Subcommand* leaf : leaves)
       sections += fmt::format("\n### {}\n\n{}", leaf->info.name, markdown_body(*leaf));
   }

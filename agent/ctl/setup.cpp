@@ -98,7 +98,7 @@ std::string config_text(const ConfigFile& file) {
 KeyPair load_or_create_keys(const std::string& file) {
   try {
     std::error_code ignored;
-    if (path_exists(file)) {
+    if (is_path_taken(file)) {
       const std::string secret = read_secret_key(file);
       return {public_key_of(secret), secret};
     }
@@ -164,7 +164,7 @@ void print_setup(Context& context, const api::SetupView& view) {
                     view.started() ? "; its agent is running" : ""));
 }
 
-bool path_exists(const std::string& path) {
+bool is_path_taken(const std::string& path) {
   std::error_code ignored;
   return fs::exists(fs::symlink_status(path, ignored));
 }

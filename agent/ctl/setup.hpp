@@ -48,6 +48,6 @@ void write_config(const std::string& path, const std::string& text);
 void print_setup(Context& context, const api::SetupView& view);
 
 // Returns true if the path exists, even as a dangling symbolic link.
-[[nodiscard]] bool path_exists(const std::string& path);
+[[nodiscard]] bool is_path_taken(const std::string& path);
 
 }  // namespace cierzo::ctl

@@ -1,11 +1,49 @@
 #include "agent/ctl/subcommand.hpp"
 
 #include <algorithm>
-#include <map>
 #include <tuple>
+
+#include "resources/common/lookup.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+// The overview shows only the members of a group, so a group is listed only to give it an order.
+const std::vector<Category> categories = {
+    {"Deploy from manifests",
+     {"apply", "plan", "validate", "get", "convert", "types", "puppet-module", "import"}},
+    {"Manage resources",
+     {"start", "stop", "scale", "autoscale simulate", "retry", "history", "rollback", "delete",
+      "lab cards", "lab reset"}},
+    {"Monitor the cluster",
+     {"status", "hosts", "describe", "events", "audit", "graph", "outputs", "images", "inventory",
+      "jobs", "job show", "job wait", "job cancel"}},
+    {"Access VMs", {"logs", "exec", "cp", "console", "image import", "image build"}},
+    {"Maintain hosts",
+     {"drain", "undrain", "rebalance", "maintenance", "host shutdown", "cluster shutdown",
+      "leader handover"}},
+    {"Set up the cluster",
+     {"cluster init", "host invite", "host join", "host add", "host set", "host replace",
+      "host rotate-key", "host remove", "cluster timing", "keygen", "token create", "token list",
+      "token revoke", "cloud add", "cloud list", "cloud remove"}},
+    {"Back up and restore",
+     {"backup", "backup create", "backup list", "backup verify", "backup restore", "backup prune",
+      "backup jobs", "backup cancel", "backup repo", "backup repo add", "backup repo list",
+      "backup repo remove", "backup repo unlock", "backup repo password"}},
+    {"Recover data and hosts",
+     {"disk list", "disk restore", "disk purge", "disk promote", "disk abandon", "catalog export",
+      "catalog import", "confirm-lost", "cluster recover"}},
+    {"Other", {"version", "help"}},
+};
+
+// A name that is not listed comes first in the last category.
+auto help_order(const Subcommand& subcommand) {
+  const std::string_view name = subcommand.info.name;
+  const Category& category = category_of(name);
+  const auto listed = std::ranges::find(category.names, name);
+  const auto position = listed == category.names.end() ? -1 : listed - category.names.begin();
+  return std::tuple(&category, position, name);
+}
 
 // A function-local variable is constructed before the first Registration uses it.
 std::vector<std::function<Subcommand()>>& registry() {
@@ -15,20 +53,23 @@ std::vector<std::function<Subcommand()>>& registry() {
 
 // Returns the members of a group in help order. The top level has the empty prefix.
 std::vector<Subcommand> members_of(const std::string& prefix, const std::vector<Subcommand>& all) {
-  std::map<std::tuple<Category, int, std::string_view>, const Subcommand*> ordered;
-  for (const Subcommand& one : all) {
-    if (one.info.name == prefix + one.name())
-      ordered[{one.info.category, one.info.position, one.info.name}] = &one;
-  }
   std::vector<Subcommand> members;
-  for (const auto& [order, member] : ordered) {
-    members.push_back(*member);
-    members.back().subcommands = members_of(std::string(member->info.name) + " ", all);
+  for (const Subcommand& one : all) {
+    if (one.info.name != prefix + one.name()) continue;
+    members.emplace_back(one).subcommands = members_of(std::string(one.info.name) + " ", all);
   }
+  std::ranges::sort(members, {}, help_order);
   return members;
 }
 
 }  // namespace
+
+const Category& category_of(std::string_view name) {
+  for (const Category& category : categories) {
+    if (std::ranges::count(category.names, name) > 0) return category;
+  }
+  return categories.back();
+}
 
 Option::Option(std::string_view synopsis, Target variable, std::string text)
     : name(synopsis.substr(0, synopsis.find(' '))),
@@ -50,17 +91,11 @@ std::string Subcommand::name() const {
 }
 
 const Subcommand* Subcommand::find_subcommand(std::string_view word) const {
-  for (const Subcommand& member : subcommands) {
-    if (member.name() == word) return &member;
-  }
-  return nullptr;
+  return find_by(subcommands, &Subcommand::name, word);
 }
 
 const Option* Subcommand::find_option(std::string_view word) const {
-  for (const Option& option : options) {
-    if (option.name == word) return &option;
-  }
-  return nullptr;
+  return find_by(options, &Option::name, word);
 }
 
 Registration::Registration(SubcommandInfo info, int (*run)(Context&)) {
@@ -77,9 +112,7 @@ std::vector<const Subcommand*> Subcommand::leaves() const {
     if (member.subcommands.empty()) found.push_back(&member);
     std::ranges::copy(member.leaves(), std::back_inserter(found));
   }
-  std::ranges::stable_sort(found, {}, [](const Subcommand* leaf) {
-    return std::pair(leaf->info.category, leaf->info.position);
-  });
+  std::ranges::sort(found, {}, [](const Subcommand* leaf) { return help_order(*leaf); });
   return found;
 }
 
@@ -91,6 +124,10 @@ std::vector<Subcommand> registered_subcommands() {
 
 Option resource_argument(std::string& name, std::string help) {
   return Option("NAME", &name, std::move(help)).complete(Completion::resource);
+}
+
+std::vector<Option> declare_resource_name(std::string& name) {
+  return {resource_argument(name).require()};
 }
 
 Option instance_argument(std::string& name) {

@@ -1,8 +1,9 @@
 // How a subcommand of agentctl declares itself. The parser, --help, shell completion, the man page
 // and docs/reference/agentctl.md are all generated from these declarations.
 //
-// A file in agent/ctl/commands defines one static Registration per subcommand. No other file names
-// the subcommand. commands/images.cpp is the smallest example and commands/logs.cpp has options.
+// A file in agent/ctl/commands defines one static Registration per subcommand. The table of
+// categories in subcommand.cpp gives its place in the help. commands/images.cpp is the smallest
+// example and commands/logs.cpp has options.
 #pragma once
 
 #include <chrono>
@@ -80,24 +81,17 @@ struct Option {
   }
 };
 
-// The headings of `agentctl --help`, in order.
-enum class Category {
-  manifests,
-  resources,
-  monitoring,
-  vms,
-  maintenance,
-  cluster,
-  backups,
-  recovery,
-  other
+// A heading of `agentctl --help`, with the full names of its subcommands in order.
+struct Category {
+  const char* title;
+  std::vector<std::string_view> names;
 };
+// Returns an element of the table in subcommand.cpp: the last one for a name that is not listed.
+[[nodiscard]] const Category& category_of(std::string_view name);
 
 // The fixed properties of a subcommand. A group needs only `name` and `summary`.
 struct SubcommandInfo {
-  std::string_view name;  // "apply", or "host join" for a member of the group "host".
-  Category category = Category::other;
-  int position = 0;          // Help lists the subcommands of a category in ascending order.
+  std::string_view name;     // "apply", or "host join" for a member of the group "host".
   std::string_view summary;  // One line without a period.
   // The details and the effect on data. It starts and ends with a newline, and its lines have at
   // most 80 characters.
@@ -153,5 +147,7 @@ class Registration {
 [[nodiscard]] Option instance_argument(std::string& name);
 [[nodiscard]] Option dry_run_option(bool& dry_run);
 [[nodiscard]] Option yes_option(bool& yes);
+// Declares NAME as the only argument.
+[[nodiscard]] std::vector<Option> declare_resource_name(std::string& name);
 
 }  // namespace cierzo::ctl

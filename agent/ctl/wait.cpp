@@ -16,32 +16,27 @@ constexpr Duration poll_timeout_max = std::chrono::seconds(10);
 constexpr Duration poll_timeout_min = std::chrono::seconds(1);
 constexpr std::size_t live_columns = 79;
 
-enum class Outcome { converged, failed, timed_out };
-
-Outcome wait_for(Context& context, const WaitOptions& options, Progress& progress) {
+api::ApplyOutcome::Value wait_for(Context& context, const WaitOptions& options,
+                                  Progress& progress) {
   Waiting waiting(context, options.timeout);
   do {
-    const auto answer = waiting.ask<api::StatusView>("GET", "/v1/status");
-    if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      waiting.report_problem(refusal->message + "; waiting");
-    } else if (const auto& view = std::get<api::StatusView>(answer); view.local_view()) {
-      waiting.report_problem("waiting for a leader: " + view.no_leader());
-    } else {
-      waiting.report_problem({});
-      for (const std::string& line : progress.update(view, waiting.elapsed()))
-        waiting.print_line(line);
-      if (progress.reached()) return Outcome::converged;
-      if (!progress.superseded().empty()) {
-        throw Refusal{exit_failed,
-                      "another command has started, stopped or deleted " + progress.superseded() +
-                          " in the meantime",
-                      "see: agentctl events"};
-      }
-      if (progress.failed()) return Outcome::failed;
-      waiting.overwrite(progress.summary());
+    const auto view = waiting.poll<api::StatusView>("GET", "/v1/status");
+    if (!view) continue;
+    waiting.report_problem(view->local_view() ? "waiting for a leader: " + view->no_leader() : "");
+    if (view->local_view()) continue;
+    for (const std::string& line : progress.update(*view, waiting.elapsed()))
+      waiting.print_line(line);
+    if (progress.reached()) return api::ApplyOutcome::converged;
+    if (!progress.superseded().empty()) {
+      throw Refusal{exit_failed,
+                    "another command has started, stopped or deleted " + progress.superseded() +
+                        " in the meantime",
+                    "see: agentctl events"};
     }
+    if (progress.failed()) return api::ApplyOutcome::failed;
+    waiting.overwrite(progress.summary());
   } while (waiting.again());
-  return Outcome::timed_out;
+  return api::ApplyOutcome::timed_out;
 }
 
 const char* reached_text(Ensure goal) {
@@ -107,31 +102,26 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
                   const Goals& goals, bool shown) {
   if (!shown) context.messages() << show_changes(answer) << std::flush;
   if (options.no_wait) {
-    print(context, answer,
-          changes_nothing(answer.changes())
-              ? "already stored; to see the progress, run: agentctl status\n"
-              : "stored; to see the progress, run: agentctl status\n");
-    return exit_done;
+    return print_answer(context, answer,
+                        changes_nothing(answer.changes())
+                            ? "already stored; to see the progress, run: agentctl status\n"
+                            : "stored; to see the progress, run: agentctl status\n");
   }
   Progress progress(goals);
   const auto begin = std::chrono::steady_clock::now();
-  const Outcome outcome = wait_for(context, options, progress);
+  answer.set_outcome(wait_for(context, options, progress));
   const Duration waited = std::chrono::steady_clock::now() - begin;
   answer.set_waited_s(std::chrono::duration<double>(waited).count());
-  if (outcome == Outcome::converged) {
-    answer.set_outcome(api::ApplyOutcome::converged);
+  if (answer.outcome() == api::ApplyOutcome::converged) {
     const auto s = std::chrono::duration_cast<std::chrono::seconds>(waited).count();
     std::string text;
     for (const auto& [name, goal] : goals) text += name + ": " + reached_text(goal) + "\n";
-    print(context, answer, text + "done in " + std::to_string(s) + " s\n");
-    return exit_done;
+    return print_answer(context, answer, text + "done in " + std::to_string(s) + " s\n");
   }
-  answer.set_outcome(outcome == Outcome::failed ? api::ApplyOutcome::failed
-                                                : api::ApplyOutcome::timed_out);
   for (const std::string& line : progress.open()) context.err << line << "\n";
   context.err
       << context.subcommand << " failed: "
-      << (outcome == Outcome::failed
+      << (progress.failed()
               ? progress.failure()
               : "not converged within " + std::to_string(options.timeout.count()) + " s")
       << "; the change is stored, and the cluster keeps retrying unless a circuit breaker is open\n"

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <chrono>
+#include <optional>
 #include <ostream>
+#include <set>
 #include <string>
 
 #include "agent/ctl/api_client.hpp"
@@ -52,6 +54,16 @@ class Waiting {
     return ask_view<View>(context_, method, target, body, poll_deadline());
   }
 
+  // The same, but reports a failure as the reason to wait, and then returns nothing.
+  template <class View>
+  [[nodiscard]] std::optional<View> poll(const std::string& method, const std::string& target,
+                                         const std::string& body = {}) {
+    auto answer = ask<View>(method, target, body);
+    if (auto* view = std::get_if<View>(&answer)) return std::move(*view);
+    report_problem(std::get<Refusal>(answer).message + "; waiting");
+    return std::nullopt;
+  }
+
   // Prints a line with the elapsed seconds to Context::messages().
   void print_line(const std::string& text);
   // Prints a status line that the next output replaces. Does nothing without a terminal.
@@ -74,6 +86,21 @@ class Waiting {
   std::string last_problem_;
   bool overwritten_ = false;
 };
+
+// Repeats an idempotent request for up to `limit`, while it fails with one of the `transient` exit
+// codes. Throws the last Refusal.
+template <class View>
+View ask_with_retries(const Context& context, Duration limit, const std::set<int>& transient,
+                      const std::string& method, const std::string& target,
+                      const std::string& body = {}) {
+  for (Waiting waiting(context, limit);;) {
+    auto answer = waiting.ask<View>(method, target, body);
+    const auto* refusal = std::get_if<Refusal>(&answer);
+    if (!refusal || !transient.contains(refusal->exit)) return value_or_throw(std::move(answer));
+    waiting.report_problem(refusal->message + "; waiting");
+    if (!waiting.again()) throw *refusal;
+  }
+}
 
 // Prints the stored changes unless they were already `shown`. Unless --no-wait is given, it then
 // waits until every goal is reached, the timeout expires or a resource has failed permanently. It

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/ctl/output/format.hpp"
 #include "agent/ctl/output/progress.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/exec.hpp"
@@ -19,11 +20,9 @@ constexpr std::size_t kept_output_bytes = 16 * 1024;
 
 const api::InstanceRow* find_build_instance(const api::StatusView& status,
                                             const std::string& name) {
-  for (const api::ResourceRow& resource : status.resources()) {
-    if (resource.name() != name || resource.ensure() == api::DesiredState::absent) continue;
-    if (!resource.instances().empty()) return &resource.instances(0);
-  }
-  return nullptr;
+  const api::ResourceRow* resource = ctl::find_named(status.resources(), name);
+  if (!resource || resource->ensure() == api::DesiredState::absent) return nullptr;
+  return resource->instances().empty() ? nullptr : &resource->instances(0);
 }
 
 }  // namespace

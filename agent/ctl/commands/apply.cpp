@@ -27,13 +27,10 @@ int apply_plan(Context& context, const ApplyOptions& options) {
   std::optional<Declarations> request;
   if (text) error = api::parse_json(*text, plan).value_or(api::JsonError{}).text;
   if (error.empty()) request = read_declarations(plan, error);
-  if (!request) {
+  if (request && (request->resources.empty() || request->planned.empty()))
+    error = "not a plan file";
+  if (!request || !error.empty()) {
     throw Refusal{exit_failed, options.plan_file + ": " + error + "; nothing was changed",
-                  "create a plan file with: agentctl plan --out FILE MANIFEST"};
-  }
-
-  if (request->resources.empty() || request->planned.empty()) {
-    throw Refusal{exit_failed, options.plan_file + ": not a plan file; nothing was changed",
                   "create a plan file with: agentctl plan --out FILE MANIFEST"};
   }
   if (options.keep_disks) require_disks_kept(context, *request);
@@ -84,8 +81,6 @@ std::vector<Option> declare_apply(ApplyOptions& options) {
 }
 
 const Registration apply_subcommand({.name = "apply",
-                                     .category = Category::manifests,
-                                     .position = 10,
                                      .summary = "Create or update resources from manifests",
                                      .description = R"(
 Stores all manifests as one atomic change and waits until the resources have

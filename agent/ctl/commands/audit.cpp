@@ -17,15 +17,13 @@ int run_audit(Context& context, const AuditOptions& options) {
     return !options.user.empty() && entry.user() != options.user &&
            entry.user() != "token " + options.user;
   });
-  const auto all = static_cast<std::size_t>(entries.size());
-  entries.DeleteSubrange(0, static_cast<int>(all - std::min(all, options.lines.value_or(all))));
+  if (options.lines) keep_last(entries, *options.lines);
   if (view.local_view())
     context.err << "warning: there is no leader, so these are the entries that this host has\n";
   for (const api::AuditRow& entry : entries) {
-    if (context.output == Output::yaml) context.out << "---\n";
-    print(context, entry,
-          entry.time() + "  " + entry.user() + " on " + entry.host() + " from " + entry.source() +
-              "  " + entry.action() + "\n");
+    print_record(context, entry,
+                 entry.time() + "  " + entry.user() + " on " + entry.host() + " from " +
+                     entry.source() + "  " + entry.action() + "\n");
   }
   return exit_done;
 }
@@ -36,8 +34,6 @@ std::vector<Option> declare_audit(AuditOptions& options) {
 }
 
 const Registration audit_subcommand({.name = "audit",
-                                     .category = Category::monitoring,
-                                     .position = 45,
                                      .summary = "Show who has changed what",
                                      .description = R"(
 Lists every change, access to a guest and read of a secret, with its user, its

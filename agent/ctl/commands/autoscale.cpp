@@ -54,11 +54,8 @@ Trace read_trace(Context& context, const std::string& file, const AutoscalePolic
     throw Refusal{exit_failed, "a policy with a program cannot be simulated",
                   "a trace has only one metric; simulate a policy with metric or queue"};
   }
-  std::string why;
-  const auto text = read_text(file, context.in, trace_bytes_max, why);
-  if (!text) throw Refusal{exit_failed, file + ": " + why};
   manifests::Diagnostic error;
-  auto trace = parse_trace(*text, file, error);
+  auto trace = parse_trace(read_input(context, file, trace_bytes_max), file, error);
   if (!trace) throw Refusal{exit_failed, "the trace is invalid", {}, {to_string(error)}};
   if (trace->jobs.empty() == (policy.kind == PolicyKind::queue)) {
     throw Refusal{exit_failed, file + " does not suit the policy",
@@ -159,8 +156,7 @@ int run_simulate(Context& context, const SimulateOptions& options) {
   if (policy.warm > 0) context.err << "warning: the simulation ignores the warm pool\n";
   std::string text = show_simulation(view, policy.max, context.columns);
   if (!has_jobs && replay.counts_events) text += show_peak_rate(trace.samples);
-  print(context, view, text);
-  return exit_done;
+  return print_answer(context, view, text);
 }
 
 std::vector<Option> declare_simulate(SimulateOptions& options) {
@@ -180,8 +176,6 @@ const Registration autoscale_group({.name = "autoscale", .summary = "Tune autosc
 
 const Registration simulate_subcommand(
     {.name = "autoscale simulate",
-     .category = Category::resources,
-     .position = 35,
      .summary = "Replay a trace through an autoscaling policy",
      .description = R"(
 Prints the VM-hours and the shortfall. It needs no agent. A CSV trace has lines

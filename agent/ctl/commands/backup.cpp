@@ -25,8 +25,6 @@ struct BackupOptions : WaitOptions {
   bool yes = false, dry_run = false, all_clusters = false;
 };
 
-std::string size_text(double bytes) { return format_bytes(api::to_integer(bytes)); }
-
 // Repeats the request while the cluster is reading the repository.
 api::BackupAnswer ask_until_answered(Context& context, const std::string& what,
                                      const google::protobuf::Message& request) {
@@ -70,8 +68,7 @@ void finish_job(Context& context, const WaitOptions& options, api::BackupAnswer&
 }
 
 int print_message(Context& context, const api::BackupAnswer& answer) {
-  print(context, answer, answer.message() + "\n");
-  return exit_done;
+  return print_answer(context, answer, answer.message() + "\n");
 }
 
 int run_job(Context& context, const BackupOptions& options, const std::string& what,
@@ -111,10 +108,10 @@ std::string show_backups(const api::BackupAnswer& answer) {
                     {backup.verification_failed()   ? "failed"
                      : backup.verified_at().empty() ? "no"
                                                     : "yes"},
-                    {notes.empty() ? "-" : join(notes, ", ")}});
+                    {or_dash(join(notes, ", "))}});
   }
   return table({{"ID"}, {"RESOURCE"}, {"REPOSITORY"}, {"TIME"}, {"SIZE"}, {"VERIFIED"}, {"NOTES"}},
-               rows, false);
+               rows);
 }
 
 // ---- Backups
@@ -152,8 +149,8 @@ int run_backup_restore(Context& context, const BackupOptions& options) {
   if (options.no_wait) return print_message(context, answer);
   const std::string& name = answer.job().resource();
   const auto status = api_get<api::StatusView>(context, "/v1/status");
-  const auto row = std::ranges::find(status.resources(), name, &api::ResourceRow::name);
-  if (row != status.resources().end() && row->ensure() == api::DesiredState::running) {
+  const api::ResourceRow* row = find_named(status.resources(), name);
+  if (row && row->ensure() == api::DesiredState::running) {
     // With JSON output, only this command's own answer may go to standard output.
     Context waiting{{context.in, context.messages(), context.err, context.interactive,
                      context.live && context.output == Output::table, context.color, context.poll},
@@ -177,8 +174,7 @@ int run_backup_prune(Context& context, const BackupOptions& options) {
         : options.id.empty()      ? "these backups have expired:\n" + show_backups(expired)
                                   : "these backups will be deleted:\n" + show_backups(expired);
     if (options.dry_run) {
-      print(context, expired, effect);
-      return exit_done;
+      return print_answer(context, expired, effect);
     }
     if (!expired.backups().empty())
       confirm_backup_change(context, options, effect, "Delete them permanently?");
@@ -203,11 +199,11 @@ int run_backup_jobs(Context& context) {
     if (job.state() != api::JobState::succeeded && !job.message().empty())
       rows.push_back({{describe_step(job)}});
   }
-  print(context, view,
-        rows.empty() ? "there are no backup jobs\n"
-                     : table({{"JOB"}, {"KIND"}, {"RESOURCE"}, {"CREATED"}, {"STATE"}, {"BY"}},
-                             rows, false));
-  return exit_done;
+  return print_answer(
+      context, view,
+      rows.empty()
+          ? "there are no backup jobs\n"
+          : table({{"JOB"}, {"KIND"}, {"RESOURCE"}, {"CREATED"}, {"STATE"}, {"BY"}}, rows));
 }
 
 int run_backup_cancel(Context& context, const BackupOptions& options) {
@@ -229,12 +225,9 @@ api::RepositoryChange repository_change(const std::string& action, const BackupO
 
 void set_password(Context& context, const BackupOptions& options, api::RepositoryChange& change) {
   if (!options.password_file.empty()) {
-    std::string error;
-    const auto text = read_text(options.password_file, context.in, password_bytes_max, error);
-    if (!text) throw Refusal{exit_failed, options.password_file + ": " + error};
+    const std::string text = read_input(context, options.password_file, password_bytes_max);
     // restic trims its own password files in the same way.
-    const std::size_t first = std::min(text->find_first_not_of(" \t\r\n"), text->size());
-    change.set_password(text->substr(first, text->find_last_not_of(" \t\r\n") + 1 - first));
+    change.set_password(std::string(trimmed(text, " \t\r\n")));
   } else if (const char* given = std::getenv("RESTIC_PASSWORD")) {
     change.set_password(given);
   } else {
@@ -295,19 +288,18 @@ int run_repo_list(Context& context) {
     rows.push_back({{one.name()},
                     {one.url()},
                     {size_text(one.rate()) + "/s"},
-                    {one.resources().empty() ? "-" : join(one.resources(), ",")}});
+                    {or_dash(join(one.resources(), ","))}});
   }
-  print(context, view,
-        rows.empty() ? "there is no repository; add one with: agentctl backup repo add NAME URL\n"
-                     : table({{"NAME"}, {"URL"}, {"RATE"}, {"RESOURCES"}}, rows, false));
-  return exit_done;
+  return print_answer(
+      context, view,
+      rows.empty() ? "there is no repository; add one with: agentctl backup repo add NAME URL\n"
+                   : table({{"NAME"}, {"URL"}, {"RATE"}, {"RESOURCES"}}, rows));
 }
 
 int run_repo_password(Context& context, const BackupOptions& options) {
   const api::BackupAnswer answer =
       ask_until_answered(context, "repositories", repository_change("password", options));
-  print(context, answer, answer.password() + "\n");
-  return exit_done;
+  return print_answer(context, answer, answer.password() + "\n");
 }
 
 int run_repo_remove(Context& context, const BackupOptions& options) {
@@ -400,17 +392,11 @@ std::vector<Option> declare_repo_password(BackupOptions& options) {
   return {Option("NAME", &options.name, "Repository name").require()};
 }
 
-const Registration backup_group({.name = "backup",
-                                 .category = Category::backups,
-                                 .summary = "Back up, verify and restore VMs"});
+const Registration backup_group({.name = "backup", .summary = "Back up, verify and restore VMs"});
 const Registration backup_repo_group({.name = "backup repo",
-                                      .category = Category::backups,
-                                      .position = 80,
                                       .summary = "Manage backup repositories"});
 
 const Registration backup_create_subcommand({.name = "backup create",
-                                             .category = Category::backups,
-                                             .position = 10,
                                              .summary = "Back up a resource now",
                                              .description = R"(
 Stores the disks of the stateful roles, or of the policy's `roles`, with the
@@ -421,8 +407,6 @@ declaration, the type and the images. The VMs keep running. Only
                                             declare_backup_create, run_backup_create);
 
 const Registration backup_list_subcommand({.name = "backup list",
-                                           .category = Category::backups,
-                                           .position = 20,
                                            .summary = "List the backups in the repositories",
                                            .description = R"(
 Reads the repositories, so it also lists the backups of deleted resources and of
@@ -433,8 +417,6 @@ other clusters. Incomplete backups are not listed.
 
 const Registration backup_verify_subcommand(
     {.name = "backup verify",
-     .category = Category::backups,
-     .position = 30,
      .summary = "Boot a backup in isolation and run its health checks",
      .description = R"(
 Starts a test VM for each VM of the resource on one host, in a network that
@@ -445,8 +427,6 @@ nothing else can reach. Then it records the result and removes them.
 
 const Registration backup_restore_subcommand(
     {.name = "backup restore",
-     .category = Category::backups,
-     .position = 40,
      .summary = "Restore a resource from a backup",
      .description = R"(
 If the resource exists, its VMs restart on the backup's disks once those are
@@ -459,8 +439,6 @@ as it was in the backup. Needs confirmation.
 
 const Registration backup_prune_subcommand(
     {.name = "backup prune",
-     .category = Category::backups,
-     .position = 50,
      .summary = "Delete the backups that the policy does not keep",
      .description = R"(
 Also deletes incomplete backups. The newest backup and the newest verified one
@@ -471,23 +449,17 @@ delete. Needs confirmation.
     declare_backup_prune, run_backup_prune);
 
 const Registration backup_jobs_subcommand({.name = "backup jobs",
-                                           .category = Category::backups,
-                                           .position = 60,
                                            .summary = "List the current and recent backup jobs",
                                            .examples = {"agentctl backup jobs"}},
                                           run_backup_jobs);
 
 const Registration backup_cancel_subcommand({.name = "backup cancel",
-                                             .category = Category::backups,
-                                             .position = 70,
                                              .summary = "Cancel a backup job",
                                              .examples = {"agentctl backup cancel 3fa9c1d2"}},
                                             declare_backup_cancel, run_backup_cancel);
 
 const Registration repo_add_subcommand(
     {.name = "backup repo add",
-     .category = Category::backups,
-     .position = 80,
      .summary = "Create a repository, or add an existing one",
      .description = R"(
 The password comes from --password-file or RESTIC_PASSWORD. Otherwise one is
@@ -500,15 +472,11 @@ one that the repository accepts.
     declare_repo_add, run_repo_add);
 
 const Registration repo_list_subcommand({.name = "backup repo list",
-                                         .category = Category::backups,
-                                         .position = 81,
                                          .summary = "List the repositories",
                                          .examples = {"agentctl backup repo list"}},
                                         run_repo_list);
 
 const Registration repo_remove_subcommand({.name = "backup repo remove",
-                                           .category = Category::backups,
-                                           .position = 82,
                                            .summary = "Forget a repository and its password",
                                            .description = R"(
 The backups in it are not deleted. Needs confirmation.
@@ -517,8 +485,6 @@ The backups in it are not deleted. Needs confirmation.
                                           declare_repo_change, run_repo_remove);
 
 const Registration repo_unlock_subcommand({.name = "backup repo unlock",
-                                           .category = Category::backups,
-                                           .position = 83,
                                            .summary = "Remove the locks of a repository",
                                            .description = R"(
 The lock of a host that has failed expires after 30 minutes. This command
@@ -529,8 +495,6 @@ repository. Needs confirmation.
                                           declare_repo_change, run_repo_unlock);
 
 const Registration repo_password_subcommand({.name = "backup repo password",
-                                             .category = Category::backups,
-                                             .position = 84,
                                              .summary = "Print the password of a repository",
                                              .examples = {"agentctl backup repo password nas"}},
                                             declare_repo_password, run_repo_password);

@@ -3,8 +3,6 @@
 // agentctl catalog import FILE: imports it into this or another cluster. The import is one atomic
 // apply unless it is too large for one request. The disks of VMs are not included.
 
-#include <set>
-
 #include "agent/api/http/server.hpp"
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/manifest_loader.hpp"
@@ -29,10 +27,8 @@ std::string describe_contents(const api::CatalogExport& view) {
 // An import does not add hosts, because each must be reachable and have its key. This prints the
 // commands that add them.
 void report_hosts(Context& context, const api::CatalogExport& view, const api::StatusView& now) {
-  std::set<std::string> known;
-  for (const api::HostRow& host : now.hosts()) known.insert(host.name());
   for (const api::HostChange& host : view.hosts()) {
-    if (known.contains(host.name())) continue;
+    if (find_named(now.hosts(), host.name())) continue;
     context.err << host.name() << ": host is in the file but not in this cluster; to add it, run: "
                 << "agentctl host add " << quote_argument(host.name()) << " --id " << host.id()
                 << " --address " << quote_argument(host.address()) << " --key "
@@ -42,10 +38,8 @@ void report_hosts(Context& context, const api::CatalogExport& view, const api::S
 
 void report_other_resources(Context& context, const Declarations& declared,
                             const api::StatusView& now) {
-  std::set<std::string> named;
-  for (const Resource& one : declared.resources) named.insert(one.name.value);
   for (const api::ResourceRow& resource : now.resources()) {
-    if (named.contains(resource.name())) continue;
+    if (find_by(declared.resources, &Resource::name, ResourceName{resource.name()})) continue;
     context.err << resource.name() << ": resource is not in the file and stays unchanged\n";
   }
 }
@@ -159,8 +153,6 @@ const Registration catalog_group({.name = "catalog", .summary = "Export or impor
 
 const Registration catalog_export_subcommand(
     {.name = "catalog export",
-     .category = Category::recovery,
-     .position = 50,
      .summary = "Export resources, types and the host list",
      .description = R"(
 The file contains all secrets in plain text. It does not contain VM disks. Needs
@@ -177,8 +169,6 @@ std::vector<Option> declare_catalog_import(CatalogOptions& options) {
 
 const Registration catalog_import_subcommand(
     {.name = "catalog import",
-     .category = Category::recovery,
-     .position = 60,
      .summary = "Apply the resources of an exported catalog",
      .description = R"(
 Other resources and the host list are unchanged. In a new cluster, VMs start

@@ -25,10 +25,7 @@ struct CloudOptions {
       std::chrono::duration_cast<std::chrono::seconds>(cloud_timeout_default);
 };
 
-std::string without_blanks(const std::string& text) {
-  const std::size_t first = text.find_first_not_of(" \t\r");
-  return first == text.npos ? "" : text.substr(first, text.find_last_not_of(" \t\r") + 1 - first);
-}
+std::string without_blanks(const std::string& text) { return std::string(trimmed(text, " \t\r")); }
 
 // Returns the settings of a profile in an INI file. Settings before the first profile belong to
 // all.
@@ -63,10 +60,8 @@ void read_credentials(Context& context, const CloudOptions& options, api::CloudR
   const bool has_file = !options.credentials.empty();
   std::map<std::string, std::string> in_file;
   if (has_file) {
-    std::string error;
-    const auto text = read_text(options.credentials, context.in, credentials_bytes_max, error);
-    if (!text) throw Refusal{exit_failed, options.credentials + ": " + error};
-    in_file = read_profile(*text, options.profile);
+    in_file = read_profile(read_input(context, options.credentials, credentials_bytes_max),
+                           options.profile);
   }
   for (const Credential& one : provider.credentials) {
     const char* variable = std::getenv(one.variable);
@@ -102,18 +97,15 @@ std::vector<std::string> split_lists(const std::vector<std::string>& lists) {
 std::string show_cloud_changes(const api::CloudsView& before, const api::CloudsView& after,
                                const std::string& name) {
   const auto settings = [&](const api::CloudsView& view) -> std::map<std::string, std::string> {
-    for (const api::CloudRow& row : view.clouds()) {
-      if (row.name() != name) continue;
-      std::map<std::string, std::string> all = {
-          {"--endpoint", row.endpoint()},
-          {"--gateway", row.gateways().empty() ? "any host" : manifests::join(row.gateways(), ",")},
-          {"--instance-timeout", std::to_string(api::to_integer(row.timeout_s())) + "s"}};
-      for (const CloudProvider::Setting& setting : default_cloud_provider().settings)
-        all[Option(setting.option, {}, "").name] =
-            manifests::join(api::get_texts(row, setting.key), ",");
-      return all;
-    }
-    return {};
+    const api::CloudRow* row = find_named(view.clouds(), name);
+    if (!row) return {};
+    std::map<std::string, std::string> all = {
+        {"--endpoint", row->endpoint()},
+        {"--gateway", row->gateways().empty() ? "any host" : join(row->gateways(), ",")},
+        {"--instance-timeout", std::to_string(api::to_integer(row->timeout_s())) + "s"}};
+    for (const CloudProvider::Setting& setting : default_cloud_provider().settings)
+      all[Option(setting.option, {}, "").name] = join(api::get_texts(*row, setting.key), ",");
+    return all;
   };
   std::map<std::string, std::string> now = settings(after);
   std::string text;
@@ -143,11 +135,11 @@ int run_cloud_add(Context& context, const CloudOptions& options) {
   api::ApplyAnswer stored = api_post(context, "/v1/clouds", request);
   *stored.mutable_warnings() = verified.warnings();
   print_warnings(context, stored.warnings());
-  print(context, stored,
-        "cloud " + options.name + ": " + api::word(stored.changes(0).change()) + "\n" +
-            show_cloud_changes(before, api_get<api::CloudsView>(context, "/v1/clouds"),
-                               options.name));
-  return exit_done;
+  return print_answer(
+      context, stored,
+      "cloud " + options.name + ": " + api::word(stored.changes(0).change()) + "\n" +
+          show_cloud_changes(before, api_get<api::CloudsView>(context, "/v1/clouds"),
+                             options.name));
 }
 
 int run_cloud_list(Context& context) {
@@ -157,10 +149,9 @@ int run_cloud_list(Context& context) {
 int run_cloud_remove(Context& context, const CloudOptions& options) {
   const auto answer = value_or_throw(ask_view<api::ApplyAnswer>(
       context, "DELETE", "/v1/clouds/" + encode_path_segment(options.name)));
-  print(context, answer,
-        changes_nothing(answer.changes()) ? "there is no cloud " + options.name + "\n"
-                                          : "cloud " + options.name + ": removed\n");
-  return exit_done;
+  return print_answer(context, answer,
+                      changes_nothing(answer.changes()) ? "there is no cloud " + options.name + "\n"
+                                                        : "cloud " + options.name + ": removed\n");
 }
 
 const Registration cloud_group({.name = "cloud",
@@ -196,8 +187,6 @@ const std::string cloud_add_summary =
     "Add " + std::string(default_cloud_provider().title) + ", or change its settings";
 
 const Registration cloud_add_subcommand({.name = "cloud add",
-                                         .category = Category::cluster,
-                                         .position = 200,
                                          .summary = cloud_add_summary,
                                          .description = R"(
 Verifies the settings with a dry run, and stores them with the credentials in
@@ -208,8 +197,6 @@ rotate the credentials, run it again with all options.
                                         declare_cloud_add, run_cloud_add);
 
 const Registration cloud_list_subcommand({.name = "cloud list",
-                                          .category = Category::cluster,
-                                          .position = 210,
                                           .summary = "List the clouds and the instance-hours used",
                                           .examples = {"agentctl cloud list"}},
                                          run_cloud_list);
@@ -219,8 +206,6 @@ std::vector<Option> declare_cloud_remove(CloudOptions& options) {
 }
 
 const Registration cloud_remove_subcommand({.name = "cloud remove",
-                                            .category = Category::cluster,
-                                            .position = 220,
                                             .summary = "Remove a cloud and its credentials",
                                             .description = R"(
 It refuses while a resource overflows to the cloud or has instances in it.

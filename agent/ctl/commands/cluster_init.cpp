@@ -117,7 +117,7 @@ ConfigFile detect_settings(const InitOptions& options, Warnings& warnings) {
 }
 
 int run_cluster_init(Context& context, const InitOptions& options) {
-  if (path_exists(options.config)) return check_existing_config(context, options);
+  if (is_path_taken(options.config)) return check_existing_config(context, options);
   api::SetupView view;
   ConfigFile file = detect_settings(options, *view.mutable_warnings());
   view.set_key(load_or_create_keys(options.key_file).public_key);
@@ -162,8 +162,6 @@ std::vector<Option> declare_cluster_init(InitOptions& options) {
 
 const Registration cluster_init_subcommand(
     {.name = "cluster init",
-     .category = Category::cluster,
-     .position = 10,
      .summary = "Create a cluster on this host",
      .description = R"(
 Writes the configuration and the host key, then starts the guard and the agent.

@@ -80,8 +80,8 @@ int run_cluster_recover(Context& context, const RecoverOptions& options) {
     request.set_dry_run(false);
     view = api_post<api::RecoverView>(context, "/v1/cluster/recover", request);
   }
-  print(context, view, show_recovery(view) + (options.dry_run ? compare_advice : next_steps(view)));
-  return exit_done;
+  return print_answer(context, view,
+                      show_recovery(view) + (options.dry_run ? compare_advice : next_steps(view)));
 }
 
 std::vector<Option> declare_cluster_recover(RecoverOptions& options) {
@@ -94,8 +94,6 @@ std::vector<Option> declare_cluster_recover(RecoverOptions& options) {
 
 const Registration cluster_recover_subcommand(
     {.name = "cluster recover",
-     .category = Category::recovery,
-     .position = 80,
      .summary = "Rebuild the cluster after a permanent loss of quorum",
      .description = R"(
 Makes this host the only voter. Changes that only other hosts had stored are

@@ -11,7 +11,7 @@ namespace {
 std::string show_timing(const api::TimingView& view) {
   std::vector<Row> rows;
   for (const api::SettingRow& one : view.settings()) rows.push_back({{one.key()}, {one.value()}});
-  return table({{"KEY"}, {"VALUE"}}, rows, false);
+  return table({{"KEY"}, {"VALUE"}}, rows);
 }
 
 int run_cluster_timing(Context& context, const std::vector<std::string>& settings) {
@@ -39,8 +39,6 @@ std::vector<Option> declare_cluster_timing(std::vector<std::string>& settings) {
 
 const Registration cluster_timing_subcommand(
     {.name = "cluster timing",
-     .category = Category::cluster,
-     .position = 80,
      .summary = "Show or change heartbeat and lease times",
      .description = R"(
 Changes take effect without a restart. The keys are those of `timing` in

@@ -58,8 +58,6 @@ std::vector<Option> declare_confirm_lost(ConfirmLostOptions& options) {
 }
 
 const Registration confirm_lost_subcommand({.name = "confirm-lost",
-                                            .category = Category::recovery,
-                                            .position = 70,
                                             .summary = "Confirm that hosts are powered off",
                                             .description = R"(
 Fails over VMs that wait for fencing or for mass-failure protection. Stateful

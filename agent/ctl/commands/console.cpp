@@ -58,68 +58,46 @@ bool read_keys(std::string& keys) {
   return true;
 }
 
-class Session {
- public:
-  Session(Context& context, const ConsoleOptions& options)
-      : context_(context),
-        options_(options),
-        path_("/v1/instances/" + encode_path_segment(options.name) + "/console") {}
+std::optional<Refusal> exchange_data(Context& context, const std::string& path,
+                                     const api::ConsoleRequest& request) {
+  auto answer = ask_view<api::ConsoleView>(context, "POST", path, api::to_request_json(request));
+  if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
+  context.out << std::get<api::ConsoleView>(answer).output() << std::flush;
+  return std::nullopt;
+}
 
-  void open() {
-    api::ConsoleRequest request;
-    request.set_force(options_.force);
-    const auto view = api_post<api::ConsoleView>(context_, path_, request);
-    session_ = view.session();
-    context_.err << "connected to " << options_.name << " on " << view.host()
-                 << "; press Enter for a prompt, Ctrl-] to disconnect\n";
-  }
-
-  // Relays input and output until Ctrl-] is pressed or a request fails permanently.
-  std::optional<Refusal> run() {
-    const RawTerminal raw;
-    std::string keys;
-    auto last_answer = std::chrono::steady_clock::now();
-    while (true) {
-      const bool more = read_keys(keys);
-      const std::size_t leave = keys.find(escape_key);
-      if (leave != keys.npos || !more) {
-        exchange_data(keys.substr(0, leave), true);
-        return std::nullopt;
-      }
-      auto refusal = exchange_data(keys, false);
-      const auto now = std::chrono::steady_clock::now();
-      if (!refusal) {
-        last_answer = now;
-        keys.clear();
-        continue;
-      }
-      // Input is sent again only after "no leader". After other failures it may have arrived.
-      const bool transient = refusal->exit == exit_no_leader || refusal->exit == exit_unreachable;
-      if (!transient || now - last_answer > console_timeout) return refusal;
-      if (refusal->exit != exit_no_leader) keys.clear();
-      // Pause before the retry, so that an election or a restart of the agent can finish.
-      std::this_thread::sleep_for(context_.poll);
+// Relays input and output until Ctrl-] is pressed or a request fails permanently.
+std::optional<Refusal> relay_console(Context& context, const std::string& path,
+                                     const std::string& session) {
+  const RawTerminal raw;
+  api::ConsoleRequest request;
+  request.set_session(session);
+  std::string& keys = *request.mutable_input();
+  auto last_answer = std::chrono::steady_clock::now();
+  while (true) {
+    const bool more = read_keys(keys);
+    const std::size_t leave = keys.find(escape_key);
+    if (leave != keys.npos || !more) {
+      keys = keys.substr(0, leave);
+      request.set_close(true);
+      exchange_data(context, path, request);
+      return std::nullopt;
     }
+    auto refusal = exchange_data(context, path, request);
+    const auto now = std::chrono::steady_clock::now();
+    if (!refusal) {
+      last_answer = now;
+      keys.clear();
+      continue;
+    }
+    // Input is sent again only after "no leader". After other failures it may have arrived.
+    const bool transient = refusal->exit == exit_no_leader || refusal->exit == exit_unreachable;
+    if (!transient || now - last_answer > console_timeout) return refusal;
+    if (refusal->exit != exit_no_leader) keys.clear();
+    // Pause before the retry, so that an election or a restart of the agent can finish.
+    std::this_thread::sleep_for(context.poll);
   }
-
- private:
-  std::optional<Refusal> exchange_data(const std::string& keys, bool close) {
-    api::ConsoleRequest request;
-    request.set_session(session_);
-    request.set_input(keys);
-    request.set_close(close);
-    auto answer =
-        ask_view<api::ConsoleView>(context_, "POST", path_, api::to_request_json(request));
-    if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
-    context_.out << std::get<api::ConsoleView>(answer).output() << std::flush;
-    return std::nullopt;
-  }
-
-  Context& context_;
-  const ConsoleOptions& options_;
-  const std::string path_;
-  std::string session_;
-};
+}
 
 int run_console(Context& context, const ConsoleOptions& options) {
   if (!context.interactive || !context.live) {
@@ -128,9 +106,13 @@ int run_console(Context& context, const ConsoleOptions& options) {
                       "; to run a command: agentctl exec " + quote_argument(options.name) +
                       " -- CMD"};
   }
-  Session session(context, options);
-  session.open();
-  const auto refusal = session.run();
+  const std::string path = "/v1/instances/" + encode_path_segment(options.name) + "/console";
+  api::ConsoleRequest request;
+  request.set_force(options.force);
+  const auto view = api_post<api::ConsoleView>(context, path, request);
+  context.err << "connected to " << options.name << " on " << view.host()
+              << "; press Enter for a prompt, Ctrl-] to disconnect\n";
+  const auto refusal = relay_console(context, path, view.session());
   context.err << "\n";
   return refusal ? fail(context, *refusal) : exit_done;
 }
@@ -141,8 +123,6 @@ std::vector<Option> declare_console(ConsoleOptions& options) {
 }
 
 const Registration console_subcommand({.name = "console",
-                                       .category = Category::vms,
-                                       .position = 30,
                                        .summary = "Connect to a VM's serial console",
                                        .description = R"(
 Press Ctrl-] to disconnect. Only one user can be connected.

@@ -19,21 +19,14 @@ struct ConvertOptions {
 
 int run_convert(Context& context, const ConvertOptions& options) {
   const std::string& file = options.file;
-  std::string error;
-  const auto text = read_text(file, context.in, manifests::text_max, error);
-  if (!text) throw Refusal{exit_failed, file + ": cannot be read: " + error};
-  const manifests::Parsed parsed = manifests::parse(*text, file);
-  std::vector<std::string> errors;
-  for (const manifests::Diagnostic& diagnostic : parsed.diagnostics) {
-    if (diagnostic.severity == manifests::Severity::warning) {
-      context.err << to_string(diagnostic) << "\n";
-    } else {
-      errors.push_back(to_string(diagnostic));
-    }
-  }
+  const std::string text = read_input(context, file, manifests::text_max, "cannot be read: ");
+  const manifests::Parsed parsed = manifests::parse(text, file);
+  LoadedManifests found;
+  found.add(parsed.diagnostics);
+  for (const std::string& warning : found.warnings) context.err << warning << "\n";
   if (!parsed.ok()) {
-    const std::string count = counted(errors.size(), "error");
-    throw Refusal{exit_failed, count + " in " + file, {}, errors};
+    throw Refusal{
+        exit_failed, counted(found.errors.size(), "error") + " in " + file, {}, found.errors};
   }
   for (const manifests::Declaration& declaration : parsed.declarations) {
     for (const manifests::Entry& entry : declaration.attributes) {
@@ -46,7 +39,7 @@ int run_convert(Context& context, const ConvertOptions& options) {
   }
   std::string to = options.to;
   if (to.empty()) {
-    const bool puppet = manifests::syntax_of(*text, file) == manifests::Syntax::puppet;
+    const bool puppet = manifests::syntax_of(text, file) == manifests::Syntax::puppet;
     to = puppet ? "yaml" : "puppet";
   }
   context.out << (to == "yaml" ? manifests::print_yaml(parsed.declarations)
@@ -63,8 +56,6 @@ std::vector<Option> declare_convert(ConvertOptions& options) {
 
 const Registration convert_subcommand(
     {.name = "convert",
-     .category = Category::manifests,
-     .position = 40,
      .summary = "Convert a manifest between Puppet and YAML syntax",
      .description = R"(
 Prints to standard output. Variables and defaults are expanded, and comments are

@@ -83,8 +83,6 @@ std::vector<Option> declare_cp(CopyOptions& options) {
 }
 
 const Registration cp_subcommand({.name = "cp",
-                                  .category = Category::vms,
-                                  .position = 25,
                                   .summary = "Copy files to VMs, or collect them",
                                   .description = R"(
 TARGET is an instance, a resource, a role or a seat, as for `agentctl exec`.

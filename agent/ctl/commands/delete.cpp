@@ -12,15 +12,9 @@ struct DeleteOptions : ResourceOptions {
 };
 
 int run_delete(Context& context, const DeleteOptions& options) {
-  if (!options.yes && !context.interactive) {
-    const std::string command =
-        command_hint(context, "delete --yes " + quote_argument(options.name));
-    throw Refusal{exit_failed,
-                  "confirmation is required to delete " + options.name +
-                      " and its disks, but there is no terminal",
-                  "to confirm, run: " + command};
-  }
   if (!options.yes) {
+    require_terminal(context, " to delete " + options.name + " and its disks",
+                     "delete --yes " + quote_argument(options.name));
     const std::string question =
         "Stop the VMs of " + options.name + " and delete their disks permanently?";
     require_confirmation(context, question);
@@ -34,8 +28,6 @@ std::vector<Option> declare_delete(DeleteOptions& options) {
 }
 
 const Registration delete_subcommand({.name = "delete",
-                                      .category = Category::resources,
-                                      .position = 70,
                                       .summary = "Delete a resource and its disks",
                                       .description = R"(
 Stops the VMs and permanently deletes their disks. Needs confirmation.

@@ -70,7 +70,7 @@ std::string show_instances(const api::ResourceRow& resource, const Style& style)
   for (const api::InstanceRow& one : resource.instances()) {
     rows.push_back({{one.name()},
                     {one.address()},
-                    {one.host().empty() ? "-" : one.host()},
+                    {or_dash(one.host())},
                     state_cell(one.state()),
                     health_cell(one)});
     if (one.has_replication()) {
@@ -152,8 +152,7 @@ std::string show_described(const api::DescribeView& view, const Style& style) {
 int run_describe(Context& context, const std::string& name) {
   const auto view =
       api_get<api::DescribeView>(context, "/v1/describe/" + encode_path_segment(name));
-  print(context, view, show_described(view, {context.color, context.columns, true}));
-  return exit_done;
+  return print_answer(context, view, show_described(view, {context.color, context.columns, true}));
 }
 
 std::vector<Option> declare_describe(std::string& name) {
@@ -161,8 +160,6 @@ std::vector<Option> declare_describe(std::string& name) {
 }
 
 const Registration describe_subcommand({.name = "describe",
-                                        .category = Category::monitoring,
-                                        .position = 30,
                                         .summary = "Show details of a resource, instance or host",
                                         .description = R"(
 Includes recent events and suggested fixes. For an autoscaled role, it plots the

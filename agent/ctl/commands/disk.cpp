@@ -5,9 +5,7 @@
 #include "agent/ctl/output/format.hpp"
 
 #include "agent/ctl/wait.hpp"
-#include "resources/model/image.hpp"
 #include "resources/model/reason.hpp"
-#include "resources/storage/reasons.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -61,7 +59,7 @@ api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& out
     add_change(answer, disk.instance(), api::ChangeKind::purged,
                std::string(disk.stateful() ? "stateful " : "") + "disk " + disk.id() + " of " +
                    disk.instance() + " on " + disk.host() + " " + outcome + " (" +
-                   format_bytes(api::to_integer(disk.bytes())) + ")");
+                   size_text(disk.bytes()) + ")");
   }
   return answer;
 }
@@ -88,8 +86,7 @@ int print_effects(Context& context, const DiskOptions& options, const api::Apply
   const std::string prefix = options.dry_run ? "dry run: " : "";
   std::string text;
   for (const std::string& effect : effects_of(answer)) text += prefix + effect + "\n";
-  print(context, answer, text);
-  return exit_done;
+  return print_answer(context, answer, text);
 }
 
 // Shows the effects and asks for confirmation, unless --yes is given.
@@ -120,17 +117,14 @@ void await_restore(Context& context, const DiskOptions& options, const api::Disk
   Waiting waiting(context, options.timeout);
   waiting.print_line(disk.instance() + ": restoring disk " + disk.id() + " on " + disk.host());
   do {
-    const auto answer = waiting.ask<api::DisksView>("GET", "/v1/disks");
-    const auto* view = std::get_if<api::DisksView>(&answer);
-    waiting.report_problem(view ? "" : std::get<Refusal>(answer).message + "; waiting");
+    const auto view = waiting.poll<api::DisksView>("GET", "/v1/disks");
     if (!view) continue;
-    const auto listed = std::ranges::find_if(
-        view->disks(), [&](const api::DiskRow& row) { return row.id() == disk.id(); });
+    waiting.report_problem({});
+    const api::DiskRow* listed = find_by(view->disks(), &api::DiskRow::id, disk.id());
     // A host that has not reported to a new leader lists nothing.
-    const auto& offline = view->offline_hosts();
-    const bool host_known = std::ranges::find(offline, disk.host()) == offline.end();
-    if (listed == view->disks().end() && host_known) return;
-    if (listed != view->disks().end() && !listed->restoring()) {
+    const bool host_known = std::ranges::count(view->offline_hosts(), disk.host()) == 0;
+    if (!listed && host_known) return;
+    if (listed && !listed->restoring()) {
       throw Refusal{exit_failed, "disk " + disk.id() + " could not be restored", see};
     }
   } while (waiting.again());
@@ -139,16 +133,18 @@ void await_restore(Context& context, const DiskOptions& options, const api::Disk
       "disk " + disk.id() + " is not restored yet; the restore continues in the background", see};
 }
 
-// Returns the instance's resource if its desired state is running, otherwise an empty string.
-std::string running_resource_of(const Context& context, const std::string& instance) {
+// Prints the effects of a change of the disk, and waits for its resource if that is to run.
+int finish_disk_change(Context& context, const DiskOptions& options, const std::string& instance,
+                       const api::ApplyAnswer& accepted) {
   const auto status = api_get<api::StatusView>(context, "/v1/status");
   for (const api::ResourceRow& resource : status.resources()) {
-    for (const api::InstanceRow& row : resource.instances()) {
-      if (row.name() == instance && resource.ensure() == api::DesiredState::running)
-        return resource.name();
-    }
+    if (resource.ensure() != api::DesiredState::running ||
+        !find_named(resource.instances(), instance))
+      continue;
+    if (context.output == Output::table) print_effects(context, options, accepted);
+    return finish_change(context, options, accepted, {{resource.name(), Ensure::running}}, true);
   }
-  return {};
+  return print_effects(context, options, accepted);
 }
 
 // Returns the state of the instance's replicated disk. It is empty if the disk is not replicated.
@@ -164,10 +160,9 @@ void await_promotion(Context& context, const DiskOptions& options, const std::st
   const std::string see = "see: agentctl describe " + options.instance;
   Waiting waiting(context, options.timeout);
   do {
-    const auto answer = waiting.ask<api::DisksView>("GET", "/v1/disks");
-    const auto* view = std::get_if<api::DisksView>(&answer);
-    waiting.report_problem(view ? "" : std::get<Refusal>(answer).message + "; waiting");
+    const auto view = waiting.poll<api::DisksView>("GET", "/v1/disks");
     if (!view) continue;
+    waiting.report_problem({});
     const api::ReplicationRow disk = replication_of(*view, options.instance);
     if (disk.state() == api::SyncState::promoting) continue;
     // A disk whose host is not recorded has no row until it is promoted.
@@ -191,17 +186,15 @@ void await_new_disk(Context& context, const DiskOptions& options) {
     }
     bool waits = false;
     for (const api::ResourceRow& resource : status->resources()) {
-      for (const api::InstanceRow& row : resource.instances()) {
-        if (row.name() != options.instance || resource.ensure() != api::DesiredState::running)
-          continue;
-        const bool has_vm = row.state() == api::InstanceState::booting ||
-                            row.state() == api::InstanceState::configuring ||
-                            row.state() == api::InstanceState::running;
-        waits =
-            !has_vm && parse_reason_code(row.reason_code()) != ReasonCode::waiting_for_dependency;
-        if (waits && !row.reason().empty())
-          waiting.report_problem(row.name() + ": " + row.reason());
-      }
+      const api::InstanceRow* row = find_named(resource.instances(), options.instance);
+      if (!row || resource.ensure() != api::DesiredState::running) continue;
+      const bool has_vm = row->state() == api::InstanceState::booting ||
+                          row->state() == api::InstanceState::configuring ||
+                          row->state() == api::InstanceState::running;
+      waits =
+          !has_vm && parse_reason_code(row->reason_code()) != ReasonCode::waiting_for_dependency;
+      if (waits && !row->reason().empty())
+        waiting.report_problem(row->name() + ": " + row->reason());
     }
     if (!waits) return;
   } while (waiting.again());
@@ -214,8 +207,7 @@ int run_disk_list(Context& context, const DiskOptions& options) {
   const api::DisksView view = select_disks(context, options);
   print_warnings(context, view.warnings());
   const bool none = view.disks().empty() && view.replicated().empty() && view.replicas().empty();
-  print(context, view, none ? nothing_found(options) : show_disks(view));
-  return exit_done;
+  return print_answer(context, view, none ? nothing_found(options) : show_disks(view));
 }
 
 // Returns the disk to restore without --id, from the disks of one instance. A replica is retained
@@ -223,9 +215,9 @@ int run_disk_list(Context& context, const DiskOptions& options) {
 // if the primary's disk may be missing from the list.
 const api::DiskRow& choose_default_disk(Context& context, const api::DisksView& view) {
   const api::DiskRow& newest = view.disks(0);
-  if (newest.reason() != outdated_replica_reason) return newest;
-  const auto own = std::find_if(view.disks().begin(), view.disks().end(), [](const auto& disk) {
-    return disk.reason() != outdated_replica_reason;
+  if (newest.reason_code() != api::DiskReason::outdated_replica) return newest;
+  const auto own = std::ranges::find_if(view.disks(), [](const auto& disk) {
+    return disk.reason_code() != api::DiskReason::outdated_replica;
   });
   if (own != view.disks().end() && view.offline_hosts().empty()) {
     context.err << "warning: skipping disk " << newest.id() << ", which is an outdated replica\n";
@@ -275,11 +267,7 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
   accepted.mutable_changes(0)->clear_effects();
   accepted.mutable_changes(0)->add_effects(disk.instance() + ": disk " + disk.id() +
                                            " is restored on " + disk.host());
-  const std::string resource = running_resource_of(context, disk.instance());
-  if (resource.empty() || context.output == Output::table)
-    print_effects(context, options, accepted);
-  if (resource.empty()) return exit_done;
-  return finish_change(context, options, std::move(accepted), {{resource, Ensure::running}}, true);
+  return finish_disk_change(context, options, disk.instance(), accepted);
 }
 
 int run_disk_purge(Context& context, const DiskOptions& options) {
@@ -294,8 +282,8 @@ int run_disk_purge(Context& context, const DiskOptions& options) {
                   "a disk on an offline host can be deleted once that host is back"};
   }
   if (view.disks().empty()) {
-    print(context, purge_answer(view, {}), "nothing was deleted: " + nothing_found(options));
-    return exit_done;
+    return print_answer(context, purge_answer(view, {}),
+                        "nothing was deleted: " + nothing_found(options));
   }
   const std::string question = "Delete " + counted(view.disks().size(), "disk") + " permanently?";
   const api::ApplyAnswer preview = purge_answer(view, "will be deleted");
@@ -330,14 +318,11 @@ int run_disk_promote(Context& context, const DiskOptions& options) {
   const bool waits = !options.no_wait && !options.dry_run;
   const api::DisksView before =
       waits ? api_get<api::DisksView>(context, "/v1/disks") : api::DisksView{};
-  api::ApplyAnswer accepted =
+  const api::ApplyAnswer accepted =
       change(context, options, "promote", options.instance, {}, "Promote the replica?");
-  if (waits) await_promotion(context, options, replication_of(before, options.instance).primary());
-  const std::string resource = waits ? running_resource_of(context, options.instance) : "";
-  if (resource.empty() || context.output == Output::table)
-    print_effects(context, options, accepted);
-  if (resource.empty()) return exit_done;
-  return finish_change(context, options, std::move(accepted), {{resource, Ensure::running}}, true);
+  if (!waits) return print_effects(context, options, accepted);
+  await_promotion(context, options, replication_of(before, options.instance).primary());
+  return finish_disk_change(context, options, options.instance, accepted);
 }
 
 const Registration disk_group({.name = "disk",
@@ -348,8 +333,6 @@ std::vector<Option> declare_disk_list(DiskOptions& options) {
 }
 
 const Registration disk_list_subcommand({.name = "disk list",
-                                         .category = Category::recovery,
-                                         .position = 10,
                                          .summary = "List replicated and retained disks",
                                          .description = R"(
 A replicated disk is in sync, syncing or degraded. A disk is retained for a
@@ -368,8 +351,6 @@ std::vector<Option> declare_disk_restore(DiskOptions& options) {
 }
 
 const Registration disk_restore_subcommand({.name = "disk restore",
-                                            .category = Category::recovery,
-                                            .position = 20,
                                             .summary = "Restart a VM on a retained disk",
                                             .description = R"(
 The current disk is retained in turn. Needs confirmation.
@@ -387,8 +368,6 @@ std::vector<Option> declare_disk_purge(DiskOptions& options) {
 
 const Registration disk_purge_subcommand(
     {.name = "disk purge",
-     .category = Category::recovery,
-     .position = 30,
      .summary = "Delete retained disks permanently",
      .description = R"(
 Needs confirmation.
@@ -408,8 +387,6 @@ std::vector<Option> declare_disk_promote(DiskOptions& options) {
 
 const Registration disk_promote_subcommand(
     {.name = "disk promote",
-     .category = Category::recovery,
-     .position = 35,
      .summary = "Continue a VM on the replica of its disk",
      .description = R"(
 A replica that is in sync is promoted automatically when the VM's host is lost.
@@ -425,8 +402,6 @@ std::vector<Option> declare_disk_abandon(DiskOptions& options) {
 }
 
 const Registration disk_abandon_subcommand({.name = "disk abandon",
-                                            .category = Category::recovery,
-                                            .position = 40,
                                             .summary = "Give up an unavailable disk",
                                             .description = R"(
 A stateful VM that waits for this disk starts without its data. If the disk

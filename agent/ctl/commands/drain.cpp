@@ -103,16 +103,14 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
   Duration moved{};     // The last time at which an evacuation was possible.
   Duration reported{};  // The last time at which the syncs were printed.
   do {
-    auto answer = waiting.ask<api::DrainView>("POST", "/v1/hosts/drain", body_of(options, true));
-    if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      waiting.report_problem(refusal->message + "; waiting");
-      moved = waiting.elapsed();
-      continue;
+    const auto polled =
+        waiting.poll<api::DrainView>("POST", "/v1/hosts/drain", body_of(options, true));
+    if (polled) {
+      view = *polled;
+      waiting.report_problem(view.unreported() ? view.host() + " has not reported its VMs; waiting"
+                                               : "");
     }
-    view = std::move(std::get<api::DrainView>(answer));
-    waiting.report_problem(view.unreported() ? view.host() + " has not reported its VMs; waiting"
-                                             : "");
-    if (view.unreported()) {
+    if (!polled || view.unreported()) {
       moved = waiting.elapsed();
       continue;
     }
@@ -142,8 +140,7 @@ int run_drain(Context& context, const DrainOptions& given) {
   DrainOptions options = given;
   const api::DrainView preview = request_drain(context, options, true);
   if (options.dry_run) {
-    print(context, preview, "dry run, nothing was changed\n" + show_drain(preview));
-    return exit_done;
+    return print_answer(context, preview, "dry run, nothing was changed\n" + show_drain(preview));
   }
   const auto& rows = preview.instances();
   if (!options.yes && std::ranges::any_of(rows, will_lose_disk)) {
@@ -180,8 +177,6 @@ std::vector<Option> declare_drain(DrainOptions& options) {
 }
 
 const Registration drain_subcommand({.name = "drain",
-                                     .category = Category::maintenance,
-                                     .position = 10,
                                      .summary = "Evacuate a host so that it can be shut down",
                                      .description = R"(
 VMs are live-migrated together with their local disks. The host takes no new VMs
@@ -203,8 +198,6 @@ std::vector<Option> declare_undrain(DrainOptions& options) {
 }
 
 const Registration undrain_subcommand({.name = "undrain",
-                                       .category = Category::maintenance,
-                                       .position = 20,
                                        .summary = "Let a drained host run VMs again",
                                        .description = R"(
 Evacuated VMs do not return until `agentctl rebalance`.

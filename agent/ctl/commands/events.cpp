@@ -24,12 +24,6 @@ struct EventsOptions {
 constexpr auto follow_wait = std::chrono::seconds(5);
 constexpr std::size_t follow_backlog = 10;  // --follow starts with this many events, like tail -f.
 
-void print_event(Context& context, const api::EventRow& event) {
-  if (context.output == Output::yaml) context.out << "---\n";
-  print(context, event, show_event(event));
-  context.out.flush();
-}
-
 // The filters of a request for events.
 struct EventFilter {
   std::string name;
@@ -43,11 +37,6 @@ struct EventFilter {
     return text;
   }
 };
-
-void keep_last(google::protobuf::RepeatedPtrField<api::EventRow>& events, std::size_t count) {
-  if (static_cast<std::size_t>(events.size()) <= count) return;
-  events.erase(events.begin(), events.end() - static_cast<std::ptrdiff_t>(count));
-}
 
 int follow(Context& context, const EventsOptions& options, const EventFilter& filter,
            bool has_start) {
@@ -81,7 +70,7 @@ int follow(Context& context, const EventsOptions& options, const EventFilter& fi
       if (event.id().empty() || seen.insert(event.id()).second) *unseen.Add() = event;
     }
     if (first && !has_start) keep_last(unseen, options.lines.value_or(follow_backlog));
-    for (const api::EventRow& event : unseen) print_event(context, event);
+    for (const api::EventRow& event : unseen) print_record(context, event, show_event(event));
   }
   return exit_done;
 }
@@ -101,7 +90,7 @@ int run_events(Context& context, const EventsOptions& options) {
   if (options.follow) return follow(context, options, filter, has_start);
   auto view = api_get<api::EventsView>(context, filter.target(options.after, false));
   if (options.lines) keep_last(*view.mutable_events(), *options.lines);
-  for (const api::EventRow& event : view.events()) print_event(context, event);
+  for (const api::EventRow& event : view.events()) print_record(context, event, show_event(event));
   return exit_done;
 }
 
@@ -115,8 +104,6 @@ std::vector<Option> declare_events(EventsOptions& options) {
 }
 
 const Registration events_subcommand({.name = "events",
-                                      .category = Category::monitoring,
-                                      .position = 40,
                                       .summary = "Show the event log",
                                       .description = R"(
 Prints the oldest event first. Each voter keeps the last 10,000 events.

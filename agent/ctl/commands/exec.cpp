@@ -142,8 +142,6 @@ std::vector<Option> declare_exec(ExecOptions& options) {
 
 const Registration exec_subcommand(
     {.name = "exec",
-     .category = Category::vms,
-     .position = 20,
      .summary = "Run a command in one VM or in several",
      .description = R"(
 Runs the command as root, without a shell or terminal. Up to 256 KiB of each

@@ -18,8 +18,7 @@ struct GetOptions {
 };
 
 std::vector<std::string> list_resource_names(const Context& context) {
-  const auto status = api_get<api::StatusView>(context, "/v1/status");
-  if (status.local_view()) throw Refusal{exit_no_leader, "no leader: " + status.no_leader()};
+  const auto status = get_leader_status(context);
   std::vector<std::string> names;
   for (const api::ResourceRow& row : status.resources()) {
     if (row.ensure() != api::DesiredState::absent) names.push_back(row.name());
@@ -114,8 +113,6 @@ std::vector<Option> declare_get(GetOptions& options) {
 }
 
 const Registration get_subcommand({.name = "get",
-                                   .category = Category::manifests,
-                                   .position = 35,
                                    .summary = "Print resources as a manifest",
                                    .description = R"(
 Applying the output changes nothing. It has the content of address files and

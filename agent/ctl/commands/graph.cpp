@@ -15,25 +15,21 @@ int run_graph(Context& context, const std::string& name) {
         name + (view.kind() == "host" ? " is a host" : " is an instance") + ", not a resource",
         "see: agentctl describe " + quote_argument(name)};
   }
-  print(context, view,
-        context.output == Output::dot ? to_dot(view)
-                                      : draw(view, {context.color, context.columns, true}));
-  return exit_done;
+  return print_answer(context, view,
+                      context.output == Output::dot
+                          ? to_dot(view)
+                          : draw(view, {context.color, context.columns, true}));
 }
-
-std::vector<Option> declare_graph(std::string& name) { return {resource_argument(name).require()}; }
 
 const Registration graph_subcommand(
     {.name = "graph",
-     .category = Category::monitoring,
-     .position = 50,
      .summary = "Draw the roles of a resource in start order",
      .description = R"(
 `--output dot` prints the graph for Graphviz.
 )",
      .examples = {"agentctl graph myweb --output dot | dot -Tsvg >myweb.svg"},
      .accepts_dot = true},
-    declare_graph, run_graph);
+    declare_resource_name, run_graph);
 
 }  // namespace
 }  // namespace cierzo::ctl

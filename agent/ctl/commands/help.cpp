@@ -14,8 +14,6 @@ std::vector<Option> declare_help(std::vector<std::string>& words) {
 }
 
 const Registration help_subcommand({.name = "help",
-                                    .category = Category::other,
-                                    .position = 20,
                                     .summary = "Show the help of a subcommand",
                                     .examples = {"agentctl help host join"},
                                     .accepts_dot = true},

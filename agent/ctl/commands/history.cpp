@@ -12,7 +12,7 @@ std::string show_history(const api::HistoryView& view) {
     rows.push_back({{std::to_string(one.revision())}, {one.time()}, {one.user()}, {one.change()}});
     for (const std::string& detail : one.details()) rows.push_back({{detail}});
   }
-  return table({{"REVISION"}, {"TIME"}, {"USER"}, {"CHANGE"}}, rows, false);
+  return table({{"REVISION"}, {"TIME"}, {"USER"}, {"CHANGE"}}, rows);
 }
 
 int run_history(Context& context, const std::string& name) {
@@ -20,19 +20,13 @@ int run_history(Context& context, const std::string& name) {
   return print_answer(context, answer, show_history);
 }
 
-std::vector<Option> declare_history(std::string& name) {
-  return {resource_argument(name).require()};
-}
-
 const Registration history_subcommand({.name = "history",
-                                       .category = Category::resources,
-                                       .position = 50,
                                        .summary = "List the revisions of a resource",
                                        .description = R"(
 Shows the time, user and changes of the last ten revisions.
 )",
                                        .examples = {"agentctl history myweb"}},
-                                      declare_history, run_history);
+                                      declare_resource_name, run_history);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -8,42 +8,39 @@ namespace cierzo::ctl {
 namespace {
 
 struct HostOptions {
-  std::string action;  // The subcommand: add, set, replace or remove.
-  std::string name, address, key, voter;
+  api::HostChange change;  // Its action is the subcommand: add, set, replace or remove.
   std::uint32_t id = 0;
   bool witness = false, force = false, yes = false;
 };
 
 // Confirmation is asked only on a terminal. The leader refuses an unsafe removal in any case.
 int run_host_change(Context& context, const HostOptions& options) {
-  const bool removes_host = options.action == "remove" || options.action == "replace";
+  api::HostChange change = options.change;
+  const bool removes_host = change.action() == "remove" || change.action() == "replace";
   if (removes_host && !options.yes && context.interactive) {
-    require_confirmation(context, options.action == "remove"
-                                      ? "Remove " + options.name + " from the cluster?"
-                                      : "Replace " + options.name + " with a new host?");
+    require_confirmation(context, change.action() == "remove"
+                                      ? "Remove " + change.name() + " from the cluster?"
+                                      : "Replace " + change.name() + " with a new host?");
   }
-  api::HostChange change;
-  change.set_action(options.action);
-  change.set_name(options.name);
   change.set_id(options.id);
-  change.set_address(options.address);
-  change.set_key(options.key);
-  change.set_voter(options.voter);
   change.set_witness(options.witness);
   change.set_force(options.force);
 
-  if (options.action == "set" && !options.address.empty() && !options.force && context.interactive)
-    context.err << "testing " << options.address << " from the other hosts\n";
+  if (change.action() == "set" && !change.address().empty() && !options.force &&
+      context.interactive)
+    context.err << "testing " << change.address() << " from the other hosts\n";
   const auto answer = api_post(context, "/v1/hosts/change", change);
   return print_answer(context, answer, show_changes);
 }
 
 Option host_name_argument(HostOptions& options) {
-  return Option("NAME", &options.name, "Host name").complete(Completion::host).require();
+  return Option("NAME", options.change.mutable_name(), "Host name")
+      .complete(Completion::host)
+      .require();
 }
 
 Option host_address_option(HostOptions& options) {
-  return {"--address ADDRESS", &options.address,
+  return {"--address ADDRESS", options.change.mutable_address(),
           "Address of its agent; for redundant links, all addresses separated by commas"};
 }
 
@@ -57,16 +54,14 @@ Option force_removal_option(HostOptions& options) {
 const Registration host_group({.name = "host", .summary = "Add, change or remove hosts"});
 
 std::vector<Option> declare_host_add(HostOptions& options) {
-  options.action = "add";
+  options.change.set_action("add");
   return {host_name_argument(options), Option("--id N", &options.id, "Unique host ID").require(),
           host_address_option(options).require(),
-          Option("--key KEY", &options.key, "Public key of the host").require()};
+          Option("--key KEY", options.change.mutable_key(), "Public key of the host").require()};
 }
 
 const Registration host_add_subcommand(
     {.name = "host add",
-     .category = Category::cluster,
-     .position = 40,
      .summary = "Add a manually configured host",
      .description = R"(
 The host has no vote at first. Start its agent with a configuration that lists
@@ -76,10 +71,11 @@ itself and at least one voter.
     declare_host_add, run_host_change);
 
 std::vector<Option> declare_host_set(HostOptions& options) {
-  options.action = "set";
+  options.change.set_action("set");
   return {
       host_name_argument(options),
-      Option("--voter yes|no", &options.voter, "Whether the host votes").accept({"yes", "no"}),
+      Option("--voter yes|no", options.change.mutable_voter(), "Whether the host votes")
+          .accept({"yes", "no"}),
       Option("--witness", &options.witness,
              "Make an empty host a witness, which votes but runs no VMs"),
       Option("--force", &options.force,
@@ -90,8 +86,6 @@ std::vector<Option> declare_host_set(HostOptions& options) {
 
 const Registration host_set_subcommand(
     {.name = "host set",
-     .category = Category::cluster,
-     .position = 50,
      .summary = "Change a host's vote or addresses",
      .description = R"(
 The other hosts test each new address first, and nothing is changed if they
@@ -103,16 +97,14 @@ host. Its first entry is link 0, its second is link 1, and so on.
     declare_host_set, run_host_change);
 
 std::vector<Option> declare_host_replace(HostOptions& options) {
-  options.action = "replace";
+  options.change.set_action("replace");
   return {host_name_argument(options),
-          Option("--key KEY", &options.key, "Public key of the new host").require(),
+          Option("--key KEY", options.change.mutable_key(), "Public key of the new host").require(),
           host_address_option(options), force_removal_option(options), yes_option(options.yes)};
 }
 
 const Registration host_replace_subcommand(
     {.name = "host replace",
-     .category = Category::cluster,
-     .position = 60,
      .summary = "Replace a host with new hardware",
      .description = R"(
 The new host takes over the ID and name. The conditions of
@@ -122,13 +114,11 @@ The new host takes over the ID and name. The conditions of
     declare_host_replace, run_host_change);
 
 std::vector<Option> declare_host_remove(HostOptions& options) {
-  options.action = "remove";
+  options.change.set_action("remove");
   return {host_name_argument(options), force_removal_option(options), yes_option(options.yes)};
 }
 
 const Registration host_remove_subcommand({.name = "host remove",
-                                           .category = Category::cluster,
-                                           .position = 70,
                                            .summary = "Remove a host from the cluster",
                                            .description = R"(
 The host must be empty or lost. A lost host must have no unfenced VM and no disk

@@ -22,8 +22,7 @@ int revoke_tokens(Context& context, const InviteOptions& options) {
   const auto view = api_post<api::InviteView>(context, "/v1/cluster/invite", request);
   std::string text;
   for (const std::string& one : view.revoked()) text += "revoked a token " + one + "\n";
-  print(context, view, text.empty() ? "there are no unused tokens\n" : text);
-  return exit_done;
+  return print_answer(context, view, text.empty() ? "there are no unused tokens\n" : text);
 }
 
 int run_host_invite(Context& context, const InviteOptions& options) {
@@ -57,8 +56,6 @@ std::vector<Option> declare_host_invite(InviteOptions& options) {
 }
 
 const Registration host_invite_subcommand({.name = "host invite",
-                                           .category = Category::cluster,
-                                           .position = 20,
                                            .summary = "Create a join token for one new host",
                                            .description = R"(
 Keep the token secret: anyone who has it can add a host to the cluster.

@@ -126,7 +126,7 @@ std::string describe_voters(std::size_t hosts) {
 int run_host_join(Context& context, const JoinOptions& options) {
   api::SetupView view;
   view.set_file(options.config);
-  if (path_exists(options.config)) {
+  if (is_path_taken(options.config)) {
     throw Refusal{
         exit_failed,
         options.config + " exists: this host already belongs to a cluster; nothing was changed",
@@ -192,8 +192,6 @@ std::vector<Option> declare_host_join(JoinOptions& options) {
 
 const Registration host_join_subcommand(
     {.name = "host join",
-     .category = Category::cluster,
-     .position = 30,
      .summary = "Join this host to a cluster",
      .description = R"(
 Writes the configuration and the host key, then starts the guard and the agent.

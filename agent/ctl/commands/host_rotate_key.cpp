@@ -20,23 +20,17 @@ void change_own_key(Context& context, const std::string& action, const std::stri
   change.set_action(action);
   change.set_name(host);
   change.set_key(key);
-  Waiting waiting(context, rotation_step_limit);
-  std::variant<api::ApplyAnswer, Refusal> answer;
-  do {
-    answer =
-        waiting.ask<api::ApplyAnswer>("POST", "/v1/hosts/change", api::to_request_json(change));
-    const auto* refusal = std::get_if<Refusal>(&answer);
-    if (refusal == nullptr || (action == "announce-key" && refusal->exit != exit_no_leader)) break;
-    waiting.report_problem(refusal->message + "; waiting");
-  } while (waiting.again());
-  (void)value_or_throw(std::move(answer));
+  std::set<int> transient = {exit_no_leader};
+  if (action != "announce-key") transient.insert({exit_usage, exit_failed, exit_unreachable});
+  ask_with_retries<api::ApplyAnswer>(context, rotation_step_limit, transient, "POST",
+                                     "/v1/hosts/change", api::to_request_json(change));
 }
 
 // Puts a new key in place of the current one, once every host accepts both.
 void replace_key_file(Context& context, const api::LocalHostView& host) {
   const std::string& file = host.key_file();
   const std::string next = file + ".next";
-  if (!cierzo::path_exists(next)) write_secret_key(next, generate_keys());
+  if (!path_exists(next)) write_secret_key(next, generate_keys());
   const std::string key = public_key_of(read_secret_key(next));
   change_own_key(context, "announce-key", host.name(), key);
   std::this_thread::sleep_for(announcement_time);
@@ -73,8 +67,6 @@ int run_host_rotate_key(Context& context) {
 }
 
 const Registration host_rotate_key_subcommand({.name = "host rotate-key",
-                                               .category = Category::cluster,
-                                               .position = 65,
                                                .summary = "Give this host a new key",
                                                .description = R"(
 Run it as root on the host. All hosts must be online, and the VMs keep running.

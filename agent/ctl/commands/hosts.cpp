@@ -14,8 +14,6 @@ int run_hosts(Context& context) {
 
 const Registration hosts_subcommand(
     {.name = "hosts",
-     .category = Category::monitoring,
-     .position = 20,
      .summary = "Show the state, vote and free capacity of each host",
      .description = R"(
 A host is online, unreachable (no heartbeat), lost (its lease has expired),

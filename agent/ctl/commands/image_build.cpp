@@ -97,9 +97,8 @@ struct Build {
 };
 
 Build load_build(Context& context, const ImageBuildOptions& options) {
-  std::string error;
-  const auto text = read_text(options.file, context.in, manifests::text_max, error);
-  if (!text) throw Refusal{exit_failed, options.file + ": cannot be read: " + error};
+  const std::string text =
+      read_input(context, options.file, manifests::text_max, "cannot be read: ");
   const auto directory = std::filesystem::path(options.file).parent_path();
   std::size_t bytes = 0;
   const TreeReader read_tree = [&](const std::string& path, std::string& why) {
@@ -110,7 +109,7 @@ Build load_build(Context& context, const ImageBuildOptions& options) {
   const FileReader read_file = [&](const std::string& path, std::string& why) {
     return read_text(directory / path, context.in, manifests::text_max, why);
   };
-  RecipeRead read = read_recipe(*text, options.file, read_tree);
+  RecipeRead read = read_recipe(text, options.file, read_tree);
   Build build{std::move(read.recipe), {}};
   Recipe& recipe = build.recipe;
   for (manifests::Entry& entry : recipe.vm) {  // A manifest has absolute paths.
@@ -130,10 +129,7 @@ Build load_build(Context& context, const ImageBuildOptions& options) {
   }
   manifests::sort_and_truncate(read.diagnostics);
   LoadedManifests loaded{{}, {}, {}, {options.file}};
-  for (const manifests::Diagnostic& found : read.diagnostics) {
-    const bool warns = found.severity == manifests::Severity::warning;
-    (warns ? loaded.warnings : loaded.errors).push_back(to_string(found));
-  }
+  loaded.add(read.diagnostics);
   require_valid(context, loaded);
   return build;
 }
@@ -186,8 +182,6 @@ std::vector<Option> declare_image_build(ImageBuildOptions& options) {
 
 const Registration image_build_subcommand(
     {.name = "image build",
-     .category = Category::vms,
-     .position = 80,
      .summary = "Build an image from a recipe",
      .description = R"(
 Boots the base image in a temporary VM on this host, runs the recipe's scripts

@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cctype>
 #include <filesystem>
 
 #include "agent/ctl/images/image_job.hpp"
@@ -33,7 +32,7 @@ std::string shown_source(std::string source) {
 
 // Returns the checksum in lower case.
 std::string read_checksum(const std::string& option, std::string text, std::size_t digits) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  text = manifests::to_lowercase(text);
   if (text.empty() || (text.size() == digits && manifests::consists_of(text, "0123456789abcdef")))
     return text;
   throw Refusal{exit_usage, option + " must be " + std::to_string(digits) + " hexadecimal digits"};
@@ -114,8 +113,6 @@ const Registration image_group({.name = "image",
 
 const Registration image_import_subcommand(
     {.name = "image import",
-     .category = Category::vms,
-     .position = 70,
      .summary = "Add an image from a URL or a file",
      .description = R"(
 Fetches the image, verifies its checksum, unpacks it, and converts raw, VMDK,

@@ -12,8 +12,6 @@ int run_images(Context& context) {
 }
 
 const Registration images_subcommand({.name = "images",
-                                      .category = Category::monitoring,
-                                      .position = 70,
                                       .summary = "List the guest images on each host",
                                       .description = R"(
 Shows sizes, checksums and copies in progress. Cierzo copies an image to other

@@ -5,6 +5,7 @@
 
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/images/originals.hpp"
+#include "agent/ctl/output/format.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/print.hpp"
@@ -148,8 +149,7 @@ int run_import(Context& context, const ImportOptions& options) {
   }
   // A manifest of the same name would change that resource.
   const auto status = api_get<api::StatusView>(context, "/v1/status");
-  if (std::ranges::any_of(status.resources(),
-                          [&](const auto& row) { return row.name() == adoption.name; }))
+  if (find_named(status.resources(), adoption.name))
     throw Refusal{exit_failed, "a resource " + adoption.name + " already exists",
                   "choose another name with --name"};
   write_template(host, *original, adoption.template_file);
@@ -177,8 +177,6 @@ std::vector<Option> declare_import(ImportOptions& options) {
 }
 
 const Registration import_subcommand({.name = "import",
-                                      .category = Category::manifests,
-                                      .position = 90,
                                       .summary = "Print a manifest for an existing libvirt VM",
                                       .description = R"(
 Prints the manifest, writes its domain template, and says what applying it will

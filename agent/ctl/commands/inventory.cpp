@@ -77,9 +77,8 @@ bool is_image_build(const Context& context, const std::string& name) {
 }
 
 int run_inventory(Context& context, const InventoryOptions& options) {
-  const auto status = api_get<api::StatusView>(context, "/v1/status");
   // One host's view lacks VMs, and a play would skip them without a word.
-  if (status.local_view()) throw Refusal{exit_no_leader, "no leader: " + status.no_leader()};
+  const auto status = get_leader_status(context);
   InventoryGroups groups;
   manifests::Hash hosts;
   for (const api::ResourceRow& resource : status.resources()) {
@@ -111,8 +110,6 @@ std::vector<Option> declare_inventory(InventoryOptions& options) {
 }
 
 const Registration inventory_subcommand({.name = "inventory",
-                                         .category = Category::monitoring,
-                                         .position = 80,
                                          .summary = "Print a dynamic inventory for Ansible",
                                          .description = R"(
 Prints the VMs of the running resources as JSON, in the groups RESOURCE,

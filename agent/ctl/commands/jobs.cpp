@@ -11,7 +11,7 @@ struct JobOptions : WaitOptions {
 };
 
 std::string show_jobs(const api::JobsView& view) {
-  const auto cell = [](const std::string& text) { return Cell{text.empty() ? "-" : text}; };
+  const auto cell = [](const std::string& text) { return Cell{or_dash(text)}; };
   std::vector<Row> rows;
   for (const api::JobRow& job : view.jobs()) {
     const char* starter = job.id().empty() ? "reconciler" : "schedule";
@@ -22,8 +22,7 @@ std::string show_jobs(const api::JobsView& view) {
       rows.push_back({{describe_step(job)}});
   }
   if (rows.empty()) return "there are no jobs\n";
-  return table({{"JOB"}, {"KIND"}, {"SUBJECT"}, {"HOST"}, {"CREATED"}, {"STATE"}, {"BY"}}, rows,
-               false);
+  return table({{"JOB"}, {"KIND"}, {"SUBJECT"}, {"HOST"}, {"CREATED"}, {"STATE"}, {"BY"}}, rows);
 }
 
 std::string show_job(const api::JobRow& job) {
@@ -31,7 +30,7 @@ std::string show_job(const api::JobRow& job) {
   *view.add_jobs() = job;
   std::string text = show_jobs(view);
   if (job.state() == api::JobState::succeeded) text += job.message() + "\n";
-  for (const std::string& warning : job.warnings()) text += "warning: " + warning + "\n";
+  text += warning_lines(job.warnings());
   for (const std::string& error : job.errors()) text += error + "\n";
   if (!job.hint().empty()) text += job.hint() + "\n";
   return job.output().empty() ? text : text + "\n" + join(job.output(), "\n") + "\n";
@@ -67,8 +66,6 @@ std::vector<Option> declare_job_wait(JobOptions& options) {
 }
 
 const Registration jobs_subcommand({.name = "jobs",
-                                    .category = Category::monitoring,
-                                    .position = 80,
                                     .summary = "List the current and recent long operations",
                                     .description = R"(
 Shows each job with its user and its progress or error. Live migrations, replica
@@ -81,22 +78,16 @@ const Registration job_group({.name = "job",
                               .summary = "Show, wait for and cancel a job; `jobs` lists them"});
 
 const Registration job_show_subcommand({.name = "job show",
-                                        .category = Category::monitoring,
-                                        .position = 81,
                                         .summary = "Show a job and the end of its output",
                                         .examples = {"agentctl job show 3fa9c1d2"}},
                                        declare_job_id, run_job_show);
 
 const Registration job_wait_subcommand({.name = "job wait",
-                                        .category = Category::monitoring,
-                                        .position = 82,
                                         .summary = "Follow a job, and fail if it fails",
                                         .examples = {"agentctl job wait 3fa9c1d2"}},
                                        declare_job_wait, run_job_wait);
 
 const Registration job_cancel_subcommand({.name = "job cancel",
-                                          .category = Category::monitoring,
-                                          .position = 83,
                                           .summary = "Cancel a job, and wait until it has ended",
                                           .examples = {"agentctl job cancel 3fa9c1d2"}},
                                          declare_job_id, run_job_cancel);

@@ -14,7 +14,7 @@ struct KeygenOptions {
 
 int run_keygen(Context& context, const KeygenOptions& options) {
   const std::string file = options.file.empty() ? default_key_file : options.file;
-  const bool exists = path_exists(file);
+  const bool exists = is_path_taken(file);
   if (exists && !options.force) {
     throw Refusal{exit_failed,
                   file + " already exists and identifies this host; nothing was changed",
@@ -34,8 +34,7 @@ int run_keygen(Context& context, const KeygenOptions& options) {
   api::KeyView view;
   view.set_file(file);
   view.set_public_key(keys.public_key);
-  print(context, view, keys.public_key + "\n");
-  return exit_done;
+  return print_answer(context, view, keys.public_key + "\n");
 }
 
 std::vector<Option> declare_keygen(KeygenOptions& options) {
@@ -45,8 +44,6 @@ std::vector<Option> declare_keygen(KeygenOptions& options) {
 }
 
 const Registration keygen_subcommand({.name = "keygen",
-                                      .category = Category::cluster,
-                                      .position = 90,
                                       .summary = "Generate a host's key pair",
                                       .description = R"(
 Writes the secret key to a file with mode 0600 and prints the public key.

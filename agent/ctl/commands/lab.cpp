@@ -33,8 +33,7 @@ int run_lab_cards(Context& context, const CardsOptions& options) {
       options.format.empty() ? options.file.ends_with(".csv") : options.format == "csv";
   const std::string text = csv ? cards_csv(view) : cards_html(view);
   if (options.file.empty()) {
-    print(context, view, text);
-    return exit_done;
+    return print_answer(context, view, text);
   }
   write_private(options.file, text);
   context.err << "wrote " << counted(static_cast<std::size_t>(view.seats_size()), "card") << " to "
@@ -109,13 +108,9 @@ void await_reset(Context& context, const SeatResetOptions& options,
 
 int run_lab_reset(Context& context, const SeatResetOptions& options) {
   const std::string seats = manifests::join(options.seats, " ", quote_argument);
-  if (!options.yes && !context.interactive) {
-    throw Refusal{
-        exit_failed, "confirmation is required to replace disks, but there is no terminal",
-        "to confirm, run: " +
-            command_hint(context, "lab reset --yes " + quote_argument(options.name) + " " + seats)};
-  }
   if (!options.yes) {
+    require_terminal(context, " to replace disks",
+                     "lab reset --yes " + quote_argument(options.name) + " " + seats);
     require_confirmation(context,
                          "Restart " + seats + " on new disks? The old disks are retained.");
   }
@@ -127,8 +122,7 @@ int run_lab_reset(Context& context, const SeatResetOptions& options) {
   if (before.empty())
     context.messages() << "stored; the seats run on new disks once the lab is started\n";
   if (!options.no_wait && !before.empty()) await_reset(context, options, std::move(before));
-  print(context, answer, {});
-  return exit_done;
+  return print_answer(context, answer, "");
 }
 
 std::vector<Option> declare_lab_reset(SeatResetOptions& options) {
@@ -141,8 +135,6 @@ const Registration lab_group({.name = "lab", .summary = "Hand out and reset the 
 
 const Registration lab_cards_subcommand(
     {.name = "lab cards",
-     .category = Category::resources,
-     .position = 80,
      .summary = "Print the address, user and password of each seat",
      .description = R"(
 Writes cards to print and cut out, or CSV with one row for each VM.
@@ -153,8 +145,6 @@ Writes cards to print and cut out, or CSV with one row for each VM.
 
 const Registration lab_reset_subcommand(
     {.name = "lab reset",
-     .category = Category::resources,
-     .position = 81,
      .summary = "Give seats new disks, and keep their logins",
      .description = R"(
 Restarts the VMs of the seats on new disks. The old disks are retained, and

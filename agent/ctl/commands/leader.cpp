@@ -22,8 +22,7 @@ int run_leader_handover(Context& context, const std::string& host) {
     current =
         view != nullptr && !view->local_view() && view->has_leader() ? view->leader().name() : "";
     if (current == target) {
-      print(context, done, target + " is now the leader\n");
-      return exit_done;
+      return print_answer(context, done, target + " is now the leader\n");
     }
   } while (waiting.again());
   throw Refusal{exit_failed,
@@ -38,8 +37,6 @@ std::vector<Option> declare_leader_handover(std::string& host) {
 }
 
 const Registration leader_handover_subcommand({.name = "leader handover",
-                                               .category = Category::maintenance,
-                                               .position = 50,
                                                .summary = "Transfer leadership to another host",
                                                .description = R"(
 VMs are not affected.

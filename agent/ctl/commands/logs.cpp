@@ -23,9 +23,7 @@ void print_part(Context& context, const api::LogPart& part, std::string& last) {
   if (part.source() != last)
     text = (last.empty() ? "" : "\n") + ("==> " + part.source() + " <==\n");
   last = part.source();
-  if (context.output == Output::yaml) context.out << "---\n";
-  print(context, part, text + part.text() + (part.text().back() == '\n' ? "" : "\n"));
-  context.out.flush();
+  print_record(context, part, text + part.text() + (part.text().back() == '\n' ? "" : "\n"));
 }
 
 int run_logs(Context& context, const LogsOptions& options) {
@@ -69,8 +67,6 @@ std::vector<Option> declare_logs(LogsOptions& options) {
 
 const Registration logs_subcommand(
     {.name = "logs",
-     .category = Category::vms,
-     .position = 10,
      .summary = "Show a VM's console output and script logs",
      .description = R"(
 The console output needs no guest agent, so it also shows why a VM does not

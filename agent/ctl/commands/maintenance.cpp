@@ -34,8 +34,6 @@ std::vector<Option> declare_maintenance(MaintenanceOptions& options) {
 }
 
 const Registration maintenance_subcommand({.name = "maintenance",
-                                           .category = Category::maintenance,
-                                           .position = 40,
                                            .summary = "Turn maintenance mode on or off",
                                            .description = R"(
 Cierzo keeps monitoring, but does not start, stop, repair or fail over VMs

@@ -15,7 +15,7 @@ std::string show_outputs(const api::OutputsView& view) {
                     {output.key()},
                     {output.secret() ? "(secret)" : output.value()}});
   }
-  return table({{"INSTANCE"}, {"ROLE"}, {"KEY"}, {"VALUE"}}, rows, false);
+  return table({{"INSTANCE"}, {"ROLE"}, {"KEY"}, {"VALUE"}}, rows);
 }
 
 int run_outputs(Context& context, const std::string& name) {
@@ -23,20 +23,14 @@ int run_outputs(Context& context, const std::string& name) {
   return print_answer(context, answer, show_outputs);
 }
 
-std::vector<Option> declare_outputs(std::string& name) {
-  return {resource_argument(name).require()};
-}
-
 const Registration outputs_subcommand(
     {.name = "outputs",
-     .category = Category::monitoring,
-     .position = 60,
      .summary = "Show the values that the roles of a resource publish",
      .description = R"(
 Secret values are hidden.
 )",
      .examples = {"agentctl outputs myweb"}},
-    declare_outputs, run_outputs);
+    declare_resource_name, run_outputs);
 
 }  // namespace
 }  // namespace cierzo::ctl

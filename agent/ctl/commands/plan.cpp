@@ -32,8 +32,7 @@ int preview_loss(Context& context, const PlanOptions& options) {
   api::append(*request.mutable_hosts(), options.assume_lost);
   api::append(*request.mutable_hosts(), options.files);
   const auto view = api_post<api::LossView>(context, "/v1/plan/host-loss", request);
-  std::string text;
-  for (const std::string& warning : view.warnings()) text += "warning: " + warning + "\n";
+  std::string text = warning_lines(view.warnings());
   std::vector<Row> rows;
   for (const api::LossRow& row : view.instances()) {
     rows.push_back({{row.instance()}, {row.host()}, loss_effect_cell(row)});
@@ -45,8 +44,7 @@ int preview_loss(Context& context, const PlanOptions& options) {
   text += !view.survives() ? "service or data would be unavailable after the loss of " + lost + "\n"
           : rows.empty()   ? "no instance would be affected by the loss of " + lost + "\n"
                            : "every affected instance would run after the loss of " + lost + "\n";
-  print(context, view, text);
-  return exit_done;
+  return print_answer(context, view, text);
 }
 
 }  // namespace
@@ -90,8 +88,6 @@ std::vector<Option> declare_plan(PlanOptions& options) {
 }
 
 const Registration plan_subcommand({.name = "plan",
-                                    .category = Category::manifests,
-                                    .position = 20,
                                     .summary = "Show what apply would change",
                                     .description = R"(
 Prints the changes, their effect on VMs (`=>`) and the first actions. Without

@@ -31,8 +31,8 @@ int run_puppet_module(Context& context, const std::string& directory) {
   api::append(*view.mutable_resources(), generated.types);
   api::append(*view.mutable_warnings(), generated.warnings);
   print_warnings(context, view.warnings());
-  print(context, view, directory + ": Puppet types " + join(generated.types, ", ") + "\n");
-  return exit_done;
+  return print_answer(context, view,
+                      directory + ": Puppet types " + join(generated.types, ", ") + "\n");
 }
 
 std::vector<Option> declare_puppet_module(std::string& directory) {
@@ -42,8 +42,6 @@ std::vector<Option> declare_puppet_module(std::string& directory) {
 
 const Registration puppet_module_subcommand(
     {.name = "puppet-module",
-     .category = Category::manifests,
-     .position = 55,
      .summary = "Generate the Puppet module for the installed types",
      .description = R"(
 The package installs the module for the built-in types. Generate your own to add

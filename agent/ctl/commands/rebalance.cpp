@@ -52,8 +52,7 @@ int run_rebalance(Context& context, const RebalanceOptions& options) {
       options.timeout.count() == 0 ? options.timeout : options.timeout + leader_grace;
   const std::string result = JobFollower(context, view.job(), limit).await_success().message();
   view = ask_rebalance(context);
-  print(context, view, result + "; " + describe_remaining_moves(view));
-  return exit_done;
+  return print_answer(context, view, result + "; " + describe_remaining_moves(view));
 }
 
 std::vector<Option> declare_rebalance(RebalanceOptions& options) {
@@ -62,8 +61,6 @@ std::vector<Option> declare_rebalance(RebalanceOptions& options) {
 
 const Registration rebalance_subcommand(
     {.name = "rebalance",
-     .category = Category::maintenance,
-     .position = 30,
      .summary = "Move VMs to even out load and satisfy affinity rules",
      .description = R"(
 Moves one VM at a time, in the same way as `agentctl drain`, and fails if a VM

@@ -22,8 +22,6 @@ std::vector<Option> declare_retry(std::string& name) {
 }
 
 const Registration retry_subcommand({.name = "retry",
-                                     .category = Category::resources,
-                                     .position = 40,
                                      .summary = "Retry failed services now",
                                      .description = R"(
 Closes their circuit breakers and resets the backoff. The restart policy begins

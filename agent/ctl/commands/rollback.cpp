@@ -31,8 +31,6 @@ std::vector<Option> declare_rollback(RollbackOptions& options) {
 }
 
 const Registration rollback_subcommand({.name = "rollback",
-                                        .category = Category::resources,
-                                        .position = 60,
                                         .summary = "Return a resource to an earlier revision",
                                         .description = R"(
 Applies that revision with the current secrets. It does not roll back data, and

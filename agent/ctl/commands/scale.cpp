@@ -1,9 +1,12 @@
 // agentctl scale NAME ROLE=N...: changes the number of instances of a role. The number is stored
 // separately from the manifest.
-#include <charconv>
+#include <fmt/core.h>
+
 #include <optional>
 
+#include "agent/ctl/output/format.hpp"
 #include "agent/ctl/wait.hpp"
+#include "manifests/number.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -17,29 +20,23 @@ struct ScaleOptions : ResourceOptions {
 std::optional<std::pair<std::string, std::int32_t>> parse_count(const std::string& text) {
   const std::size_t equals = text.find('=');
   if (equals == std::string::npos || equals == 0) return std::nullopt;
-  std::int32_t number = 0;
-  const char* const begin = text.data() + equals + 1;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(begin, end, number);
-  if (error != std::errc{} || stop != end || number < 0) return std::nullopt;
-  return std::pair{text.substr(0, equals), number};
+  const auto number = manifests::parse_number<std::int32_t>(text.substr(equals + 1));
+  if (!number || *number < 0) return std::nullopt;
+  return std::pair{text.substr(0, equals), *number};
 }
 
 // Returns "server: 4 -> 2" for each role that is scaled in.
 std::string describe_scale_in(const api::StatusView& status, const std::string& name,
                               const api::ScaleRequest& request) {
-  std::string text;
-  for (const api::ResourceRow& resource : status.resources()) {
-    for (const api::ScaleRow& role : resource.scale()) {
-      const auto wanted = request.roles().find(role.role());
-      const bool less = resource.name() == name && wanted != request.roles().end() &&
-                        wanted->second < role.desired();
-      if (!less) continue;
-      text += (text.empty() ? "" : ", ") + role.role() + ": " + std::to_string(role.desired()) +
-              " -> " + std::to_string(wanted->second);
-    }
+  const api::ResourceRow* resource = find_named(status.resources(), name);
+  if (!resource) return {};
+  std::vector<std::string> parts;
+  for (const api::ScaleRow& role : resource->scale()) {
+    const auto wanted = request.roles().find(role.role());
+    if (wanted == request.roles().end() || wanted->second >= role.desired()) continue;
+    parts.push_back(fmt::format("{}: {} -> {}", role.role(), role.desired(), wanted->second));
   }
-  return text;
+  return join(parts, ", ");
 }
 
 int run_scale(Context& context, const ScaleOptions& options) {
@@ -77,8 +74,6 @@ std::vector<Option> declare_scale(ScaleOptions& options) {
 }
 
 const Registration scale_subcommand({.name = "scale",
-                                     .category = Category::resources,
-                                     .position = 30,
                                      .summary = "Change the number of instances of a role",
                                      .description = R"(
 The maximum is the number of addresses of the role. Surplus VMs are drained and

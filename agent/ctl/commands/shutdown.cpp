@@ -51,22 +51,8 @@ Refusal shutdown_timed_out(const api::HostShutdownView& view) {
   return refusal;
 }
 
-// A shutdown has one chance, and the agent may be starting or have no leader yet. The request
-// must be idempotent.
-template <class Answer>
-Answer ask_until_answered(Context& context, const std::string& method, const std::string& path,
-                          const std::string& body = {}) {
-  Waiting waiting(context, no_leader_timeout);
-  std::variant<Answer, Refusal> answer;
-  do {
-    answer = waiting.ask<Answer>(method, path, body);
-    const auto* refusal = std::get_if<Refusal>(&answer);
-    if (refusal == nullptr) break;
-    if (refusal->exit != exit_no_leader && refusal->exit != exit_unreachable) break;
-    waiting.report_problem(refusal->message + "; waiting");
-  } while (waiting.again());
-  return value_or_throw(std::move(answer));
-}
+// A shutdown has one chance, and the agent may be starting or have no leader yet.
+const std::set<int> agent_not_ready = {exit_no_leader, exit_unreachable};
 
 // True for the last host after a cluster shutdown: it has no leader, and nothing to hand over.
 bool is_idle_without_leader(Waiting& waiting) {
@@ -79,7 +65,8 @@ bool is_idle_without_leader(Waiting& waiting) {
 }
 
 int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
-  const auto self = ask_until_answered<api::LocalHostView>(context, "GET", "/v1/host");
+  const auto self = ask_with_retries<api::LocalHostView>(context, no_leader_timeout,
+                                                         agent_not_ready, "GET", "/v1/host");
   const Duration migrate_for = options.migrate_for == configured_time
                                    ? from_seconds(self.shutdown_migration_seconds())
                                    : options.migrate_for;
@@ -110,8 +97,7 @@ int run_host_shutdown(Context& context, const HostShutdownOptions& options) {
     if (report_shutdown_progress(waiting, view, known) || migrates)
       progressed = std::max(progressed, answered);
     if (view.done()) {
-      print(context, view, view.host() + " runs no VMs, and can be powered off\n");
-      return exit_done;
+      return print_answer(context, view, view.host() + " runs no VMs, and can be powered off\n");
     }
     // The next round repeats it, so its failure does not matter.
     if (!may_migrate) (void)waiting.ask<api::ApplyAnswer>("POST", "/v1/host/cancel-migrations");
@@ -130,8 +116,6 @@ std::vector<Option> declare_host_shutdown(HostShutdownOptions& options) {
 
 const Registration host_shutdown_subcommand(
     {.name = "host shutdown",
-     .category = Category::maintenance,
-     .position = 44,
      .summary = "Hand over this host's VMs before it is powered off",
      .description = R"(
 systemd runs this by itself on `poweroff` and `reboot`. The VMs are
@@ -151,8 +135,9 @@ struct ClusterShutdownOptions : WaitOptions {
 int run_cluster_shutdown(Context& context, const ClusterShutdownOptions& options) {
   api::ClusterShutdownRequest request;
   request.set_cancel(options.cancel);
-  const auto accepted = ask_until_answered<api::ApplyAnswer>(
-      context, "POST", "/v1/cluster/shutdown", api::to_request_json(request));
+  const auto accepted =
+      ask_with_retries<api::ApplyAnswer>(context, no_leader_timeout, agent_not_ready, "POST",
+                                         "/v1/cluster/shutdown", api::to_request_json(request));
   if (options.cancel && accepted.changes().empty())
     context.messages() << "no resource is stopped by a cluster shutdown\n";
   Goals goals;
@@ -168,8 +153,6 @@ std::vector<Option> declare_cluster_shutdown(ClusterShutdownOptions& options) {
 
 const Registration cluster_shutdown_subcommand(
     {.name = "cluster shutdown",
-     .category = Category::maintenance,
-     .position = 46,
      .summary = "Stop all resources before the hosts are powered off",
      .description = R"(
 Stops every resource, dependent roles first, and migrates nothing. It also works

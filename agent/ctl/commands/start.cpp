@@ -9,8 +9,6 @@ int run_start(Context& context, const ResourceOptions& options) {
 }
 
 const Registration start_subcommand({.name = "start",
-                                     .category = Category::resources,
-                                     .position = 10,
                                      .summary = "Start a stopped resource",
                                      .description = R"(
 The VMs start on their existing disks.

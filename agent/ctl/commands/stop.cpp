@@ -9,8 +9,6 @@ int run_stop(Context& context, const ResourceOptions& options) {
 }
 
 const Registration stop_subcommand({.name = "stop",
-                                    .category = Category::resources,
-                                    .position = 20,
                                     .summary = "Stop a resource",
                                     .description = R"(
 Shuts down the VMs, dependent roles first. Their disks are kept.

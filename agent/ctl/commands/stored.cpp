@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/output/format.hpp"
 #include "resources/desired/stateful_changes.hpp"
 #include "resources/schema/type_parser.hpp"
 
@@ -40,16 +41,12 @@ Option keep_disks_option(bool& keep_disks) {
 
 std::map<std::string, std::string> require_disks_kept(const Context& context,
                                                       const Declarations& request) {
-  const auto status = api_get<api::StatusView>(context, "/v1/status");
-  if (status.local_view()) throw Refusal{exit_no_leader, "no leader: " + status.no_leader()};
+  const auto status = get_leader_status(context);
   std::vector<std::string> errors;
   std::map<std::string, std::string> revisions;
   for (const Resource& declared : request.resources) {
     revisions[declared.name.value] = "";
-    const auto is_declared = [&](const api::ResourceRow& row) {
-      return row.name() == declared.name.value;
-    };
-    if (std::ranges::none_of(status.resources(), is_declared)) {
+    if (!find_named(status.resources(), declared.name.value)) {
       // A recovered cluster can have disks of a resource that its catalog lacks. (rule 22)
       if (declared.ensure != Ensure::absent) continue;
       errors.push_back(declared.type + "." + declared.name.value +

@@ -40,18 +40,17 @@ int run_token_list(Context& context) {
                                                : token.expires()},
                     {token.created_by()}});
   }
-  print(context, view,
-        rows.empty() ? "there are no tokens; create one with: agentctl token create NAME\n"
-                     : table({{"NAME"}, {"ROLE"}, {"RESOURCES"}, {"EXPIRES"}, {"CREATED BY"}}, rows,
-                             context.color));
-  return exit_done;
+  return print_answer(context, view,
+                      rows.empty()
+                          ? "there are no tokens; create one with: agentctl token create NAME\n"
+                          : table({{"NAME"}, {"ROLE"}, {"RESOURCES"}, {"EXPIRES"}, {"CREATED BY"}},
+                                  rows, context.color));
 }
 
 int run_token_revoke(Context& context, const TokenOptions& options) {
   const auto answer = value_or_throw(ask_view<api::ApplyAnswer>(
       context, "DELETE", "/v1/tokens/" + encode_path_segment(options.name)));
-  print(context, answer, "token " + options.name + " is revoked\n");
-  return exit_done;
+  return print_answer(context, answer, "token " + options.name + " is revoked\n");
 }
 
 std::vector<Option> declare_token_name(TokenOptions& options) {
@@ -73,8 +72,6 @@ const Registration token_group({.name = "token", .summary = "Create, list or rev
 
 const Registration token_create_subcommand(
     {.name = "token create",
-     .category = Category::cluster,
-     .position = 100,
      .summary = "Create a token for the HTTP API",
      .description = R"(
 Prints the secret once. The cluster stores only its hash. The token is valid on
@@ -85,15 +82,11 @@ every host. An admin's token is equivalent to root on all of them.
     declare_token_create, run_token_create);
 
 const Registration token_list_subcommand({.name = "token list",
-                                          .category = Category::cluster,
-                                          .position = 110,
                                           .summary = "List the tokens of the HTTP API",
                                           .examples = {"agentctl token list"}},
                                          run_token_list);
 
 const Registration token_revoke_subcommand({.name = "token revoke",
-                                            .category = Category::cluster,
-                                            .position = 120,
                                             .summary = "Revoke a token of the HTTP API",
                                             .examples = {"agentctl token revoke ci"}},
                                            declare_token_name, run_token_revoke);

@@ -22,7 +22,7 @@ std::string show_types(const api::TypesView& view) {
       rows.push_back({{"attributes: " + join(type.attributes(), ", ")}});
     }
   }
-  return table({{"TYPE"}, {"SUMMARY"}}, rows, false);
+  return table({{"TYPE"}, {"SUMMARY"}}, rows);
 }
 
 int run_types(Context& context) {
@@ -36,8 +36,6 @@ int run_types(Context& context) {
 }
 
 const Registration types_subcommand({.name = "types",
-                                     .category = Category::manifests,
-                                     .position = 50,
                                      .summary = "List the resource types",
                                      .description = R"(
 Shows the roles and attributes of each type. Without an agent it lists the types

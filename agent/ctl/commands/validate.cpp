@@ -34,8 +34,6 @@ std::vector<Option> declare_validate(std::vector<std::string>& files) {
 }
 
 const Registration validate_subcommand({.name = "validate",
-                                        .category = Category::manifests,
-                                        .position = 30,
                                         .summary = "Check manifests for errors",
                                         .description = R"(
 Reports all errors at once. It needs no agent.

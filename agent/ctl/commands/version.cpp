@@ -18,13 +18,10 @@ int run_version(Context& context) {
   } else {
     text += std::get<Refusal>(answer).message + "\n";
   }
-  print(context, view, text);
-  return exit_done;
+  return print_answer(context, view, text);
 }
 
 const Registration version_subcommand({.name = "version",
-                                       .category = Category::other,
-                                       .position = 10,
                                        .summary = "Show the versions of agentctl and the agent",
                                        .examples = {"agentctl version"}},
                                       run_version);

@@ -4,11 +4,11 @@
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
-#include <iterator>
 #include <sstream>
 
 #include "resources/common/text.hpp"
 #include "resources/guest/exec.hpp"
+#include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 
 namespace cierzo::ctl {
@@ -189,8 +189,7 @@ PackedFiles pack_files(const fs::path& source) {
       (source.has_filename() ? source : source.parent_path()).filename().string();
   run_tar({"-czf", archive.string(), "-C", real.parent_path().string(), "./" + member});
   if (fs::file_size(archive) > transfer_bytes_max) throw too_large(source.string());
-  std::ifstream in(archive, std::ios::binary);
-  return {name == ".." ? member : name, member, {std::istreambuf_iterator<char>(in), {}}};
+  return {name == ".." ? member : name, member, file_text(archive)};
 }
 
 Uploaded upload(const Context& context, const GuestTarget& target, const PackedFiles& files,

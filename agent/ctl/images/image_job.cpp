@@ -43,8 +43,7 @@ int run_image_job(Context& context, const std::string& kind, const api::ImageJob
   bool is_open = upload_text(job, api::to_request_json(input));
   for (const UniqueFd& file : files) is_open = is_open && upload_file(job, file);
   const api::JobRow& ended = job.await_success();
-  print(context, ended.image(), request.image() + ": " + ended.message() + "\n");
-  return exit_done;
+  return print_answer(context, ended.image(), request.image() + ": " + ended.message() + "\n");
 }
 
 }  // namespace cierzo::ctl

@@ -29,11 +29,7 @@ std::string link_states(const api::HostRow& host) {
   std::vector<std::string> parts;
   for (const api::LinkRow& link : host.links())
     parts.push_back(std::to_string(link.number()) + " " + api::word(link.state()));
-  return parts.empty() ? "-" : join(parts, ", ");
-}
-
-std::string warning_lines(const google::protobuf::RepeatedPtrField<std::string>& warnings) {
-  return join(warnings, "", [](const std::string& text) { return "warning: " + text + "\n"; });
+  return or_dash(join(parts, ", "));
 }
 
 // Shows each resource with its changes and their effects on VMs. Only a plan shows the disks of an
@@ -74,6 +70,12 @@ std::string blocked_lines(const api::PlanView& view) {
 }
 
 }  // namespace
+
+std::string size_text(double bytes) { return format_bytes(api::to_integer(bytes)); }
+
+std::string warning_lines(const google::protobuf::RepeatedPtrField<std::string>& warnings) {
+  return join(warnings, "", [](const std::string& text) { return "warning: " + text + "\n"; });
+}
 
 std::string double_quoted(const std::string& text) {
   return (std::ostringstream() << std::quoted(text)).str();
@@ -162,6 +164,10 @@ bool is_unhealthy(const api::InstanceRow& instance) {
          instance.health() == api::InstanceHealth::flapping;
 }
 
+bool is_serving(const api::InstanceRow& instance) {
+  return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
+}
+
 bool changes_nothing(const Changes& changes) {
   return std::ranges::all_of(changes, [](const api::ChangeRow& row) {
     return row.change() == api::ChangeKind::unchanged;
@@ -199,7 +205,7 @@ std::string show_hosts(const api::StatusView& view, bool color) {
                                        : gib(host.disk_free_bytes() / 1024) + " of " +
                                              gib(host.disk_total_bytes() / 1024)}});
     if (has_links) rows.back().push_back({link_states(host)});
-    if (versions.size() > 1) rows.back().push_back({host.version().empty() ? "-" : host.version()});
+    if (versions.size() > 1) rows.back().push_back({or_dash(host.version())});
     if (!host.reason().empty()) rows.push_back({{host.reason()}});
   }
   return banner(view) + (view.has_leader() ? "" : leader_line(view)) + table(headers, rows, color);
@@ -264,11 +270,11 @@ std::string show_images(const api::ImagesView& view) {
   for (const api::ImageRow& image : view.images()) {
     rows.push_back({{image.image()},
                     {image.host()},
-                    {image.bytes() == 0 ? "-" : format_bytes(api::to_integer(image.bytes()))},
+                    {image.bytes() == 0 ? "-" : size_text(image.bytes())},
                     {image.sha256().empty() ? "-" : image.sha256().substr(0, 16)}});
     if (!image.reason().empty()) rows.push_back({{image.reason()}});
   }
-  return table({{"IMAGE"}, {"HOST"}, {"SIZE"}, {"SHA256"}}, rows, false);
+  return table({{"IMAGE"}, {"HOST"}, {"SIZE"}, {"SHA256"}}, rows);
 }
 
 std::string show_event(const api::EventRow& event) {
@@ -286,10 +292,8 @@ std::string show_replicated(const api::DisksView& view) {
   std::map<std::string, std::vector<Row>> by_instance;
   for (const api::ReplicationRow& disk : view.replicated()) {
     auto& rows = by_instance[disk.instance()];
-    rows.push_back({{disk.instance()},
-                    {disk.primary()},
-                    {disk.replica().empty() ? "-" : disk.replica()},
-                    replication_cell(disk)});
+    rows.push_back(
+        {{disk.instance()}, {disk.primary()}, {or_dash(disk.replica())}, replication_cell(disk)});
     if (disk.state() == api::SyncState::degraded && !disk.reason().empty()) {
       rows.push_back({{disk.reason()}});
     }
@@ -302,12 +306,12 @@ std::string show_replicated(const api::DisksView& view) {
       continue;
     }
     rows.push_back({{api::word(replica.state()) + " replica on " + replica.host() + " (" +
-                     format_bytes(api::to_integer(replica.bytes())) + ")"}});
+                     size_text(replica.bytes()) + ")"}});
   }
   std::vector<Row> rows;
   for (const auto& [name, own] : by_instance) rows.insert(rows.end(), own.begin(), own.end());
   if (rows.empty()) return {};
-  return table({{"INSTANCE"}, {"PRIMARY"}, {"REPLICA"}, {"STATE"}}, rows, false) + "\n";
+  return table({{"INSTANCE"}, {"PRIMARY"}, {"REPLICA"}, {"STATE"}}, rows) + "\n";
 }
 
 }  // namespace
@@ -320,7 +324,7 @@ std::string show_disks(const api::DisksView& view) {
     rows.push_back({{disk.instance()},
                     {disk.id()},
                     {disk.host()},
-                    {format_bytes(api::to_integer(disk.bytes()))},
+                    {size_text(disk.bytes())},
                     {disk.stateful() ? "yes" : "no"},
                     {disk.retained_at()},
                     {disk.expires_at()}});
@@ -328,7 +332,7 @@ std::string show_disks(const api::DisksView& view) {
   }
   return replicated +
          table({{"INSTANCE"}, {"ID"}, {"HOST"}, {"SIZE"}, {"STATEFUL"}, {"RETAINED"}, {"EXPIRES"}},
-               rows, false);
+               rows);
 }
 
 bool is_on_host(const api::EvacuationRow& row) {

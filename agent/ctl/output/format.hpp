@@ -6,6 +6,7 @@
 #include "agent/ctl/output/table.hpp"
 #include "agent/proto/api.pb.h"
 #include "manifests/join.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo::ctl {
@@ -53,6 +54,9 @@ struct Style {
 // Returns true if the health checks of the instance are failing or flapping.
 [[nodiscard]] bool is_unhealthy(const api::InstanceRow& instance);
 
+// True when the instance runs and is not unhealthy.
+[[nodiscard]] bool is_serving(const api::InstanceRow& instance);
+
 using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
 [[nodiscard]] bool changes_nothing(const Changes& changes);
 
@@ -60,6 +64,23 @@ using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
 [[nodiscard]] bool is_on_host(const api::EvacuationRow& row);
 // Returns how an instance leaves a drained host, as a phrase without a newline: "will leave: ...".
 [[nodiscard]] std::string describe_evacuation(const api::EvacuationRow& row);
+
+// Returns the first row with this name, or null.
+template <class Message>
+[[nodiscard]] const Message* find_named(const google::protobuf::RepeatedPtrField<Message>& rows,
+                                        const std::string& name) {
+  return find_by(rows, &Message::name, name);
+}
+
+// Returns `text`, or "-" if it is empty.
+[[nodiscard]] inline std::string or_dash(const std::string& text) {
+  return text.empty() ? "-" : text;
+}
+// Formats a size that the API holds in a `double`.
+[[nodiscard]] std::string size_text(double bytes);
+// Returns a line that starts with "warning: " for each text.
+[[nodiscard]] std::string warning_lines(
+    const google::protobuf::RepeatedPtrField<std::string>& warnings);
 
 // Puts text in double quotes, with the escapes that both YAML and DOT need.
 [[nodiscard]] std::string double_quoted(const std::string& text);

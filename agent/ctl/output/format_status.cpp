@@ -83,8 +83,7 @@ std::string show_problems(const std::vector<Problem>& found, const Style& style)
 }
 
 bool is_healthy(const api::InstanceRow& instance) {
-  return instance.state() == api::InstanceState::running && !is_unhealthy(instance) &&
-         instance.reason().empty() &&
+  return is_serving(instance) && instance.reason().empty() &&
          (!instance.has_replication() || instance.replication().state() == api::SyncState::in_sync);
 }
 
@@ -151,7 +150,7 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
     rows.push_back({{instance.name()},
                     {join(instance.roles(), ",")},
                     {instance.address()},
-                    {instance.host().empty() ? "-" : instance.host()},
+                    {or_dash(instance.host())},
                     state_cell(instance.state()),
                     health_cell(instance)});
     if (with_disks) {
@@ -202,13 +201,12 @@ std::string show_clouds(const api::CloudsView& view) {
     Row& row = rows.emplace_back(Row{{cloud.name()}});
     for (const auto& setting : shown)
       row.push_back({join(api::get_texts(cloud, setting.key), ",")});
-    row.insert(row.end(), {{cloud.gateway().empty() ? "-" : cloud.gateway()},
+    row.insert(row.end(), {{or_dash(cloud.gateway())},
                            {std::to_string(cloud.instances())},
                            {fmt::format("{:.2f}", cloud.instance_hours())}});
     if (!cloud.problem().empty()) rows.push_back({{cloud.problem()}});
   }
-  return table(heading, rows, false) + "instances of this cluster have the tag " + view.tag() +
-         "\n";
+  return table(heading, rows) + "instances of this cluster have the tag " + view.tag() + "\n";
 }
 
 std::string banner(const api::StatusView& view) {

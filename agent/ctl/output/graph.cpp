@@ -13,8 +13,7 @@ std::vector<const api::InstanceRow*> instances_in_role(const api::DescribeView& 
   std::vector<const api::InstanceRow*> found;
   for (const api::ResourceRow& resource : view.resources()) {
     for (const api::InstanceRow& one : resource.instances()) {
-      const bool has = std::ranges::find(one.roles(), role) != one.roles().end();
-      if (has) found.push_back(&one);
+      if (std::ranges::count(one.roles(), role) > 0) found.push_back(&one);
     }
   }
   return found;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
 #include <utility>
 
 #include "agent/ctl/output/format.hpp"
@@ -14,10 +15,11 @@ namespace {
 constexpr std::size_t named_max = 5;         // Names in a problem that affects many objects.
 constexpr std::size_t listed_hosts_max = 3;  // More hosts in one state form a single problem.
 
-std::string abbreviated_list(const std::vector<std::string>& names) {
-  if (names.size() <= named_max) return join(names, ", ");
-  const std::vector<std::string> first(names.begin(), names.begin() + named_max);
-  return join(first, ", ") + " and " + std::to_string(names.size() - named_max) + " more";
+template <class Element, class ToText = std::identity>
+std::string abbreviated_list(const std::vector<Element>& all, ToText name = {}) {
+  if (all.size() <= named_max) return join(all, ", ", name);
+  return join(std::span(all).first(named_max), ", ", name) + " and " +
+         std::to_string(all.size() - named_max) + " more";
 }
 
 std::string host_advice(const api::HostRow& host) {
@@ -49,17 +51,14 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
   }
   for (const auto& [state, hosts] : offline) {
     if (hosts.size() > listed_hosts_max) {
-      std::vector<std::string> names;
-      for (const api::HostRow* host : hosts) names.push_back(host->name());
-      found.push_back(
-          {counted(hosts.size(), "host") + " are " + state + ": " + abbreviated_list(names),
-           "see: agentctl hosts"});
+      found.push_back({counted(hosts.size(), "host") + " are " + state + ": " +
+                           abbreviated_list(hosts, &api::HostRow::name),
+                       "see: agentctl hosts"});
       continue;
     }
     for (const api::HostRow* host : hosts) {
       found.push_back(
-          {host->name() + " is " + state + (host->reason().empty() ? "" : ": ") + host->reason(),
-           host_advice(*host)});
+          {host->name() + " is " + state + prefixed(": ", host->reason()), host_advice(*host)});
     }
   }
 }
@@ -96,16 +95,15 @@ std::string placement_advice(const std::string& reason_code) {
 Problem instance_problem(const std::string& resource,
                          const std::vector<const api::InstanceRow*>& instances) {
   const api::InstanceRow& first = *instances.front();
-  const std::string reason = first.reason().empty() ? "" : ": " + first.reason();
+  const std::string reason = prefixed(": ", first.reason());
   Problem problem;
   if (instances.size() == 1) {
     problem.text =
         first.name() + state_phrase(first, false) + prefixed(" on ", first.host()) + reason;
   } else {
-    std::vector<std::string> names;
-    for (const api::InstanceRow* one : instances) names.push_back(one->name());
     problem.text = counted(instances.size(), "instance") + " of " + resource +
-                   state_phrase(first, true) + reason + " (" + abbreviated_list(names) + ")";
+                   state_phrase(first, true) + reason + " (" +
+                   abbreviated_list(instances, &api::InstanceRow::name) + ")";
   }
   if (first.reason_has_advice() || first.state() == api::InstanceState::unknown) return problem;
   problem.hint = parse_reason_code(first.reason_code()) == ReasonCode::insufficient_capacity

@@ -20,10 +20,6 @@ bool has_reached(const api::ResourceRow& resource, Ensure goal) {
              (goal == Ensure::running ? api::ResourceState::running : api::ResourceState::stopped);
 }
 
-bool is_serving(const api::InstanceRow& instance) {
-  return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
-}
-
 // True when nothing is left to wait for but replicas that cannot be made.
 bool lacks_only_replicas(const api::ResourceRow& resource) {
   const auto is_blocked = [](const api::InstanceRow& one) { return one.replication().blocked(); };
@@ -115,14 +111,11 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
 
 std::vector<std::string> Progress::update(const api::StatusView& status, Duration elapsed) {
   std::vector<std::string> lines;
-  std::map<std::string, const api::ResourceRow*> rows;
-  for (const api::ResourceRow& resource : status.resources()) rows[resource.name()] = &resource;
   open_.clear();
   done_ = total_ = 0;
   for (const auto& [name, goal] : goals_) {
-    const auto row = rows.find(name);
-    if (row != rows.end()) {
-      update_resource(*row->second, elapsed, lines);
+    if (const api::ResourceRow* row = find_named(status.resources(), name)) {
+      update_resource(*row, elapsed, lines);
     } else if (goal == Ensure::running) {  // A missing resource counts as stopped and as deleted.
       open_[name] = {"not in the catalog"};
     }

@@ -1,25 +1,13 @@
 #include "agent/ctl/output/table.hpp"
 
 #include <algorithm>
+#include <array>
 
 namespace cierzo::ctl {
 namespace {
 
-std::string_view escape_sequence(Paint paint) {
-  switch (paint) {
-    case Paint::plain:
-      break;
-    case Paint::good:
-      return "\x1b[32m";
-    case Paint::busy:
-      return "\x1b[33m";
-    case Paint::bad:
-      return "\x1b[31m";
-    case Paint::faint:
-      return "\x1b[2m";
-  }
-  return "";
-}
+// In the order of Paint.
+constexpr std::array escape_sequences = {"", "\x1b[32m", "\x1b[33m", "\x1b[31m", "\x1b[2m"};
 
 std::string format_row(const Row& row, const std::vector<std::size_t>& widths, bool color) {
   if (row.size() == 1 && widths.size() > 1) return "  " + colorize(row[0], color) + "\n";
@@ -60,7 +48,7 @@ std::size_t table_width(const Row& headers, const std::vector<Row>& rows) {
 }
 
 std::string colorize(const Cell& cell, bool color) {
-  const std::string_view begin = escape_sequence(cell.paint);
+  const std::string_view begin = escape_sequences.at(static_cast<std::size_t>(cell.paint));
   if (!color || begin.empty() || cell.text.empty()) return cell.text;
   return std::string(begin) + cell.text + "\x1b[0m";
 }

@@ -25,7 +25,8 @@ using Row = std::vector<Cell>;
 [[nodiscard]] std::size_t table_width(const Row& headers, const std::vector<Row>& rows);
 
 // With `color`, cells are colored with ANSI escape sequences.
-[[nodiscard]] std::string table(const Row& headers, const std::vector<Row>& rows, bool color);
+[[nodiscard]] std::string table(const Row& headers, const std::vector<Row>& rows,
+                                bool color = false);
 
 [[nodiscard]] std::string colorize(const Cell& cell, bool color);
 

@@ -14,8 +14,7 @@ constexpr std::size_t bar_characters = 26;
 constexpr std::size_t transitions_shown_max = 8;  // Further VMs are only counted.
 
 bool is_converged(const api::InstanceRow& one, const api::ResourceRow& resource) {
-  if (resource.ensure() != api::DesiredState::running) return is_down(one);
-  return one.state() == api::InstanceState::running && !is_unhealthy(one);
+  return resource.ensure() == api::DesiredState::running ? is_serving(one) : is_down(one);
 }
 
 bool is_in_transition(const api::InstanceRow& one) {

@@ -248,6 +248,7 @@ TEST(Documents, TheReferenceHasEverySubcommandAndOption) {
     const std::size_t start = page.find("\n### " + name + "\n");
     ASSERT_NE(start, page.npos) << name;
     const std::string section = page.substr(start, page.find("\n##", start + 1) - start);
+    EXPECT_EQ(std::ranges::count(category_of(name).names, name), 1) << name << " has no category";
     EXPECT_FALSE(subcommand->info.summary.empty()) << name;
     EXPECT_FALSE(subcommand->info.examples.empty()) << name;
     for (const Option& option : subcommand->options) {
