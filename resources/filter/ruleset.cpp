@@ -80,8 +80,7 @@ constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
 // may shut its port down when it receives STP. Frames for such link-local groups skip `prerouting`
 // and pass only `input`.
 constexpr std::string_view table_rules = R"(table bridge {table}
-delete table bridge {table}
-table bridge {table} {{
+{clear}table bridge {table} {{
 {counters}  chain rejected {{
 {count}    drop
   }}
@@ -257,6 +256,26 @@ std::string replica_rules(const FilterInput& input) {
   return rules;
 }
 
+// Returns the commands that empty the bridge table. A counter that is deleted takes with it the
+// packets that were dropped since it was last read, so those of the remaining VMs are kept.
+// Each deletion follows an `add`, so that it cannot fail.
+std::string clear_table(const FilterInput& input, const std::optional<FilterInput>& loaded) {
+  if (!loaded) return fmt::format("delete table bridge {}\n", filter_table);
+  std::string commands = fmt::format("flush table bridge {}\n", filter_table);
+  for (const auto& [instance, filter] : loaded->vms) {
+    const auto next = input.vms.find(instance);
+    if (next == input.vms.end())
+      commands += fmt::format("add counter bridge {0} {1}\ndelete counter bridge {0} {1}\n",
+                              filter_table, drop_counter_name(instance));
+    if (!filter || (next != input.vms.end() && next->second == filter)) continue;
+    for (const char* chain : {"from", "to", "source", "target"}) {
+      commands += fmt::format("add chain bridge {0} {1}_{2}\ndelete chain bridge {0} {1}_{2}\n",
+                              filter_table, chain, tap_name(instance, 0, filter->isolates()));
+    }
+  }
+  return commands;
+}
+
 }  // namespace
 
 std::string tap_name(const InstanceName& instance, int number, bool is_seat) {
@@ -271,7 +290,7 @@ bool is_filtered_tap(std::string_view name) {
 
 std::string drop_counter_name(const InstanceName& instance) { return "vm_" + hash_of(instance); }
 
-std::string filter_ruleset(const FilterInput& input) {
+std::string filter_ruleset(const FilterInput& input, const std::optional<FilterInput>& loaded) {
   std::string counters, count, limits, trusted, ports, to;
   std::vector<std::string> verdicts;
   for (const auto& [instance, filter] : input.vms) {
@@ -298,7 +317,8 @@ std::string filter_ruleset(const FilterInput& input) {
     hosts.add(host.configured);
     hosts.add(host.reported);
   }
-  return fmt::format(table_rules, fmt::arg("table", filter_table), fmt::arg("counters", counters),
+  return fmt::format(table_rules, fmt::arg("table", filter_table),
+                     fmt::arg("clear", clear_table(input, loaded)), fmt::arg("counters", counters),
                      fmt::arg("count", count), fmt::arg("limits", limits),
                      fmt::arg("trusted", trusted), fmt::arg("ports", ports), fmt::arg("from", from),
                      fmt::arg("to", to), fmt::arg("macs", elements(hosts.macs)),

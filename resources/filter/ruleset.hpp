@@ -36,7 +36,9 @@ struct FilterInput {
 };
 
 // Returns the input for `nft -f`, which replaces both tables in one transaction. A malformed
-// address is left out. If it is a VM's own, that VM is cut off.
-[[nodiscard]] std::string filter_ruleset(const FilterInput& input);
+// address is left out. If it is a VM's own, that VM is cut off. If the kernel still has the rules
+// of `loaded`, the counters of the VMs that remain go on counting; otherwise all begin at zero.
+[[nodiscard]] std::string filter_ruleset(const FilterInput& input,
+                                         const std::optional<FilterInput>& loaded = {});
 
 }  // namespace cierzo

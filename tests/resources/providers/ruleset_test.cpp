@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include "resources/os/subprocess.hpp"
 
 namespace cierzo {
@@ -31,6 +32,42 @@ TEST(Ruleset, IsAcceptedByTheKernel) {
                     std::chrono::seconds(30), filter_ruleset(input));
     EXPECT_TRUE(result.ok) << result.output;
   }
+}
+
+// Returns what nft lists after it has loaded each of the texts in turn.
+std::string listing_after(const std::vector<std::string>& texts) {
+  std::vector<std::string> command = {
+      "unshare",
+      "--map-root-user",
+      "--net",
+      "sh",
+      "-ec",
+      R"(for text; do echo "$text" | /usr/sbin/nft -f -; done; /usr/sbin/nft list ruleset)",
+      "sh"};
+  command.insert(command.end(), texts.begin(), texts.end());
+  const ProgramResult result = run_program(command, std::chrono::seconds(30));
+  EXPECT_TRUE(result.ok) << result.output;
+  return result.output;
+}
+
+// A guest may attack just while a host's new address is being loaded.
+TEST(Ruleset, KeepsTheCountersOfTheVmsThatRemain) {
+  const FilterInput before = example_cluster();
+  FilterInput after = before;
+  after.own_addresses = {"fe80::2"};
+  after.vms.erase({"seat"});
+  after.vms[{"web"}]->further.clear();
+  std::string counted = filter_ruleset(before);
+  const std::string counter = drop_counter_name({"web"}) + " {";
+  counted.insert(counted.find(counter) + counter.size(), " packets 7 bytes 700");
+
+  const std::string listing = listing_after({counted, filter_ruleset(after, before)});
+  EXPECT_NE(listing.find("packets 7 bytes 700"), listing.npos) << listing;
+  for (const std::string& gone :
+       {drop_counter_name({"seat"}), tap_name({"seat"}, 0, true), std::string("fd00::")})
+    EXPECT_EQ(listing.find(gone), listing.npos) << gone;
+  EXPECT_EQ(std::ranges::count(listing, '\n'),
+            std::ranges::count(listing_after({filter_ruleset(after)}), '\n'));
 }
 
 // nft runs as root, and can include and print any file.

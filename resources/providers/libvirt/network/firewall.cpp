@@ -106,12 +106,14 @@ std::string Firewall::load() {
   if (std::string text = print_filter_state(input); text != stored_) {
     if (guarded([&] { write_whole_file(file_, text); }).ok()) stored_ = std::move(text);
   }
-  read_counters();  // The new table begins at zero.
-  loaded_.reset();
-  const ProgramResult result = run_program({"nft", "-f", "-"}, nft_limit, filter_ruleset(input));
+  read_counters();
+  std::optional<FilterInput> intact = std::exchange(loaded_, std::nullopt);
+  if (!before || before != generation_) intact.reset();  // Another program may have changed them.
+  const ProgramResult result =
+      run_program({"nft", "-f", "-"}, nft_limit, filter_ruleset(input, intact));
   if (!result.ok)
     return "nft failed: " + (result.timed_out ? "it timed out" : brief(result.output));
-  counters_.clear();
+  if (!intact) counters_.clear();
   loaded_ = std::move(input);
   // If another program has made a change meanwhile, the next call sees another generation.
   generation_ = before ? std::optional(*before + 1) : netfilter_.generation();
