@@ -19,7 +19,7 @@ NLOHMANN_JSON_SERIALIZE_ENUM(RetentionCause, {{RetentionCause::replaced, "replac
 namespace cierzo::rbd {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Device, name, bytes)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ImageSet, id, image, root, volumes, fresh)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ImageSet, id, image, root, volumes, fresh, lineage)
 
 namespace {
 
@@ -33,7 +33,7 @@ Retained read_retained(const json& from) {
   return {{from.at("instance").get<std::string>()}, from.at("disks").get<ImageSet>(),
           from.at("cause").get<RetentionCause>(),   from.at("stateful").get<bool>(),
           from.at("at").get<std::int64_t>(),        from.at("reason").get<std::string>(),
-          from.value("left_in_use", VolumePaths{}), from.value("version", "")};
+          from.at("left_in_use").get<VolumePaths>()};
 }
 
 Writer read_writer(const json& from) {
@@ -56,61 +56,43 @@ std::tuple<bool, std::string, std::string> rank_of_version(const Index& index,
   return {is_own, version.substr(version.find('.') + 1), version};
 }
 
-// A lost host can write about the disks of a resource long after its deletion. A new resource of
-// the same name must not start on them.
-// Versions of different clusters cannot be compared. With `or_foreign`, a deletion by the owner of
-// the index counts as later than all versions of other clusters.
-bool predates_deletion(const Index& index, const InstanceName& name, const std::string& version,
-                       bool or_foreign) {
-  const auto keys = index.deleted_keys.find(name);
-  if (keys == index.deleted_keys.end()) return false;
-  return std::ranges::any_of(keys->second, [&](const std::string& key) {
-    const auto deletion = rank_of_version(index, key);
-    const bool same_cluster = version.ends_with(key.substr(key.rfind('.')));
-    return rank_of_version(index, version) < deletion &&
-           (same_cluster || (or_foreign && std::get<bool>(deletion)));
-  });
+// Records the key among the versions of its entry, and returns true if it is the highest so far.
+bool add_version(Index& index, const std::string& key) {
+  std::vector<std::string>& keys = index.versions[key.substr(0, key.rfind('/'))];
+  const auto rank = [&](const std::string& one) { return rank_of_version(index, one); };
+  keys.insert(std::ranges::upper_bound(keys, rank(key), {}, rank), key);
+  return keys.back() == key;
 }
 
-// A lost host can commit the disks of its start after those of a later VM were scaled in. They must
-// not take the place of the disks that have the data.
-bool predates_scale_in(const Index& index, const InstanceName& name, const std::string& key) {
-  return std::ranges::any_of(index.retained, [&](const auto& entry) {
-    const Retained& retained = entry.second;
-    return retained.instance == name && retained.cause == RetentionCause::unused &&
-           retained.version.ends_with(key.substr(key.rfind('.'))) &&
-           rank_of_version(index, key) < rank_of_version(index, retained.version);
-  });
-}
-
-// Precondition: the entries come in the order of their keys, except that `disks/` comes last.
+// Precondition: the entries come in the order of their keys, so that `cluster/` is first.
 void read_entry(const std::string& key, const std::string& value, Index& index) {
   const std::string name = key.substr(key.find('/') + 1);
+  const std::string subject = name.substr(0, name.find('/'));
   if (key.starts_with(cluster_key)) index.clusters[name] = value;
-  const InstanceName instance{name.substr(0, name.find('/'))};
-  if (key.starts_with(deleted_key)) index.deleted_keys[instance].push_back(key);
-  if (key.starts_with(disks_key) && !predates_deletion(index, instance, key, false) &&
-      !predates_scale_in(index, instance, key)) {
-    const ImageSet disks = json::parse(value).get<ImageSet>();
-    std::vector<std::string>& keys = index.disks_keys[instance];
-    const auto rank = [&](const std::string& one) { return rank_of_version(index, one); };
-    keys.insert(std::ranges::upper_bound(keys, rank(key), {}, rank), key);
-    if (keys.back() == key) index.disks[instance] = disks;
-  }
-  if (key.starts_with(retained_key)) {
-    Retained& retained = index.retained[name] = read_retained(json::parse(value));
-    if (predates_deletion(index, retained.instance, retained.version, true))
-      retained.cause = RetentionCause::switched;
-  }
+  if (key.starts_with(disks_key) && add_version(index, key))
+    index.latest[{subject}] = json::parse(value).get<ImageSet>();
+  if (key.starts_with(retained_key) && add_version(index, key))
+    index.retained[subject] = read_retained(json::parse(value));
   if (key.starts_with(writer_key)) index.writers[name] = read_writer(json::parse(value));
   if (key.starts_with(trash_key)) index.trash.insert(name);
 }
 
+// Whether a start may take a retained set is decided by the latest version of the instance's disks,
+// because a lost host can write the set's own entry at any time.
+RetentionCause effective_cause(const Index& index, const Retained& retained) {
+  const auto latest = index.latest.find(retained.instance);
+  if (latest == index.latest.end() || latest->second.lineage != retained.disks.lineage)
+    return RetentionCause::switched;
+  const bool is_outdated =
+      retained.cause == RetentionCause::unused && latest->second.id != retained.disks.id;
+  return is_outdated ? RetentionCause::replaced : retained.cause;
+}
+
 // The numbers have a fixed width, so that they can be compared as text.
-std::string version_key(const InstanceName& name, std::uint64_t number, const Author& author) {
+std::string version_key(const std::string& entry, std::uint64_t number, const Author& author) {
   const auto& [term, sequence] = author.incarnation;
-  return fmt::format("{}{}/{:08x}.{:016x}.{:08x}.{:016x}.{}", disks_key, name.value, number,
-                     term.counter, term.owner.value, sequence, author.cluster);
+  return fmt::format("{}/{:08x}.{:016x}.{:08x}.{:016x}.{}", entry, number, term.counter,
+                     term.owner.value, sequence, author.cluster);
 }
 
 std::uint64_t version_number(const std::string& key) {
@@ -121,15 +103,17 @@ std::uint64_t version_number(const std::string& key) {
 
 Index read_index(const Metadata& metadata) {
   Index index;
-  std::vector<std::pair<std::string, std::string>> entries(metadata.begin(), metadata.end());
-  std::ranges::stable_partition(
-      entries, [](const auto& entry) { return !entry.first.starts_with(disks_key); });
-  for (const auto& [key, value] : entries) {
+  for (const auto& [key, value] : metadata) {
     try {
       read_entry(key, value, index);
     } catch (const json::exception&) {
-      refuse("the entry " + key + " of the index is damaged; repair it with: rbd image-meta set");
+      refuse("the entry " + key +
+             " of the index is damaged or from a development build; repair it with: rbd image-meta "
+             "set");
     }
+  }
+  for (const auto& [instance, disks] : index.latest) {
+    if (!disks.root.name.empty()) index.disks[instance] = disks;
   }
   // The entry of a retained set stays when the set becomes current, so that the set is still listed
   // if that version loses against the version of a later command.
@@ -146,35 +130,37 @@ Index read_index(const Metadata& metadata) {
     index.retained.erase(disks.id);
     for (const std::string& image : images_of(disks)) index.trash.erase(image);
   }
-  for (const auto& [id, retained] : index.retained) {
+  for (auto& [id, retained] : index.retained) {
+    retained.cause = effective_cause(index, retained);
     for (const std::string& image : images_of(retained.disks)) index.trash.erase(image);
   }
   return index;
 }
 
-std::string next_disks_key(const Index& index, const InstanceName& name, const Author& author) {
-  std::uint64_t number = 1;
-  if (const auto keys = index.disks_keys.find(name); keys != index.disks_keys.end())
-    number += version_number(keys->second.back());
-  return version_key(name, number, author);
+std::vector<std::string> versions_of(const Index& index, const std::string& entry) {
+  const auto keys = index.versions.find(entry);
+  return keys == index.versions.end() ? std::vector<std::string>{} : keys->second;
 }
 
-std::string fallback_disks_key(const InstanceName& name, const Author& author) {
-  return version_key(name, 0, author);
+std::string next_key(const Index& index, const std::string& entry, const Author& author) {
+  const std::vector<std::string> keys = versions_of(index, entry);
+  return version_key(entry, keys.empty() ? 1 : version_number(keys.back()) + 1, author);
 }
 
-std::string version_of(const Author& author) {
-  const std::string key = version_key({}, 0, author);
-  return key.substr(key.rfind('/') + 1);
+std::string fallback_key(const std::string& entry, const Author& author) {
+  return version_key(entry, 0, author);
 }
 
 bool has_newer_version(const Index& index, const InstanceName& name, const Author& author) {
-  const auto keys = index.disks_keys.find(name);
-  if (keys == index.disks_keys.end()) return false;
-  return std::ranges::any_of(keys->second, [&](const std::string& key) {
-    return key.ends_with("." + author.cluster) &&
-           key > version_key(name, version_number(key), author);
-  });
+  const auto is_newer = [&](const std::string& entry) {
+    return std::ranges::any_of(versions_of(index, entry), [&](const std::string& key) {
+      return key.ends_with("." + author.cluster) &&
+             key > version_key(entry, version_number(key), author);
+    });
+  };
+  // A command retains the latest disks before it commits.
+  return is_newer(disks_key + name.value) ||
+         (index.latest.contains(name) && is_newer(retained_key + index.latest.at(name).id));
 }
 
 std::string encode(const ImageSet& disks) { return dump(disks); }
@@ -186,8 +172,7 @@ std::string encode(const Retained& retained) {
                {"stateful", retained.stateful},
                {"at", retained.at},
                {"reason", retained.reason},
-               {"left_in_use", retained.left_in_use},
-               {"version", retained.version}});
+               {"left_in_use", retained.left_in_use}});
 }
 
 std::string encode(const Writer& writer) {

@@ -2,11 +2,14 @@
 // image PREFIX.index. Pure. (docs/design/STORAGE.md, "Ceph RBD")
 //
 //   cluster/ID        the cluster that owns the prefix; the value identifies the index
-//   disks/INSTANCE/V  an ImageSet of the instance; the version V of the latest command is current
-//   deleted/INSTANCE/V  its resource was deleted, so no start uses disks of a lower version
-//   retained/ID       a Retained disk set
+//   disks/INSTANCE/V  the ImageSet of the instance, or a tombstone
+//   retained/ID/V     a Retained disk set
 //   writer/ID         the Writer of a VM that may exist
 //   trash/IMAGE       an image that is deleted once no disk set has it
+//
+// Ceph's tools have no compare-and-swap, and a host that was lost during a command can write long
+// after its successor. Each write therefore has the version V of its command in the key, the
+// highest version counts, and a command removes only keys that it has read.
 //
 // The keys and their JSON values are a stored format.
 #pragma once
@@ -28,13 +31,17 @@ struct Device {
   bool operator==(const Device&) const = default;
 };
 
-// The disks of one instance.
+// The disks of one instance. Below `disks/`, a set without a root disk is a tombstone: the instance
+// has no disks. That of a scale-in keeps `id` and `lineage`, and that of a deletion keeps nothing.
 struct ImageSet {
   std::string id;     // Identifies the root disk: eight random hexadecimal digits.
   std::string image;  // The root disk's base image, as the manifest named it.
   Device root;        // It has no name in a retained set that has only volumes.
   std::map<std::string, Device> volumes;
   bool fresh = false;  // RootDisk::fresh
+  // The same for all sets that an instance has had since its resource was last deleted. A start
+  // takes no retained set of another lineage.
+  std::string lineage{};
   bool operator==(const ImageSet&) const = default;
 };
 
@@ -46,7 +53,6 @@ struct Retained {
   std::int64_t at = 0;  // Seconds since 1970.
   std::string reason;
   VolumePaths left_in_use{};  // The volumes that stayed when its root disk was retained.
-  std::string version{};      // version_of() the command that retained it, if it may return.
 };
 
 // The Ceph clients of one QEMU process.
@@ -58,7 +64,6 @@ struct Writer {
 };
 
 inline constexpr const char* cluster_key = "cluster/";
-inline constexpr const char* deleted_key = "deleted/";
 inline constexpr const char* disks_key = "disks/";
 inline constexpr const char* retained_key = "retained/";
 inline constexpr const char* writer_key = "writer/";
@@ -67,9 +72,10 @@ inline constexpr const char* trash_key = "trash/";
 // The maps are ordered by the part of the key after the slash.
 struct Index {
   std::map<std::string, std::string> clusters;
-  std::map<InstanceName, std::vector<std::string>> deleted_keys;
-  std::map<InstanceName, ImageSet> disks;
-  std::map<InstanceName, std::vector<std::string>> disks_keys;  // The current one is last.
+  // Maps "disks/INSTANCE" and "retained/ID" to the keys of their versions. The highest is last.
+  std::map<std::string, std::vector<std::string>> versions;
+  std::map<InstanceName, ImageSet> latest;   // Including tombstones.
+  std::map<InstanceName, ImageSet> disks;    // Without them.
   std::map<std::string, Retained> retained;  // Without entries that are also current.
   // The entries of `retained/` that have only volumes, all of which are current again.
   std::map<std::string, InstanceName> restored_volumes;
@@ -86,19 +92,17 @@ struct Author {
   Incarnation incarnation;
 };
 
-// Returns the key for the instance's next ImageSet. Ceph's tools have no compare-and-swap, so a
-// host that was lost during a start can write long after its successor. Its version then loses,
-// because it has the lower incarnation.
-[[nodiscard]] std::string next_disks_key(const Index& index, const InstanceName& name,
-                                         const Author& author);
+// Returns the keys of the versions of an entry, such as "disks/db-1". The highest is last.
+[[nodiscard]] std::vector<std::string> versions_of(const Index& index, const std::string& entry);
+
+// Returns the key for the next version of an entry.
+[[nodiscard]] std::string next_key(const Index& index, const std::string& entry,
+                                   const Author& author);
 
 // Returns a key with the number 0, which yields to the other versions of the same command.
-[[nodiscard]] std::string fallback_disks_key(const InstanceName& name, const Author& author);
+[[nodiscard]] std::string fallback_key(const std::string& entry, const Author& author);
 
-// The version of a command, as the last part of a key.
-[[nodiscard]] std::string version_of(const Author& author);
-
-// True when a later command of the author's cluster has written a version.
+// True when a later command of the author's cluster has written a version of the disks.
 [[nodiscard]] bool has_newer_version(const Index& index, const InstanceName& name,
                                      const Author& author);
 

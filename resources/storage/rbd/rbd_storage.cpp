@@ -111,22 +111,37 @@ void RbdStorage::set(const std::string& key, const std::string& value) {
 
 void RbdStorage::unset(const std::string& key) { pool_->unset(monitor_->index_image(), key); }
 
-// Makes these the instance's disks. The first write is the commit point.
-void RbdStorage::commit(const Index& index, const InstanceName& name,
-                        const Incarnation& incarnation, const ImageSet& disks) {
-  set(next_disks_key(index, name, {monitor_->owner().cluster, incarnation}), encode(disks));
-  if (!index.disks_keys.contains(name)) return;
-  for (const std::string& key : index.disks_keys.at(name)) unset(key);
+// Removes the versions that `index` has. The highest goes last, so that none takes its place.
+void RbdStorage::unset_versions(const Index& index, const std::string& entry) {
+  for (const std::string& key : versions_of(index, entry)) unset(key);
 }
 
-// Writes the disks again as a version of this start, and removes older versions. A removal or a
-// restore that is still in progress on a slow or lost host then changes nothing.
+// The first write is the commit point.
+void RbdStorage::write_version(const Index& index, const std::string& entry,
+                               const Incarnation& incarnation, const std::string& value) {
+  set(next_key(index, entry, {monitor_->owner().cluster, incarnation}), value);
+  unset_versions(index, entry);
+}
+
+// Makes these the instance's disks.
+void RbdStorage::commit(const Index& index, const InstanceName& name,
+                        const Incarnation& incarnation, ImageSet disks) {
+  const auto latest = index.latest.find(name);
+  const bool continues = latest != index.latest.end() && !latest->second.lineage.empty();
+  disks.lineage = continues ? latest->second.lineage : disks.id + "." + to_string(incarnation);
+  write_version(index, disks_key + name.value, incarnation, encode(disks));
+}
+
+// Writes the disks that a start or a restore builds on as a version of its own, and removes older
+// versions. A removal or a restore that is still in progress on a slow or lost host then changes
+// nothing, and the retry of an interrupted start finds all volumes.
 void RbdStorage::write_fallback(const Index& index, const InstanceName& name,
-                                const Incarnation& incarnation) {
-  if (!index.disks.contains(name)) return;
-  const std::string fallback = fallback_disks_key(name, {monitor_->owner().cluster, incarnation});
-  set(fallback, encode(index.disks.at(name)));
-  const std::vector<std::string>& keys = index.disks_keys.at(name);
+                                const Incarnation& incarnation, const ImageSet& disks) {
+  if (disks.id.empty()) return;
+  const std::string entry = disks_key + name.value;
+  const std::string fallback = fallback_key(entry, {monitor_->owner().cluster, incarnation});
+  set(fallback, encode(disks));
+  const std::vector<std::string> keys = versions_of(index, entry);
   for (const std::string& key : keys) {
     if (key != keys.back() && key != fallback) unset(key);
   }
@@ -135,7 +150,7 @@ void RbdStorage::write_fallback(const Index& index, const InstanceName& name,
 
 void RbdStorage::forget_restored_volumes(const Index& index, const InstanceName& name) {
   for (const auto& [id, instance] : index.restored_volumes) {
-    if (instance == name) unset(retained_key + id);
+    if (instance == name) unset_versions(index, retained_key + id);
   }
 }
 
@@ -275,16 +290,16 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
     plan = make_plan();
   }
   require_newest(index, instance.name, start.incarnation);
-  // The fencing waits for the monitors, so this adds no time to a failover.
-  auto written = std::async(environment_.launch,
-                            [&] { write_fallback(index, instance.name, start.incarnation); });
-  fence(index, instance.name);
-  written.get();
-
   const auto current = index.disks.find(instance.name);
   ImageSet old;
   if (current != index.disks.end()) old = current->second;
   if (!plan.resumed.empty()) old = index.retained.at(plan.resumed).disks;
+  // The fencing waits for the monitors, so this adds no time to a failover.
+  auto written = std::async(environment_.launch,
+                            [&] { write_fallback(index, instance.name, start.incarnation, old); });
+  fence(index, instance.name);
+  written.get();
+
   ImageSet disks = old;
   if (plan.root != StartPlan::Root::keep) {
     disks = plan.root == StartPlan::Root::create ? clone_root(instance, base.value())
@@ -299,10 +314,7 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
   retain_volumes(instance.name, instance.stateful, take_volumes(disks, plan.removed_volumes),
                  removed_volume_reason);
   if (current == index.disks.end() || current->second != disks) {
-    if (superseded) {
-      superseded->version = version_of({monitor_->owner().cluster, start.incarnation});
-      retain(*superseded);
-    }
+    if (superseded) retain(index, start.incarnation, *superseded);
     commit(index, instance.name, start.incarnation, disks);
     monitor_->changed();
   }
@@ -363,18 +375,20 @@ void RbdStorage::arrived(const InstanceName& name, const std::string& /*disk_id*
 
 // ---- Retention
 
-void RbdStorage::retain(Retained retained) {
+void RbdStorage::retain(const Index& index, const Incarnation& incarnation, Retained retained) {
   DiskInventory known;
   list(known);
   retained.at = next_retention_time(known.retained, retained.instance, environment_.wall_time());
-  set(retained_key + retained.disks.id, encode(retained));
+  write_version(index, retained_key + retained.disks.id, incarnation, encode(retained));
 }
 
-// Retains the volumes of `disks`, if it has any, without the root disk.
+// Retains the volumes of `disks`, if it has any, without the root disk. Their ID is new, so their
+// version competes with none.
 void RbdStorage::retain_volumes(const InstanceName& name, bool stateful, const ImageSet& disks,
                                 const std::string& reason) {
   if (disks.volumes.empty()) return;
-  retain({name,
+  retain({}, {},
+         {name,
           {environment_.random_id(), disks.image, {}, disks.volumes},
           RetentionCause::switched,
           stateful,
@@ -382,22 +396,11 @@ void RbdStorage::retain_volumes(const InstanceName& name, bool stateful, const I
           only_volumes(disks.volumes, reason)});
 }
 
-// Keeps a new resource of the same name from starting on the disks of a deleted one.
-void RbdStorage::mark_deleted(const Index& index, const InstanceName& name,
-                              const Incarnation& incarnation) {
-  const std::string own = monitor_->owner().cluster;
-  const std::string key = deleted_key + name.value + "/" + version_of({own, incarnation});
-  set(key, "yes");
-  if (!index.deleted_keys.contains(name)) return;
-  for (const std::string& earlier : index.deleted_keys.at(name)) {
-    if (earlier < key || !earlier.ends_with("." + own)) unset(earlier);
-  }
-}
-
-// Removes the entry that has these disks. Their images are deleted in the background.
-void RbdStorage::discard(const ImageSet& disks, const std::string& key) {
+// Removes the set's entry below `retained/`. Its images are deleted in the background, as soon as
+// they are not current either.
+void RbdStorage::discard(const Index& index, const ImageSet& disks) {
   for (const std::string& image : images_of(disks)) set(trash_key + image, "yes");
-  unset(key);
+  unset_versions(index, retained_key + disks.id);
 }
 
 void RbdStorage::remove(const InstanceName& name, Disposal /*disposal*/,
@@ -413,36 +416,22 @@ Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& re
   return guarded([&] {
     const Index index = read_index();
     if (removal.incarnation != Incarnation{}) require_newest(index, name, removal.incarnation);
-    const Disposal disposal = removal.disposal;
+    const bool erases = removal.disposal == Disposal::erase;
     const auto current = index.disks.find(name);
-    if (current == index.disks.end()) {
-      if (disposal == Disposal::erase) mark_deleted(index, name, removal.incarnation);
-      return monitor_->changed();
-    }
+    if (current == index.disks.end() && !erases) return monitor_->changed();
     fence(index, name);
     forget_restored_volumes(index, name);
-    // The current entry goes last, so that an older one never takes its place.
-    const std::vector<std::string>& keys = index.disks_keys.at(name);
-    for (const std::string& key : keys) {
-      if (key != keys.back()) unset(key);
+    ImageSet tombstone;
+    if (!erases) {
+      retain(index, removal.incarnation,
+             {name, current->second, RetentionCause::unused,
+              removal.disposal == Disposal::retain_stateful, 0, reason.text});
+      tombstone.id = current->second.id;
+      tombstone.lineage = current->second.lineage;
+    } else if (current != index.disks.end()) {
+      discard(index, current->second);
     }
-    if (disposal == Disposal::erase) {
-      unset(retained_key + current->second.id);  // It stays when a set becomes current again.
-      // The mark hides the current entry, so it follows the trash entries and precedes the commit.
-      for (const std::string& image : images_of(current->second)) set(trash_key + image, "yes");
-      mark_deleted(index, name, removal.incarnation);
-      unset(keys.back());
-    } else {
-      retain({name,
-              current->second,
-              RetentionCause::unused,
-              disposal == Disposal::retain_stateful,
-              0,
-              reason.text,
-              {},
-              version_of({monitor_->owner().cluster, removal.incarnation})});
-      unset(keys.back());
-    }
+    write_version(index, disks_key + name.value, removal.incarnation, encode(tombstone));
     monitor_->changed();
   });
 }
@@ -463,8 +452,9 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   require_newest(index, name, restore.incarnation);
   const DiskRestorePlan plan = plan_restore(name, describe(index, name), describe(wanted));
   require_ok(plan.refusal);
-  fence(index, name);
   ImageSet old = index.disks.contains(name) ? index.disks.at(name) : ImageSet{};
+  write_fallback(index, name, restore.incarnation, old);
+  fence(index, name);
   ImageSet disks = wanted.disks;
   disks.fresh = false;
   if (plan.root == StartPlan::Root::create) {
@@ -481,7 +471,8 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   disks.volumes = wanted.disks.volumes;
   disks.volumes.insert(old.volumes.begin(), old.volumes.end());
   if (plan.root == StartPlan::Root::bring_back && !old.id.empty())
-    retain(supersede(name, old, disks, wanted.stateful, plan.superseded));
+    retain(index, restore.incarnation,
+           supersede(name, old, disks, wanted.stateful, plan.superseded));
   commit(index, name, restore.incarnation, disks);
   require_newest(read_index(), name,
                  restore.incarnation);  // If it has lost, the disk is not in use.
@@ -517,7 +508,7 @@ void RbdStorage::adopt(const Instance& instance, const std::string& id, const Fe
     }
   });
   if (written.ok()) {
-    retain({instance.name, disks, RetentionCause::switched, true, 0, reason});
+    retain(index, {}, {instance.name, disks, RetentionCause::switched, true, 0, reason});
   } else {
     for (const std::string& image : images_of(disks)) (void)guarded([&] { pool_->remove(image); });
   }
@@ -528,7 +519,8 @@ void RbdStorage::adopt(const Instance& instance, const std::string& id, const Fe
 Outcome RbdStorage::purge(const InstanceName& instance, const std::string& id) {
   return guarded([&] {
     Index index;
-    discard(find_retained(instance, id, index).disks, retained_key + id);
+    const Retained retained = find_retained(instance, id, index);
+    discard(index, retained.disks);
     monitor_->changed();
   });
 }

@@ -89,19 +89,22 @@ class RbdStorage : public StorageDriver {
   void require_space(const Instance& instance) const;
   [[nodiscard]] ImageSet clone_root(const Instance& instance, const Device& base);
   void provide_devices(const Instance& instance, ImageSet& disks);
-  void retain(Retained retained);
+  void retain(const Index& index, const Incarnation& incarnation, Retained retained);
   void retain_volumes(const InstanceName& name, bool stateful, const ImageSet& disks,
                       const std::string& reason);
-  void mark_deleted(const Index& index, const InstanceName& name, const Incarnation& incarnation);
-  void discard(const ImageSet& disks, const std::string& key);
+  void discard(const Index& index, const ImageSet& disks);
   void remember(const Instance& instance, ImageSet disks, Clients former);
   [[nodiscard]] std::optional<Prepared> prepared(const InstanceName& name) const;
   void set(const std::string& key, const std::string& value);
   void unset(const std::string& key);
-  void write_fallback(const Index& index, const InstanceName& name, const Incarnation& incarnation);
+  void unset_versions(const Index& index, const std::string& entry);
+  void write_version(const Index& index, const std::string& entry, const Incarnation& incarnation,
+                     const std::string& value);
+  void write_fallback(const Index& index, const InstanceName& name, const Incarnation& incarnation,
+                      const ImageSet& disks);
   void forget_restored_volumes(const Index& index, const InstanceName& name);
   void commit(const Index& index, const InstanceName& name, const Incarnation& incarnation,
-              const ImageSet& disks);
+              ImageSet disks);
 
   const CephConfig config_;
   const Environment environment_;

@@ -59,6 +59,10 @@ class Rbd : public ::testing::Test {
   Incarnation next() { return {{1, {1}}, ++sequence}; }
   RemoveDisk removal(Disposal disposal) { return {disposal, false, true, next()}; }
 
+  void remove(RbdHost& host, Disposal disposal) {
+    EXPECT_TRUE(host.driver.remove_pooled(db.name, removal(disposal), {}).ok());
+  }
+
   // Opens the disks as QEMU would, and returns their images.
   std::vector<std::string> open(RbdHost& host, const StartVm& like) {
     const RootDisk disk = host.driver.root_disk(like, host.driver.find_image(db.image));
@@ -348,7 +352,7 @@ TEST_F(Rbd, LateDeletionLeavesANewResourceItsScaledInDisk) {
   const RemoveDisk late = removal(Disposal::erase);
   const auto images = start(a);
   EXPECT_TRUE(a.driver.remove_pooled(db.name, removal(Disposal::retain_stateful), {}).ok());
-  EXPECT_TRUE(b.driver.remove_pooled(db.name, late, {}).ok());
+  EXPECT_FALSE(b.driver.remove_pooled(db.name, late, {}).ok());
   EXPECT_EQ(start(a), images);
 }
 
@@ -369,6 +373,124 @@ TEST_F(Rbd, LateFirstStartDoesNotTakeThePlaceOfAScaledInDisk) {
   };
   a.driver.prepare({db, next()}, a.driver.find_image(db.image));
   EXPECT_EQ(start(b), with_data);
+}
+
+TEST_F(Rbd, LateStartLeavesAScaledInDiskAlone) {
+  const StartVm late{db, next(), true};
+  const auto images = start(b);
+  remove(b, Disposal::retain_stateful);
+  EXPECT_THROW(a.driver.prepare(late, a.driver.find_image(db.image)), Refused);
+  EXPECT_EQ(start(b), images);
+}
+
+TEST_F(Rbd, InterruptedChangeOfImageOfAScaledInDiskLosesNothing) {
+  for (int writes = 0; writes < 9; ++writes) {
+    db.name = {"db-" + std::to_string(writes)};
+    db.image = "v1.raw";
+    const auto first = start(a);
+    remove(a, Disposal::retain_stateful);
+    db.image = "v2.raw";
+    ceph.writes_left = writes;
+    (void)guarded([&] { start(a); });
+    ceph.writes_left = -1;
+    EXPECT_EQ(start(b)[1], first[1]) << writes;
+  }
+}
+
+TEST_F(Rbd, LateScaleInDoesNotBringBackAnOlderDisk) {
+  start(a);
+  std::vector<std::string> newer;
+  ceph.after_blocklist = [&] {
+    newer = start(a, true);
+    remove(a, Disposal::retain_stateful);
+  };
+  remove(b, Disposal::retain_stateful);
+  EXPECT_EQ(start(a), newer);
+}
+
+TEST_F(Rbd, LateRestoreDoesNotDisplaceAScaledInDisk) {
+  start(a);
+  const auto current = start(a, true);
+  const std::string id = retained(a).at(0).id;
+  ceph.before_set = [&] {
+    start(b);
+    remove(b, Disposal::retain_stateful);
+  };
+  EXPECT_THROW(a.driver.restore(db.name, {id, next()}), Refused);
+  EXPECT_EQ(start(b), current);
+}
+
+TEST_F(Rbd, SlowDeletionLeavesALaterScaledInDiskAlone) {
+  const auto images = start(a);
+  ceph.after_blocklist = [&] {
+    start(a);
+    remove(a, Disposal::retain_stateful);
+  };
+  remove(b, Disposal::erase);
+  EXPECT_EQ(start(a), images);
+}
+
+TEST_F(Rbd, RollbackOfANewResourceDoesNotTakeTheRootDiskOfADeletedOne) {
+  const auto first = start(a);
+  db.image = "v2.raw";
+  start(a);
+  remove(a, Disposal::erase);
+  start(a);
+  db.image = "v1.raw";
+  EXPECT_NE(start(a)[0], first[0]);
+}
+
+TEST_F(Rbd, RestoreOfADeletedDiskDoesNotReviveTheOthers) {
+  db.volumes.clear();
+  start(a);
+  db.image = "v2.raw";
+  const auto second = start(a);
+  const std::string first = retained(a).at(0).id;
+  db.image = "copy.raw";
+  start(a);
+  remove(a, Disposal::erase);
+  a.driver.restore(db.name, {first, next()});
+  db.image = "v2.raw";
+  EXPECT_NE(start(a), second);
+}
+
+TEST_F(Rbd, LateStartYieldsToAScaleInThatHasNotCommittedYet) {
+  const auto images = start(a);
+  db.image = "v2.raw";
+  const StartVm late{db, next()};
+  db.image = "v1.raw";
+  ceph.before_set = [&] {
+    ceph.before_set = [&] {
+      EXPECT_THROW(a.driver.prepare(late, a.driver.find_image(late.instance.image)), Refused);
+    };
+  };
+  remove(b, Disposal::retain_stateful);
+  EXPECT_EQ(start(a), images);
+}
+
+TEST_F(Rbd, DeletionOutlastsTwoRecoveries) {
+  const auto images = start(a);
+  remove(a, Disposal::retain_stateful);
+  FakePool(ceph).unset("cierzo.index", "cluster/cluster");
+  RbdHost second(ceph, directory, {"second", "c"});
+  remove(second, Disposal::erase);
+  FakePool(ceph).unset("cierzo.index", "cluster/second");
+  RbdHost third(ceph, directory, {"third", "d"});
+  EXPECT_NE(start(third), images);
+}
+
+TEST_F(Rbd, LateFirstStartStaysWithoutEffectAfterARecovery) {
+  std::vector<std::string> with_data;
+  ceph.after_clone = [&] {
+    with_data = start(b);
+    remove(b, Disposal::retain_stateful);
+  };
+  a.driver.prepare({db, next()}, a.driver.find_image(db.image));
+  FakePool(ceph).unset("cierzo.index", "cluster/cluster");
+  RbdHost recovered(ceph, directory, {"recovered", "c"});
+  EXPECT_EQ(start(recovered), with_data);
+  remove(recovered, Disposal::retain_stateful);
+  EXPECT_EQ(start(recovered), with_data);
 }
 
 TEST_F(Rbd, ClustersThatShareAPoolDoNotCollide) {
