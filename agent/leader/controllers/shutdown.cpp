@@ -38,7 +38,7 @@ class ShutdownController final : public Controller {
     cluster.shutting_down = leader_.desired().maintenance().cluster_shutdown.has_value();
     cluster.losing_quorum = is_losing_quorum();
     for (HostView& host : cluster.hosts) {
-      if (host.vacated) observe_vacated(host, cluster);
+      if (host.vacated && hosts_had_time_) observe_vacated(host, cluster);
       // A host that went off before its agent had reported the stop may be rebooting too.
       if (const auto found = shutdowns_.find(host.id);
           found != shutdowns_.end() && host.state == HostState::lost && !host.vacated) {
@@ -177,6 +177,10 @@ class ShutdownController final : public Controller {
         stop.has_lasted = changed = true;
     }
     stops_ = std::move(stops);
+    if (!hosts_had_time_ && now() >= elected_at_ + context_.node.timing().leader_lease) {
+      hosts_had_time_ = true;
+      changed = changed || !stops_.empty();
+    }
     return changed;
   }
 
@@ -203,6 +207,9 @@ class ShutdownController final : public Controller {
 
   const ControllerContext& context_;
   Leader& leader_;
+  const Time elected_at_ = now();
+  // A new leader gives every host one leader lease to answer. A stopped host may be back already.
+  bool hosts_had_time_ = false;
   bool has_started_ = false;
   std::map<HostId, Progress> shutdowns_;  // One for each record.
   std::map<HostId, Stop> stops_;          // The stopped hosts.
