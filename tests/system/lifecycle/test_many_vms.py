@@ -1,7 +1,7 @@
 """Fifty VMs on three hosts, with libvirt's test driver instead of QEMU.
 
 The test driver's domains cost nothing but have no guests. Their type therefore has no scripts, and
-their health is unknown.
+their health is unknown. They have no power button either, so each stop waits for its timeout.
 """
 
 import collections
@@ -24,6 +24,7 @@ box:
     ensure: running
     box: {{ips: 10.77.5.1-10.77.5.{COUNT}, image: mini.qcow2}}
     vm_mem: 64 MiB
+    shutdown_timeout: 5s
 """
 
 
