@@ -3,6 +3,7 @@
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
+#include "resources/reconciler/steps/stop.hpp"
 
 namespace cierzo::reconciler {
 namespace {

@@ -10,6 +10,7 @@
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
+#include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo::libvirt {
 namespace {
