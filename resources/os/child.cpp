@@ -59,15 +59,14 @@ std::vector<char*> pointers(const std::vector<std::string>& words) {
 }
 
 // Returns 0 or an errno.
-int spawn_program(pid_t& pid, const std::array<int, 3>& streams,
+int spawn_program(pid_t& pid, const std::vector<int>& descriptors,
                   const std::vector<std::string>& words,
                   const std::vector<std::string>& environment) {
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, streams[0], 0);
-  posix_spawn_file_actions_adddup2(&actions, streams[1], 1);
-  posix_spawn_file_actions_adddup2(&actions, streams[2], 2);
-  posix_spawn_file_actions_addclosefrom_np(&actions, 3);
+  int next = 0;
+  for (const int one : descriptors) posix_spawn_file_actions_adddup2(&actions, one, next++);
+  posix_spawn_file_actions_addclosefrom_np(&actions, next);
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
   posix_spawnattr_setflags(&attributes,
@@ -115,8 +114,13 @@ Child::Child(const std::vector<std::string>& words, const ChildOptions& options)
   if (use_ == ChildOptions::Use::background) ::fcntl(its_output.get(), F_SETFL, O_NONBLOCK);
   if (is_stream) errors_ = memory_file("");
   const int its_errors = (is_stream ? errors_ : its_output).get();
-  const int error = spawn_program(pid_, {its_input.get(), its_output.get(), its_errors}, words,
-                                  options.environment);
+  std::vector<int> descriptors{its_input.get(), its_output.get(), its_errors};
+  // The duplicates have numbers that no earlier one is given in the program.
+  const auto count = static_cast<int>(descriptors.size() + options.descriptors.size());
+  std::vector<UniqueFd> duplicates;
+  for (const int one : options.descriptors)
+    descriptors.push_back(duplicates.emplace_back(::fcntl(one, F_DUPFD_CLOEXEC, count)).get());
+  const int error = spawn_program(pid_, descriptors, words, options.environment);
   if (error == ENOENT && is_stream)
     refuse(FailureKind::not_found, words.front() + " is not installed");
   if (error != 0) {

@@ -1,6 +1,6 @@
 // A running program, with pipes for its standard input and output. Every subprocess of the agent
 // except the guard is one; subprocess.hpp has the common uses. It runs without a shell, in its own
-// process group, with default signals and only three descriptors.
+// process group, with default signals and no descriptors but those that it is given.
 //
 // One thread uses it. Other threads may call pid(), is_running() and kill() as long as nobody calls
 // wait().
@@ -27,6 +27,7 @@ struct ChildOptions {
   std::vector<std::string> environment{};  // "NAME=value"; if empty, it is inherited.
   bool low_priority = true;                // See ProgramOptions::low_priority.
   std::optional<std::string> input{};      // Its whole standard input, instead of the pipe.
+  std::vector<int> descriptors{};          // It gets these as 3, 4 and so on.
 };
 
 class Child {

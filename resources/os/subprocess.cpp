@@ -49,8 +49,8 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
   std::optional<int> status;
   std::string output;
   const Outcome started = guarded([&] {
-    Child program(words,
-                  {ChildOptions::Use::command, options.environment, options.low_priority, input});
+    Child program(words, {ChildOptions::Use::command, options.environment, options.low_priority,
+                          input, options.descriptors});
     status = collect_output(program, now() + limit, options, output);
   });
   if (!started.ok()) return {false, false, -1, started.text};

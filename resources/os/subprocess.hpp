@@ -24,6 +24,7 @@ struct ProgramOptions {
   // Once this descriptor is readable, the program is killed or not started. -1 means none.
   int cancel_fd = -1;
   std::size_t output_max = 4096;  // Further output is dropped.
+  std::vector<int> descriptors{};  // See ChildOptions.
 };
 
 // `words` are the program, searched in PATH, and its arguments. `input` is its standard input. It

@@ -21,6 +21,8 @@ class UniqueFd {
   }
 
   [[nodiscard]] int get() const { return fd_; }
+  // Leaves the descriptor to the caller.
+  [[nodiscard]] int release() { return std::exchange(fd_, -1); }
   explicit operator bool() const { return fd_ >= 0; }
 
  private:
