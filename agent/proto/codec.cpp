@@ -95,6 +95,7 @@ void describe(Table<ExpectVm>& table) {
   table.add("id", &ExpectVm::id, required);
   table.add("like", &ExpectVm::like, required);
   table.add("disk_bytes", &ExpectVm::disk_bytes);
+  table.add("replica", &ExpectVm::replica);
 }
 
 void describe(Table<VmExpected>& table) {

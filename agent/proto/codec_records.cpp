@@ -75,12 +75,28 @@ void describe(Table<RoleOutputs>& table) {
   table.require("no instance", [](const RoleOutputs& it) { return !it.key.first.value.empty(); });
 }
 
+void describe(Table<RecordedReplica>& table) {
+  table.add("host", &RecordedReplica::host, required);
+  table.add("generation", &RecordedReplica::generation, required);
+  table.add("in_sync", &RecordedReplica::in_sync);
+}
+
+void describe(Table<FormerCopy>& table) {
+  table.add("host", &FormerCopy::host, required);
+  table.add("generation", &FormerCopy::generation, required);
+  table.add("is_disk", &FormerCopy::is_disk);
+  table.add("dropped", &FormerCopy::dropped);
+}
+
 void describe(Table<ReplicationRecord>& table) {
   table.add("state", &ReplicationRecord::state);
   table.add("generation", &ReplicationRecord::generation);
   table.add("replica", &ReplicationRecord::replica);
   table.add("promoted", &ReplicationRecord::promoted);
   table.add("before_start", &ReplicationRecord::before_start);
+  table.add("replicas", &ReplicationRecord::replicas);
+  table.add("former", &ReplicationRecord::former);
+  table.add("failed", &ReplicationRecord::failed);
 }
 
 void describe(Table<DiskRecord>& table) {

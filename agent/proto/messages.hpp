@@ -126,6 +126,7 @@ struct ExpectVm {
   Stamp id;
   StartVm like;
   std::uint64_t disk_bytes = 0;
+  std::uint64_t replica = 0;  // MigrateVm::replica
 };
 // The response to ExpectVm. `there` comes from Migration::expect() and goes to migrate().
 struct VmExpected {

@@ -79,6 +79,7 @@ struct Leave {
   Incarnation copy;  // The VM that has left.
   std::uint64_t bytes = 0, done = 0;
   Failure failure;  // Failed attempts since the VM was started here.
+  std::uint64_t replica = 0;  // MigrateVm::replica of the last attempt.
   bool operator==(const Leave&) const = default;
 };
 
@@ -129,7 +130,7 @@ struct Observed {
   // absent, its remains must be removed and do not count as a disk. (rule 24)
   Arrival arrival = Arrival::no;
   Leave leave;
-  ReplicaLink link;
+  PrimaryState primary;
   Failure replication;  // Failed links since the last one that lasted.
   Time since{};         // When `run` or `guest_answers` last changed, on the leader's clock.
   Reachability reachability{};

@@ -160,7 +160,7 @@ std::string take_replica_space(const Instance& instance, const ReplicationPool& 
     if (seen.name != instance.name || (!seen.overlay && seen.presence == Presence::absent))
       continue;
     primary = seen.host;
-    bytes = std::max(bytes, seen.link.layout.used_bytes);
+    bytes = std::max(bytes, seen.primary.layout.used_bytes);
   }
   std::vector<const HostView*> hosts;
   for (const HostView* host : pool.hosts) {
@@ -170,13 +170,14 @@ std::string take_replica_space(const Instance& instance, const ReplicationPool& 
   }
   std::ranges::stable_sort(hosts, std::greater{},
                            [&](const HostView* one) { return free[one->id]; });
-  for (std::size_t i = 0; i < (primary ? 1U : 2U); ++i) {
+  const auto copies = static_cast<std::size_t>(instance.replication.copies);
+  for (std::size_t i = 0; i < copies - (primary ? 1 : 0); ++i) {
     std::uint64_t& left = free[hosts[i]->id];
     if (left < bytes && !primary && i == 0) return {};
     if (left < bytes) {
       return "the replica of " + instance.name.value + " needs " + print_disk_space(bytes) +
-             " on a second host, but " + hosts[i]->name + " has " + print_disk_space(left) +
-             " free. Free disk space";
+             (i + (primary ? 1 : 0) == 1 ? " on a second" : " on a third") + " host, but " +
+             hosts[i]->name + " has " + print_disk_space(left) + " free. Free disk space";
     }
     left -= bytes;
   }
@@ -193,6 +194,16 @@ std::string find_image_mismatch(const Instance& instance, const ReplicationPool&
            ". Give all hosts the same image (agentctl images)";
   }
   return {};
+}
+
+std::string find_copies_problem(const Instance& instance, const ReplicationPool& pool) {
+  if (instance.replication.copies == ReplicationPolicy{}.copies) return {};
+  if (!needs_standby_host(instance)) {
+    return "they have disk: " + std::string(storage_traits(instance.disk).name) +
+           ". Set disk: replicated";
+  }
+  if (std::ssize(pool.hosts) >= instance.replication.copies) return {};
+  return "its pool lacks three hosts that can replicate. Add a host to the pool";
 }
 
 }  // namespace
@@ -245,19 +256,26 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
   std::map<HostId, std::uint64_t> free;
   for (const RoleDisk& role : disks) {
     for (const Instance* vm : vms_of_role(after.instances, resource.role(role.role).slots)) {
-      if (!needs_standby_host(*vm)) continue;
       const Instance* earlier =
           before ? find_by(before->instances, &Instance::name, vm->name) : nullptr;
       const bool is_new = !earlier || earlier->disk != vm->disk;
+      const std::string subject = resource.type + "." + resource.name.value + "." + role.role.value;
       const ReplicationPool pool = find_replication_pool(*vm, cluster);
+      if (const std::string why = find_copies_problem(*vm, pool); !why.empty()) {
+        problems.push_back(
+            {subject + ": its disks cannot have 3 copies: " + why + ", or remove `copies`",
+             is_new || earlier->replication.copies != vm->replication.copies});
+        break;
+      }
+      if (!needs_standby_host(*vm)) continue;
       std::string why = pool.shortage.empty() ? find_image_mismatch(*vm, pool)
                                               : pool.shortage + ". Add a host to the pool";
       if (why.empty() && is_new) why = take_replica_space(*vm, pool, cluster, free);
       if (why.empty()) continue;
       const bool is_changed = is_new || earlier->pool != vm->pool || earlier->image != vm->image;
-      problems.push_back({resource.type + "." + resource.name.value + "." + role.role.value +
-                              ": its disks cannot be replicated: " + why + ", or set disk: local",
-                          role.declared && is_changed});
+      problems.push_back(
+          {subject + ": its disks cannot be replicated: " + why + ", or set disk: local",
+           role.declared && is_changed});
       break;
     }
   }

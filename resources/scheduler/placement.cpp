@@ -130,7 +130,10 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
 
 // Returns why the host cannot be the destination of a live migration, regardless of its image.
 std::string live_problem(const PlacementRequest& request, const HostView& host) {
-  if (!request.live_from || host.supports(Capability::live_migration)) return {};
+  if (!request.live_from) return {};
+  if (needs_standby_host(*request.instance) && !host.supports(Capability::replication))
+    return "cannot keep the replica that the VM would migrate onto";
+  if (host.supports(Capability::live_migration)) return {};
   const std::string why = host.problem_with(Capability::live_migration);
   return "does not accept live migrations" + (why.empty() ? "" : ": " + why);
 }
@@ -144,17 +147,10 @@ std::string other_image(const PlacementRequest& request, const HostView& host) {
   return *same ? "" : "has a different " + instance.image + " than " + request.live_from->name;
 }
 
-// Returns why the instance's disks do not fit on the host. A live migration first closes the
-// replica, which frees the space that is promised to it, but not what it has allocated.
+// Returns why the instance's disks do not fit on the host.
 Reason space_problem(const PlacementRequest& request, const CapacityLedger& ledger,
-                     FreeCapacity capacity) {
-  const std::uint64_t needed = ledger.disk_needed(*request.instance, capacity.host->id);
-  const auto& replicas = capacity.host->replicas;
-  const auto open = std::ranges::find_if(replicas, [&](const Replica& replica) {
-    return request.live_from && replica.port != 0 && replica.instance == request.instance->name;
-  });
-  if (open != replicas.end()) capacity.disk_free_bytes += needed - std::min(needed, open->bytes);
-  return disk_space_problem(capacity, needed);
+                     const FreeCapacity& capacity) {
+  return disk_space_problem(capacity, ledger.disk_needed(*request.instance, capacity.host->id));
 }
 
 // Builds the sentence that names every host and what it lacks.
@@ -279,37 +275,45 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
     for (const Instance& instance : desired.instances) {
       if (!needs_standby_host(instance)) continue;
       const DiskRecord& record = records_.of(instance);
-      const ReplicationState state = record.replication.state;
       // A VM that is to leave its host may need that memory for its live migration.
       const HostView* primary = index.host(record.host);
       const bool leaves =
           (primary && primary->drain != HostDrain::no) ||
           (primary && !state_of_network(primary->network_states, instance.address).fault.empty()) ||
           (cluster.move && cluster.move->instance == instance.name);
-      // It also keeps the capacity between the detach of its replica and the start of the
-      // migration.
-      const bool is_detached = leaves && state == ReplicationState::degraded &&
-                               record.next_host == HostId{} && index.may_run(instance.name) &&
-                               !index.in_flight<MigrateVm>(instance.name);
-      const bool promotes = state == ReplicationState::promoting;
-      const FreeCapacity* there = of(record.replication.replica);
-      if (!there || !(has_replica(record.replication) || promotes || is_detached)) continue;
-      if (leaves && !promotes) {
-        leaving_[instance.name] = {there->host->id,
-                                   std::min(there->memory_free_kib, instance.memory_kib)};
+      if (record.replication.state == ReplicationState::promoting) {
+        reserve_for_promotion(record.replication.replica, instance);
+        continue;
       }
-      reserve_for_promotion(there->host->id, instance);
+      for (const HostId host : standby_hosts(instance, index.in_flight(instance.name))) {
+        const std::uint64_t memory_kib = std::min(of(host)->memory_free_kib, instance.memory_kib);
+        if (leaves) leaving_[instance.name].push_back({host, memory_kib});
+        reserve_for_promotion(host, instance);
+      }
     }
   }
+}
+
+std::vector<HostId> CapacityLedger::standby_hosts(const Instance& instance,
+                                                  const InFlight* command) const {
+  const auto* migrate = command ? std::get_if<MigrateVm>(&command->action.work) : nullptr;
+  std::vector<HostId> hosts;
+  for (const RecordedReplica& replica : records_.of(instance).replication.replicas) {
+    if (index_.host(replica.host) && !(migrate && migrate->to == replica.host))
+      hosts.push_back(replica.host);
+  }
+  return hosts;
 }
 
 bool CapacityLedger::release_for_migration(const Instance& instance) {
   const auto reserved = leaving_.extract(instance.name);
   if (!reserved) return false;
-  FreeCapacity& capacity = *of(reserved.mapped().host);
-  capacity.memory_free_kib += reserved.mapped().memory_kib;
-  capacity.cpus_free += instance.vcpus;
-  capacity.cpus_for_promotions -= instance.vcpus;
+  for (const Reserved& one : reserved.mapped()) {
+    FreeCapacity& capacity = *of(one.host);
+    capacity.memory_free_kib += one.memory_kib;
+    capacity.cpus_free += instance.vcpus;
+    capacity.cpus_for_promotions -= instance.vcpus;
+  }
   return true;
 }
 
@@ -349,7 +353,9 @@ std::uint64_t CapacityLedger::disk_needed(const Instance& instance, HostId host)
   const std::uint64_t bytes = declared_disk_bytes(instance);
   if (bytes == 0 || !storage_traits(instance.disk).copied_on_migration) return 0;
   const auto has_disk = [&](const Observed* seen) { return seen->host == host && seen->overlay; };
-  return std::ranges::any_of(index_.observed(instance.name), has_disk) ? 0 : bytes;
+  const bool has_space = std::ranges::any_of(index_.observed(instance.name), has_disk) ||
+                         replica_on(records_.of(instance).replication, host) != nullptr;
+  return has_space ? 0 : bytes;
 }
 
 void CapacityLedger::take(HostId id, const Instance& instance) {

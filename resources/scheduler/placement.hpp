@@ -56,14 +56,18 @@ class CapacityLedger {
   // another host in its pool may have the same storage, or when there is no other host.
   [[nodiscard]] std::string why_storage_binds(const Instance& instance, HostId home) const;
   // The space that a new VM of the instance takes on the host: its declared sizes, or nothing if
-  // the host already has its disk or does not store that kind.
+  // the host already has its disk or a replica, or does not store that kind.
   [[nodiscard]] std::uint64_t disk_needed(const Instance& instance, HostId host) const;
   void take(HostId id, const Instance& instance);
   void give_back(HostId id, const Instance& instance);  // Undoes take().
   // Keeps the instance's memory and vCPUs free on the host of its replica. A VM that starts on its
   // own disk may still use them (for_return()), and so does the instance after a promotion.
   void reserve_for_promotion(HostId id, const Instance& instance);
-  // Ends that reservation if the VM is to leave its host, so that it can migrate to its replica's.
+  // The hosts that need that reservation: those of its replicas, except the destination of
+  // `command` if that is a live migration.
+  [[nodiscard]] std::vector<HostId> standby_hosts(const Instance& instance,
+                                                  const InFlight* command) const;
+  // Ends the reservations if the VM is to leave its host, so that it can migrate onto a replica.
   // Returns whether it did. The caller renews the reservation before it plans another instance.
   [[nodiscard]] bool release_for_migration(const Instance& instance);
   // Protects capacity from the instance's dependents, until forget_kept() is called.
@@ -83,7 +87,7 @@ class CapacityLedger {
   DiskRecords records_;
   std::vector<FreeCapacity> hosts_;
   std::unordered_map<std::uint32_t, std::size_t> by_id_;
-  std::map<InstanceName, Reserved> leaving_;  // For release_for_migration().
+  std::map<InstanceName, std::vector<Reserved>> leaving_;  // For release_for_migration().
   bool kept_ = false;
 };
 

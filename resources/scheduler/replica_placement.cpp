@@ -22,7 +22,9 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
   const HostView& host = *capacity.host;
   const Instance& instance = *request.instance;
   if (Reason why = cannot_take_with_image(capacity, instance); !why.empty()) return why.text;
-  if (host.drain != HostDrain::no) return describe_drain(host);
+  const bool is_reusable = request.reusable.contains(host.id);
+  if (host.drain != HostDrain::no && !(is_reusable && request.is_urgent && !host.shutdown_at))
+    return describe_drain(host);
   if (host.maintenance) return "is in maintenance";
   if (!host.supports(Capability::replication)) {
     const std::string why = host.problem_with(Capability::replication);
@@ -38,6 +40,9 @@ std::string replica_refusal(const ReplicaRequest& request, const CapacityLedger&
   for (const Replica& replica : host.replicas) {
     if (replica.instance == instance.name) outdated += replica.bytes;
   }
+  // The size of a former primary's disk is not reported. A copy can only grow if the host has
+  // space.
+  if (is_reusable) outdated = request.bytes - std::min(request.bytes, replica_headroom_bytes);
   if (!lacks_replica_space(request, capacity, outdated)) return {};
   return "has " + print_disk_space(capacity.disk_free_bytes) +
          " of free disk space but the replica needs " + print_disk_space(request.bytes);
@@ -54,19 +59,21 @@ std::optional<bool> is_same_image(const HostView& a, const HostView& b, const st
 ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedger& ledger) {
   const Instance& instance = *request.instance;
   ReplicaPlacement best;
-  std::tuple<bool, bool, bool, bool, std::size_t, std::size_t, std::uint64_t> best_key;
+  std::tuple<bool, bool, bool, bool, bool, bool, std::size_t, std::size_t, std::uint64_t> best_key;
   std::size_t refusals = 0;
   for (const FreeCapacity& capacity : ledger.all()) {
     const HostView& host = *capacity.host;
     const auto rank = pool_rank(instance, host);
-    if (!rank || host.id == request.primary->id) continue;
+    if (!rank || host.id == request.primary->id || request.taken.contains(host.id)) continue;
+    if (request.only.value_or(host.id) != host.id) continue;
     if (const std::string why = replica_refusal(request, ledger, capacity); !why.empty()) {
       if (++refusals > replica_refusals_max) continue;
       best.problem += (best.problem.empty() ? "" : "; ") + host.name + " " + why;
       continue;
     }
     const bool lacks_space = lacks_replica_space(request, capacity, 0);
-    const std::tuple key(request.avoid == host.id, lacks_space,
+    const std::tuple key(request.avoid == host.id, !request.reusable.contains(host.id),
+                         host.drain != HostDrain::no, lacks_space,
                          !ledger.affinity().against(instance, host.id).empty(),
                          !host.images.contains(request.image), host.replicas.size(), *rank,
                          ~capacity.memory_free_kib);

@@ -2,11 +2,15 @@
 #pragma once
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "resources/scheduler/placement.hpp"
 
 namespace cierzo {
+
+// A replica needs this much space beyond the present size of the disk.
+inline constexpr std::uint64_t replica_headroom_bytes = 64 << 20;
 
 struct ReplicaRequest {
   const Instance* instance = nullptr;
@@ -14,6 +18,12 @@ struct ReplicaRequest {
   std::string image;              // The image of its disk, which may not be the declared one yet.
   std::uint64_t bytes = 0;        // The space that the replica needs.
   std::optional<HostId> avoid{};  // Chosen only if no other host is eligible.
+  std::optional<HostId> only{};   // No other host is considered.
+  std::set<HostId> taken{};       // They have a replica already.
+  // The hosts with a copy that the replica may use up. They are preferred, and need less space.
+  std::set<HostId> reusable{};
+  // The disk has too few current copies, so such a host is eligible even if it is drained.
+  bool is_urgent = false;
 };
 
 struct ReplicaPlacement {
@@ -25,8 +35,8 @@ struct ReplicaPlacement {
 };
 
 // A host is eligible if the VM could be restarted there, and it has the same image and enough disk
-// space. The preferred host has the space and the image, satisfies the affinity rules, and has the
-// fewest replicas. Then come the order of the pool and the most free memory.
+// space. The preferred host has a reusable copy, the space and the image, satisfies the affinity
+// rules, and has the fewest replicas. Then come the order of the pool and the most free memory.
 [[nodiscard]] ReplicaPlacement place_replica(const ReplicaRequest& request,
                                              const CapacityLedger& ledger);
 

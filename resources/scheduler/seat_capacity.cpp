@@ -76,14 +76,19 @@ class SeatSimulation {
   }
 
   void reserve_replica(const Instance& instance, const HostView& primary) {
-    if (!needs_standby_host(instance) || has_replica(ledger_.records().of(instance).replication))
-      return;
-    const ReplicaPlacement replica = place_replica(
-        {&instance, &primary, instance.image, declared_disk_bytes(instance)}, ledger_);
-    if (replica.host) return ledger_.reserve_for_promotion(replica.host->id, instance);
-    if (!replica_problem_.empty()) return;
-    replica_problem_ = "the replica of " + instance.name.value +
-                       " does not fit: " + replica.problem + replica_memory_advice;
+    if (!needs_standby_host(instance)) return;
+    ReplicaRequest request{&instance, &primary, instance.image, declared_disk_bytes(instance)};
+    for (const HostId host : ledger_.standby_hosts(instance, nullptr)) request.taken.insert(host);
+    while (std::ssize(request.taken) + 1 < instance.replication.copies) {
+      const ReplicaPlacement replica = place_replica(request, ledger_);
+      if (!replica.host && replica_problem_.empty()) {
+        replica_problem_ = "the replica of " + instance.name.value +
+                           " does not fit: " + replica.problem + replica_memory_advice;
+      }
+      if (!replica.host) return;
+      ledger_.reserve_for_promotion(replica.host->id, instance);
+      request.taken.insert(replica.host->id);
+    }
   }
 
   const StateIndex index_;

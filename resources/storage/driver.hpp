@@ -36,27 +36,24 @@ struct DiskInventory {
 // The details that a hypervisor needs to attach a VM's root disk and its volumes.
 struct RootDisk {
   std::string path, format;
-  std::string nvram_path;             // The UEFI variables, which belong to the disk.
-  bool fresh = false;                 // The disk was created in place of another one.
-  std::vector<VolumeDisk> volumes{};  // One for each of the instance's volumes, ordered by name.
-  std::optional<CephLogin> ceph{};    // With it, the paths are "POOL/IMAGE".
-  std::string ceph_key{};             // Never log it.
+  std::string nvram_path;              // The UEFI variables, which belong to the disk.
+  bool fresh = false;                  // The disk was created in place of another one.
+  std::vector<VolumeDisk> volumes{};   // One for each of the instance's volumes, ordered by name.
+  std::optional<CephLogin> ceph{};     // With it, the paths are "POOL/IMAGE".
+  std::string ceph_key{};              // Never log it.
   std::vector<BackingFile> backing{};  // The files below the root disk, nearest first.
 };
 
-// One disk that a backup reads.
-struct DiskReader {
-  std::string volume;  // Empty for the root disk.
-  std::uint64_t bytes = 0;
-  std::vector<std::string> reader;  // A command that prints the raw disk.
-};
+// The parts of a disk that may have data: the length in bytes at each offset.
+using AllocatedRanges = std::map<std::uint64_t, std::uint64_t>;
 
 // What a backup needs to know about an instance's disks, apart from their content.
 struct BackupSource {
-  std::string root_file;      // Empty if the root disk is not a file.
-  std::string shared_format;  // The format of a shared disk; otherwise empty.
-  std::string disk_id;        // DiskOwner::id; empty if the disk has none.
-  std::string nvram_path;     // The file need not exist.
+  std::string root_file;        // Empty if the root disk is not a file.
+  std::string shared_format;    // The format of a shared disk; otherwise empty.
+  std::string disk_id;          // DiskOwner::id; empty if the disk has none.
+  std::string nvram_path;       // The file need not exist.
+  std::string base_identity{};  // It changes with the images below the root disk.
 };
 
 // The disks of an instance from a backup, as raw files in a work directory. Without a root disk,
@@ -149,10 +146,16 @@ class StorageDriver : public HostStorage {
 
   // Describes the disks of a VM for a backup. Only the name, kind, image and format are read.
   [[nodiscard]] virtual BackupSource backup_source(const Instance& instance) const = 0;
-  // Describes how to read the disks of an instance that has no VM. Returns none unless they are on
-  // this host, because another host could otherwise start a VM on them meanwhile.
-  [[nodiscard]] virtual std::vector<DiskReader> open_for_reading(const Instance&) const {
+  // Returns the qcow2 files of an instance that has no VM, by volume. Returns none unless they are
+  // on this host, because another host could otherwise start a VM on them meanwhile.
+  [[nodiscard]] virtual std::map<std::string, std::string> files_to_read(const Instance&) const {
     return {};
+  }
+  // Finds the data of a disk whose holes QEMU cannot see, and returns none for any other. `path` is
+  // as in RootDisk. It ends soon after the task is canceled.
+  [[nodiscard]] virtual std::optional<AllocatedRanges> find_allocated(const std::string& /*path*/,
+                                                                      const TaskControl&) const {
+    return std::nullopt;
   }
   // Makes the files a retained disk with this ID, which only restore() puts into use. It changes
   // nothing else, and succeeds if that disk exists. It may consume the files, and blocks for as

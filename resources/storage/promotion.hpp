@@ -6,13 +6,15 @@
 // raise the generation, so only one of them can follow it.
 #pragma once
 #include <cstdint>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "resources/model/state_index.hpp"
 
 namespace cierzo {
 
-// True when the VM may be, or may become, attached to the record's replica.
+// True when the VM may be, or may become, attached to a replica of the record.
 [[nodiscard]] inline bool has_replica(const ReplicationRecord& record) {
   return record.state == ReplicationState::syncing || record.state == ReplicationState::in_sync;
 }
@@ -31,37 +33,67 @@ namespace cierzo {
 // than the disks, so what it says about a lower generation is not trusted. (rule 25.6)
 [[nodiscard]] std::uint64_t first_trusted_generation(const ClusterState& cluster);
 
-// Gives the record a new state, under a generation that no host has reported for the instance.
-void change_replication(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
-                        ReplicationState state);
+// The record's replica on that host, or the one that is not in sync yet. They may be nullptr.
+[[nodiscard]] const RecordedReplica* replica_on(const ReplicationRecord& record, HostId host);
+[[nodiscard]] const RecordedReplica* syncing_replica(const ReplicationRecord& record);
+
+// The next three raise the generation above all that hosts have reported for the instance.
+
+// Adds a replica that is yet to be synced. Precondition: all others are in sync.
+void add_replica(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
+                 HostId host);
+// Gives up the replica on that host. If it was in sync, it becomes a former copy.
+void drop_replica(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
+                  HostId host);
+// Gives up all replicas, or a promotion.
+void degrade(const ClusterState& cluster, const StateIndex& index, DiskRecord& record);
+
+// Notes that the VM is attached to the replica that was syncing. (rule 25.1)
+void note_in_sync(ReplicationRecord& record);
 
 // Raises the generation to the first of a new timeline, because the instance continues on a disk
 // that may lack data of its replicas. The record must not name a current replica. A second call
 // changes nothing. (rule 25.5)
 void begin_timeline(ReplicationRecord& record);
 
-// Makes the record name this replica as the instance's next disk.
+// Makes the record name this replica as the instance's next disk. With `disk_is_sound`, the present
+// disk becomes a former copy: the replica is in sync, and nothing is known against the disk.
 void begin_promotion(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
-                     const HostedReplica& replica);
+                     const HostedReplica& replica, bool disk_is_sound = false);
 
-// The generation of the replica that is in sync, or that was in sync before a start whose VM has
+// Makes the replica on that host the instance's next disk, because a VM has migrated onto it.
+// Precondition: it is in sync, and the source has confirmed the migration. (rule 25.13)
+void hand_over(const ClusterState& cluster, const StateIndex& index, DiskRecord& record,
+               HostId host);
+// Returns Resume::replicas from then until a VM has run. It is empty for any other record or host.
+[[nodiscard]] std::set<std::uint64_t> replicas_handed_over(const DiskRecord& record, HostId host);
+
+// The generation of a replica that is in sync, or that was in sync before a start whose VM has
 // not run. It is 0 if there is none. (rule 25.8)
 [[nodiscard]] std::uint64_t generation_with_all_writes(const ClusterState& cluster,
                                                        const DiskRecord& record);
-// That replica if its host answers, or nullptr.
+// Such a replica whose host answers, or nullptr.
 [[nodiscard]] const HostedReplica* find_replica_with_all_writes(const ClusterState& cluster,
                                                                 const StateIndex& index,
                                                                 const DiskRecord& record);
 
-// The replica of the record's generation, if the record has one and its host has reported it.
-[[nodiscard]] const HostedReplica* find_current_replica(const StateIndex& index,
-                                                        const DiskRecord& record);
+// That replica of the instance if its host has reported it, or nullptr.
+[[nodiscard]] const HostedReplica* find_replica(const StateIndex& index, const InstanceName& name,
+                                                const RecordedReplica& recorded);
+// The record's replicas that are in sync and whose hosts answer. (rule 25.3)
+[[nodiscard]] std::vector<const HostedReplica*> find_replicas_in_sync(const StateIndex& index,
+                                                                      const DiskRecord& record);
 
 // True when an outdated replica may have data that the disk with this ID lacks, so that it must be
 // retained and not erased: it belongs to a former disk or timeline, or predates a recovery.
 // (rule 25.5)
 [[nodiscard]] bool may_be_last_copy(const ClusterState& cluster, const ReplicationRecord& record,
                                     const Replica& replica, const std::string& disk_id);
+
+// The generation whose content a complete replica has. It is older if a catch-up was undone.
+[[nodiscard]] inline std::uint64_t age_of(const Replica& replica) {
+  return replica.base == 0 ? replica.generation : replica.base;
+}
 
 // The newest complete replica on a host that answers, or nullptr. It may lack acknowledged writes,
 // so only an administrator promotes it.

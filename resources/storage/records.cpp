@@ -133,8 +133,9 @@ DiskRecord DiskRecords::derive(const Instance& instance) const {
   const bool promotes = replication.state == ReplicationState::promoting;
   if ((has_replica(replication) && (untrusted || replaced)) ||
       (promotes && (untrusted || record.next_host != replication.replica))) {
-    cierzo::change_replication(cluster_, index_, record, ReplicationState::degraded);
+    degrade(cluster_, index_, record);
   }
+  if (untrusted || replaced) replication.former.clear();
   if (replication.state == ReplicationState::promoting) {
     follow_promotion(record);
     return record;
@@ -169,7 +170,7 @@ void DiskRecords::follow_promotion(DiskRecord& record) const {
     record.incarnation = seen->incarnation;
     record.local = true;
     record.next_host = no_host;
-    cierzo::change_replication(cluster_, index_, record, ReplicationState::degraded);
+    degrade(cluster_, index_, record);
     // The start that follows then needs no further write to the catalog.
     record.replication.before_start = record.replication.generation;
   }
@@ -181,10 +182,6 @@ DiskRecord& DiskRecords::edit(const Instance& instance) {
   record.instance = instance.name;
   record.resource = instance.resource;
   return record;
-}
-
-void DiskRecords::change_replication(const Instance& instance, ReplicationState state) {
-  cierzo::change_replication(cluster_, index_, edit(instance), state);
 }
 
 void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecord& record) const {
@@ -270,10 +267,11 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
   });
   const HostView* host = index_.host(record.host);
   const ReplicationRecord& replication = record.replication;
-  const bool has_current_replica =
-      replication.state == ReplicationState::promoting ||
-      (replication.state == ReplicationState::in_sync &&
-       (find_current_replica(index_, record) || is_unreachable(replication.replica)));
+  const auto may_be_current = [&](const RecordedReplica& one) {
+    return one.in_sync && (find_replica(index_, record.instance, one) || is_unreachable(one.host));
+  };
+  const bool has_current_replica = replication.state == ReplicationState::promoting ||
+                                   std::ranges::any_of(replication.replicas, may_be_current);
   record.may_be_lost = has_current_replica && (record.may_be_lost || !answers(host)) &&
                        !is_disk_available(index_, record);
   if (exists || record.may_be_lost || index_.in_flight(record.instance) ||
@@ -289,11 +287,13 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
 void DiskRecords::note_start(const Instance& instance, const HostView& host, bool is_new) {
   // A new VM writes to its own disk alone. (rules 25.2, 25.5)
   if (is_new && has_replica(of(instance).replication) && !ignores_clause(cluster_, 2)) {
-    const ReplicationRecord before = of(instance).replication;
-    change_replication(instance, ReplicationState::degraded);
-    if (before.state == ReplicationState::in_sync) {
-      edit(instance).replication.promoted = before.generation;
-    }
+    DiskRecord& record = edit(instance);
+    RecordedReplica current = record.replication.replicas.front();
+    if (const auto* available = find_replica_with_all_writes(cluster_, index_, record))
+      current = {available->host->id, available->replica->generation, true};
+    degrade(cluster_, index_, record);
+    record.replication.replica = current.host;
+    record.replication.promoted = current.in_sync ? current.generation : 0;
   }
   if (is_new && of(instance).replication.state == ReplicationState::degraded) {
     ReplicationRecord& replication = edit(instance).replication;

@@ -24,8 +24,6 @@ class DiskRecords {
   // Notes that a VM of the instance is about to run on the host. `is_new` is false for a resume.
   void note_start(const Instance& instance, const HostView& host, bool is_new);
 
-  // Gives the instance's replication a new state under a new generation. (rule 25)
-  void change_replication(const Instance& instance, ReplicationState state);
   // The record of a declared instance, for changes that the plan is to store.
   [[nodiscard]] DiskRecord& edit(const Instance& instance);
 

@@ -1,15 +1,19 @@
-// The values that describe a replicated disk: the catalog's record, the reports of its two hosts,
+// The values that describe a replicated disk: the catalog's record, the reports of its hosts,
 // and the leader's commands. docs/design/LEADERSHIP.md, rule 25, says how they are used. Pure.
 //
-// The primary is the host that has the instance's disk and runs its VM. The replica is a copy of
+// The primary is the host that has the instance's disk and runs its VM. A replica is a copy of
 // the root disk and all volumes on another host. Each attempt to make a replica has a generation of
 // its own, which is never used again.
 #pragma once
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "resources/common/ids.hpp"
 
@@ -18,9 +22,9 @@ namespace cierzo {
 enum class ReplicationState {
   none,       // The disk is not replicated.
   degraded,   // No replica is current, so the VM may write to its own disk alone.
-  syncing,    // The disk is being copied to the replica.
-  in_sync,    // The replica has every write that the guest has seen acknowledged.
-  promoting,  // The replica is about to become the instance's disk. No VM may run until it has.
+  syncing,    // The disk is being copied to its only replica.
+  in_sync,    // A replica has every write that the guest has seen acknowledged.
+  promoting,  // A replica is about to become the instance's disk. No VM may run until it has.
 };
 
 // Returns the enumerator's name, which is stable in JSON and metrics.
@@ -29,17 +33,64 @@ enum class ReplicationState {
   return names.at(static_cast<std::size_t>(state));
 }
 
-// The part of a DiskRecord that decides whether a replica may be promoted.
+// How a disk with `disk: replicated` is to be replicated.
+struct ReplicationPolicy {
+  int copies = 2;  // The disk itself and its replicas: 2 or 3.
+  // How long a disk waits for the host of a former copy before it gets a new replica elsewhere.
+  // None selects a time by the size of the disk.
+  std::optional<Duration> timeout{};
+  Duration scrub_interval = std::chrono::days(30);  // Zero turns periodic scrubs off.
+  bool operator==(const ReplicationPolicy&) const = default;
+};
+
+// What the catalog knows of the scrubs of one disk. Times are seconds since 1970, or 0 for never.
+struct ScrubRecord {
+  // The last scrub that came to a result. A block has 64 KiB.
+  std::int64_t finished_at = 0;
+  std::uint64_t repaired_blocks = 0, unresolved_blocks = 0;
+  std::string result{};
+  std::uint64_t generation = 0;  // The highest among its replicas.
+  // The end of the last scrub of any outcome, and why it came to no result.
+  std::int64_t attempted_at = 0;
+  std::string error{};
+};
+
+// A replica to which the VM is, or may become, attached.
+struct RecordedReplica {
+  HostId host;
+  std::uint64_t generation = 0;
+  bool in_sync = false;
+  bool operator==(const RecordedReplica&) const = default;
+};
+
+// A copy that was current once, and has no acknowledged write that the disk lacks. The next replica
+// on its host may use it up. (rule 25.11)
+struct FormerCopy {
+  HostId host;
+  // That of the replica, or of the replica that has taken over from the disk.
+  std::uint64_t generation = 0;
+  bool is_disk = false;       // It is the disk of a former primary.
+  std::uint64_t dropped = 0;  // ReplicationRecord::generation after it ceased to be current.
+  bool operator==(const FormerCopy&) const = default;
+};
+
+// The part of a DiskRecord that decides whether a replica may be promoted. Only the functions of
+// resources/storage/promotion.hpp change its replicas.
 struct ReplicationRecord {
   ReplicationState state = ReplicationState::none;
-  std::uint64_t generation = 0;  // It rises with every change of state but that to `in_sync`.
-  HostId replica{};              // The replica's host; while degraded, that of the last replica.
-  // While promoting, the generation of that replica. While degraded for a start, the generation
-  // that was in sync, until a VM has run. Otherwise 0.
+  std::uint64_t generation = 0;  // It rises whenever a replica is added, dropped or promoted.
+  // The host of the first of `replicas`, or of `promoted`. Otherwise that of the last replica.
+  HostId replica{};
+  // While promoting, the generation of that replica. While degraded for a start or for the end of a
+  // live migration, a generation that was in sync, until a VM has run. Otherwise 0.
   std::uint64_t promoted = 0;
   // The generation before the last start of a VM. Replicas up to this one are free of any damage
-  // that the disk suffered at rest, so they are retained. (rule 25.10)
+  // that the disk suffered at rest, so they are retained unless they catch up. (rule 25.10)
   std::uint64_t before_start = 0;
+  // Only the last one can be out of sync. While promoting, these are the other replicas in sync.
+  std::vector<RecordedReplica> replicas{};
+  std::vector<FormerCopy> former{};  // At most one for each host, until the disk has all replicas.
+  HostId failed{};                   // The host of the replica that was last given up.
   bool operator==(const ReplicationRecord&) const = default;
 };
 
@@ -57,33 +108,70 @@ struct DiskLayout {
 struct DiskSample {
   std::uint64_t clusters = 0;  // The number of clusters with data.
   std::string digest;          // Of their positions and the first of their data. Empty: unknown.
+  std::uint64_t zeroed = 0;    // The number of clusters that a trim or a write of zeros has freed.
   bool operator==(const DiskSample&) const = default;
 };
 using DiskSamples = std::map<std::string, DiskSample>;  // By volume. The root disk has no name.
 
-// True when the disk may lack writes of its replica. A disk with more data is ahead of it instead.
+// True when the disk may lack writes of its replica. A disk with more data is ahead of it instead,
+// unless trims that only the replica has explain the difference.
 [[nodiscard]] inline bool is_behind(const DiskSample& disk, const DiskSample& replica) {
+  const std::uint64_t trimmed = replica.zeroed > disk.zeroed ? replica.zeroed - disk.zeroed : 0;
   return !disk.digest.empty() && !replica.digest.empty() && disk.digest != replica.digest &&
-         disk.clusters <= replica.clusters;
+         disk.clusters <= replica.clusters + trimmed;
 }
 
-// A VM's connection to its replica, as the primary reports it.
+// How a new replica gets the content of the disk. (rule 25.11)
+enum class SyncMethod {
+  full,        // It begins empty, and gets all data.
+  bitmap,      // It was a current copy, and gets the blocks that a dirty bitmap marks.
+  comparison,  // Both hosts hash their files, and it gets the blocks that differ.
+};
+
+// A VM's connection to one replica, as the primary reports it.
 struct ReplicaLink {
   enum class State {
-    none,      // The VM writes to its own disk alone.
-    unknown,   // The host has not asked the hypervisor yet.
-    copying,   // The disk is being copied. A failure of the replica does not stop the VM.
-    copied,    // The copy has caught up, and follows the VM's writes.
-    attached,  // A write or flush succeeds only if it succeeds on both hosts.
-    failed,    // The replica no longer gets the writes. An attached VM cannot write.
+    hashing,   // The primary reads its disk for a comparison. The VM is not connected yet.
+    hashed,    // It has the digests, and tracks the writes since.
+    copying,   // Blocks are being sent. Unless the sync is `full`, each write needs the replica.
+    copied,    // The replica has caught up, and follows the VM's writes.
+    attached,  // The replica is flushed. A write or flush succeeds only if it succeeds there too.
+    failed,    // The replica no longer gets the writes. A VM that depends on it cannot write.
   };
-  State state = State::none;
+  State state = State::failed;
   std::uint64_t generation = 0;
-  std::uint64_t bytes = 0, done = 0;  // The progress of the copy.
+  std::uint64_t bytes = 0, done = 0;  // The progress of the hashing or the copy.
   std::string error{};                // Why it has failed.
-  bool own_disk_fails = false;        // It has failed because of the primary's own disk.
-  DiskLayout layout{};                // Set for every VM with `disk: replicated`, unless unknown.
   bool operator==(const ReplicaLink&) const = default;
+};
+
+// What a primary reports of a VM with `disk: replicated`. It is empty for all other VMs.
+struct PrimaryState {
+  bool unknown = false;  // The host has not asked the hypervisor yet, and the rest is empty.
+  std::vector<ReplicaLink> links{};  // By generation. Without any, the VM writes to its disk alone.
+  bool own_disk_fails = false;       // The links have failed because of the primary's own disk.
+  DiskLayout layout{};
+  // The generations of the copies for which the disk has a valid dirty bitmap. (rule 25.11)
+  std::set<std::uint64_t> bitmaps{};
+  // When the VM appeared, or last gained or lost an attached replica. Hosts send an age.
+  Time since{};
+  bool operator==(const PrimaryState&) const = default;
+
+  [[nodiscard]] const ReplicaLink* link(std::uint64_t generation) const {
+    for (const ReplicaLink& one : links) {
+      if (one.generation == generation) return &one;
+    }
+    return nullptr;
+  }
+  [[nodiscard]] bool has_link(ReplicaLink::State state) const {
+    return std::ranges::count(links, state, &ReplicaLink::state) > 0;
+  }
+  // True when the graph of its disks is not about to change.
+  [[nodiscard]] bool is_settled() const {
+    return !unknown && std::ranges::all_of(links, [](const ReplicaLink& one) {
+      return one.state == ReplicaLink::State::attached;
+    });
+  }
 };
 
 // A replica, as its host reports it.
@@ -94,12 +182,22 @@ struct Replica {
   std::string disk_id;      // DiskLayout::id
   bool complete = false;    // It has been in sync, so it is a consistent disk, however old.
   std::uint64_t bytes = 0;  // The space that it occupies, rounded up.
-  // The port of its NBD server. It is 0 once the server has ended, which never starts again.
+  // The port of its NBD server. It is 0 while the replica is `preparing`, and once the server has
+  // ended, which never starts again.
   std::uint16_t port = 0;
   // The TLS pre-shared key of that server, until the replica is complete. It is valid for this
   // generation only, and never appears in logs, status, events or process arguments.
   std::string key;
   DiskSamples samples{};  // Empty unless `inspect` has found it intact, and it is unchanged since.
+  SyncMethod method = SyncMethod::full;
+  // The generation whose bitmap covers all differences between the disk and this copy, apart from
+  // those that the copy lists itself. It is 0 if there is none, and `generation` once confirmed.
+  std::uint64_t base = 0;
+  bool reverts = false;    // It is incomplete, and `revert` makes it the complete copy that it was.
+  bool preparing = false;  // Its files are being copied or hashed for a comparison.
+  std::uint64_t hashing_bytes = 0, hashed = 0;  // The progress of that.
+  // It has caught up by bitmap after its server had died, and no scrub has compared it since.
+  bool unverified = false;
   bool operator==(const Replica&) const = default;
 };
 
@@ -108,6 +206,7 @@ struct ReplicationConfig {
   std::string address{};  // Where the servers of replicas listen; empty for all addresses.
   std::uint16_t first_port = 7700, last_port = 7899;  // Each replica takes one.
   std::uint64_t rate = 100 << 20;  // The limit of a disk's sync in bytes per second; 0 means none.
+  std::uint64_t scrub_rate = 50 << 20;  // The same as `rate`, for what a scrub reads.
 };
 
 // The action for one step of replication. Every step is idempotent and ends within seconds. The
@@ -117,12 +216,14 @@ struct Replicate {
   static constexpr bool loads_host = true;
   enum class Step {
     // On the primary.
-    copy,    // Begins to copy the disks to the replica.
+    hash,    // Begins to read the disks for a comparison.
+    copy,    // Begins to send the blocks that the replica needs.
     attach,  // Ends the copy, flushes the replica, and makes every write depend on it.
-    detach,  // Makes the VM continue without a replica of a lower generation than the command's.
+    detach,  // Makes the VM continue without the replicas of a lower generation than the command's.
     // On the replica's host.
-    serve,    // Creates an empty replica and starts its server.
+    serve,    // Creates a replica, from an earlier copy if it can, and starts its server.
     confirm,  // Records that the replica is complete.
+    revert,   // Ends the server and undoes an unfinished catch-up.
     stop,     // Ends the server.
     erase,    // Ends the server and deletes the replica.
     retain,   // Ends the server and moves the replica to the retention area.
@@ -145,6 +246,17 @@ struct Replicate {
   Incarnation incarnation{};
   bool verify = false;  // For `promote`. It fails if the replica is damaged.
   bool spare = false;   // For `retain`. Becomes RetainedDisk::spare.
+  // For `detach`: the replicas that stay. For `serve`: PrimaryState::bitmaps.
+  std::set<std::uint64_t> generations{};
+  // For `copy` and `attach`: Replica::method and Replica::base. For `serve`, `comparison` rules out
+  // `full`, which is not possible beside another replica.
+  SyncMethod method = SyncMethod::full;
+  std::uint64_t base = 0;
+  // For `serve`: the copy on that host that the replica may use up. It is a replica of that
+  // generation, or the instance's disk if `reuses_disk` is set; 0 means none. It is used up if a
+  // bitmap covers it or if the host `lacks_space`, and is only read otherwise.
+  std::uint64_t reuses = 0;
+  bool reuses_disk = false, lacks_space = false;
 };
 
 }  // namespace cierzo

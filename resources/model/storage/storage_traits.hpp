@@ -20,7 +20,7 @@ struct StorageTraits {
   bool redundant;
   // A paused VM still holds the disk, so it must be destroyed before another one starts. (rule 14)
   bool needs_fencing;
-  // A live migration copies the disk to the destination.
+  // The destination of a live migration needs a copy of the disk, which may be its replica.
   bool copied_on_migration;
 
   // Each of the next two is true for one kind. Outside the code of that kind, ask for a property
