@@ -36,7 +36,7 @@ struct PolledVm {
   HypervisorProcess process{};
   Arrival arrival = Arrival::no;  // Set for a migrated VM until renew() is called for it.
   bool disk_fails = false;        // The hypervisor paused it because its disk is full or failing.
-  ReplicaLink link{};
+  PrimaryState primary{};
   std::vector<BridgePort> ports{};  // Its interfaces on Linux bridges.
 };
 

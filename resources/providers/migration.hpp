@@ -36,9 +36,10 @@ class Migration {
   // Prepares the destination for a VM like this one. It creates an empty disk of that size if the
   // disk is copied, and a durable record that the VM has yet to arrive. The record is removed by
   // ComputeDriver::renew() or with the disk. Refuses when there is a VM of that name, or a disk
-  // without such a record. Sets `destination` to opaque text for the source's migrate().
+  // without such a record. Sets `destination` to opaque text for the source's migrate(). A VM
+  // with a replicated disk gets the files of the replica of that generation instead. (rule 25.13)
   [[nodiscard]] virtual Outcome expect(const StartVm& like, std::uint64_t disk_bytes,
-                                       std::string& destination) = 0;
+                                       std::uint64_t replica, std::string& destination) = 0;
 
   // The following calls are for the source.
 

@@ -8,8 +8,13 @@
 
 namespace cierzo {
 
-// The calls may overlap with other drivers' calls for the same instance. Only disconnect() may
-// overlap with another call of this interface for that instance.
+// True when this `detach` gives up the link of that generation. (rule 25.2)
+[[nodiscard]] inline bool is_detached_by(const Replicate& detach, std::uint64_t generation) {
+  return generation < detach.generation && !detach.generations.contains(generation);
+}
+
+// The calls may overlap with other drivers' calls for the same instance. Only disconnect() and
+// shrink_bitmaps() may overlap with another call of this interface for that instance.
 class Replication {
  public:
   Replication() = default;
@@ -22,13 +27,19 @@ class Replication {
   // that name exists.
   [[nodiscard]] virtual Outcome perform(const InstanceName& name, const Replicate& step) = 0;
 
-  // Breaks the VM's connection to a replica of a generation below `generation`. Writes that wait
-  // for it then fail, and the VM pauses. This works while the hypervisor hangs on those writes.
-  virtual void disconnect(const InstanceName& name, std::uint64_t generation) = 0;
+  // Breaks the VM's connections to the replicas that this `detach` gives up. Writes that wait
+  // for them then fail, and the VM pauses. This works while the hypervisor hangs on those writes.
+  virtual void disconnect(const InstanceName& name, const Replicate& detach) = 0;
 
-  // Asks the hypervisor about the VM's link, for the next poll. Only a link that is `unknown`,
-  // `copying` or `copied` needs that. It blocks as long as the VM's process is stopped.
+  // Asks the hypervisor about the VM's links, for the next poll. Only a state that is `unknown`,
+  // and a link that is not attached yet, need that. It blocks as long as the VM's process is
+  // stopped.
   virtual void refresh(const InstanceName& name) = 0;
+
+  // Flushes the attached replicas, and clears the bits of the blocks that they then have on their
+  // disks, if that is worthwhile. Call it every few seconds. A failure leaves the bits.
+  // (rule 25.11)
+  virtual void shrink_bitmaps(const InstanceName& name) = 0;
 };
 
 }  // namespace cierzo

@@ -138,7 +138,10 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
       VIR_MIGRATE_LIVE | VIR_MIGRATE_PEER2PEER | VIR_MIGRATE_PAUSED | VIR_MIGRATE_AUTO_CONVERGE;
   parameters->add(VIR_MIGRATE_PARAM_DEST_XML, migrated_xml(xml.get(), arrival.domain, disk.id));
   parameters->add(VIR_MIGRATE_PARAM_URI, "unix://" + sockets.memory);
-  if (!disk.path.empty()) {
+  // libvirt cannot know that the two files are equal. A write that the replica has failed pauses
+  // the VM, and the `detach` that follows must not have to wait for the migration.
+  if (disk.is_replicated) flags |= VIR_MIGRATE_UNSAFE | VIR_MIGRATE_ABORT_ON_ERROR;
+  if (!disk.path.empty() && !disk.is_replicated) {
     const std::string target = disk_target(xml.get(), disk.path);
     if (target.empty()) refuse("the VM does not use the disk " + disk.path);
     flags |= VIR_MIGRATE_NON_SHARED_INC;
@@ -176,6 +179,14 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
     }
     run->changed.notify_all();
   }).detach();
+}
+
+bool Migrations::is_running(const InstanceName& name) {
+  const std::lock_guard lock(mutex_);
+  const auto found = runs_.find(name.value);
+  if (found == runs_.end()) return false;
+  const std::lock_guard run_lock(found->second->mutex);
+  return !found->second->over;
 }
 
 MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
@@ -227,7 +238,7 @@ std::string id_of_arrived_disk(const DomainFound& domain) {
 }
 
 Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
-                                 std::string& destination) {
+                                 std::uint64_t replica, std::string& destination) {
   return guarded([&] {
     const Instance& instance = like.instance;
     const auto connection = hypervisor_.link.get();
@@ -240,6 +251,7 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
     StorageDriver& storage = storage_.of(instance.disk);
     const auto image = storage.image_to_start(instance);
     storage.expect(instance, image, disk_bytes);
+    if (storage_traits(instance.disk).replicated) replicas_.lend(instance, replica);
     make_qemu_directory(directory_);
     chown_to_qemu(directory_, connection);
     destination = describe_destination(compute_.prepare_domain(like, image));
@@ -264,10 +276,11 @@ Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& i
           name.value + " NAME");
     }
     const StorageDriver& storage = storage_.of(found.metadata->disk);
-    const bool copied = storage_traits(found.metadata->disk).copied_on_migration;
+    const StorageTraits traits = storage_traits(found.metadata->disk);
     hypervisor_.block_jobs.begin_migration(
         std::move(found), sockets, destination,
-        {copied ? storage.copied_path(name) : "", storage.disk_id(name)});
+        {traits.copied_on_migration ? storage.copied_path(name) : "", storage.disk_id(name),
+         traits.replicated});
   });
 }
 

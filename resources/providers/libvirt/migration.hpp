@@ -14,11 +14,16 @@
 #include "resources/providers/migration.hpp"
 #include "resources/providers/storage_drivers.hpp"
 
+namespace cierzo {
+class ReplicaStore;
+}
+
 namespace cierzo::libvirt {
 
 struct LeavingDisk {
   std::string path;  // The file to copy; empty for a shared disk.
   std::string id;    // StorageDriver::disk_id()
+  bool is_replicated = false;  // The destination has the disk already, so none is copied.
 };
 
 class Migrations {
@@ -33,6 +38,7 @@ class Migrations {
   void begin(DomainFound migrating, const MigrationSockets& sockets, const std::string& destination,
              const LeavingDisk& disk);
   [[nodiscard]] MigrationProgress progress(Link& link, const InstanceName& name);
+  [[nodiscard]] bool is_running(const InstanceName& name);
 
  private:
   struct Run;
@@ -47,13 +53,15 @@ class LibvirtMigration : public Migration {
  public:
   // QEMU creates the sockets of arriving domains in `directory`.
   LibvirtMigration(Hypervisor& hypervisor, LibvirtCompute& compute, StorageDrivers& storage,
-                   std::string directory)
+                   ReplicaStore& replicas, std::string directory)
       : hypervisor_(hypervisor),
         compute_(compute),
         storage_(storage),
+        replicas_(replicas),
         directory_(std::move(directory)) {}
 
-  Outcome expect(const StartVm& like, std::uint64_t disk_bytes, std::string& destination) override;
+  Outcome expect(const StartVm& like, std::uint64_t disk_bytes, std::uint64_t replica,
+                 std::string& destination) override;
   Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
   Outcome migrate(const InstanceName& name, const Incarnation& incarnation,
                   const MigrationSockets& sockets, const std::string& destination) override;
@@ -64,6 +72,7 @@ class LibvirtMigration : public Migration {
   Hypervisor& hypervisor_;
   LibvirtCompute& compute_;
   StorageDrivers& storage_;
+  ReplicaStore& replicas_;
   const std::string directory_;
 };
 

@@ -17,6 +17,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/snapshots.hpp"
 
 namespace cierzo {
@@ -35,7 +36,7 @@ constexpr std::uint64_t l1_entries_max = 4 << 20;  // QEMU's limit.
 // The start of a disk has the summaries of its file system, which change with almost any write.
 constexpr std::uint64_t sampled_clusters = (512 << 20) / cluster_bytes;
 // The stamp is in the unused end of the header's cluster. QEMU ignores it, and clears it when it
-// rewrites the header, so a file without a stamp is of unknown age.
+// rewrites the header, as for a persistent bitmap. A file without a stamp is of unknown age.
 constexpr std::uint64_t stamp_bytes = 512, stamp_offset = cluster_bytes - stamp_bytes;
 constexpr std::string_view stamp_key = "cierzo-start", seal = "sealed\n";
 constexpr std::size_t tables_searched = 256;  // For a truncation, when there is no time for all.
@@ -61,9 +62,15 @@ class Qcow2File {
     for (std::uint64_t& entry : table) entry = be64toh(entry);
     return table;
   }
-  void write_durably(std::uint64_t offset, const std::string& bytes) const {
+  // The write begins at once, but does not wait for the other data of the file.
+  void write(std::uint64_t offset, const std::string& bytes) const {
     if (::pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset)) < 0)
       refuse_errno(path_);
+    ::sync_file_range(file_.get(), static_cast<off_t>(offset), std::ssize(bytes),
+                      SYNC_FILE_RANGE_WRITE);
+  }
+  void write_durably(std::uint64_t offset, const std::string& bytes) const {
+    write(offset, bytes);
     sync();
   }
   void sync() const {
@@ -140,6 +147,25 @@ std::string inode_line(const std::string& path) {
   return "\ninode " + std::to_string(status.st_ino) + "\n";
 }
 
+// The same for the file that a VM has left behind.
+std::string identity_line(const std::string& path) {
+  const std::string identity = file_identity(path);
+  return "\nleft " + identity.substr(0, identity.rfind('-')) + "\n";
+}
+
+// A damaged bitmap keeps QEMU from opening the file, but costs no data.
+bool check_structure_without_bitmaps(const VolumePaths& files) {
+  try {
+    return check_structure(files, start_check_limit);
+  } catch (const Refused& refused) {
+    bool has_changed = false;
+    if (refused.outcome.kind != FailureKind::unfit) throw;
+    for (const auto& [volume, path] : files) has_changed = disown_bitmaps(path) || has_changed;
+    if (!has_changed) throw;
+  }
+  return check_structure(files, start_check_limit);
+}
+
 }  // namespace
 
 bool check_structure(const VolumePaths& files, Duration limit) {
@@ -177,6 +203,7 @@ DiskSample sample_disk(const std::string& path) {
     std::string present(entries.size(), '0');
     for (std::size_t j = 0; j < entries.size(); ++j) {
       if ((entries[j] & compressed) != 0) return {};
+      if ((entries[j] & reads_zero) != 0) ++sample.zeroed;
       if ((entries[j] & offset_mask) == 0 || (entries[j] & reads_zero) != 0) continue;
       present[j] = '1';
       if (++sample.clusters <= sampled_clusters)
@@ -191,7 +218,7 @@ DiskSample sample_disk(const std::string& path) {
 void check_disk(const Disks& disks, const StartVm& start) {
   const VolumePaths files = disks.files(start.instance.name, &start.instance.volumes);
   if (!start.existing_disk || start.new_disk || !path_exists(files.at(""))) return;
-  const bool is_quick = check_structure(files, start_check_limit);
+  const bool is_quick = check_structure_without_bitmaps(files);
   const std::string stamp_file = disks.stamp_path(start.instance.name);
   const Incarnation expected = parse_stamp(file_text(stamp_file));
   for (const auto& [volume, path] : files) {
@@ -215,7 +242,9 @@ void check_disk(const Disks& disks, const StartVm& start) {
 void stamp_disk(const Disks& disks, const StartVm& start) {
   const std::string stamp = stamp_block(start.incarnation, false);
   std::string text = stamp.substr(0, stamp.find('\0'));
+  const bool is_changed = has_changed_since_stop(disks, start.instance.name);
   for (const auto& [volume, path] : disks.files(start.instance.name, &start.instance.volumes)) {
+    if (is_changed) remove_bitmaps(path);
     text += inode_line(path);
     const Qcow2File file(path, O_RDWR);
     if (file.has_our_layout()) file.write_durably(stamp_offset, stamp);
@@ -223,17 +252,66 @@ void stamp_disk(const Disks& disks, const StartVm& start) {
   write_whole_file(disks.stamp_path(start.instance.name), text);
 }
 
-void seal_disk(const Disks& disks, const InstanceName& name) {
+void restamp_disk(const Disks& disks, const InstanceName& name) {
   const std::string stamped = file_text(disks.stamp_path(name));
   const Incarnation start = parse_stamp(stamped);
   if (start == Incarnation{}) return;
+  for (const auto& [volume, path] : disks.files(name)) {
+    if (stamped.find(inode_line(path)) != stamped.npos && read_mark(path).empty())
+      write_mark(path, stamp_block(start, false));
+  }
+}
+
+void seal_disk(const Disks& disks, const InstanceName& name) {
+  std::string stamped = file_text(disks.stamp_path(name));
+  const Incarnation start = parse_stamp(stamped);
+  if (start == Incarnation{} || stamped.find(seal) != stamped.npos) return;
+  restamp_disk(disks, name);
+  std::string left(seal);
   for (const auto& [volume, path] : disks.files(name)) {
     const Qcow2File file(path, O_RDWR);
     if (file.read(stamp_offset, stamp_bytes) != stamp_block(start, false)) continue;
     if (stamped.find(inode_line(path)) == stamped.npos) continue;
     file.sync();  // The seal must not reach the disk before the VM's last writes.
     file.write_durably(stamp_offset, stamp_block(start, true));
+    left += identity_line(path);
   }
+  write_whole_file(disks.stamp_path(name), stamped + left);
+}
+
+bool has_changed_since_stop(const Disks& disks, const InstanceName& name) {
+  const std::string stamped = file_text(disks.stamp_path(name));
+  const auto is_changed = [&](const auto& file) {
+    return stamped.find(identity_line(file.second)) == stamped.npos;
+  };
+  return stamped.find(seal) != stamped.npos && std::ranges::any_of(disks.files(name), is_changed);
+}
+
+void change_at_rest(const Disks& disks, const InstanceName& name,
+                    const std::function<void()>& change) {
+  std::map<std::string, std::pair<std::string, std::string>> before;  // The mark and the identity.
+  for (const auto& [volume, path] : disks.files(name))
+    before[path] = {read_mark(path), identity_line(path)};
+  change();
+  // A failure costs only a comparison with the replicas.
+  (void)guarded([&] {
+    std::string stamped = file_text(disks.stamp_path(name));
+    for (const auto& [path, noted] : before) {
+      if (read_mark(path) != noted.first) write_mark(path, noted.first);
+      if (const std::size_t at = stamped.find(noted.second); at != stamped.npos)
+        stamped.replace(at, noted.second.size(), identity_line(path));
+    }
+    if (!stamped.empty()) write_whole_file(disks.stamp_path(name), stamped);
+  });
+}
+
+std::string read_mark(const std::string& path) {
+  return Qcow2File(path, O_RDONLY).read(stamp_offset, stamp_bytes).c_str();
+}
+
+void write_mark(const std::string& path, std::string text) {
+  text.resize(stamp_bytes, '\0');
+  if (const Qcow2File file(path, O_RDWR); file.has_our_layout()) file.write(stamp_offset, text);
 }
 
 }  // namespace cierzo

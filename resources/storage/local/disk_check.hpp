@@ -4,6 +4,7 @@
 // All functions block, throw Refused, and require that no process writes to the files. The kind of
 // failure is `unfit` if a file is damaged or outdated.
 #pragma once
+#include <functional>
 #include <string>
 
 #include "resources/model/action.hpp"
@@ -19,14 +20,28 @@ namespace cierzo {
 [[nodiscard]] DiskSample sample_disk(const std::string& path);
 
 // Refuses if the disk that the start would reuse is damaged, has a file from before the last
-// stamp_disk(), or is behind StartVm::replica. It changes nothing.
+// stamp_disk(), or is behind StartVm::replica. It changes nothing but damaged bitmaps.
 void check_disk(const Disks& disks, const StartVm& start);
 
 // Writes a new stamp into each file of the disk, so that an older copy of a file can be recognized.
+// A disk that has changed since its VM stopped loses its bitmaps. (rule 25.12)
 void stamp_disk(const Disks& disks, const StartVm& start);
+// Writes the stamps again that QEMU has cleared. The VM may be running.
+void restamp_disk(const Disks& disks, const InstanceName& name);
 
 // Marks the stamped files as those that the VM has left behind. No copy from earlier in that run
 // has the mark, so a sealed file is current even if its replica differs.
 void seal_disk(const Disks& disks, const InstanceName& name);
+// True if the disk is sealed, and a file has been written to or replaced since.
+[[nodiscard]] bool has_changed_since_stop(const Disks& disks, const InstanceName& name);
+
+// Calls `change`, which changes the files on purpose and keeps their bitmaps correct. The disk
+// keeps its stamps and its seal, unless that is interrupted.
+void change_at_rest(const Disks& disks, const InstanceName& name,
+                    const std::function<void()>& change);
+
+// The text in the place of a file's stamp, of at most 511 bytes. The file may be in use.
+[[nodiscard]] std::string read_mark(const std::string& path);
+void write_mark(const std::string& path, std::string text);
 
 }  // namespace cierzo

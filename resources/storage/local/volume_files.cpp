@@ -9,6 +9,7 @@
 
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
 
 namespace cierzo {
 namespace {
@@ -97,6 +98,7 @@ std::uint64_t allocated_size(const std::string& path) {
 
 void grow_disk(const std::string& path, std::uint64_t bytes) {
   if (virtual_size(path) >= bytes) return;
+  remove_bitmaps(path);  // None is of use afterwards, and QEMU refuses with an invalid one.
   run_checked({"qemu-img", "resize", "-q", "-f", "qcow2", path, std::to_string(bytes)},
               qemu_img_limit, "qemu-img failed to resize " + path);
 }

@@ -1,27 +1,36 @@
 #include "resources/storage/replica/nbd_server.hpp"
 
 #include <fcntl.h>
+#include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
 #include <csignal>
 #include <cstdlib>
+#include <memory>
+#include <nlohmann/json.hpp>
 #include <sstream>
 #include <vector>
 
-#include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/os/unix_socket.hpp"
 
 namespace cierzo {
 namespace {
 
 constexpr const char* server_program = "qemu-storage-daemon";
 constexpr const char* server_pid_file = "/server.pid";
+constexpr const char* server_monitor_file = "/monitor";
+constexpr std::size_t server_key_digits = 64;
+// For each disk: the quorum's, the catch-up's, and two of the primary's agent.
+constexpr std::size_t connections_per_disk = 4;
+constexpr timeval server_reply_limit{50, 0};
 constexpr auto server_start_limit = std::chrono::seconds(20);
 constexpr int terminate_ms = 2000, kill_ms = 20000;
 
@@ -42,26 +51,32 @@ bool signal_and_wait(int process, int signal, int milliseconds) {
   return ::poll(&ended, 1, milliseconds) > 0;
 }
 
-// A socket for both address families conflicts with a listener of either.
-bool is_port_free(std::uint16_t port) {
-  const int off = 0;
-  sockaddr_in6 any6{};
-  any6.sin6_family = AF_INET6;
-  any6.sin6_port = htons(port);
-  if (const UniqueFd both(::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0)); both) {
-    ::setsockopt(both.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-    return ::bind(both.get(), reinterpret_cast<sockaddr*>(&any6), sizeof any6) == 0;
+// Returns no socket if the port is in use. The connections inherit TCP_NODELAY, which the server of
+// QEMU 7.2 does not set. Without it, small writes in parallel wait for delayed ACKs.
+UniqueFd listen_on(const std::string& address, std::uint16_t port) {
+  addrinfo hints{}, *found = nullptr;
+  hints.ai_socktype = SOCK_STREAM;
+  const bool has_ipv6 =
+      static_cast<bool>(UniqueFd(::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0)));
+  const char* host = !address.empty() ? address.c_str() : has_ipv6 ? "::" : "0.0.0.0";
+  if (const int error = ::getaddrinfo(host, std::to_string(port).c_str(), &hints, &found))
+    refuse("cannot listen on " + address + ": " + ::gai_strerror(error));
+  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, ::freeaddrinfo);
+  UniqueFd socket(::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int on = 1, off = 0;
+  ::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  if (found->ai_family == AF_INET6)
+    ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+  if (::bind(socket.get(), found->ai_addr, found->ai_addrlen) == 0 &&
+      ::listen(socket.get(), SOMAXCONN) == 0) {
+    return socket;
   }
-  sockaddr_in any4{};
-  any4.sin_family = AF_INET;
-  any4.sin_port = htons(port);
-  const UniqueFd only4(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  return ::bind(only4.get(), reinterpret_cast<sockaddr*>(&any4), sizeof any4) == 0;
+  if (errno != EADDRINUSE) refuse_errno(std::string("cannot listen on ") + host);
+  return {};
 }
 
-std::vector<std::string> server_command(const std::string& directory,
-                                        const std::map<std::string, std::string>& exports,
-                                        const std::string& address, std::uint16_t port) {
+// The server listens on descriptor 3, and its monitor on descriptor 4.
+std::vector<std::string> server_command(const std::string& directory, const VolumePaths& files) {
   std::vector<std::string> words;
   // systemd would kill the server together with the agent's unit. At a shutdown, the server must
   // last until the VMs of all hosts that go down with this one have ended.
@@ -78,42 +93,72 @@ std::vector<std::string> server_command(const std::string& directory,
     words.insert(words.end(), {"setpriv", "--no-new-privs", "--inh-caps=-all",
                                "--bounding-set=-all,+dac_read_search"});
   }
-  words.insert(words.end(),
-               {server_program, "--daemonize", "--pidfile", directory + server_pid_file, "--object",
-                R"({"qom-type":"tls-creds-psk","id":"tls","endpoint":"server","dir":)" +
-                    json_string(directory) + "}",
-                "--nbd-server",
-                R"({"tls-creds":"tls","max-connections":)" + std::to_string(exports.size()) +
-                    R"(,"addr":{"type":"inet","host":)" + json_string(address) + R"(,"port":")" +
-                    std::to_string(port) + R"("}})"});
-  for (const auto& [name, path] : exports) {
-    const std::string node = json_string(name);
-    words.insert(
-        words.end(),
-        {"--blockdev",
-         R"({"driver":"qcow2","discard":"unmap","node-name":)" + node +
-             R"(,"file":{"driver":"file","discard":"unmap","filename":)" + json_string(path) + "}}",
-         "--export",
-         R"({"type":"nbd","writable":true,"id":)" + node + R"(,"node-name":)" + node + "}"});
+  using Json = nlohmann::json;
+  const auto add = [&](const char* option, const Json& value) {
+    words.insert(words.end(), {option, value.dump()});
+  };
+  words.insert(
+      words.end(),
+      {server_program, "--daemonize", "--pidfile", directory + server_pid_file, "--chardev",
+       "socket,id=monitor,fd=4,server=on,wait=off", "--monitor", "chardev=monitor"});
+  add("--object",
+      {{"qom-type", "tls-creds-psk"}, {"id", "tls"}, {"endpoint", "server"}, {"dir", directory}});
+  add("--nbd-server", {{"tls-creds", "tls"},
+                       {"max-connections", connections_per_disk * files.size()},
+                       {"addr", {{"type", "fd"}, {"str", "3"}}}});
+  std::size_t position = 0;
+  for (const auto& [volume, path] : files) {
+    const std::string node = nbd_node_name(position++), digests = node + "-digests";
+    // The deletion of a snapshot would punch a hole for each changed block, while the guest waits.
+    add("--blockdev", {{"driver", "qcow2"},
+                       {"node-name", node},
+                       {"discard", "unmap"},
+                       {"pass-discard-snapshot", false},
+                       {"file", {{"driver", "file"}, {"discard", "unmap"}, {"filename", path}}}});
+    add("--export", {{"type", "nbd"},
+                     {"id", node},
+                     {"node-name", node},
+                     {"name", nbd_export_name(volume)},
+                     {"writable", true}});
+    add("--blockdev", {{"driver", "file"},
+                       {"node-name", digests},
+                       {"read-only", true},
+                       {"filename", digests_path(directory, volume)}});
+    add("--export", {{"type", "nbd"},
+                     {"id", digests},
+                     {"node-name", digests},
+                     {"name", nbd_digests_name(volume)}});
   }
+  add("--blockdev", {{"driver", "file"},
+                     {"node-name", flush_count_name},
+                     {"filename", directory + "/" + flush_count_name}});
+  add("--export", {{"type", "nbd"},
+                   {"id", flush_count_name},
+                   {"node-name", flush_count_name},
+                   {"writable", true}});
   return words;
 }
 
 }  // namespace
 
-std::uint16_t NbdServers::start(const std::string& directory,
-                                const std::map<std::string, std::string>& exports,
-                                const std::string& key, const std::string& client) {
-  write_whole_file(directory + nbd_key_file, std::string(nbd_user) + ":" + key + "\n");
+std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths& files,
+                                const std::string& client) {
+  write_whole_file(directory + nbd_key_file,
+                   std::string(nbd_user) + ":" + random_hex(server_key_digits) + "\n");
+  if (const std::string count = directory + "/" + flush_count_name; !path_exists(count))
+    write_whole_file(count, std::string(flush_count_bytes, '\0'));
+  const UniqueFd monitor = listen_unix(directory + server_monitor_file);
   const std::lock_guard lock(mutex_);
   const unsigned ports = listener_.last_port - listener_.first_port + 1U;
   for (unsigned tried = 0; tried < ports; ++tried) {
     // The ports are used in turn, because the client of an earlier server may still be retrying.
     const auto port = static_cast<std::uint16_t>(listener_.first_port + next_++ % ports);
-    if (!is_port_free(port)) continue;
+    const UniqueFd socket = listen_on(listener_.address, port);
+    if (!socket) continue;
     if (listener_.admit) listener_.admit(port, client);
-    run_checked(server_command(directory, exports, listener_.address, port), server_start_limit,
-                "cannot start the replica's server");
+    const ProgramResult started = run_program(server_command(directory, files), server_start_limit,
+                                              {}, {.descriptors = {socket.get(), monitor.get()}});
+    if (!started.ok) refuse("cannot start the replica's server: " + started.output);
     return port;
   }
   refuse("all ports for replicas are in use; extend replication.ports in agentd.yaml");
@@ -139,11 +184,38 @@ std::string nbd_server_problem() {
 
 bool is_nbd_server_running(const std::string& directory) { return server_pid(directory) != 0; }
 
+// The server removes its PID file when it ends in order.
+bool has_nbd_server_crashed(const std::string& directory) {
+  return !is_nbd_server_running(directory) && path_exists(directory + server_pid_file);
+}
+
 std::string nbd_server_key(const std::string& directory) {
   std::istringstream in(file_text(directory + nbd_key_file));
   std::string user, key;
   std::getline(in, user, ':') >> key;
   return key;
+}
+
+std::string call_nbd_server(const std::string& directory, const std::string& command,
+                            const std::string& arguments) {
+  using Json = nlohmann::json;
+  const UniqueFd monitor = connect_unix(directory + server_monitor_file);
+  ::setsockopt(monitor.get(), SOL_SOCKET, SO_RCVTIMEO, &server_reply_limit,
+               sizeof server_reply_limit);
+  const Json request = {{"execute", command}, {"arguments", Json::parse(arguments)}, {"id", 1}};
+  const std::string text = R"({"execute":"qmp_capabilities"})" + request.dump();
+  if (::send(monitor.get(), text.data(), text.size(), MSG_NOSIGNAL) != std::ssize(text))
+    refuse_errno(directory + server_monitor_file);
+  std::string line;
+  for (char next = 0; ::recv(monitor.get(), &next, 1, 0) == 1;) {
+    line += next;
+    if (next != '\n') continue;
+    const Json reply = Json::parse(std::exchange(line, {}));
+    if (!reply.contains("id")) continue;
+    if (reply.contains("error")) refuse(reply["error"].value("desc", command + " failed"));
+    return reply.at("return").dump();
+  }
+  refuse(FailureKind::timeout, "the replica's server does not answer");
 }
 
 void stop_nbd_server(const std::string& directory) {

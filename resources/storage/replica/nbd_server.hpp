@@ -1,6 +1,6 @@
 // The NBD server of a replica: a qemu-storage-daemon that accepts only TLS with the replica's
 // pre-shared key. It outlives the agent, so that a restart or an upgrade does not interrupt the
-// VM's writes. Its key and its PID file are in the replica's directory.
+// VM's writes. Its key, its PID file and its monitor socket are in the replica's directory.
 //
 // All functions throw Refused, and may be called from any thread.
 #pragma once
@@ -12,15 +12,28 @@
 #include <string>
 #include <utility>
 
-namespace cierzo {
+#include "resources/storage/disk_rules.hpp"
+#include "resources/storage/nbd/client.hpp"
 
-// The user name in a file of pre-shared keys, and the name that QEMU requires for that file.
-inline constexpr const char* nbd_user = "cierzo";
-inline constexpr const char* nbd_key_file = "/keys.psk";
+namespace cierzo {
 
 // Returns the export name of a volume, or of the root disk for the empty name.
 [[nodiscard]] inline std::string nbd_export_name(const std::string& volume) {
   return volume.empty() ? "root" : "volume-" + volume;
+}
+
+// The export in which the primary counts its flushes of the replica, and the name of that file. A
+// replica with a lower count than the primary remembers was rolled back. (rule 25.12)
+inline constexpr const char* flush_count_name = "flush-count";
+inline constexpr std::size_t flush_count_bytes = 512;
+
+// The read-only export of that disk's digest file (digests.hpp), and the file itself.
+[[nodiscard]] inline std::string nbd_digests_name(const std::string& volume) {
+  return "digests-" + nbd_export_name(volume);
+}
+[[nodiscard]] inline std::string digests_path(const std::string& directory,
+                                              const std::string& volume) {
+  return directory + "/" + nbd_digests_name(volume);
 }
 
 struct NbdListener {
@@ -34,11 +47,10 @@ class NbdServers {
  public:
   explicit NbdServers(NbdListener listener) : listener_(std::move(listener)) {}
 
-  // Starts a server for these qcow2 files, by export name, and returns its port. It takes one
-  // connection for each file.
-  [[nodiscard]] std::uint16_t start(const std::string& directory,
-                                    const std::map<std::string, std::string>& exports,
-                                    const std::string& key, const std::string& client);
+  // Starts a server with a new key for these qcow2 files and their digest files, which must exist.
+  // Returns its port.
+  [[nodiscard]] std::uint16_t start(const std::string& directory, const VolumePaths& files,
+                                    const std::string& client);
 
  private:
   const NbdListener listener_;
@@ -65,7 +77,17 @@ class FrozenServers {
 [[nodiscard]] std::string nbd_server_problem();
 
 [[nodiscard]] bool is_nbd_server_running(const std::string& directory);
+// False also if a signal has ended the server in order, as at the shutdown of its host.
+[[nodiscard]] bool has_nbd_server_crashed(const std::string& directory);
 [[nodiscard]] std::string nbd_server_key(const std::string& directory);
+
+// Runs a QMP command in the server, and returns its result. Both texts are JSON. The qcow2 node of
+// a disk is named nbd_node_name() of its position among the replica's files.
+std::string call_nbd_server(const std::string& directory, const std::string& command,
+                            const std::string& arguments);
+[[nodiscard]] inline std::string nbd_node_name(std::size_t position) {
+  return "disk-" + std::to_string(position);
+}
 
 // Ends the server and waits until it has closed its files. Succeeds when there is none.
 void stop_nbd_server(const std::string& directory);

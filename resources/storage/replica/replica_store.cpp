@@ -1,17 +1,21 @@
 #include "resources/storage/replica/replica_store.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <filesystem>
-#include <optional>
-#include <sstream>
 #include <tuple>
 
 #include "manifests/number.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/common/json.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/subprocess.hpp"
 #include "resources/storage/local/disk_check.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/volume_files.hpp"
+#include "resources/storage/nbd/digests.hpp"
 #include "resources/storage/reasons.hpp"
 
 namespace cierzo {
@@ -20,52 +24,9 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::uint64_t allocation_step = 64 << 20;
-constexpr std::size_t key_digits = 64;
-constexpr const char* marker_file = "/replica";
-constexpr const char* closed_file = "/closed";  // Has identity_of_replica() when the server ended.
 constexpr auto replica_check_limit = std::chrono::seconds(30);  // Half of the time for a step.
-
-// The stored format is one line with the fields in this order.
-struct Marker {
-  std::string resource;
-  std::uint16_t port = 0;
-  std::uint64_t reserved_bytes = 0;
-  bool complete = false;
-};
-
-std::optional<Marker> read_marker(const std::string& directory) {
-  std::istringstream in(file_text(directory + marker_file));
-  Marker marker;
-  in >> marker.resource >> marker.port >> marker.reserved_bytes >> marker.complete;
-  return in ? std::optional(marker) : std::nullopt;
-}
-
-void write_marker(const std::string& directory, const Marker& marker) {
-  std::ostringstream text;
-  text << marker.resource << ' ' << marker.port << ' ' << marker.reserved_bytes << ' '
-       << marker.complete << '\n';
-  write_whole_file(directory + marker_file, text.str());
-}
-
-std::string replica_file(const std::string& directory, const std::string& volume) {
-  return directory + (volume.empty() ? "/disk.qcow2" : "/volumes/" + volume + ".qcow2");
-}
-
-VolumePaths replica_files(const std::string& directory) {
-  VolumePaths files = volumes_in(directory + "/volumes");
-  files[""] = replica_file(directory, "");
-  return files;
-}
-
-std::string identity_of_replica(const std::string& directory) {
-  std::string identity;
-  for (const auto& [volume, path] : replica_files(directory)) {
-    // Without the inode, so that the state directory can move to another file system.
-    const std::string file = file_identity(path);
-    identity += file.substr(0, file.rfind('-')) + "\n";
-  }
-  return identity;
-}
+// Long enough for the leader to count several failures, and to choose another host.
+constexpr auto preparation_backoff = std::chrono::seconds(30);
 
 // Names come from the network, and must not lead out of the directory.
 void check_replica_name(const std::string& name) {
@@ -80,10 +41,14 @@ std::uint64_t generation_in(const fs::path& directory) {
   return text.empty() ? 0 : manifests::parse_number<std::uint64_t>(text.substr(1)).value_or(0);
 }
 
-void remove_replica_directory(const std::string& directory) {
-  stop_nbd_server(directory);
-  remove_file(directory + marker_file);
-  remove_tree(directory);
+EarlierCopy copy_in(const InstanceName& name, const ReplicaDirectory& replica) {
+  return {replica.files(), name.value + "-" + read_owner(replica.owner_path()).id};
+}
+
+ReplicaMarker require_marker(const ReplicaDirectory& replica) {
+  const auto marker = replica.marker();
+  if (!marker) refuse(FailureKind::not_found, replica.path + " is missing");
+  return *marker;
 }
 
 }  // namespace
@@ -95,48 +60,79 @@ std::uint64_t rounded_allocation(const VolumePaths& files) {
 }
 
 ReplicaStore::ReplicaStore(const Disks& disks, const std::string& state_directory,
-                           NbdListener listener)
-    : disks_(disks), root_(state_directory + "/disks/replicas"), servers_(std::move(listener)) {}
+                           NbdListener listener, std::uint64_t hash_rate)
+    : disks_(disks),
+      root_(state_directory + "/disks/replicas"),
+      hash_rate_(hash_rate),
+      servers_(std::move(listener)) {}
 
-std::string ReplicaStore::directory_of(const InstanceName& name, std::uint64_t generation) const {
+ReplicaDirectory ReplicaStore::directory_of(const InstanceName& name,
+                                            std::uint64_t generation) const {
   check_replica_name(name.value);
-  return root_ + "/" + name.value + "." + std::to_string(generation);
+  return {root_ + "/" + name.value + "." + std::to_string(generation)};
+}
+
+// The newest is first.
+std::vector<ReplicaDirectory> ReplicaStore::directories_of(const InstanceName& name) const {
+  std::vector<ReplicaDirectory> found;
+  for (const fs::path& one : list_directory(root_)) {
+    if (one.stem() == name.value && generation_in(one) != 0) found.push_back({one});
+  }
+  std::ranges::sort(found, std::greater{}, [](const auto& one) { return generation_in(one.path); });
+  return found;
 }
 
 std::vector<Replica> ReplicaStore::list(std::uint64_t& promised_bytes) const {
   std::vector<Replica> replicas;
-  for (const fs::path& directory : list_directory(root_)) {
-    const auto marker = read_marker(directory);
-    if (!marker || generation_in(directory) == 0) continue;
-    frozen_.check(directory, FrozenServers::Clock::now());
-    const InstanceName name{directory.stem()};
-    const bool serves = is_nbd_server_running(directory);
-    replicas.push_back({name,
-                        {marker->resource},
-                        generation_in(directory),
-                        name.value + "-" + read_owner(directory / "owner").id,
-                        marker->complete,
-                        rounded_allocation(replica_files(directory)),
-                        serves ? marker->port : std::uint16_t{0},
-                        serves && !marker->complete ? nbd_server_key(directory) : ""});
-    if (serves) {
-      promised_bytes +=
-          marker->reserved_bytes - std::min(marker->reserved_bytes, replicas.back().bytes);
+  for (const fs::path& path : list_directory(root_)) {
+    const ReplicaDirectory directory{path};
+    Replica replica;
+    replica.instance = {path.stem()};
+    replica.generation = generation_in(path);
+    // A preparation stores the port before it ends, so it is looked at first.
+    std::unique_lock lock(mutex_);
+    if (const auto found = preparations_.find(replica.instance);
+        found != preparations_.end() && found->second.generation == replica.generation &&
+        !found->second.task->outcome()) {
+      const TaskControl::Progress hashing = found->second.task->progress();
+      replica.preparing = true;
+      replica.hashing_bytes = hashing.bytes;
+      replica.hashed = hashing.done / allocation_step * allocation_step;
     }
-    const std::lock_guard lock(samples_mutex_);
-    const auto taken = samples_.find(directory);
-    if (taken != samples_.end() && taken->second.first == identity_of_replica(directory)) {
-      replicas.back().samples = taken->second.second;
+    if (const auto taken = samples_.find(path);
+        taken != samples_.end() && taken->second.first == directory.identity()) {
+      replica.samples = taken->second.second;
     }
+    lock.unlock();
+    const auto marker = directory.marker();
+    if (!marker || replica.generation == 0) continue;
+    frozen_.check(path, FrozenServers::Clock::now());
+    const std::lock_guard no_close(progress_mutex_);
+    const bool serves = marker->port != 0 && is_nbd_server_running(path);
+    if (serves && marker->complete) (void)guarded([&] { directory.note_progress(); });
+    replica.resource = {marker->resource};
+    replica.disk_id = copy_in(replica.instance, directory).disk_id;
+    replica.complete = marker->complete;
+    replica.bytes = rounded_allocation(directory.files());
+    replica.port = serves ? marker->port : 0;
+    replica.key = serves && !marker->complete ? nbd_server_key(path) : "";
+    replica.method = marker->method;
+    replica.base = marker->base;
+    replica.reverts = marker->reverts;
+    replica.unverified = marker->unverified;
+    if (serves || replica.preparing)
+      promised_bytes += marker->reserved_bytes - std::min(marker->reserved_bytes, replica.bytes);
+    replicas.push_back(std::move(replica));
   }
   std::ranges::sort(replicas, {},
                     [](const Replica& one) { return std::tie(one.instance, one.generation); });
   return replicas;
 }
 
-void ReplicaStore::create_disks(const InstanceName& name, const Replicate& step,
-                                const std::string& directory) const {
-  const Image image = disks_.find(step.image);
+// ---- New replicas
+
+DiskOwner ReplicaStore::make_owner(const InstanceName& name, const Replicate& step,
+                                   const Image& image) const {
   DiskOwner owner;
   owner.samples[image.path] = sample_of(image.path);
   const std::string& sample = step.layout.image_sample;
@@ -153,117 +149,343 @@ void ReplicaStore::create_disks(const InstanceName& name, const Replicate& step,
     check_replica_name(volume);
     if (!volume.empty()) owner.volumes.insert(volume);
   }
-  write_owner(directory + "/owner", name, owner);
+  return owner;
+}
+
+// Returns the copy that the step may use up. Without one, it returns the newest other copy that has
+// the disk's identity, or volumes, which outlive a root disk.
+std::optional<EarlierCopy> ReplicaStore::find_copy(const InstanceName& name,
+                                                   const Replicate& step) const {
+  std::vector<EarlierCopy> copies;
+  if (disks_.overlays().contains(name))
+    copies.push_back({disks_.files(name), disks_.disk_id(name)});
+  if (step.reuses != 0) {
+    const ReplicaDirectory replica = directory_of(name, step.reuses);
+    if (step.reuses_disk) return copies.empty() ? std::nullopt : std::optional(copies.front());
+    return replica.marker() ? std::optional(copy_in(name, replica)) : std::nullopt;
+  }
+  for (const ReplicaDirectory& replica : directories_of(name)) {
+    if (replica.marker().value_or(ReplicaMarker{}).complete)
+      copies.push_back(copy_in(name, replica));
+  }
+  const RetentionArea& retention = disks_.retention();
+  const std::vector<RetainedDisk> retained = retention.list();
+  for (auto disk = retained.rbegin(); disk != retained.rend(); ++disk) {
+    if (disk->instance != name || disk->partial) continue;
+    copies.push_back(
+        {retention.volumes(name, disk->id), name.value + "-" + retention.owner(name, disk->id).id});
+    copies.back().files[""] = retention.disk_path(name, disk->id);
+  }
+  const auto useful = std::ranges::find_if(copies, [&](const EarlierCopy& copy) {
+    return copy.disk_id == step.layout.id ||
+           (copy.files.size() > 1 && step.layout.sizes.size() > 1);
+  });
+  return useful == copies.end() || step.lacks_space ? std::nullopt : std::optional(*useful);
+}
+
+// Makes the copy the replica of the step if a bitmap covers it. After each line, the copy is either
+// complete or can be reverted, unless the host lacks the space for that.
+bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, const Image& image,
+                              const EarlierCopy& copy) {
+  const ReplicaDirectory replica = directory_of(name, step.generation);
+  const ReplicaDirectory old = directory_of(name, step.reuses);
+  ReplicaMarker marker{.resource = step.resource.value, .base = step.reuses, .complete = true};
+  if (!step.reuses_disk) {
+    stop(name, step.reuses);
+    marker = require_marker(old);
+    marker.unverified = marker.unverified || !old.was_closed_in_order();
+  }
+  if (!marker.complete || !step.generations.contains(marker.base) ||
+      !has_layout(copy, step.layout, image)) {
+    return false;
+  }
+  if (step.reuses_disk) {
+    make_private_directory(replica.path);
+    write_owner(replica.owner_path(), name, make_owner(name, step, image));
+    if (!demote_disk(disks_, name, step.reuses, replica, marker)) return false;
+  } else {
+    // After an interrupted demotion, the former disk has the same files.
+    const bool is_shared =
+        path_exists(old.changes_path("")) && fs::hard_link_count(old.file("")) > 1;
+    if (is_shared || !is_intact(old)) return false;
+    rename_file(old.path, replica.path);
+  }
+  sync_directory(root_);
+  replica.reopen();
+  // With the snapshot, each block that is sent takes new space.
+  marker.reverts = !step.lacks_space;
+  for (const auto& [volume, path] : replica.files()) {
+    SnapshotChange(replica.file("")).run([&, &file = path] {
+      delete_snapshot(file, outdated_snapshot);
+      if (marker.reverts) create_snapshot(file, outdated_snapshot);
+    });
+    const std::string digests = digests_path(replica.path, volume);
+    remove_file(digests);  // A scrub of the old generation may still have it open.
+    clear_digests(digests, virtual_size(path));
+    if (!path_exists(replica.changes_path(volume))) continue;
+    run_checked({"cp", "--", replica.changes_path(volume), digests}, qemu_img_limit,
+                "cannot list the changed blocks");
+  }
+  marker.port = 0;
+  marker.reserved_bytes = step.layout.used_bytes;
+  marker.method = SyncMethod::bitmap;
+  marker.complete = false;
+  replica.store(marker);
+  start_server(replica, marker, step.address);
+  return true;
+}
+
+void ReplicaStore::create(const InstanceName& name, const Replicate& step, const Image& image,
+                          const std::optional<EarlierCopy>& seed) {
+  const ReplicaDirectory replica = directory_of(name, step.generation);
+  make_private_directory(replica.path);
+  write_owner(replica.owner_path(), name, make_owner(name, step, image));
+  std::map<std::string, std::string> digests;
   for (const auto& [volume, bytes] : step.layout.sizes) {
-    const std::string path = replica_file(directory, volume);
-    if (!volume.empty()) make_private_directory(directory + "/volumes");
+    const std::string path = replica.file(volume);
+    if (!volume.empty()) make_private_directory(replica.path + "/volumes");
     create_qcow2(path, volume.empty() ? &image : nullptr, bytes, "the replica");
+    clear_digests(digests[path] = digests_path(replica.path, volume), bytes);
     sync_directory(fs::path(path).parent_path());
   }
+  sync_directory(root_);
+  sync_directory(fs::path(root_).parent_path());
+  const ReplicaMarker marker{step.resource.value, 0, step.layout.used_bytes,
+                             seed ? SyncMethod::comparison : step.method};
+  if (marker.method == SyncMethod::full) return start_server(replica, marker, step.address);
+  if (seed) link_seeds(*seed, step.layout, image, replica);
+  if (seed && step.reuses != 0 && step.lacks_space) {
+    if (step.reuses_disk) disks_.remove(name);
+    if (!step.reuses_disk) erase(name, step.reuses);
+  }
+  replica.store(marker);
+  auto task =
+      std::make_shared<BackgroundTask>([=, this, client = step.address](TaskControl& control) {
+        plant_seeds(replica, control);
+        hash_disks(digests, hash_rate_, control);
+        start_server(replica, marker, client);
+      });
+  Preparation preparation{step.generation, std::move(task)};
+  const std::lock_guard lock(mutex_);
+  std::swap(preparations_[name], preparation);  // An earlier one ends after the lock is released.
+}
+
+void ReplicaStore::start_server(const ReplicaDirectory& replica, ReplicaMarker marker,
+                                const std::string& client) {
+  // libvirt may have left a file to QEMU's user, and the server cannot override permissions.
+  for (const auto& [volume, path] : replica.files()) {
+    if (::chown(path.c_str(), ::geteuid(), ::getegid()) != 0) refuse_errno(path);
+  }
+  marker.port = servers_.start(replica.path, replica.files(), client);
+  replica.store(marker);
+}
+
+// The leader sees only that such a replica has no server, and would try again at once.
+void ReplicaStore::refuse_after_failure(const InstanceName& name) {
+  const std::lock_guard lock(mutex_);
+  const auto last = preparations_.find(name);
+  if (last == preparations_.end()) return;
+  const auto now = std::chrono::steady_clock::now();
+  const Outcome outcome = last->second.task->outcome().value_or(Outcome{});
+  if (outcome.ok()) return;
+  last->second.failed_at = last->second.failed_at.value_or(now);
+  if (now - *last->second.failed_at < preparation_backoff) throw Refused{outcome};
 }
 
 void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
-  const std::string directory = directory_of(name, step.generation);
-  if (read_marker(directory)) return;
+  const ReplicaDirectory replica = directory_of(name, step.generation);
+  if (replica.marker()) return;
   check_replica_name(step.resource.value);
   if (!step.layout.sizes.contains("") || step.resource.value.empty()) {
     refuse("the description of the disk is incomplete");
   }
-  for (const fs::path& other : list_directory(root_)) {
-    const bool is_ours = other.stem() == name.value && generation_in(other) != 0;
-    if (is_ours && !path_exists(other.string() + marker_file)) remove_replica_directory(other);
-  }
+  refuse_after_failure(name);
   make_private_directory(root_);
-  make_private_directory(directory);
+  for (const ReplicaDirectory& other : directories_of(name)) {
+    if (!other.marker()) other.remove();
+  }
+  const Image image = disks_.find(step.image);
+  (void)make_owner(name, step, image);
+  const std::optional<EarlierCopy> copy = find_copy(name, step);
+  if (copy && step.reuses != 0 && reuse_copy(name, step, image, *copy)) return;
   try {
-    create_disks(name, step, directory);
-    std::map<std::string, std::string> exports;
-    for (const auto& [volume, bytes] : step.layout.sizes) {
-      exports[nbd_export_name(volume)] = replica_file(directory, volume);
-    }
-    const std::uint16_t port =
-        servers_.start(directory, exports, random_hex(key_digits), step.address);
-    write_marker(directory, {step.resource.value, port, step.layout.used_bytes, false});
-    sync_directory(root_);
-    sync_directory(fs::path(root_).parent_path());
+    create(name, step, image, copy);
   } catch (const Refused&) {
-    remove_replica_directory(directory);
+    replica.remove();
     throw;
   }
 }
 
+// The marker comes first, because a snapshot that is left behind only takes space.
 void ReplicaStore::confirm(const InstanceName& name, std::uint64_t generation) {
-  const std::string directory = directory_of(name, generation);
-  auto marker = read_marker(directory);
-  if (!marker) refuse(FailureKind::not_found, directory + " is missing");
-  marker->complete = true;
-  write_marker(directory, *marker);
+  const ReplicaDirectory replica = directory_of(name, generation);
+  ReplicaMarker marker = require_marker(replica);
+  const bool has_snapshot = std::exchange(marker.reverts, false);
+  marker.complete = true;
+  marker.base = generation;
+  replica.store(marker);
+  std::size_t position = 0;
+  for (const auto& [volume, path] : replica.files()) {
+    remove_file(replica.changes_path(volume));
+    clear_digests(digests_path(replica.path, volume), virtual_size(path));
+    const std::string snapshot = R"({"name":)" + json_string(outdated_snapshot) + R"(,"device":)" +
+                                 json_string(nbd_node_name(position++)) + "}";
+    if (!has_snapshot) continue;
+    (void)guarded([&] {
+      SnapshotChange(replica.file("")).run([&] {
+        call_nbd_server(replica.path, "blockdev-snapshot-delete-internal-sync", snapshot);
+      });
+    });
+  }
+}
+
+ReplicaDirectory ReplicaStore::require_in_sync(const InstanceName& name,
+                                               std::uint64_t generation) const {
+  const ReplicaDirectory replica = directory_of(name, generation);
+  if (!require_marker(replica).complete || !is_nbd_server_running(replica.path))
+    refuse("the replica of " + name.value + " is not in sync");
+  return replica;
+}
+
+// The lock makes close() wait, so the marker cannot reappear in a replica that is being removed.
+void ReplicaStore::mark_verified(const InstanceName& name, std::uint64_t generation) {
+  const std::lock_guard no_close(progress_mutex_);
+  const ReplicaDirectory replica = require_in_sync(name, generation);
+  ReplicaMarker marker = require_marker(replica);
+  marker.unverified = false;
+  replica.store(marker);
+}
+
+// ---- Closed replicas
+
+void ReplicaStore::close(const InstanceName& name, std::uint64_t generation) {
+  std::unique_lock lock(mutex_);
+  const auto found = preparations_.find(name);
+  if (found != preparations_.end() && found->second.generation == generation &&
+      !found->second.task->outcome()) {
+    const std::shared_ptr<BackgroundTask> task = found->second.task;
+    preparations_.erase(found);
+    lock.unlock();
+    task->stop();
+  }
+  if (lock) lock.unlock();
+  stop_nbd_server(directory_of(name, generation).path);
+  const std::lock_guard no_progress(progress_mutex_);
 }
 
 void ReplicaStore::stop(const InstanceName& name, std::uint64_t generation) {
-  const std::string directory = directory_of(name, generation);
-  stop_nbd_server(directory);
-  if (!read_marker(directory) || path_exists(directory + closed_file)) return;
-  // A full file system must not fail the step.
-  (void)guarded([&] { write_whole_file(directory + closed_file, identity_of_replica(directory)); });
+  const ReplicaDirectory replica = directory_of(name, generation);
+  close(name, generation);
+  replica.note_closed(!has_nbd_server_crashed(replica.path));
+}
+
+// Applying the snapshot can be repeated until the marker says that it has been done.
+void ReplicaStore::revert(const InstanceName& name, std::uint64_t generation) {
+  const ReplicaDirectory replica = directory_of(name, generation);
+  std::optional<ReplicaMarker> marker = replica.marker();
+  if (!marker || !marker->reverts) return;
+  close(name, generation);
+  replica.reopen();
+  SnapshotChange(replica.file("")).run([&] {
+    for (const auto& [volume, path] : replica.files()) apply_snapshot(path, outdated_snapshot);
+    marker->reverts = false;
+    marker->complete = true;
+    replica.store(*marker);
+    for (const auto& [volume, path] : replica.files()) delete_snapshot(path, outdated_snapshot);
+  });
+  replica.note_closed(false);
 }
 
 bool ReplicaStore::verify(const InstanceName& name, std::uint64_t generation) {
-  const std::string directory = directory_of(name, generation);
-  if (!read_marker(directory)) return false;  // An interrupted promotion has moved it.
+  const ReplicaDirectory replica = directory_of(name, generation);
+  if (!replica.marker()) return false;  // An interrupted promotion has moved it.
   stop(name, generation);
-  const std::string closed = file_text(directory + closed_file);
-  if (!closed.empty() && closed != identity_of_replica(directory)) {
-    refuse(FailureKind::unfit,
-           "the replica was changed while it was closed; to use it anyway, remove " + directory +
-               closed_file);
-  }
-  return check_structure(replica_files(directory), replica_check_limit);
+  replica.require_unchanged();
+  return check_structure(replica.files(), replica_check_limit);
 }
 
 void ReplicaStore::inspect(const InstanceName& name, std::uint64_t generation) {
-  const std::string directory = directory_of(name, generation);
-  if (!read_marker(directory)) refuse(FailureKind::not_found, directory + " is missing");
+  const ReplicaDirectory replica = directory_of(name, generation);
+  (void)require_marker(replica);
   const bool is_quick = verify(name, generation);
-  const std::string identity = identity_of_replica(directory);
+  const std::string identity = replica.identity();
   DiskSamples samples;
-  for (const auto& [volume, path] : replica_files(directory)) {
+  for (const auto& [volume, path] : replica.files()) {
     samples[volume] = is_quick ? sample_disk(path) : DiskSample{};
   }
-  const std::lock_guard lock(samples_mutex_);
+  const std::lock_guard lock(mutex_);
   std::erase_if(samples_, [](const auto& entry) { return !path_exists(entry.first); });
-  samples_[directory] = {identity, std::move(samples)};
+  samples_[replica.path] = {identity, std::move(samples)};
 }
 
 void ReplicaStore::erase(const InstanceName& name, std::uint64_t generation) {
-  remove_replica_directory(directory_of(name, generation));
+  close(name, generation);
+  directory_of(name, generation).remove();
 }
 
 void ReplicaStore::retain(const InstanceName& name, std::uint64_t generation, bool spare) {
-  const std::string directory = directory_of(name, generation);
-  if (!read_marker(directory)) return;
+  const ReplicaDirectory replica = directory_of(name, generation);
+  if (!replica.marker()) return;
   // The move needs a little space, and a spare copy would be evicted at once anyway.
   std::error_code error;
-  if (spare && fs::space(directory, error).available < allocation_step)
-    return remove_replica_directory(directory);
-  stop_nbd_server(directory);
-  DiskOwner owner = read_owner(directory + "/owner");
+  if (spare && fs::space(replica.path, error).available < allocation_step)
+    return erase(name, generation);
+  close(name, generation);
+  DiskOwner owner = read_owner(replica.owner_path());
   owner.spare = spare;
   owner.outdated_replica = true;
-  write_owner(directory + "/owner", name, owner);
-  disks_.retention().adopt(name, random_hex(8), directory, outdated_replica_reason);
+  write_owner(replica.owner_path(), name, owner);
+  disks_.retention().adopt(name, random_hex(8), replica.path, outdated_replica_reason);
 }
+
+// ---- Replicas that become the disk
 
 void ReplicaStore::promote(const InstanceName& name, std::uint64_t generation,
                            const Incarnation& incarnation) {
-  const std::string directory = directory_of(name, generation);
+  const ReplicaDirectory replica = directory_of(name, generation);
   // The ID follows from the generation, so that an interrupted promotion can be continued.
   const std::string id = sha256("replica " + std::to_string(generation)).substr(0, 8);
-  if (read_marker(directory)) {
-    stop_nbd_server(directory);
-    disks_.retention().adopt(name, id, directory, "a replica that was being promoted");
+  const std::optional<ReplicaMarker> marker = replica.marker();
+  if (marker) {
+    close(name, generation);
+    repair_after_snapshot_change(replica.files());  // The mark does not move with the files.
+    disks_.retention().adopt(name, id, replica.path, "a replica that was being promoted");
   }
   disks_.restore(name, {id, incarnation});
+  // The former disk has the bitmap of this name too, so it can catch up. Nothing depends on that.
+  (void)guarded([&] {
+    for (const auto& [volume, path] : disks_.files(name)) {
+      delete_snapshot(path, outdated_snapshot);
+      if (marker && (!marker->complete || marker->base == generation))
+        add_bitmap(path, replica_bitmap(generation));
+    }
+  });
+}
+
+void ReplicaStore::lend(const Instance& instance, std::uint64_t generation) {
+  const ReplicaDirectory replica = require_in_sync(instance.name, generation);
+  disks_.link_expected(instance, replica.files(), read_owner(replica.owner_path()));
+}
+
+// The directory goes before the disk counts as arrived, so that no replica ever shares its files
+// with a disk in use. If this host fails in between, the source still has the current disk.
+void ReplicaStore::hand_over(const InstanceName& name, const std::set<std::uint64_t>& replicas) {
+  if (replicas.empty()) refuse("the VM has not arrived on a replica that is in sync");
+  const VolumePaths files = disks_.files(name);
+  for (const ReplicaDirectory& replica : directories_of(name)) {
+    std::error_code error;
+    if (!fs::equivalent(replica.file(""), files.at(""), error)) continue;
+    if (!replicas.contains(generation_in(replica.path)))
+      refuse("the VM has not arrived on a replica that is in sync");
+    erase(name, generation_in(replica.path));
+    sync_directory(root_);
+  }
+  for (const auto& [volume, path] : files) {
+    remove_bitmaps(path);
+    delete_snapshot(path, outdated_snapshot);
+    for (const std::uint64_t generation : replicas)
+      (void)guarded([&, &file = path] { add_bitmap(file, replica_bitmap(generation)); });
+  }
 }
 
 }  // namespace cierzo

@@ -1,40 +1,56 @@
 // The replicas that this host keeps for VMs on other hosts. (docs/design/STORAGE.md, "Replication")
 //
-// A replica is the directory DISKS/replicas/INSTANCE.GENERATION. It has the form of a retained
-// disk, so that one rename retains it, and a restore promotes it. Its marker file is written last
-// and removed first: a directory without one is the remains of an interrupted step.
-//
 // All functions throw Refused. They may run on several threads, but on one per instance.
 #pragma once
+#include <chrono>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "resources/model/storage/replication.hpp"
+#include "resources/os/background_task.hpp"
 #include "resources/storage/local/qcow2.hpp"
+#include "resources/storage/replica/earlier_copy.hpp"
 #include "resources/storage/replica/nbd_server.hpp"
 
 namespace cierzo {
 
 class ReplicaStore {
  public:
-  // `disks` must outlive this object.
-  ReplicaStore(const Disks& disks, const std::string& state_directory, NbdListener listener);
+  // `disks` must outlive this object. `hash_rate` limits the reading for a comparison, in bytes per
+  // second; 0 means no limit.
+  ReplicaStore(const Disks& disks, const std::string& state_directory, NbdListener listener,
+               std::uint64_t hash_rate = 0);
 
   // Lists the replicas by instance and generation. Adds the space that is set aside for them but
   // not yet allocated to `promised_bytes`. It also ends frozen servers (FrozenServers).
   [[nodiscard]] std::vector<Replica> list(std::uint64_t& promised_bytes) const;
 
-  // Creates an empty replica and starts its server. Does nothing if that generation exists, so that
-  // no generation is served twice (rule 25.4). Refuses if this host's image is not the primary's.
+  // Creates a replica, from an earlier copy if there is one, and starts its server. For a
+  // comparison, a thread does that once it has hashed the files. Does nothing if that generation
+  // exists, so that no generation is served twice (rule 25.4). Refuses if this host's image is not
+  // the primary's. Precondition: with `step.reuses_disk`, the instance has no VM on this host.
   void serve(const InstanceName& name, const Replicate& step);
   void confirm(const InstanceName& name, std::uint64_t generation);
+  // Gives the files of a complete and served replica to the VM that this host expects. The replica
+  // stays as it is. (rule 25.13)
+  void lend(const Instance& instance, std::uint64_t generation);
+
+  // These two are for a scrub, and may overlap with other calls. They refuse unless the replica is
+  // complete and served.
+  [[nodiscard]] ReplicaDirectory require_in_sync(const InstanceName& name,
+                                                 std::uint64_t generation) const;
+  void mark_verified(const InstanceName& name, std::uint64_t generation);
 
   // The following calls end the server first, and succeed if they have been made before.
 
   void stop(const InstanceName& name, std::uint64_t generation);
+  void revert(const InstanceName& name, std::uint64_t generation);
   void erase(const InstanceName& name, std::uint64_t generation);
   void retain(const InstanceName& name, std::uint64_t generation, bool spare = false);
   // Refuses if the replica is damaged, or was changed after its server had ended. Returns false if
@@ -45,20 +61,48 @@ class ReplicaStore {
   // Makes the replica the instance's disk, and retains the disk that it replaces. Precondition: the
   // instance has no VM on this host.
   void promote(const InstanceName& name, std::uint64_t generation, const Incarnation& incarnation);
+  // Leaves the lent files to the VM that has arrived on them, with an empty bitmap for each of
+  // Resume::replicas. Precondition: that VM has not been resumed.
+  void hand_over(const InstanceName& name, const std::set<std::uint64_t>& replicas);
+
+  // Refuses a name that would lead out of the directory of the replicas.
+  [[nodiscard]] ReplicaDirectory directory_of(const InstanceName& name,
+                                              std::uint64_t generation) const;
 
  private:
-  [[nodiscard]] std::string directory_of(const InstanceName& name, std::uint64_t generation) const;
-  void create_disks(const InstanceName& name, const Replicate& step,
-                    const std::string& directory) const;
+  // The last comparison that was prepared for an instance.
+  struct Preparation {
+    std::uint64_t generation = 0;
+    std::shared_ptr<BackgroundTask> task;
+    std::optional<std::chrono::steady_clock::time_point> failed_at{};
+  };
+
+  [[nodiscard]] std::vector<ReplicaDirectory> directories_of(const InstanceName& name) const;
+  [[nodiscard]] DiskOwner make_owner(const InstanceName& name, const Replicate& step,
+                                     const Image& image) const;
+  [[nodiscard]] std::optional<EarlierCopy> find_copy(const InstanceName& name,
+                                                     const Replicate& step) const;
+  [[nodiscard]] bool reuse_copy(const InstanceName& name, const Replicate& step, const Image& image,
+                                const EarlierCopy& copy);
+  void create(const InstanceName& name, const Replicate& step, const Image& image,
+              const std::optional<EarlierCopy>& seed);
+  void start_server(const ReplicaDirectory& replica, ReplicaMarker marker,
+                    const std::string& client);
+  void refuse_after_failure(const InstanceName& name);
+  void close(const InstanceName& name, std::uint64_t generation);
 
   const Disks& disks_;
   const std::string root_;
+  const std::uint64_t hash_rate_;
   NbdServers servers_;
   mutable FrozenServers frozen_;
+  // No progress is noted in a replica after its server has ended.
+  mutable std::mutex progress_mutex_;
+  mutable std::mutex mutex_;  // For the members below.
   // By directory, with the identity of the files that they describe. They are not stored, because a
   // file can be damaged while the agent is not running.
   std::map<std::string, std::pair<std::string, DiskSamples>> samples_;
-  mutable std::mutex samples_mutex_;
+  std::map<InstanceName, Preparation> preparations_;  // It is last, because its threads use others.
 };
 
 // Returns the space that the files occupy, rounded up so that reports seldom change.

@@ -21,6 +21,8 @@ TEST(OwnDiskErrors, include_a_read_that_the_replica_has_served) {
   const auto now = OwnDiskErrors::Clock::now();
   errors.take_event("db", R"({"node-name":"cz-peer-2-0","type":"read","error":"I/O error"})", now);
   EXPECT_EQ(errors.problem("db", now), "");
+  EXPECT_TRUE(errors.blames("db", 2));
+  EXPECT_FALSE(errors.blames("db", 0x12));
   errors.take_event("db", read_error, now);
   errors.take_event("db", no_space, now);
   EXPECT_NE(errors.problem("db", now + std::chrono::hours(1)), "");

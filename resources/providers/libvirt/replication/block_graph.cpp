@@ -1,81 +1,50 @@
 #include "resources/providers/libvirt/replication/block_graph.hpp"
 
-#include <libvirt/libvirt-qemu.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
-#include <nlohmann/json.hpp>
-#include <set>
-#include <sstream>
 #include <thread>
-#include <vector>
 
+#include "manifests/number.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/os/files.hpp"
+#include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 #include "resources/providers/libvirt/replication/disk_errors.hpp"
+#include "resources/providers/libvirt/replication/monitor.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
+#include "resources/storage/nbd/digests.hpp"
 #include "resources/storage/replica/nbd_server.hpp"
 
 namespace cierzo::libvirt {
 namespace {
 
-using Json = nlohmann::json;
-
-// Our nodes and jobs are named after libvirt's node of the disk. A node name has at most 31
-// characters, and all prefixes have the same length.
-const std::string peer_prefix = peer_node_prefix, quorum_prefix = "cz-pair-",
-                  parking_prefix = "cz-park-", job_prefix = "cz-sync-";
-// The TLS credentials are named "cierzo-replica-GENERATION-PORT". They are added first and removed
-// last, so they mark a link.
+// The nodes and jobs of a link are named after its generation and the position of the disk.
+constexpr const char *second_client_prefix = "cz-copy-", *job_prefix = "cz-sync-";
+// A node without a use. It is added last and removed first, so it marks a link that is attached.
+constexpr const char* attached_prefix = "cz-done-";
+// The TLS credentials are added first and removed last, so they mark a link.
 const std::string credentials_prefix = "cierzo-replica-";
+
+constexpr const char* todo_bitmap = "todo";  // The blocks that a catch-up has yet to copy.
 
 constexpr int connect_seconds = 2;  // QEMU's main loop waits meanwhile.
 constexpr auto job_end_limit = std::chrono::seconds(30);
 constexpr auto job_poll_interval = std::chrono::milliseconds(2);
 
-struct GraphDisk {
-  std::string volume;
-  std::string node;     // libvirt's node when the link was made. It names our nodes.
-  std::string top;      // libvirt's node now. An external snapshot puts a new one on top.
-  std::string device;   // The path of the guest's device in QEMU's object tree.
-  std::string current;  // The node that the device uses.
-  std::uint64_t bytes = 0;
-  bool has_snapshot = false;
-};
-
-// QEMU names a file with options of its own "json:{...}".
-bool names_file(const std::string& name, const std::string& path) {
-  return name == path || name.find(Json(path).dump()) != std::string::npos;
+std::string credentials_of(std::uint64_t generation) {
+  return credentials_prefix + std::to_string(generation);
 }
 
-// Returns the qcow2 node of the file, followed by those of the external snapshots on it.
-std::vector<Json> chain_of(const Json& nodes, std::string path) {
-  std::vector<Json> chain;
-  for (const char* key = "file"; chain.size() < nodes.size(); key = "backing_file") {
-    const auto next = std::find_if(nodes.begin(), nodes.end(), [&](const Json& node) {
-      return node.at("drv") == "qcow2" && names_file(node.value(key, ""), path);
-    });
-    if (next == nodes.end()) break;
-    chain.push_back(*next);
-    path = next->at("file");
-  }
-  return chain;
-}
-
-std::string without_our_prefix(const std::string& node) {
-  const bool is_ours = node.starts_with(quorum_prefix) || node.starts_with(parking_prefix);
-  return is_ours ? node.substr(quorum_prefix.size()) : node;
-}
-
-Json call_monitor(virDomainPtr domain, const std::string& command, Json arguments) {
-  const Json request = {{"execute", command}, {"arguments", std::move(arguments)}};
-  char* text = nullptr;
-  if (virDomainQemuMonitorCommand(domain, request.dump().c_str(), &text, 0) != 0) {
-    refuse(last_error().text);
-  }
-  Json reply = Json::parse(Text(text).get());
-  if (reply.contains("error")) refuse(reply["error"].value("desc", command + " failed"));
-  return std::move(reply["return"]);
+Json client_options(std::uint64_t generation, const NbdAddress& server, const GraphDisk& disk) {
+  return {
+      {"driver", "nbd"},
+      {"server", {{"type", "inet"}, {"host", server.host}, {"port", std::to_string(server.port)}}},
+      {"export", nbd_export_name(disk.volume)},
+      {"tls-creds", credentials_of(generation)},
+      {"discard", "unmap"},
+      {"open-timeout", connect_seconds}};
 }
 
 }  // namespace
@@ -86,30 +55,123 @@ std::string private_directory(virDomainPtr domain) {
   return master_key.substr(0, master_key.rfind('/'));
 }
 
-struct BlockGraph::Impl {
-  Json call(const std::string& command, Json arguments = Json::object()) const {
-    return call_monitor(domain, command, std::move(arguments));
+struct BlockGraph::Impl : BlockNodes {
+  using BlockNodes::BlockNodes;
+
+  std::string name_of(const char* prefix, std::uint64_t generation, const GraphDisk& disk) const {
+    return link_node_prefix(prefix, generation) + std::to_string(&disk - disks.data());
+  }
+  std::string client(std::uint64_t generation, const GraphDisk& disk) const {
+    return name_of(peer_node_prefix, generation, disk);
+  }
+  // The quorum would answer a failed read of the disk from a replica that is still behind. This
+  // node fails such reads.
+  std::string write_only(std::uint64_t generation, const GraphDisk& disk) const {
+    return client(generation, disk) + "w";
+  }
+  bool is_attached(std::uint64_t generation) const {
+    return names.contains(link_node_prefix(attached_prefix, generation));
+  }
+  bool are_quorums_in_use() const {
+    return std::ranges::all_of(disks, [](const GraphDisk& disk) {
+      return disk.current == quorum_prefix + disk.node ||
+             disk.current == catch_up_prefix + disk.node;
+    });
   }
 
-  void read_disks(const VolumePaths& paths) {
-    std::map<std::string, Json> devices;  // By libvirt's node.
-    for (const Json& device : call("query-block")) {
-      if (!device.contains("inserted") || !device.contains("qdev")) continue;
-      devices[without_our_prefix(device["inserted"].at("node-name"))] = device;
+  // A quorum does not share its children with a device, so the device waits on a node that fails
+  // all I/O. If anything resumes the VM meanwhile, it pauses again and writes nothing.
+  void park(GraphDisk& disk) {
+    const std::string parking = parking_prefix + disk.node;
+    if (!names.contains(parking)) {
+      add(parking, {{"driver", "blkdebug"},
+                    {"image", {{"driver", "null-co"}, {"size", disk.bytes}}},
+                    {"inject-error", {{{"event", "none"}, {"errno", EIO}}}}});
     }
-    const Json all = call("query-named-block-nodes", {{"flat", true}});
-    for (const Json& node : all) nodes.insert(node.at("node-name").get<std::string>());
-    for (const auto& [volume, path] : paths) {
-      const std::vector<Json> chain = chain_of(all, path);
-      const auto used = std::ranges::find_if(
-          chain, [&](const Json& node) { return devices.contains(node.at("node-name")); });
-      if (used == chain.end()) refuse("the VM does not use " + path);
-      const std::string node = used->at("node-name");
-      const std::string id = devices[node]["qdev"];
-      disks.push_back({volume, node, chain.back().at("node-name"),
-                       id.starts_with('/') ? id : "/machine/peripheral/" + id,
-                       devices[node]["inserted"]["node-name"],
-                       chain.back().at("image").at("virtual-size"), chain.size() > 1});
+    use(disk, parking);
+  }
+
+  // Parks all devices, ends all jobs, and removes the quorums. Returns the first error of a job.
+  // A mirror ends after the parking, so that no write can fall between it and the quorum.
+  std::string dismantle(bool force) {
+    const bool has_quorum = names.contains(quorum_prefix + disks.front().node);
+    std::string error = has_quorum ? end_jobs(force) : "";
+    for (GraphDisk& disk : disks) park(disk);
+    if (!has_quorum) error = end_jobs(force);
+    for (const GraphDisk& disk : disks) remove(quorum_prefix + disk.node);
+    return error;
+  }
+
+  // Gives each device its disk with the attached replicas, and with one that is to catch up.
+  void assemble(std::uint64_t joining = 0) {
+    for (GraphDisk& disk : disks) {
+      Json children = Json::array({disk.top});
+      for (const std::uint64_t generation : links) {
+        if (is_attached(generation)) children.push_back(client(generation, disk));
+      }
+      if (joining != 0) children.push_back(write_only(joining, disk));
+      // With a majority, the guest would go on writing without a replica that is recorded as in
+      // sync. (rule 25.14)
+      if (children.size() > 1) {
+        add(quorum_prefix + disk.node, {{"driver", "quorum"},
+                                        {"children", children},
+                                        {"vote-threshold", children.size()},
+                                        {"read-pattern", "fifo"},
+                                        {"detect-zeroes", "unmap"},
+                                        {"discard", "unmap"}});
+      }
+      use(disk, children.size() > 1 ? quorum_prefix + disk.node : disk.top);
+      remove(parking_prefix + disk.node);
+    }
+  }
+
+  void copy_to_todo(const std::string& to, const std::string& node, const std::string& bitmap) {
+    const Json source = {{"node", node}, {"name", bitmap}};
+    call("block-dirty-bitmap-add",
+         {{"node", to}, {"name", todo_bitmap}, {"granularity", block_bytes}, {"disabled", true}});
+    call("block-dirty-bitmap-merge",
+         {{"node", to}, {"target", todo_bitmap}, {"bitmaps", Json::array({source})}});
+  }
+
+  // The job copies a marked block before it lets the guest overwrite it, so old data never lands on
+  // new data, and one pass suffices under any load. It leaves what it has not copied in the
+  // quorum's bitmap.
+  void start_catch_up(std::uint64_t generation, const GraphDisk& disk, const std::string& node,
+                      const std::string& bitmap, std::uint64_t rate) {
+    const std::string quorum = quorum_prefix + disk.node;
+    copy_to_todo(quorum, node, bitmap);
+    call("blockdev-backup", {{"job-id", name_of(job_prefix, generation, disk)},
+                             {"device", quorum},
+                             {"target", name_of(second_client_prefix, generation, disk)},
+                             {"sync", "bitmap"},
+                             {"bitmap", todo_bitmap},
+                             {"bitmap-mode", "always"},
+                             {"filter-node-name", catch_up_prefix + disk.node},
+                             {"speed", rate},
+                             {"auto-dismiss", false}});
+  }
+
+  // Builds the quorums again, and continues the catch-up of that replica where it was.
+  void reassemble_with(std::uint64_t joining, std::uint64_t rate) {
+    (void)end_jobs(true);
+    for (const GraphDisk& disk : disks) {
+      const std::string keeper = name_of(second_client_prefix, joining, disk);
+      copy_to_todo(keeper, quorum_prefix + disk.node, todo_bitmap);
+    }
+    (void)dismantle(true);
+    assemble(joining);
+    for (const GraphDisk& disk : disks) {
+      const std::string keeper = name_of(second_client_prefix, joining, disk);
+      start_catch_up(joining, disk, keeper, todo_bitmap, rate);
+      call("block-dirty-bitmap-remove", {{"node", keeper}, {"name", todo_bitmap}});
+    }
+    read_jobs();
+  }
+
+  void remove_catch_up_nodes(std::uint64_t generation) {
+    for (const GraphDisk& disk : disks) {
+      remove(write_only(generation, disk));
+      remove(name_of(second_client_prefix, generation, disk));
     }
   }
 
@@ -119,65 +181,6 @@ struct BlockGraph::Impl {
       const std::string id = job.at("id");
       if (id.starts_with(job_prefix)) jobs[id] = job;
     }
-  }
-
-  void read_credentials() {
-    for (const Json& object : call("qom-list", {{"path", "/objects"}})) {
-      const std::string name = object.at("name");
-      if (name.starts_with(credentials_prefix)) credentials = name;
-    }
-  }
-
-  // QEMU reads the key from a file, once.
-  void add_credentials(const Replicate& step) {
-    const std::string directory = private_directory(domain);
-    const std::string path = directory + nbd_key_file;
-    const std::string id =
-        credentials_prefix + std::to_string(step.generation) + "-" + std::to_string(step.port);
-    write_whole_file(path, std::string(nbd_user) + ":" + step.key + "\n");
-    const Outcome added = guarded([&] {
-      struct stat owner {};
-      if (::stat(directory.c_str(), &owner) != 0 ||
-          ::lchown(path.c_str(), owner.st_uid, owner.st_gid) != 0) {
-        refuse_errno(path);
-      }
-      call("object-add", {{"qom-type", "tls-creds-psk"},
-                          {"id", id},
-                          {"endpoint", "client"},
-                          {"username", nbd_user},
-                          {"dir", directory}});
-      credentials = id;
-    });
-    remove_file(path);
-    if (!added.ok()) throw Refused{added};
-  }
-
-  void add_node(const std::string& name, Json options) {
-    options["node-name"] = name;
-    call("blockdev-add", std::move(options));
-    nodes.insert(name);
-  }
-
-  void remove_node(const std::string& name) {
-    if (nodes.erase(name) > 0) call("blockdev-del", {{"node-name", name}});
-  }
-
-  void use(GraphDisk& disk, const std::string& node) const {
-    if (disk.current == node) return;
-    call("qom-set", {{"path", disk.device}, {"property", "drive"}, {"value", node}});
-    disk.current = node;
-  }
-
-  // A quorum does not share its children with a device, so the device waits on a node that fails
-  // all I/O. If anything resumes the VM meanwhile, it pauses again and writes nothing.
-  void park(GraphDisk& disk) {
-    const std::string parking = parking_prefix + disk.node;
-    if (!nodes.contains(parking)) {
-      add_node(parking, {{"driver", "blkdebug"},
-                         {"image", {{"driver", "null-co"}, {"size", disk.bytes}}},
-                         {"inject-error", {{{"event", "none"}, {"errno", EIO}}}}});
-    }
-    use(disk, parking);
   }
 
   // Returns the first error of a job. Without `force`, a job that has caught up copies the rest and
@@ -206,72 +209,113 @@ struct BlockGraph::Impl {
     return error;
   }
 
-  virDomainPtr domain = nullptr;
-  std::vector<GraphDisk> disks{};
-  std::set<std::string> nodes{};
+  ReplicaLink describe(std::uint64_t generation) const {
+    using Phase = ReplicaLink::State;
+    ReplicaLink link{Phase::attached, generation};
+    if (is_attached(generation) && are_quorums_in_use()) return link;
+    std::size_t copying = 0, copied = 0;
+    for (const GraphDisk& disk : disks) {
+      const Json* job = find_value(jobs, name_of(job_prefix, generation, disk));
+      const bool mirrors = job && job->at("type") == "mirror";
+      if (!job || (mirrors ? disk.current != disk.node : !are_quorums_in_use())) continue;
+      const std::string status = job->at("status");
+      if (job->contains("error")) {
+        link.error = "the copy to the replica failed: " + job->value("error", "");
+      } else if (mirrors ? status == "ready" || status == "standby" : status == "concluded") {
+        ++copied;
+      } else if (status != "concluded") {
+        ++copying;
+      }
+      link.bytes += job->at("total-progress").get<std::uint64_t>();
+      link.done += job->at("current-progress").get<std::uint64_t>();
+    }
+    link.state = copied == disks.size()             ? Phase::copied
+                 : copied + copying == disks.size() ? Phase::copying
+                                                    : Phase::failed;
+    if (link.state == Phase::failed && link.error.empty()) link.error = "the sync was interrupted";
+    if (link.state != Phase::copying) link.bytes = link.done = 0;
+    return link;
+  }
+
   std::map<std::string, Json> jobs{};
-  std::string credentials{};
+  std::set<std::uint64_t> links{};
 };
 
-BlockGraph::BlockGraph(virDomainPtr domain, const VolumePaths& paths) : impl_(new Impl{domain}) {
-  impl_->read_disks(paths);
-  impl_->read_credentials();
+BlockGraph::BlockGraph(virDomainPtr domain, const VolumePaths& paths)
+    : impl_(std::make_unique<Impl>(domain, paths)) {
+  for (const Json& object : impl_->call("qom-list", {{"path", "/objects"}})) {
+    const std::string name = object.at("name");
+    if (!name.starts_with(credentials_prefix)) continue;
+    const auto generation =
+        manifests::parse_number<std::uint64_t>(name.substr(credentials_prefix.size()));
+    if (generation) impl_->links.insert(*generation);
+  }
   impl_->read_jobs();
 }
 
 BlockGraph::~BlockGraph() = default;
 
+BlockNodes& BlockGraph::nodes() { return *impl_; }
+
+void BlockGraph::read_jobs() { impl_->read_jobs(); }
+
 GraphState BlockGraph::state() const {
   GraphState found;
-  ReplicaLink& link = found.link;
-  std::size_t attached = 0, copying = 0, copied = 0;
-  for (const GraphDisk& disk : impl_->disks) {
-    link.layout.sizes[disk.volume] = disk.bytes;
-    if (disk.current == quorum_prefix + disk.node) ++attached;
-    const auto job = impl_->jobs.find(job_prefix + disk.node);
-    if (job == impl_->jobs.end() || disk.current != disk.node) continue;
-    const std::string status = job->second.at("status");
-    if (job->second.contains("error")) {
-      link.error = "the copy to the replica failed: " + job->second.value("error", "");
-    }
-    if (status == "ready" || status == "standby") ++copied;
-    if (status == "created" || status == "running" || status == "paused") ++copying;
-    link.bytes += job->second.at("total-progress").get<std::uint64_t>();
-    link.done += job->second.at("current-progress").get<std::uint64_t>();
+  for (const GraphDisk& disk : impl_->disks) found.primary.layout.sizes[disk.volume] = disk.bytes;
+  for (const auto& [generation, dirty] : find_valid_bitmaps(*impl_))
+    found.primary.bitmaps.insert(generation);
+  for (const std::uint64_t generation : impl_->links) {
+    found.primary.links.push_back(impl_->describe(generation));
+    const bool catches_up =
+        impl_->names.contains(impl_->write_only(generation, impl_->disks.front()));
+    if (catches_up || impl_->is_attached(generation)) found.in_quorum.insert(generation);
   }
-  if (impl_->credentials.empty()) return found;
-  char dash = 0;
-  std::istringstream(impl_->credentials.substr(credentials_prefix.size())) >> link.generation >>
-      dash >> found.port;
-  using Phase = ReplicaLink::State;
-  const std::size_t all = impl_->disks.size();
-  link.state = attached == all           ? Phase::attached
-               : copied == all           ? Phase::copied
-               : copied + copying == all ? Phase::copying
-                                         : Phase::failed;
-  if (link.state == Phase::failed && link.error.empty()) link.error = "the sync was interrupted";
-  if (link.state != Phase::copying) link.bytes = link.done = 0;
   return found;
 }
 
-void BlockGraph::copy(const Replicate& step, const std::string& host, std::uint64_t rate) {
-  impl_->add_credentials(step);
-  for (const GraphDisk& disk : impl_->disks) {
-    impl_->add_node(
-        peer_prefix + disk.node,
-        {{"driver", "nbd"},
-         {"server", {{"type", "inet"}, {"host", host}, {"port", std::to_string(step.port)}}},
-         {"export", nbd_export_name(disk.volume)},
-         {"tls-creds", impl_->credentials},
-         {"discard", "unmap"},
-         {"open-timeout", connect_seconds}});
-  }
+// A write that has failed on the replica pauses the VM, and is repeated when the VM resumes.
+bool BlockGraph::has_every_write(std::uint64_t generation) const {
+  const std::string marker = link_node_prefix(attached_prefix, generation);
+  const Json all = impl_->call("query-named-block-nodes", {{"flat", true}});
+  return std::ranges::any_of(all,
+                             [&](const Json& node) { return node.at("node-name") == marker; }) &&
+         impl_->call("query-status").value("running", false);
+}
+
+// QEMU reads the key from a file, once.
+void BlockGraph::add_link(std::uint64_t generation, const std::string& key) {
+  const std::string directory = private_directory(impl_->domain);
+  const std::string path = directory + nbd_key_file;
+  write_whole_file(path, std::string(nbd_user) + ":" + key + "\n");
+  const Outcome added = guarded([&] {
+    struct stat owner {};
+    if (::stat(directory.c_str(), &owner) != 0 ||
+        ::lchown(path.c_str(), owner.st_uid, owner.st_gid) != 0) {
+      refuse_errno(path);
+    }
+    impl_->call("object-add", {{"qom-type", "tls-creds-psk"},
+                               {"id", credentials_of(generation)},
+                               {"endpoint", "client"},
+                               {"username", nbd_user},
+                               {"dir", directory}});
+    impl_->links.insert(generation);
+  });
+  remove_file(path);
+  require_ok(added);
+}
+
+void BlockGraph::connect(std::uint64_t generation, const NbdAddress& server) {
+  for (const GraphDisk& disk : impl_->disks)
+    impl_->add(impl_->client(generation, disk), client_options(generation, server, disk));
+}
+
+void BlockGraph::mirror(std::uint64_t generation, bool with_image, std::uint64_t rate) {
   // A write-blocking mirror sends new writes at once, so it catches up with a busy guest too.
   for (const GraphDisk& disk : impl_->disks) {
-    impl_->call("blockdev-mirror", {{"job-id", job_prefix + disk.node},
+    impl_->call("blockdev-mirror", {{"job-id", impl_->name_of(job_prefix, generation, disk)},
                                     {"device", disk.node},
-                                    {"target", peer_prefix + disk.node},
-                                    {"sync", step.with_image || disk.has_snapshot ? "full" : "top"},
+                                    {"target", impl_->client(generation, disk)},
+                                    {"sync", with_image || disk.has_snapshot ? "full" : "top"},
                                     {"copy-mode", "write-blocking"},
                                     {"speed", rate},
                                     {"auto-dismiss", false}});
@@ -279,21 +323,65 @@ void BlockGraph::copy(const Replicate& step, const std::string& host, std::uint6
   impl_->read_jobs();
 }
 
-void BlockGraph::attach() {
-  // The devices are parked first, so that no write can fall between the mirror and the quorum.
-  for (GraphDisk& disk : impl_->disks) impl_->park(disk);
-  if (const std::string error = impl_->end_jobs(false); !error.empty()) {
-    refuse("the copy to the replica failed: " + error);
+// A job cannot use the client that is the quorum's child, so the replica gets a second one.
+void BlockGraph::join(std::uint64_t generation, const NbdAddress& server) {
+  for (const GraphDisk& disk : impl_->disks) {
+    Json options = client_options(generation, server, disk);
+    options["detect-zeroes"] = "unmap";
+    impl_->add(impl_->name_of(second_client_prefix, generation, disk), std::move(options));
+    impl_->add(impl_->write_only(generation, disk),
+               {{"driver", "blkdebug"},
+                {"discard", "unmap"},
+                {"image", impl_->client(generation, disk)},
+                {"inject-error", {{{"event", "none"}, {"iotype", "read"}}}}});
   }
+  (void)impl_->dismantle(true);
+  impl_->assemble(generation);
+}
+
+void BlockGraph::catch_up(std::uint64_t generation, std::uint64_t rate) {
+  for (const GraphDisk& disk : impl_->disks)
+    impl_->start_catch_up(generation, disk, disk.top, replica_bitmap(generation), rate);
+  impl_->read_jobs();
+}
+
+void BlockGraph::attach(std::uint64_t generation, const std::function<void()>& flush) {
+  const bool was_mirrored =
+      !impl_->names.contains(impl_->write_only(generation, impl_->disks.front()));
+  const Outcome secured = guarded([&] {
+    if (const std::string error = impl_->dismantle(false); !error.empty())
+      refuse("the copy to the replica failed: " + error);
+    flush();
+    for (GraphDisk& disk : impl_->disks) {
+      if (was_mirrored) begin_empty_bitmap(*impl_, disk, generation);
+    }
+    impl_->remove_catch_up_nodes(generation);
+    impl_->add(link_node_prefix(attached_prefix, generation), {{"driver", "null-co"}});
+  });
+  // The replica is not in sync yet, so the VM may go on without it.
+  impl_->assemble();
+  require_ok(secured);
+}
+
+void BlockGraph::without_quorums(const std::function<void()>& work) {
+  const Outcome worked = guarded([&] {
+    (void)impl_->dismantle(true);
+    work();
+  });
+  impl_->assemble();
+  require_ok(worked);
+}
+
+void BlockGraph::with_devices_parked(const std::function<void()>& work) {
+  const Outcome outcome = guarded([&] {
+    for (GraphDisk& disk : impl_->disks) impl_->park(disk);
+    work();
+  });
   for (GraphDisk& disk : impl_->disks) {
-    impl_->add_node(quorum_prefix + disk.node,
-                    {{"driver", "quorum"},
-                     {"children", Json::array({disk.node, peer_prefix + disk.node})},
-                     {"vote-threshold", 2},
-                     {"read-pattern", "fifo"}});
     impl_->use(disk, quorum_prefix + disk.node);
-    impl_->remove_node(parking_prefix + disk.node);
+    impl_->remove(parking_prefix + disk.node);
   }
+  require_ok(outcome);
 }
 
 bool BlockGraph::needs_pause_to_detach() const {
@@ -301,25 +389,53 @@ bool BlockGraph::needs_pause_to_detach() const {
                              [](const GraphDisk& disk) { return disk.current != disk.top; });
 }
 
-void BlockGraph::yank() {
-  for (const GraphDisk& disk : impl_->disks) {
-    if (!impl_->nodes.contains(peer_prefix + disk.node)) continue;
-    const Json instance = {{"type", "block-node"}, {"node-name", peer_prefix + disk.node}};
-    impl_->call("yank", {{"instances", Json::array({instance})}});
+void BlockGraph::yank(const std::set<std::uint64_t>& generations) {
+  for (const std::uint64_t generation : generations) {
+    for (const GraphDisk& disk : impl_->disks) {
+      for (const char* prefix : {peer_node_prefix, second_client_prefix}) {
+        const std::string node = impl_->name_of(prefix, generation, disk);
+        const Json instance = {{"type", "block-node"}, {"node-name", node}};
+        if (impl_->names.contains(node))
+          impl_->call("yank", {{"instances", Json::array({instance})}});
+      }
+    }
   }
 }
 
-void BlockGraph::detach() {
-  (void)impl_->end_jobs(true);
-  for (GraphDisk& disk : impl_->disks) {
-    if (disk.current != disk.top) impl_->park(disk);
-    impl_->remove_node(quorum_prefix + disk.node);
-    impl_->use(disk, disk.top);
-    impl_->remove_node(parking_prefix + disk.node);
-    impl_->remove_node(peer_prefix + disk.node);
+void BlockGraph::detach(const std::set<std::uint64_t>& generations, std::uint64_t rate) {
+  std::uint64_t joining = 0;
+  for (const std::uint64_t generation : impl_->links) {
+    if (!generations.contains(generation) &&
+        impl_->names.contains(impl_->write_only(generation, impl_->disks.front())) &&
+        impl_->describe(generation).state != ReplicaLink::State::failed) {
+      joining = generation;
+    }
   }
-  if (!impl_->credentials.empty()) impl_->call("object-del", {{"id", impl_->credentials}});
-  impl_->credentials.clear();
+  for (const std::uint64_t generation : generations) {
+    // The bitmaps of an unfinished sync are of no use, because its replica is reverted or erased.
+    if (!impl_->is_attached(generation)) {
+      remove_bitmap(*impl_, generation);
+      forget_writes(*impl_);
+    }
+    impl_->remove(link_node_prefix(attached_prefix, generation));
+  }
+  if (joining == 0 || !guarded([&] { impl_->reassemble_with(joining, rate); }).ok()) {
+    impl_->read_jobs();
+    if (needs_pause_to_detach()) {
+      (void)impl_->dismantle(true);
+      impl_->assemble();
+    }
+    (void)impl_->end_jobs(true);
+  }
+  for (const std::uint64_t generation : generations) {
+    impl_->remove_catch_up_nodes(generation);
+    for (const GraphDisk& disk : impl_->disks) {
+      impl_->remove(parking_prefix + disk.node);
+      impl_->remove(impl_->client(generation, disk));
+    }
+    if (impl_->links.erase(generation) > 0)
+      impl_->call("object-del", {{"id", credentials_of(generation)}});
+  }
 }
 
 }  // namespace cierzo::libvirt

@@ -1,27 +1,33 @@
-// Changes the block graph of a running QEMU through its monitor, to put a replica under a VM's
+// Changes the block graph of a running QEMU through its monitor, to put replicas under a VM's
 // disks. libvirt has no call for that. (docs/design/STORAGE.md, "Replication")
 //
-//   no replica   device -> disk
-//   copying      device -> disk, with a mirror job to the NBD client
-//   attached     device -> quorum of 2 -> disk, NBD client
+//   no replica    device -> disk
+//   full copy     device -> disk, with a mirror job to an NBD client
+//   attached      device -> quorum of all -> disk, an NBD client for each replica
+//   catching up   the same, with a backup job from the quorum to a second client of the replica
 //
 // QEMU itself holds the state, in the names of the nodes and objects, so a restarted agent finds
 // it. The functions block while QEMU does, and throw Refused.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "resources/model/storage/replication.hpp"
 #include "resources/providers/libvirt/handle.hpp"
 #include "resources/storage/disk_rules.hpp"
+#include "resources/storage/nbd/client.hpp"
 
 namespace cierzo::libvirt {
 
+struct BlockNodes;
+
 struct GraphState {
-  ReplicaLink link;        // Of its layout, only the sizes are set.
-  std::uint16_t port = 0;  // The port of the replica's server.
+  PrimaryState primary;                 // Only the links, the bitmaps and the sizes are set.
+  std::set<std::uint64_t> in_quorum{};  // The links on which the VM's writes depend.
 };
 
 class BlockGraph {
@@ -31,21 +37,42 @@ class BlockGraph {
   BlockGraph(virDomainPtr domain, const VolumePaths& paths);
   ~BlockGraph();
 
+  [[nodiscard]] BlockNodes& nodes();  // monitor.hpp
   // A step that was interrupted gives a link that has `failed`.
   [[nodiscard]] GraphState state() const;
+  void read_jobs();
+  // Asks QEMU whether the VM runs, and every write so far has reached that attached replica.
+  [[nodiscard]] bool has_every_write(std::uint64_t generation) const;
 
-  // Connects to the replica's server on `host`, and starts the mirror jobs. `rate` is in bytes per
-  // second for each disk; 0 means no limit.
-  void copy(const Replicate& step, const std::string& host, std::uint64_t rate);
-  // Ends the jobs, which flushes the replica, and puts the quorums in place. Precondition: the
-  // state is `copied`, and the VM is paused.
-  void attach();
-  // Removes whatever the other calls have added. Precondition: the VM is paused if
-  // needs_pause_to_detach() says so.
-  void detach();
+  // Adds a link, which has `failed` until the calls below have been made for it.
+  void add_link(std::uint64_t generation, const std::string& key);
+  void connect(std::uint64_t generation, const NbdAddress& server);
+  // Starts a full copy. `rate` is in bytes per second for each disk; 0 means no limit.
+  // Precondition: the VM has no other link.
+  void mirror(std::uint64_t generation, bool with_image, std::uint64_t rate);
+  // Makes every write depend on the replica, so that no further block can come to differ.
+  // Precondition: the VM is paused, and the disks have the bitmap of that generation.
+  void join(std::uint64_t generation, const NbdAddress& server);
+  // Starts to send the blocks that the bitmap marks. It clears no bit.
+  void catch_up(std::uint64_t generation, std::uint64_t rate);
+  // Ends the jobs, calls `flush` while no write can happen, and makes the replica a full member of
+  // the quorums. Precondition: the link is `copied`, and the VM is paused.
+  void attach(std::uint64_t generation, const std::function<void()>& flush);
+
+  // Calls `work` while no device and no quorum uses the disks, as QEMU requires for a change of
+  // their internal snapshots. Precondition: all links are attached, and the VM is paused.
+  void without_quorums(const std::function<void()>& work);
+
+  // Calls `work` while the guest cannot reach its disks, and others can write to the quorums.
+  // Precondition: the VM is paused, and all links are attached.
+  void with_devices_parked(const std::function<void()>& work);
+
+  // Breaks the connections of these links, so that no later call waits for their replicas.
+  void yank(const std::set<std::uint64_t>& generations);
+  // Removes whatever the other calls have added for them. The catch-up of another replica goes
+  // on at `rate`. Precondition: the VM is paused if needs_pause_to_detach() says so.
+  void detach(const std::set<std::uint64_t>& generations, std::uint64_t rate);
   [[nodiscard]] bool needs_pause_to_detach() const;
-  // Breaks the connections, so that no later call waits for the replica.
-  void yank();
 
  private:
   struct Impl;

@@ -1,11 +1,13 @@
-// Remembers the VMs whose own disk has failed beneath a quorum. Only QEMU's event QUORUM_REPORT_BAD
-// shows that: a failed write pauses the VM whichever side has failed, and a failed read is served
-// by the replica. Any thread may use it.
+// Remembers which children of a VM's quorums have failed. Only QEMU's event QUORUM_REPORT_BAD shows
+// that: a failed write pauses the VM whichever side has failed, and a failed read is served by a
+// replica. Any thread may use it.
 #pragma once
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <map>
 #include <mutex>
+#include <sstream>
 #include <string>
 #include <string_view>
 
@@ -13,6 +15,13 @@ namespace cierzo::libvirt {
 
 // The node names of the NBD clients begin with this.
 inline constexpr const char* peer_node_prefix = "cz-peer-";
+
+// Returns the start of the names of a link's nodes. Hexadecimal digits keep them short enough.
+[[nodiscard]] inline std::string link_node_prefix(const char* kind, std::uint64_t generation) {
+  std::ostringstream name;
+  name << kind << std::hex << generation << '-';
+  return name.str();
+}
 
 class OwnDiskErrors {
  public:
@@ -26,8 +35,11 @@ class OwnDiskErrors {
   // `details` is the event's JSON.
   void take_event(const std::string& domain, std::string_view details, Clock::time_point now) {
     const auto has = [&](std::string_view text) { return details.find(text) != details.npos; };
-    if (has(peer_node_prefix)) return;
     const std::lock_guard lock(mutex_);
+    if (has(peer_node_prefix)) {
+      failed_peer_[domain] = details;
+      return;
+    }
     Clock::time_point& until = failing_until_[domain];
     until = std::max(until, has("No space left") ? now + full_hold_time : Clock::time_point::max());
   }
@@ -40,14 +52,23 @@ class OwnDiskErrors {
                ? "the disk had an I/O error; check the storage of its host"
                : "the disk's file system was full; check the free space on its host";
   }
+  // True when the last request that has failed on a replica was one of this link.
+  [[nodiscard]] bool blames(const std::string& domain, std::uint64_t generation) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = failed_peer_.find(domain);
+    return found != failed_peer_.end() &&
+           found->second.find(link_node_prefix(peer_node_prefix, generation)) != std::string::npos;
+  }
   void forget(const std::string& domain) {
     const std::lock_guard lock(mutex_);
     failing_until_.erase(domain);
+    failed_peer_.erase(domain);
   }
 
  private:
   mutable std::mutex mutex_;
   std::map<std::string, Clock::time_point> failing_until_;
+  std::map<std::string, std::string> failed_peer_;  // The last such event.
 };
 
 }  // namespace cierzo::libvirt

@@ -2,32 +2,43 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
+#include <thread>
 #include <utility>
+#include <vector>
 
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/files.hpp"
+#include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
 #include "resources/providers/libvirt/replication/link_sockets.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
+#include "resources/storage/nbd/digests.hpp"
+#include "resources/storage/replica/saved_blocks.hpp"
 
 namespace cierzo::libvirt {
 namespace {
 
 using LinkIs = ReplicaLink::State;
 
-// A link fails after a request has been open for this long without any reply. A copy gets longer,
-// because it ends with the flush of all that it has written.
+// A link fails after a request has been open for this long without any reply. A full copy gets
+// longer, because it ends with the flush of all that it has written.
 constexpr auto attached_timeout = std::chrono::seconds(10), copy_timeout = std::chrono::seconds(60);
+// A server answers nothing while it creates or deletes a snapshot, so large disks get a second more
+// for each of these.
+constexpr std::uint64_t bytes_per_timeout_second = 100ULL << 30;
+constexpr const char* replica_write_error =
+    "a write to the replica failed; check the free space on its host";
 constexpr std::size_t probe_bytes = 1 << 20;
-
-bool is_connected(const ReplicaLink& link) {
-  return link.state == LinkIs::copying || link.state == LinkIs::copied ||
-         link.state == LinkIs::attached;
-}
-
-void fail_link(ReplicaLink& link, std::string error) {
-  link.state = LinkIs::failed;
-  link.error = std::move(error);
-  link.bytes = link.done = 0;
-}
+constexpr auto step_wait_limit = std::chrono::seconds(2);
+// A catch-up that ends within this time is attached by the same step.
+constexpr auto quick_catch_up = std::chrono::milliseconds(700);
+constexpr auto catch_up_poll_interval = std::chrono::milliseconds(10);
+// A bitmap is shrunk when it marks this much, and otherwise at this interval.
+constexpr std::uint64_t shrink_above_bytes = 4 << 20;
+constexpr auto idle_shrink_interval = std::chrono::seconds(60);
+// Hashing needs no network, so it may read faster than a copy sends.
+constexpr std::uint64_t hash_rate_factor = 8;
 
 // Finds a full file system, and a failing disk whose event came while the agent was not running.
 // Root may use blocks that QEMU may not, so the free space counts too.
@@ -38,6 +49,10 @@ bool can_write_beside(const Disks& disks, const InstanceName& name) {
   const bool written = guarded([&] { write_whole_file(path, std::string(probe_bytes, 'x')); }).ok();
   (void)std::remove(path.c_str());
   return written;
+}
+
+FlushCounts flush_counts_of(const Disks& disks, const InstanceName& name) {
+  return {disks.overlay_path(name) + flush_counts_suffix, disks.disk_id(name)};
 }
 
 // The hosts have an agent's address with an optional scheme and port.
@@ -59,21 +74,64 @@ LibvirtReplication::LibvirtReplication(const LibvirtConfig& config, Hypervisor& 
       replicas_(
           disks, config.state_directory,
           {config.replication.address, config.replication.first_port, config.replication.last_port,
-           std::bind_front(&Firewall::admit_replica, &firewall)}) {}
+           std::bind_front(&Firewall::admit_replica, &firewall)},
+          config.replication.rate * hash_rate_factor) {}
+
+std::string LibvirtReplication::links_directory(const InstanceName& name) const {
+  return config_.state_directory + "/links/" + name.value;
+}
 
 VolumePaths LibvirtReplication::paths_of(const VmMetadata& vm) const {
   return disks_.files(vm.instance, &vm.volumes);
 }
 
+std::timed_mutex& LibvirtReplication::step_mutex(const InstanceName& name) {
+  const std::lock_guard lock(mutex_);
+  return step_mutexes_[name];
+}
+
+std::unique_lock<std::timed_mutex> LibvirtReplication::exclude_steps(const InstanceName& name) {
+  std::unique_lock lock(step_mutex(name), step_wait_limit);
+  if (!lock) refuse(FailureKind::timeout, "a replica of " + name.value + " is changing; try again");
+  return lock;
+}
+
+void LibvirtReplication::without_quorums(const DomainFound& domain,
+                                         const std::set<std::uint64_t>& replicas,
+                                         const std::function<void(BlockNodes&)>& work) {
+  const auto no_step = exclude_steps(domain.metadata->instance);
+  const VolumePaths paths = paths_of(*domain.metadata);
+  BlockGraph graph(domain.handle.get(), paths);
+  const PrimaryState state = graph.state().primary;
+  const auto is_gone = [&](std::uint64_t generation) { return !state.link(generation); };
+  if (!state.is_settled() || std::ranges::any_of(replicas, is_gone) ||
+      run_state(domain.handle) != RunState::running) {
+    refuse(domain.name.domain + " is paused, or its replicas have changed; try again");
+  }
+  if (state.links.empty()) return work(graph.nodes());
+  const Outcome outcome = guarded([&] {
+    with_vm_paused(domain, [&] { graph.without_quorums([&] { work(graph.nodes()); }); });
+  });
+  // After a failure only QEMU knows whether the quorums are back.
+  if (!outcome.ok()) remember(domain, BlockGraph(domain.handle.get(), paths).state());
+  require_ok(outcome);
+}
+
 Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& step) {
+  const std::lock_guard no_snapshot(step_mutex(name));
   return guarded([&] {
     switch (step.step) {
+      case Replicate::Step::hash:
       case Replicate::Step::copy:
       case Replicate::Step::attach:
       case Replicate::Step::detach:
         return change_link(name, step);
       case Replicate::Step::serve:
+        if (step.reuses_disk && hypervisor_.find(name))
+          refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
         return replicas_.serve(name, step);
+      case Replicate::Step::revert:
+        return replicas_.revert(name, step.generation);
       case Replicate::Step::confirm:
         return replicas_.confirm(name, step.generation);
       case Replicate::Step::stop:
@@ -105,33 +163,131 @@ void LibvirtReplication::change_link(const InstanceName& name, const Replicate& 
     probe_replica_server(replica_host(step.address), step.port);
   }
   const VolumePaths paths = paths_of(*domain->metadata);
-  BlockGraph graph = step.step == Replicate::Step::detach ? BlockGraph(domain->handle.get(), paths)
-                                                          : jobs.graph_to_change(*domain, paths);
-  const ReplicaLink before = graph.state().link;
-  const bool is_linked = before.state != LinkIs::none;
+  const bool adds_nodes =
+      step.step == Replicate::Step::copy || step.step == Replicate::Step::attach;
+  BlockGraph graph =
+      adds_nodes ? jobs.graph_to_change(*domain, paths) : BlockGraph(domain->handle.get(), paths);
+  const PrimaryState before = graph.state().primary;
+  const ReplicaLink* link = before.link(step.generation);
   const Outcome outcome = guarded([&] {
-    if (step.step == Replicate::Step::detach) {
-      if (!is_linked || before.generation >= step.generation) return;  // rule 25.2
-      jobs.cut_off_replica(*domain, graph);
-      if (!graph.needs_pause_to_detach()) return graph.detach();
-      return with_vm_paused(*domain, [&] { graph.detach(); });
-    }
-    if (is_linked && before.generation != step.generation) refuse("the VM has another replica");
-    if (step.step == Replicate::Step::copy) {
-      if (is_linked) return;
-      hypervisor_.link.own_disk_errors().forget(name.value);
-      graph.copy(step, replica_host(step.address), config_.replication.rate);
-    } else if (before.state == LinkIs::copied) {
-      with_vm_paused(*domain, [&] { graph.attach(); });
-    } else if (before.state != LinkIs::attached) {
+    if (step.step == Replicate::Step::detach) return detach(*domain, graph, step);
+    if (step.step == Replicate::Step::attach) {
+      if (link && link->state == LinkIs::copied) return attach(*domain, graph, step);
+      if (link && link->state == LinkIs::attached) return;
       refuse("the copy to the replica has not caught up");
     }
+    if (link) return;
+    const bool mirrors = step.step == Replicate::Step::copy && step.method == SyncMethod::full;
+    if (mirrors ? !before.links.empty() : !before.is_settled())
+      refuse("the VM has another replica");
+    if (step.step == Replicate::Step::hash) return hash(*domain, graph, step.generation);
+    if (before.links.empty()) hypervisor_.link.own_disk_errors().forget(name.value);
+    copy(*domain, graph, step);
   });
   // After a failure only QEMU knows how far the step has come.
   GraphState after = outcome.ok() ? graph.state() : BlockGraph(domain->handle.get(), paths).state();
-  if (!outcome.ok() && after.link.state == LinkIs::failed) after.link.error = outcome.text;
+  for (ReplicaLink& one : after.primary.links) {
+    if (!outcome.ok() && one.state == LinkIs::failed) one.error = outcome.text;
+  }
   remember(*domain, std::move(after));
-  if (!outcome.ok()) throw Refused{outcome};
+  require_ok(outcome);
+}
+
+// A second process reads the files. The pause flushes them, and the bitmap covers all later writes.
+void LibvirtReplication::hash(const DomainFound& domain, BlockGraph& graph,
+                              std::uint64_t generation) {
+  const auto connection = connection_to(domain, generation);
+  std::map<std::string, std::string> files;
+  for (const GraphDisk& disk : graph.nodes().disks)
+    files[disk.top_path] = connection->own_digests(disk.volume);
+  std::unique_lock lock(mutex_);
+  if (peer_of(domain, generation).hashing) return;
+  lock.unlock();
+  with_vm_paused(domain, [&] { track_writes(graph.nodes()); });
+  lock.lock();
+  peer_of(domain, generation).hashing = std::make_shared<BackgroundTask>(
+      std::bind_front(hash_disks, files, config_.replication.rate * hash_rate_factor));
+}
+
+void LibvirtReplication::copy(const DomainFound& domain, BlockGraph& graph, const Replicate& step) {
+  const std::uint64_t generation = step.generation, rate = config_.replication.rate;
+  const auto connection = connection_to(domain, generation);
+  const bool compares = step.method == SyncMethod::comparison;
+  if (const std::lock_guard lock(mutex_); compares) {
+    const auto& hashing = peer_of(domain, generation).hashing;
+    const auto hashed = hashing ? hashing->outcome() : std::nullopt;
+    if (!hashed || !hashed->ok()) refuse("the disk has not been hashed");
+  }
+  graph.add_link(generation, step.key);
+  connection->store(probe_replica_server(replica_host(step.address), step.port), step.port,
+                    step.key);
+  const NbdAddress server = connection->address().value();
+  // Without the bitmap, the next attempt is a comparison.
+  if (step.method == SyncMethod::bitmap &&
+      connection->flush_count() <
+          flush_counts_of(disks_, domain.metadata->instance).of(step.base)) {
+    remove_bitmap(graph.nodes(), step.base);
+    refuse("the replica lacks writes that it has confirmed, so it must be compared with the disk");
+  }
+  graph.connect(generation, server);
+  if (step.method == SyncMethod::full) return graph.mirror(generation, step.with_image, rate);
+  // The VM is about to depend on the link, so polls must watch it even if this step hangs.
+  GraphState joining = graph.state();
+  *find_by(joining.primary.links, &ReplicaLink::generation, generation) = {LinkIs::copying,
+                                                                           generation};
+  joining.in_quorum.insert(generation);
+  remember(domain, std::move(joining));
+  if (!compares && step.base == 0) refuse("no bitmap covers the replica");
+  for (GraphDisk& disk : graph.nodes().disks) {
+    // A replica that a bitmap covers has digests only for the blocks that it has changed itself.
+    if (!compares) clear_digests(connection->own_digests(disk.volume), disk.bytes);
+    begin_bitmap(graph.nodes(), disk, generation, compares ? 0 : step.base,
+                 connection->find_differences(disk.volume, disk.bytes), connection->control());
+    remove_file(connection->own_digests(disk.volume));
+  }
+  forget_writes(graph.nodes());
+  with_vm_paused(domain, [&] { graph.join(generation, server); });
+  graph.catch_up(generation, rate);
+  const auto state = [&] { return graph.state().primary.link(generation)->state; };
+  for (const auto until = Clock::now() + quick_catch_up;
+       state() == LinkIs::copying && Clock::now() < until; graph.read_jobs()) {
+    std::this_thread::sleep_for(catch_up_poll_interval);  // libvirt drops the events of our jobs.
+  }
+  if (state() == LinkIs::copied) attach(domain, graph, step);
+}
+
+void LibvirtReplication::attach(const DomainFound& domain, BlockGraph& graph,
+                                const Replicate& step) {
+  const auto connection = connection_to(domain, step.generation);
+  const auto sizes = graph.state().primary.layout.sizes;
+  connection->flush(sizes);  // The guest need not wait for most of it.
+  with_vm_paused(domain, [&] {
+    graph.attach(step.generation, [&] { connection->flush(sizes, attached_timeout); });
+  });
+  remove_bitmap(graph.nodes(), step.base);
+}
+
+void LibvirtReplication::detach(const DomainFound& domain, BlockGraph& graph,
+                                const Replicate& step) {
+  std::set<std::uint64_t> leaving;
+  for (const ReplicaLink& link : graph.state().primary.links) {
+    if (is_detached_by(step, link.generation)) leaving.insert(link.generation);
+  }
+  std::vector<std::shared_ptr<BackgroundTask>> hashing;
+  {
+    const std::lock_guard lock(mutex_);
+    for (auto& [generation, peer] : known_of(domain).peers) {
+      if (peer.hashing && is_detached_by(step, generation))
+        hashing.push_back(std::move(peer.hashing));
+    }
+  }
+  if (!hashing.empty()) forget_writes(graph.nodes());
+  if (leaving.empty()) return;
+  graph.yank(leaving);
+  hypervisor_.block_jobs.end_for_detach(domain);
+  const auto detach_all = [&] { graph.detach(leaving, config_.replication.rate); };
+  if (!graph.needs_pause_to_detach()) return detach_all();
+  with_vm_paused(domain, detach_all);
 }
 
 // The VM is resumed even after a failure. It then pauses at its next write, with a disk error,
@@ -140,7 +296,7 @@ void LibvirtReplication::with_vm_paused(const DomainFound& domain,
                                         const std::function<void()>& work) {
   const auto hide_until = [&](Clock::time_point until) {
     const std::lock_guard lock(mutex_);
-    known_[domain.metadata->instance].paused_until = until;
+    known_of(domain).paused_until = until;
   };
   int state = 0, reason = 0;
   if (virDomainGetState(domain.handle.get(), &state, &reason, 0) != 0) refuse(last_error().text);
@@ -151,30 +307,67 @@ void LibvirtReplication::with_vm_paused(const DomainFound& domain,
     work();
   });
   if (virDomainResume(domain.handle.get()) != 0 && outcome.ok()) {
-    outcome = {FailureKind::other, "cannot resume the VM: " + last_error().text};
+    const std::string error = last_error().text;
+    // libvirt resumes the VM itself when its migration fails.
+    if (run_state(domain.handle) != RunState::running)
+      outcome = {FailureKind::other, "cannot resume the VM: " + error};
   }
   hide_until(Clock::now());
   if (!outcome.ok()) throw Refused{outcome};
 }
 
+LibvirtReplication::Known& LibvirtReplication::known_of(const DomainFound& domain) {
+  const HypervisorProcess process = hypervisor_.processes.process(domain.name);
+  Known& known = known_[domain.metadata->instance];
+  if (known.process != process) known = {process, {{.unknown = true}}, {}};
+  known.changed_at = Clock::now();
+  return known;
+}
+
+LibvirtReplication::Peer& LibvirtReplication::peer_of(const DomainFound& domain,
+                                                      std::uint64_t generation) {
+  Peer& peer = known_of(domain).peers[generation];
+  if (peer.connection) return peer;
+  const std::string directory = links_directory(domain.metadata->instance);
+  peer.connection =
+      std::make_shared<ReplicaConnection>(directory + "/" + std::to_string(generation));
+  peer.shrunk_at = Clock::now();
+  return peer;
+}
+
+std::shared_ptr<ReplicaConnection> LibvirtReplication::connection_to(const DomainFound& domain,
+                                                                     std::uint64_t generation) {
+  const std::lock_guard lock(mutex_);
+  const auto connection = peer_of(domain, generation).connection;
+  make_private_directory(config_.state_directory + "/links");
+  make_private_directory(links_directory(domain.metadata->instance));
+  make_private_directory(connection->directory());
+  return connection;
+}
+
 void LibvirtReplication::remember(const DomainFound& domain, GraphState graph) {
   const InstanceName& name = domain.metadata->instance;
-  graph.link.layout.id = disks_.disk_id(name);
-  graph.link.layout.image_sample = disks_.image_sample(name);
-  const HypervisorProcess process = hypervisor_.processes.process(domain.name);
+  graph.primary.layout.id = disks_.disk_id(name);
+  graph.primary.layout.image_sample = disks_.image_sample(name);
   const std::lock_guard lock(mutex_);
-  Known& known = known_[name];
-  // QEMU does not show that a link has failed for one of check_link()'s reasons.
-  const ReplicaLink& before = known.graph.link;
-  if (known.process == process && before.state == LinkIs::failed && is_connected(graph.link) &&
-      before.generation == graph.link.generation) {
-    return;
+  Known& known = known_of(domain);
+  for (const ReplicaLink& link : graph.primary.links)
+    peer_of(domain, link.generation).hashing.reset();
+  std::erase_if(known.peers, [&](const auto& entry) {
+    return !entry.second.hashing && !graph.primary.link(entry.first);
+  });
+  for (const std::filesystem::path& directory : try_list_directory(links_directory(name))) {
+    const auto is_its = [&](const auto& entry) {
+      return entry.second.connection->directory() == directory;
+    };
+    if (std::ranges::none_of(known.peers, is_its)) (void)guarded([&] { remove_tree(directory); });
   }
-  known.process = process;
+  known.own_disk_fails = known.own_disk_fails && !graph.primary.links.empty();
   known.graph = std::move(graph);
 }
 
 void LibvirtReplication::refresh(const InstanceName& name) {
+  const std::lock_guard no_snapshot(step_mutex(name));
   (void)guarded([&] {
     const auto domain = hypervisor_.find(name);
     if (!domain || !domain->metadata || is_occupied(domain->handle)) return;
@@ -182,43 +375,105 @@ void LibvirtReplication::refresh(const InstanceName& name) {
   });
 }
 
-void LibvirtReplication::disconnect(const InstanceName& name, std::uint64_t generation) {
-  const std::lock_guard lock(mutex_);
-  const auto known = known_.find(name);
-  if (known == known_.end() || known->second.graph.link.generation >= generation) return;
-  const auto sockets = LinkSockets::of(known->second.process.pid, known->second.graph.port);
-  if (sockets) sockets->shut_down();
+// The flush comes from a connection of the agent, so the guest does not wait for it.
+void LibvirtReplication::shrink_bitmaps(const InstanceName& name) {
+  (void)guarded([&] {
+    const auto domain = hypervisor_.find(name);
+    if (!domain || !domain->metadata || is_occupied(domain->handle)) return;
+    if (run_state(domain->handle) != RunState::running) return;
+    BlockGraph graph(domain->handle.get(), paths_of(*domain->metadata));
+    const PrimaryState state = graph.state().primary;
+    for (const auto& entry : find_valid_bitmaps(graph.nodes())) {
+      const std::uint64_t generation = entry.first, dirty = entry.second;
+      const ReplicaLink* link = state.link(generation);
+      if (dirty == 0 || !link || link->state != LinkIs::attached) continue;
+      std::unique_lock lock(mutex_);
+      Peer* peer = find_value(known_of(*domain).peers, generation);
+      if (!peer || !peer->error.empty()) continue;
+      if (dirty < shrink_above_bytes && Clock::now() - peer->shrunk_at < idle_shrink_interval)
+        continue;
+      peer->shrunk_at = Clock::now();
+      const auto connection = peer->connection;
+      lock.unlock();
+      shrink_bitmap(graph.nodes(), generation, [&] {
+        connection->flush(state.layout.sizes);
+        if (!graph.has_every_write(generation)) refuse("a write has not reached the replica");
+        flush_counts_of(disks_, name).store(generation, connection->count_flush());
+      });
+    }
+  });
 }
 
-void LibvirtReplication::check_link(const PolledVm& vm, Known& known) {
-  ReplicaLink& link = known.graph.link;
-  const bool is_linked = link.state == LinkIs::attached || link.state == LinkIs::failed;
-  const std::string problem =
-      hypervisor_.link.own_disk_errors().problem(vm.metadata.instance.value, Clock::now());
-  if (is_linked && !problem.empty()) {
-    fail_link(link, problem);
-    link.own_disk_fails = true;
-    return;
+void LibvirtReplication::disconnect(const InstanceName& name, const Replicate& detach) {
+  hypervisor_.block_jobs.cancel_scrub(name, "a change of the replica");
+  const std::lock_guard lock(mutex_);
+  const Known* known = find_value(known_, name);
+  if (!known) return;
+  for (const auto& [generation, peer] : known->peers) {
+    if (!is_detached_by(detach, generation)) continue;
+    peer.connection->cancel();
+    const auto server = peer.connection->address();
+    const auto sockets = server ? LinkSockets::of(known->process.pid, *server) : std::nullopt;
+    if (sockets) sockets->shut_down();
   }
-  if (link.own_disk_fails) link.own_disk_fails = !can_write_beside(disks_, vm.metadata.instance);
-  if (!is_connected(link)) return;
-  const bool attached = link.state == LinkIs::attached;
-  const auto sockets = LinkSockets::of(vm.process.pid, known.graph.port);
-  const auto received = sockets ? sockets->received_while_waiting() : std::nullopt;
-  if (!received || received != known.received) known.waiting_since = Clock::now();
-  known.received = received;
-  const auto timeout = link.state == LinkIs::copying ? copy_timeout : attached_timeout;
-  if (attached && vm.disk_fails && !can_write_beside(disks_, vm.metadata.instance)) {
-    fail_link(link, "the host cannot write to the disk; check its free space");
-    link.own_disk_fails = true;
-  } else if (sockets && sockets->established() < link.layout.sizes.size()) {
-    fail_link(link, "the connection to the replica was lost");
-  } else if (attached && vm.disk_fails) {
-    fail_link(link, "a write to the replica failed; check the free space on its host");
-  } else if (Clock::now() - known.waiting_since >= timeout) {
-    fail_link(link, "the replica has not responded for " + format_duration(timeout));
-    sockets->shut_down();
+}
+
+void LibvirtReplication::check_links(const PolledVm& vm, Known& known) {
+  const InstanceName& name = vm.metadata.instance;
+  const OwnDiskErrors& errors = hypervisor_.link.own_disk_errors();
+  const PrimaryState& graph = known.graph.primary;
+  const std::set<std::uint64_t>& in_quorum = known.graph.in_quorum;
+  std::string own = in_quorum.empty() ? "" : errors.problem(name.value, Clock::now());
+  const bool is_paused = vm.disk_fails && !in_quorum.empty();
+  if (own.empty() && (is_paused || known.own_disk_fails) && !can_write_beside(disks_, name))
+    own = "the host cannot write to the disk; check its free space";
+  known.own_disk_fails = !own.empty();
+  bool is_explained = false;
+  for (const ReplicaLink& link : graph.links) {
+    Peer& peer = known.peers.at(link.generation);
+    if (!own.empty()) peer.error = own;
+    const auto server = peer.connection->address();
+    const bool is_up = peer.error.empty() && link.state != LinkIs::failed;
+    const auto sockets = is_up && server ? LinkSockets::of(vm.process.pid, *server) : std::nullopt;
+    const auto received = sockets ? sockets->received_while_waiting() : std::nullopt;
+    if (!received || received != peer.received) peer.waiting_since = Clock::now();
+    peer.received = received;
+    const bool mirrors = link.state == LinkIs::copying && !in_quorum.contains(link.generation);
+    const auto timeout = (mirrors ? copy_timeout : attached_timeout) +
+                         std::chrono::seconds(graph.layout.used_bytes / bytes_per_timeout_second);
+    if (sockets && sockets->established() < graph.layout.sizes.size()) {
+      peer.error = "the connection to the replica was lost";
+    } else if (is_up && is_paused && errors.blames(name.value, link.generation)) {
+      peer.error = replica_write_error;
+    } else if (sockets && Clock::now() - peer.waiting_since >= timeout) {
+      peer.error = "the replica has not responded for " + format_duration(timeout);
+      peer.connection->cancel();
+      sockets->shut_down();
+    }
+    is_explained = is_explained || !peer.error.empty() || link.state == LinkIs::failed;
   }
+  // Without an event, the newest replica is the most likely cause. If it is not, the VM pauses
+  // again.
+  if (is_paused && !is_explained) known.peers.at(*in_quorum.rbegin()).error = replica_write_error;
+}
+
+PrimaryState LibvirtReplication::describe(const Known& known) {
+  PrimaryState state = known.graph.primary;
+  state.own_disk_fails = known.own_disk_fails;
+  for (ReplicaLink& link : state.links) {
+    const std::string& error = known.peers.at(link.generation).error;
+    if (!error.empty()) link = {LinkIs::failed, link.generation, 0, 0, error};
+  }
+  for (const auto& [generation, peer] : known.peers) {
+    if (!peer.hashing) continue;
+    const TaskControl::Progress progress = peer.hashing->progress();
+    const std::optional<Outcome> outcome = peer.hashing->outcome();
+    ReplicaLink& link = state.links.emplace_back(
+        ReplicaLink{LinkIs::hashing, generation, progress.bytes, progress.done});
+    if (outcome)
+      link = {outcome->ok() ? LinkIs::hashed : LinkIs::failed, generation, 0, 0, outcome->text};
+  }
+  return state;
 }
 
 void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
@@ -226,29 +481,36 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
   std::set<std::uint16_t> ports;
   for (const Replica& replica : poll.host.replicas) ports.insert(replica.port);
   firewall_.keep_replicas(ports);
+  (void)guarded([&] {
+    expire_saved_blocks(config_.state_directory, std::filesystem::file_time_type::clock::now());
+  });
   poll.host.capabilities[Capability::replication] =
       poll.has_processes ? nbd_server_problem() : "libvirt's test driver does not support it";
   const std::lock_guard lock(mutex_);
   // A VM that has started since the poll began is only asked about again.
   std::erase_if(known_, [&](const auto& entry) {
     const auto is_it = [&](const PolledVm& vm) { return vm.metadata.instance == entry.first; };
-    return entry.second.paused_until < began && std::ranges::none_of(poll.vms, is_it);
+    const Known& known = entry.second;
+    if (known.changed_at >= began || known.paused_until >= began ||
+        std::ranges::any_of(poll.vms, is_it))
+      return false;
+    for (const auto& [generation, peer] : known.peers) peer.connection->cancel();
+    (void)guarded([&] { remove_tree(links_directory(entry.first)); });
+    return true;
   });
   for (PolledVm& vm : poll.vms) {
     if (!storage_traits(vm.metadata.disk).replicated || !poll.has_processes) continue;
-    const auto found = known_.find(vm.metadata.instance);
-    vm.link.state = LinkIs::unknown;
-    if (found == known_.end() || found->second.process != vm.process) continue;
-    Known& known = found->second;
+    Known* known = find_value(known_, vm.metadata.instance);
+    vm.primary.unknown = true;
+    if (!known || known->process != vm.process || known->graph.primary.unknown) continue;
     // The poll may have seen the VM in the middle of a step, or before the step resumed it.
-    if (known.paused_until >= began && vm.run == RunState::paused) {
+    if (known->paused_until >= began && vm.run == RunState::paused) {
       vm.run = RunState::running;
       vm.disk_fails = false;
     }
-    check_link(vm, known);
-    vm.link = known.graph.link;
-    if (is_connected(vm.link)) continue;
-    vm.link.layout.used_bytes = rounded_allocation(paths_of(vm.metadata));
+    known->graph.primary.layout.used_bytes = rounded_allocation(paths_of(vm.metadata));
+    check_links(vm, *known);
+    vm.primary = describe(*known);
   }
 }
 

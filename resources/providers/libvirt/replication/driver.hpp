@@ -1,15 +1,19 @@
 // The replication driver for libvirt with QEMU.
 #pragma once
 #include <chrono>
+#include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "resources/providers/compute.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/providers/libvirt/network/firewall.hpp"
 #include "resources/providers/libvirt/replication/block_graph.hpp"
+#include "resources/providers/libvirt/replication/replica_connection.hpp"
 #include "resources/providers/replication.hpp"
 #include "resources/storage/replica/replica_store.hpp"
 
@@ -24,30 +28,65 @@ class LibvirtReplication : public Replication {
                      Firewall& firewall);
 
   Outcome perform(const InstanceName& name, const Replicate& step) override;
-  void disconnect(const InstanceName& name, std::uint64_t generation) override;
+  void disconnect(const InstanceName& name, const Replicate& detach) override;
   void refresh(const InstanceName& name) override;
+  void shrink_bitmaps(const InstanceName& name) override;
+
+  [[nodiscard]] ReplicaStore& replicas() { return replicas_; }
+  // Has a directory for each ReplicaConnection of the instance, named after its generation.
+  [[nodiscard]] std::string links_directory(const InstanceName& name) const;
+  [[nodiscard]] VolumePaths paths_of(const VmMetadata& vm) const;
+  // Calls `work` during a pause that no poll shows. Throws Refused.
+  void with_vm_paused(const DomainFound& domain, const std::function<void()>& work);
+
+  // These two are for snapshots and scrubs, and throw Refused. No step of the instance runs while
+  // the lock is held. A guest may be frozen, so it does not wait long for one that is running.
+  [[nodiscard]] std::unique_lock<std::timed_mutex> exclude_steps(const InstanceName& name);
+  // Calls `work` with the nodes of a VM's local disks while no quorum uses them. A VM with replicas
+  // is paused meanwhile. Refuses unless it has these, and all that it has are attached.
+  void without_quorums(const DomainFound& domain, const std::set<std::uint64_t>& replicas,
+                       const std::function<void(BlockNodes&)>& work);
 
   // Adds the replicas and the links to a poll that began at that time, and fails the links that are
   // broken or have stalled. It never calls the hypervisor. Throws Refused.
   void fill(HostPoll& poll, Clock::time_point began);
 
  private:
+  // What the agent knows of a link beyond the block graph.
+  struct Peer {
+    std::shared_ptr<ReplicaConnection> connection;
+    std::shared_ptr<BackgroundTask> hashing{};  // Set from `hash` until `copy`.
+    std::string error{};                        // Why it has failed, if QEMU does not show that.
+    // Since when a request has been open without any reply. See LinkSockets.
+    std::optional<std::uint64_t> received{};
+    Clock::time_point waiting_since{};
+    Clock::time_point shrunk_at{};
+  };
   // What the hypervisor last said about one VM.
   struct Known {
     HypervisorProcess process;
     GraphState graph;
+    std::map<std::uint64_t, Peer> peers;  // By generation.
+    bool own_disk_fails = false;
     // The VM is paused by a step until this time, which polls do not show.
     Clock::time_point paused_until{};
-    // Since when a request has been open without any reply. See LinkSockets.
-    std::optional<std::uint64_t> received{};
-    Clock::time_point waiting_since{};
+    Clock::time_point changed_at{};  // A poll that began earlier may not list the VM.
   };
 
   void change_link(const InstanceName& name, const Replicate& step);
-  void with_vm_paused(const DomainFound& domain, const std::function<void()>& work);
+  void hash(const DomainFound& domain, BlockGraph& graph, std::uint64_t generation);
+  void copy(const DomainFound& domain, BlockGraph& graph, const Replicate& step);
+  void attach(const DomainFound& domain, BlockGraph& graph, const Replicate& step);
+  void detach(const DomainFound& domain, BlockGraph& graph, const Replicate& step);
+  std::timed_mutex& step_mutex(const InstanceName& name);
+  // The next two need `mutex_`. They add the entry if it is missing.
+  Known& known_of(const DomainFound& domain);
+  Peer& peer_of(const DomainFound& domain, std::uint64_t generation);
+  std::shared_ptr<ReplicaConnection> connection_to(const DomainFound& domain,
+                                                   std::uint64_t generation);
   void remember(const DomainFound& domain, GraphState graph);
-  void check_link(const PolledVm& vm, Known& known);
-  [[nodiscard]] VolumePaths paths_of(const VmMetadata& vm) const;
+  void check_links(const PolledVm& vm, Known& known);
+  [[nodiscard]] static PrimaryState describe(const Known& known);
 
   const LibvirtConfig& config_;
   Hypervisor& hypervisor_;
@@ -56,6 +95,7 @@ class LibvirtReplication : public Replication {
   ReplicaStore replicas_;
   std::mutex mutex_;
   std::map<InstanceName, Known> known_;
+  std::map<InstanceName, std::timed_mutex> step_mutexes_;
 };
 
 }  // namespace cierzo::libvirt

@@ -14,6 +14,7 @@
 #include <filesystem>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "resources/os/files.hpp"
 
@@ -30,18 +31,21 @@ tcp_info tcp_info_of(const UniqueFd& socket) {
   return info;
 }
 
-// The port is at the same offset for both address families.
-bool has_peer_port(const UniqueFd& socket, std::uint16_t port) {
-  sockaddr_in6 peer{};
+// Returns the numeric address and port of the other end; empty if there is none.
+std::pair<std::string, std::string> peer_of(const UniqueFd& socket) {
+  sockaddr_storage peer{};
   socklen_t size = sizeof peer;
-  return ::getpeername(socket.get(), reinterpret_cast<sockaddr*>(&peer), &size) == 0 &&
-         (peer.sin6_family == AF_INET || peer.sin6_family == AF_INET6) &&
-         peer.sin6_port == htons(port);
+  auto* address = reinterpret_cast<sockaddr*>(&peer);
+  char host[NI_MAXHOST] = {}, port[NI_MAXSERV] = {};
+  if (::getpeername(socket.get(), address, &size) == 0 && peer.ss_family != AF_UNIX)
+    ::getnameinfo(address, size, host, sizeof host, port, sizeof port,
+                  NI_NUMERICHOST | NI_NUMERICSERV);
+  return {host, port};
 }
 
 }  // namespace
 
-std::optional<LinkSockets> LinkSockets::of(std::int64_t pid, std::uint16_t port) {
+std::optional<LinkSockets> LinkSockets::of(std::int64_t pid, const NbdAddress& server) {
   const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
   if (!process) return std::nullopt;
   LinkSockets found;
@@ -54,7 +58,8 @@ std::optional<LinkSockets> LinkSockets::of(std::int64_t pid, std::uint16_t port)
     const int number = std::stoi(entry.filename());
     UniqueFd socket(static_cast<int>(::syscall(SYS_pidfd_getfd, process.get(), number, 0)));
     if (!socket && errno != EBADF) return std::nullopt;
-    if (socket && has_peer_port(socket, port)) found.sockets_.push_back(std::move(socket));
+    if (socket && peer_of(socket) == std::pair(server.host, std::to_string(server.port)))
+      found.sockets_.push_back(std::move(socket));
   }
   return error ? std::nullopt : std::optional(std::move(found));
 }
@@ -85,7 +90,7 @@ void LinkSockets::shut_down() const {
   for (const UniqueFd& socket : sockets_) ::shutdown(socket.get(), SHUT_RDWR);
 }
 
-void probe_replica_server(const std::string& host, std::uint16_t port) {
+std::string probe_replica_server(const std::string& host, std::uint16_t port) {
   const std::string service = std::to_string(port);
   const std::string failure =
       "cannot connect to the replica at " + host + " port " + service + ": ";
@@ -102,7 +107,7 @@ void probe_replica_server(const std::string& host, std::uint16_t port) {
         ::setsockopt(socket.get(), SOL_SOCKET, SO_SNDTIMEO, &server_probe_timeout,
                      sizeof server_probe_timeout) == 0 &&
         ::connect(socket.get(), at->ai_addr, at->ai_addrlen) == 0) {
-      return;
+      return peer_of(socket).first;
     }
     error = errno == EINPROGRESS ? ETIMEDOUT : errno;
   }

@@ -7,14 +7,15 @@
 #include <vector>
 
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/nbd/client.hpp"
 
 namespace cierzo::libvirt {
 
 class LinkSockets {
  public:
-  // Borrows the process's TCP connections to that port (pidfd_getfd(2)). Returns none if the kernel
-  // does not allow that.
-  [[nodiscard]] static std::optional<LinkSockets> of(std::int64_t pid, std::uint16_t port);
+  // Borrows the process's TCP connections to that server (pidfd_getfd(2)). Returns none if the
+  // kernel does not allow that.
+  [[nodiscard]] static std::optional<LinkSockets> of(std::int64_t pid, const NbdAddress& server);
 
   // The number of connections that the server has not closed.
   [[nodiscard]] std::size_t established() const;
@@ -28,8 +29,8 @@ class LinkSockets {
   std::vector<UniqueFd> sockets_;
 };
 
-// Opens and closes a TCP connection to a replica's server. It waits up to 2 s for each address of
-// the host, and throws Refused if none accepts.
-void probe_replica_server(const std::string& host, std::uint16_t port);
+// Opens and closes a TCP connection to a replica's server, and returns its numeric address. It
+// waits up to 2 s for each address of the host, and throws Refused if none accepts.
+std::string probe_replica_server(const std::string& host, std::uint16_t port);
 
 }  // namespace cierzo::libvirt

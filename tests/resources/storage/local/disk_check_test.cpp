@@ -109,7 +109,7 @@ TEST_P(DiskCheckTest, a_file_of_an_earlier_start_is_refused_until_it_is_accepted
 }
 
 TEST_P(DiskCheckTest, a_file_that_lacks_a_write_of_its_replica_is_refused) {
-  for (const char* last_write : {"-P 2 4k 512", "-P 2 499G 512"}) {
+  for (const char* last_write : {"-P 2 4k 512", "-P 2 499G 512", "-z -u 1M 1M"}) {
     save();
     write(last_write);
     start_.replica[GetParam()] = sample_disk(file_);

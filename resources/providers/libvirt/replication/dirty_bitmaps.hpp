@@ -1,0 +1,40 @@
+// The dirty bitmaps with which a replica catches up. (rules 25.11, 25.12)
+//
+// Invariant: the bitmap of generation G covers every block in which the disk may differ from the
+// copy G, even after a power cut of that copy's host. It is on libvirt's qcow2 node, because a
+// quorum cannot store one. The functions block while QEMU does, and throw Refused.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+
+#include "resources/providers/libvirt/replication/monitor.hpp"
+#include "resources/storage/nbd/client.hpp"
+
+namespace cierzo::libvirt {
+
+// Returns the dirty bytes of each generation that has a valid bitmap on all disks.
+[[nodiscard]] std::map<std::uint64_t, std::uint64_t> find_valid_bitmaps(const BlockNodes& nodes);
+
+// Records the writes from now on, until begin_bitmap() takes them or forget_writes() is called.
+void track_writes(BlockNodes& nodes);
+void forget_writes(BlockNodes& nodes);
+
+// Adds the bitmap of a generation to one disk. It covers these blocks, and those of the bitmap
+// `base`, or of track_writes() if that is 0. Refuses if that bitmap is not valid. Precondition: no
+// backup job runs, because marking blocks needs QEMU's only NBD server.
+void begin_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t generation, std::uint64_t base,
+                  const Extents& blocks, const TaskControl& control);
+// The same for a replica that is equal to the disk. Precondition: the disk's device is parked.
+void begin_empty_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t generation);
+
+// Removes the bitmap of that generation, those that are not valid, and the oldest of too many.
+void remove_bitmap(BlockNodes& nodes, std::uint64_t generation);
+
+// Clears the bits of all writes so far. `secure` runs after those writes have ended. It must make
+// sure that the replica has them on its disk, or throw.
+void shrink_bitmap(BlockNodes& nodes, std::uint64_t generation,
+                   const std::function<void()>& secure);
+
+}  // namespace cierzo::libvirt

@@ -1,0 +1,97 @@
+#include "resources/providers/libvirt/replication/monitor.hpp"
+
+#include <libvirt/libvirt-qemu.h>
+
+#include <algorithm>
+#include <string_view>
+
+#include "resources/os/error.hpp"
+
+namespace cierzo::libvirt {
+namespace {
+
+// QEMU names a file with options of its own "json:{...}".
+bool names_file(const std::string& name, const std::string& path) {
+  return name == path || name.find(Json(path).dump()) != std::string::npos;
+}
+
+// Returns the qcow2 node of the file, followed by those of the external snapshots on it.
+std::vector<Json> chain_of(const Json& nodes, std::string path) {
+  std::vector<Json> chain;
+  for (const char* key = "file"; chain.size() < nodes.size(); key = "backing_file") {
+    const auto next = std::find_if(nodes.begin(), nodes.end(), [&](const Json& node) {
+      return node.at("drv") == "qcow2" && names_file(node.value(key, ""), path);
+    });
+    if (next == nodes.end()) break;
+    chain.push_back(*next);
+    path = next->at("file");
+  }
+  return chain;
+}
+
+std::string without_our_prefix(const std::string& node) {
+  for (const std::string_view prefix : {quorum_prefix, parking_prefix, catch_up_prefix}) {
+    if (node.starts_with(prefix)) return node.substr(prefix.size());
+  }
+  return node;
+}
+
+}  // namespace
+
+Json call_monitor(virDomainPtr domain, const std::string& command, Json arguments) {
+  const Json request = {{"execute", command}, {"arguments", std::move(arguments)}};
+  char* text = nullptr;
+  if (virDomainQemuMonitorCommand(domain, request.dump().c_str(), &text, 0) != 0) {
+    refuse(last_error().text);
+  }
+  Json reply = Json::parse(Text(text).get());
+  if (reply.contains("error")) refuse(reply["error"].value("desc", command + " failed"));
+  return std::move(reply["return"]);
+}
+
+BlockNodes::BlockNodes(virDomainPtr of, const VolumePaths& paths) : domain(of) {
+  std::map<std::string, Json> devices;  // By libvirt's node.
+  for (const Json& device : call("query-block")) {
+    if (!device.contains("inserted") || !device.contains("qdev")) continue;
+    devices[without_our_prefix(device["inserted"].at("node-name"))] = device;
+  }
+  const Json all = call("query-named-block-nodes", {{"flat", true}});
+  for (const Json& node : all) names.insert(node.at("node-name").get<std::string>());
+  for (const auto& [volume, path] : paths) {
+    const std::vector<Json> chain = chain_of(all, path);
+    const auto used = std::ranges::find_if(
+        chain, [&](const Json& node) { return devices.contains(node.at("node-name")); });
+    if (used == chain.end()) refuse("the VM does not use " + path);
+    const std::string node = used->at("node-name");
+    const std::string id = devices[node]["qdev"];
+    const bool has_snapshot = chain.size() > 1;
+    disks.push_back({volume, node, chain.back().at("node-name"),
+                     has_snapshot ? chain.back().at("file").get<std::string>() : path,
+                     id.starts_with('/') ? id : "/machine/peripheral/" + id,
+                     devices[node]["inserted"]["node-name"],
+                     chain.back().at("image").at("virtual-size"), has_snapshot});
+    for (const Json& bitmap : chain.back().value("dirty-bitmaps", Json::array())) {
+      const bool is_valid = bitmap.value("persistent", false) && bitmap.value("recording", false) &&
+                            !bitmap.value("inconsistent", false);
+      disks.back().bitmaps[bitmap.value("name", "")] = {is_valid, bitmap.at("count")};
+    }
+  }
+}
+
+void BlockNodes::add(const std::string& name, Json options) {
+  options["node-name"] = name;
+  call("blockdev-add", std::move(options));
+  names.insert(name);
+}
+
+void BlockNodes::remove(const std::string& name) {
+  if (names.erase(name) > 0) call("blockdev-del", {{"node-name", name}});
+}
+
+void BlockNodes::use(GraphDisk& disk, const std::string& node) const {
+  if (disk.current == node) return;
+  call("qom-set", {{"path", disk.device}, {"property", "drive"}, {"value", node}});
+  disk.current = node;
+}
+
+}  // namespace cierzo::libvirt
