@@ -235,19 +235,24 @@ void EventRecorder::record_disk(const InstanceStatus& instance) {
   const DiskRedundancy& now = *instance.redundancy;
   const auto [entry, is_new] = disk_states_.try_emplace(instance.name, now);
   DiskRedundancy& before = entry->second;
-  const bool changed = before.state != now.state || before.replica != now.replica;
+  const bool changed =
+      before.state != now.state || before.replica != now.replica || before.in_sync != now.in_sync;
   const bool newly_blocked = now.blocked && (is_new || !before.blocked);
   if (!changed && !newly_blocked) return;
   before = now;
   if (now.state == ReplicationState::promoting) return;
   const std::string primary = leader_.host_name(now.primary);
-  std::string text = "degraded: only " + primary + " has the current data";
+  std::string hosts = primary;
+  for (const HostId host : now.in_sync)
+    hosts += (host == now.in_sync.back() ? " and " : ", ") + leader_.host_name(host);
+  std::string text =
+      "degraded: only " + hosts + (now.in_sync.empty() ? " has" : " have") + " the current data";
   if (now.state == ReplicationState::in_sync) {
-    text = "in sync on " + primary + " and " + leader_.host_name(now.replica);
+    text = "in sync on " + hosts;
   } else if (now.state == ReplicationState::syncing) {
-    text = "syncing from " + primary + " to " + leader_.host_name(now.replica);
+    text = "syncing from " + primary + " to " + leader_.host_name(now.target);
   } else if (now.blocked) {
-    text += ", and no replica can be made: " + now.reason;
+    text += ", and no replica is being made: " + now.reason;
   }
   deps_.events.add("disk", instance.name.value, instance.name.value + ": disk is " + text);
 }

@@ -9,7 +9,7 @@ constexpr Duration inspection_deadline = std::chrono::seconds(5);
 constexpr Duration inspection_interval = std::chrono::seconds(1);  // At least.
 
 bool waits_for_storage(const PolledVm& vm, PoolAccess pool) {
-  return vm.link.state == ReplicaLink::State::failed ||
+  return vm.primary.has_link(ReplicaLink::State::failed) ||
          (storage_traits(vm.metadata.disk).pooled && pool == PoolAccess::timed_out);
 }
 

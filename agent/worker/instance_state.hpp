@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -59,8 +60,9 @@ struct LocalInstance {
   HangDetector hang;
   bool forced_off = false;  // Observed::forced_off
   Failure start, configure, resume, replication, hangs;
-  std::uint64_t failed_generation = 0;  // The last link whose failure was counted.
-  std::optional<Time> attached_since;
+  // The generations of the links that are attached, and of those whose failure was counted.
+  std::set<std::uint64_t> attached, failed_generations;
+  std::optional<Time> links_since;  // PrimaryState::since
   Incarnation stalled;  // The last VM whose disk failure was counted.
   std::map<RoleName, Failure> scripts, stops, drains;
   std::map<std::pair<RoleName, Member>, Failure> member_scripts;  // The join and leave scripts.

@@ -65,7 +65,13 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
   const InstanceName& name = migrate.instance.name;
   if (!able()) return done({FailureKind::other, "the source host does not support live migration"});
   Leave& leave = leaves_[name];
-  leave = {Leave::State::in_progress, migrate.to, migrate.incarnation, 0, 0, leave.failure};
+  leave = {Leave::State::in_progress,
+           migrate.to,
+           migrate.incarnation,
+           0,
+           0,
+           leave.failure,
+           migrate.replica};
   outgoing_[name] = {id, migrate, std::move(may_begin), std::move(done), {}, executor_.now()};
   auto bytes = std::make_shared<std::uint64_t>(0);
   call<Outcome>(
@@ -88,7 +94,7 @@ void Migrator::ask(const InstanceName& name, std::uint64_t disk_bytes) {
   StartVm like;
   like.instance = move.order.instance;
   like.incarnation = move.order.incarnation;
-  peers_.send(move.order.to, ExpectVm{move.id, std::move(like), disk_bytes});
+  peers_.send(move.order.to, ExpectVm{move.id, std::move(like), disk_bytes, move.order.replica});
   later(name, ask_every, [this, name, disk_bytes] { ask(name, disk_bytes); });
 }
 
@@ -211,9 +217,7 @@ void Migrator::abandon(const InstanceName& name) {
 }
 
 void Migrator::cancel_for_shutdown() {
-  for (const auto& [name, move] : outgoing_) {
-    if (!storage_traits(move.order.instance.disk).replicated) abort(name);
-  }
+  for (const auto& [name, move] : outgoing_) abort(name);
 }
 
 const Leave* Migrator::leave(const InstanceName& name) const { return find_value(leaves_, name); }
@@ -256,7 +260,7 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
   offload_call(
       executor_, name.value, expect_deadline, "creating the destination disk timed out",
       [driver = driver_, wanted, there] {
-        return driver->expect(wanted.like, wanted.disk_bytes, *there);
+        return driver->expect(wanted.like, wanted.disk_bytes, wanted.replica, *there);
       },
       lifetime_.bind([this, from, id = wanted.id, name, there](const Outcome& outcome) {
         if (!outcome.ok()) return answer(from, {id, name, outcome.text, {}});

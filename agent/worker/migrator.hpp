@@ -54,8 +54,7 @@ class Migrator {
   void received(HostId from, const VmExpected& answer);
   // Aborts a migration whose VM the guard has paused, or that an earlier agent process began.
   void abandon(const InstanceName& name);
-  // Cancels the outgoing migrations, because the host is out of time. That of a replicated disk
-  // continues: it has given up its replica, so its VM could otherwise not run without this host.
+  // Cancels the outgoing migrations, because the host is out of time.
   void cancel_for_shutdown();
   // Returns the state of the instance's outgoing migration, or null. Times are on this host's
   // clock.

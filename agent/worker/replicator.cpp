@@ -1,5 +1,6 @@
 #include "agent/worker/replicator.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace cierzo {
@@ -11,6 +12,7 @@ constexpr Duration step_deadline = 60s;
 constexpr Duration disconnect_deadline = 2s;
 constexpr Duration refresh_deadline = 20s;
 constexpr Duration refresh_interval = 500ms;
+constexpr Duration shrink_interval = 5s;
 
 // Replication has its own strand, because the instance's other calls may hang on its disk.
 std::string replication_strand(const InstanceName& name) { return "replicating " + name.value; }
@@ -26,16 +28,14 @@ void Replicator::perform(const InstanceName& name, const Replicate& step,
   // An earlier call on the replication strand may be waiting for the replica too.
   executor_.offload(
       "disconnecting " + name.value, disconnect_deadline,
-      [driver = driver_, name, generation = step.generation] {
-        driver->disconnect(name, generation);
-      },
+      [driver = driver_, name, step] { driver->disconnect(name, step); },
       lifetime_.bind([this, name, step, done](bool) { call_driver(name, step, done); }));
 }
 
 void Replicator::call_driver(const InstanceName& name, const Replicate& step,
                              std::function<void(Outcome)> done) {
-  // A promotion changes the instance's disk, which only one call at a time may do.
-  const bool changes_disk = step.step == Replicate::Step::promote;
+  // Only one call at a time may change the instance's disk.
+  const bool changes_disk = step.step == Replicate::Step::promote || step.reuses_disk;
   offload_call(
       executor_, changes_disk ? name.value : replication_strand(name), step_deadline, "timed out",
       [driver = driver_, name, step] { return driver->perform(name, step); },
@@ -44,11 +44,13 @@ void Replicator::call_driver(const InstanceName& name, const Replicate& step,
 
 void Replicator::follow(const PolledVm& vm) {
   using State = ReplicaLink::State;
-  const State state = vm.link.state;
-  const bool changes = state == State::unknown || state == State::copying || state == State::copied;
+  const PrimaryState& primary = vm.primary;
   const InstanceName& name = vm.metadata.instance;
-  if (driver_ == nullptr || !changes || vm.arrival != Arrival::no) return;
-  if (!refreshing_.insert(name).second) return;
+  if (driver_ == nullptr || vm.arrival != Arrival::no) return;
+  if (primary.has_link(State::attached)) shrink_bitmaps(name);
+  const bool changes = primary.unknown || primary.has_link(State::hashing) ||
+                       primary.has_link(State::copying) || primary.has_link(State::copied);
+  if (!changes || !refreshing_.insert(name).second) return;
   executor_.offload(
       replication_strand(name), refresh_deadline,
       [driver = driver_, name] { driver->refresh(name); }, lifetime_.bind([this, name](bool) {
@@ -58,6 +60,26 @@ void Replicator::follow(const PolledVm& vm) {
           owner_.poll_soon();
         }));
       }));
+}
+
+// It has a strand of its own, because it waits for the replicas' disks, and a `detach` must not.
+void Replicator::shrink_bitmaps(const InstanceName& name) {
+  if (!shrinking_.insert(name).second) return;
+  executor_.offload(
+      "shrinking " + name.value, step_deadline,
+      [driver = driver_, name] { driver->shrink_bitmaps(name); },
+      lifetime_.bind([this, name](bool) {
+        executor_.after(shrink_interval, lifetime_.bind([this, name] { shrinking_.erase(name); }));
+      }));
+}
+
+void Replicator::follow(const std::vector<Replica>& replicas) {
+  if (std::ranges::none_of(replicas, &Replica::preparing) || std::exchange(awaits_replicas_, true))
+    return;
+  executor_.after(refresh_interval, lifetime_.bind([this] {
+    awaits_replicas_ = false;
+    owner_.poll_soon();
+  }));
 }
 
 }  // namespace cierzo

@@ -3,6 +3,7 @@
 #pragma once
 #include <functional>
 #include <set>
+#include <vector>
 
 #include "agent/runtime/lifetime.hpp"
 #include "agent/worker/report_trigger.hpp"
@@ -26,15 +27,20 @@ class Replicator {
   // Keeps the link of this VM up to date in later polls. Call it after each poll, for each VM whose
   // process the guard has not stopped.
   void follow(const PolledVm& vm);
+  // The same for this host's replicas that are being prepared.
+  void follow(const std::vector<Replica>& replicas);
 
  private:
   void call_driver(const InstanceName& name, const Replicate& step,
                    std::function<void(Outcome)> done);
 
+  void shrink_bitmaps(const InstanceName& name);
+
   Executor& executor_;
   Replication* const driver_;
   ReportTrigger& owner_;
-  std::set<InstanceName> refreshing_;
+  std::set<InstanceName> refreshing_, shrinking_;
+  bool awaits_replicas_ = false;
   Lifetime lifetime_;
 };
 

@@ -18,6 +18,7 @@ void ages_to_times(Observed& seen, Time now) {
   age_to_time(seen.resume, now);
   age_to_time(seen.leave.failure, now);
   age_to_time(seen.replication, now);
+  seen.primary.since = now - seen.primary.since;
   age_to_time(seen.hangs, now);
   seen.silence.since = now - seen.silence.since;
   seen.silence.phase_since = now - seen.silence.phase_since;

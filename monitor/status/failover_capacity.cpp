@@ -67,6 +67,7 @@ class LossSimulation {
     return !index_.host(id) || index_.host(id)->state == HostState::lost;
   }
   void fail_over(const Placed& placed, LossEffect& effect);
+  const RecordedReplica* find_surviving_replica(const ReplicationRecord& record);
   void fail_over_to_replica(const Placed& placed, std::map<HostId, FreeCapacity>& capacities,
                             LossEffect& effect);
 
@@ -341,18 +342,26 @@ void LossSimulation::fail_over(const Placed& placed, LossEffect& effect) {
   }
 }
 
+const RecordedReplica* LossSimulation::find_surviving_replica(const ReplicationRecord& record) {
+  for (const RecordedReplica& one : record.replicas) {
+    if (record.state == ReplicationState::in_sync && one.in_sync && !is_gone(one.host)) return &one;
+  }
+  return nullptr;
+}
+
 void LossSimulation::fail_over_to_replica(const Placed& placed,
                                           std::map<HostId, FreeCapacity>& capacities,
                                           LossEffect& effect) {
   const ReplicationRecord& record = ledger_.records().of(*placed.instance).replication;
+  const RecordedReplica* survivor = find_surviving_replica(record);
   effect.kind = LossEffect::Kind::unavailable;
   if (record.state != ReplicationState::in_sync) {
     effect.reason = "its disk is on " + effect.host + " and has no replica that is in sync";
-  } else if (is_gone(record.replica)) {
+  } else if (!survivor) {
     effect.reason =
         "its disk is on " + effect.host + " and its replica on " + index_.host_name(record.replica);
   } else {
-    const HostView& host = *index_.host(record.replica);
+    const HostView& host = *index_.host(survivor->host);
     replica_hosts_[placed.instance] = &host;
     const FreeCapacity capacity = for_return(*ledger_.of(host.id));
     Reason lacks = cannot_take(capacity, *placed.instance);
@@ -367,7 +376,7 @@ void LossSimulation::fail_over_to_replica(const Placed& placed,
                                 : "its replica is on " + host.name + ", which " + why;
     effect.kind = effect.reason.empty() ? LossEffect::Kind::restart : LossEffect::Kind::no_host;
     if (!effect.reason.empty()) return;
-    effect.to = index_.host_name(record.replica);
+    effect.to = host.name;
     effect.reason = "its replica there is promoted";
   }
 }
@@ -399,12 +408,13 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
     if (host == HostId{}) continue;
     LossEffect effect{instance.name, index_.host_name(host)};
     if (!lost.contains(host)) {
-      if (!has_replica(record) || !lost.contains(record.replica)) continue;
+      const auto gone = std::ranges::find_if(
+          record.replicas, [&](const RecordedReplica& one) { return lost.contains(one.host); });
+      if (gone == record.replicas.end()) continue;
       effect.kind = LossEffect::Kind::degraded;
-      effect.reason = "its replica is on " + index_.host_name(record.replica);
+      effect.reason = "its replica is on " + index_.host_name(gone->host);
     } else if (cluster_.desired[placed.resource].resource->ensure != Ensure::running) {
-      const bool has_copy = record.state == ReplicationState::in_sync && !is_gone(record.replica);
-      if (!has_local_data(instance) || has_copy) continue;
+      if (!has_local_data(instance) || find_surviving_replica(record)) continue;
       effect.kind = LossEffect::Kind::unavailable;
       effect.reason = "it is stopped, and no other host has a current copy of its disk";
     } else if (needs_standby_host(instance)) {

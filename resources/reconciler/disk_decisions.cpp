@@ -89,9 +89,8 @@ std::string describe_fallback(const StateIndex& index, const DiskRecord& record,
 
 // Returns the replica that has every acknowledged write, if its host answers.
 const HostedReplica* find_replica_in_sync(const StateIndex& index, const DiskRecord& record) {
-  if (record.replication.state != ReplicationState::in_sync) return nullptr;
-  const HostedReplica* current = find_current_replica(index, record);
-  return current && StateIndex::answers(*current->host) ? current : nullptr;
+  const auto found = find_replicas_in_sync(index, record);
+  return found.empty() ? nullptr : found.front();
 }
 
 // Refuses to give up a missing disk whose data a replica has.
@@ -105,10 +104,12 @@ std::optional<DiskDecision> protect_replica(const ClusterState& cluster, const S
                         "the replica of " + name + " is being promoted on " + host->name,
                         "nothing was changed; see its state: agentctl describe " + name};
   }
-  if (!disk_is_missing || !find_replica_in_sync(index, record)) return std::nullopt;
-  return DiskDecision{Verdict::refused,
-                      "the replica of " + name + " on " + host->name + " has all of its data",
-                      "to continue on it, run: agentctl disk promote " + name};
+  const HostedReplica* current = find_replica_in_sync(index, record);
+  if (!disk_is_missing || !current) return std::nullopt;
+  return DiskDecision{
+      Verdict::refused,
+      "the replica of " + name + " on " + current->host->name + " has all of its data",
+      "to continue on it, run: agentctl disk promote " + name};
 }
 
 std::string describe_unused_replica(const StateIndex& index, const DiskRecord& record) {
@@ -395,9 +396,10 @@ HostedReplicas find_replicas_on(const ClusterState& cluster, HostId host) {
     const InstanceName& name = entry.first;
     const DiskRecord& record = entry.second;
     const ReplicationState state = record.replication.state;
-    const bool is_current =
-        state == ReplicationState::in_sync || state == ReplicationState::promoting;
-    if (!is_current || record.replication.replica != host) continue;
+    const RecordedReplica* own = replica_on(record.replication, host);
+    const bool is_promoted =
+        state == ReplicationState::promoting && record.replication.replica == host;
+    if (!is_promoted && !(own && own->in_sync)) continue;
     const HostView* primary = index.host(record.host);
     const auto reports = index.observed(name);
     const bool has_disk = primary && StateIndex::answers(*primary) &&
@@ -405,7 +407,10 @@ HostedReplicas find_replicas_on(const ClusterState& cluster, HostId host) {
                             return seen->host == record.host &&
                                    (seen->overlay || seen->presence == Presence::present);
                           });
-    const bool is_spare = has_disk && state == ReplicationState::in_sync;
+    const auto is_elsewhere = [&](const HostedReplica* one) { return one->host->id != host; };
+    const bool is_spare =
+        state == ReplicationState::in_sync &&
+        (has_disk || std::ranges::any_of(find_replicas_in_sync(index, record), is_elsewhere));
     (is_spare ? found.spare : found.only_copy).push_back(name.value);
   }
   return found;

@@ -110,9 +110,7 @@ class Balance {
       placed.copy = copy->incarnation;
       if (reconciler::can_migrate(host, instance, *copy)) placed.live_from = &host;
       placed.only_live = !free;
-      // A move costs a replicated disk its replica, so it must not interrupt a sync.
-      const bool syncs =
-          ledger_.records().of(instance).replication.state == ReplicationState::syncing;
+      const bool syncs = syncing_replica(ledger_.records().of(instance).replication) != nullptr;
       placed.stays = !healthy || syncs || (!free && !placed.live_from) || host.maintenance ||
                      host.drain != HostDrain::no;
     }

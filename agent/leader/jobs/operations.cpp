@@ -9,8 +9,8 @@ std::vector<Operation> find_operations(const ClusterState& cluster, const Plan& 
       found.push_back({"migration", vm.instance.value, vm.host, vm.reason});
   }
   for (const DiskRedundancy& disk : plan.redundancy) {
-    if (disk.state != ReplicationState::syncing) continue;
-    found.push_back({"replication", disk.instance.value, disk.replica,
+    if (disk.target == HostId{}) continue;
+    found.push_back({"replication", disk.instance.value, disk.target,
                      disk.reason.empty() ? "syncing" : disk.reason, disk.bytes, disk.done});
   }
   for (const auto& [instance, launch] : cluster.cloud.launches) {

@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <set>
 #include <utility>
+#include <vector>
 
+#include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
 namespace {
+
+constexpr int reverts_max = 3;  // Failed attempts, after which the replica is given up.
 
 Decision try_on_replica(Context& ctx, const HostedReplica& one, Replicate::Step step,
                         std::string reason, bool spare = false) {
@@ -20,7 +24,7 @@ Decision try_on_replica(Context& ctx, const HostedReplica& one, Replicate::Step 
 }
 
 Decision close_replica(Context& ctx, const HostedReplica& one, std::string reason) {
-  if (one.replica->port == 0) return Decision::pass();
+  if (one.replica->port == 0 && !one.replica->preparing) return Decision::pass();
   return try_on_replica(ctx, one, Replicate::Step::stop, std::move(reason));
 }
 
@@ -29,9 +33,9 @@ bool is_at_rest(const Context& ctx, const InstanceName& name) {
   return !ctx.index.may_run(name) && !ctx.index.in_flight(name);
 }
 
-Decision tidy_current_replica(Context& ctx, const Subject& s, const HostedReplica& current) {
-  const ReplicationState state = ctx.record(s).replication.state;
-  if (state == ReplicationState::in_sync && !current.replica->complete) {
+Decision tidy_current_replica(Context& ctx, const Subject& s, const HostedReplica& current,
+                              bool in_sync) {
+  if (in_sync && !current.replica->complete) {
     return try_on_replica(ctx, current, Replicate::Step::confirm, "it is in sync");
   }
   const bool stopped = s.desired.resource->ensure == Ensure::stopped;
@@ -39,19 +43,35 @@ Decision tidy_current_replica(Context& ctx, const Subject& s, const HostedReplic
   return close_replica(ctx, current, "its VM is stopped");
 }
 
-Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedReplica& old,
-                               const HostedReplica* current) {
+// Returns one of the replicas that are complete and in sync if there are enough, or nullptr.
+const HostedReplica* find_successor(const Context& ctx, const Subject& s) {
+  std::vector<const HostedReplica*> found = find_replicas_in_sync(ctx.index, ctx.record(s));
+  std::erase_if(found, [](const HostedReplica* one) { return !one->replica->complete; });
+  return std::ssize(found) + 1 >= s.instance.replication.copies ? found.front() : nullptr;
+}
+
+// A sync that was not finished leaves a copy with holes, or a mix of old and new blocks.
+Decision undo_sync(Context& ctx, const HostedReplica& one) {
+  const Failure* failure = ctx.cluster.failure_of(one.replica->instance, one.host->id,
+                                                  Replicate{Replicate::Step::revert});
+  const bool reverts = one.replica->reverts && (!failure || failure->count < reverts_max);
+  return try_on_replica(ctx, one, reverts ? Replicate::Step::revert : Replicate::Step::erase,
+                        "its sync was not finished");
+}
+
+Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedReplica& old) {
   const DiskRecord& disk = ctx.record(s);
   if (!old.replica->complete) {
     // Its host may have lost power between the end of the sync and the confirmation.
     if (old.replica->generation == generation_with_all_writes(ctx.cluster, disk))
       return try_on_replica(ctx, old, Replicate::Step::confirm, "it was in sync");
-    return try_on_replica(ctx, old, Replicate::Step::erase, "its sync was not finished");
+    return undo_sync(ctx, old);
   }
-  const bool superseded = current && current->replica->complete;
+  const HostedReplica* current = find_successor(ctx, s);
+  const bool superseded = current != nullptr;
   const bool unwanted = s.vm && !storage_traits(s.instance.disk).replicated;
   const std::string disk_id = superseded ? current->replica->disk_id
-                              : s.vm     ? s.vm->link.layout.id
+                              : s.vm     ? s.vm->primary.layout.id
                                          : "";
   // A replica beside the disk itself protects against nothing.
   const bool useless = s.vm && s.vm->host == old.host->id && disk_id == old.replica->disk_id;
@@ -60,7 +80,11 @@ Decision tidy_outdated_replica(Context& ctx, const Subject& s, const HostedRepli
   if (may_be_last_copy(ctx.cluster, record, *old.replica, disk_id)) {
     return try_on_replica(ctx, old, Replicate::Step::retain, why_retained(ctx, *old.replica));
   }
-  if (old.replica->generation <= record.before_start) {
+  if (is_needed_for_snapshots(ctx, s, old.host->id, old.replica->generation)) {
+    return try_on_replica(ctx, old, Replicate::Step::retain,
+                          "it has snapshots that the current copies lack");
+  }
+  if (age_of(*old.replica) <= record.before_start) {
     return try_on_replica(ctx, old, Replicate::Step::retain,
                           "it is the last copy from before the VM's start", true);
   }
@@ -83,6 +107,7 @@ Decision collect_replica(Context& ctx, const HostedReplica& one) {
   if (may_be_declared || cluster.disk_records.contains(replica.instance)) {
     return close_replica(ctx, one, "its VM is gone");
   }
+  if (replica.reverts) return undo_sync(ctx, one);
   return try_on_replica(ctx, one,
                         replica.complete ? Replicate::Step::retain : Replicate::Step::erase,
                         "the replica of an instance that is no longer declared");
@@ -100,16 +125,18 @@ std::string why_retained(const Context& ctx, const Replica& replica) {
 Decision tidy_replicas(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.record(s);
   if (record.replication.state == ReplicationState::promoting) return Decision::pass();
-  const HostedReplica* current = find_current_replica(ctx.index, record);
   for (const HostedReplica& one : ctx.index.replicas(s.name)) {
+    const RecordedReplica* recorded = replica_on(record.replication, one.host->id);
+    const bool is_current = recorded && recorded->generation == one.replica->generation;
     // A VM that may still be attached to an outdated replica would be paused by its removal.
-    const bool may_be_linked = s.vm ? s.vm->link.state == ReplicaLink::State::unknown ||
-                                          (s.vm->link.generation == one.replica->generation &&
-                                           one.host->id == record.replication.replica)
-                                    : !s.copies.unknown.empty();
-    if (&one != current && may_be_linked) continue;
-    const Decision decision = &one == current ? tidy_current_replica(ctx, s, one)
-                                              : tidy_outdated_replica(ctx, s, one, current);
+    const bool may_be_linked =
+        s.vm ? s.vm->primary.unknown || s.vm->primary.link(one.replica->generation)
+             : !s.copies.unknown.empty();
+    // The sync on that host may be about to use the replica up.
+    const bool is_reused = recorded && !recorded->in_sync && one.replica->complete;
+    if (!is_current && (may_be_linked || is_reused)) continue;
+    const Decision decision = is_current ? tidy_current_replica(ctx, s, one, recorded->in_sync)
+                                         : tidy_outdated_replica(ctx, s, one);
     if (decision) return decision;
   }
   return Decision::pass();

@@ -107,7 +107,8 @@ DiskSamples samples_for_start(Context& ctx, const Subject& s, const Observed& di
     std::erase_if(samples, [](const auto& file) {
       return file.second.clusters <= unacknowledged_clusters_max;
     });
-    for (auto& [volume, sample] : samples) sample.clusters -= unacknowledged_clusters_max;
+    for (auto& [volume, sample] : samples)
+      sample = {sample.clusters - unacknowledged_clusters_max, sample.digest};
   }
   // Such a replica also has the content of the image (Replicate::with_image).
   const std::string& image = s.instance.image;

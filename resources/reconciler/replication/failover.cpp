@@ -1,6 +1,9 @@
 #include "resources/reconciler/replication/failover.hpp"
 
 #include <algorithm>
+#include <tuple>
+#include <utility>
+#include <vector>
 
 #include "resources/storage/promotion.hpp"
 
@@ -14,12 +17,36 @@ bool is_in_sync(const Context& ctx, const ReplicationRecord& record) {
          (has_replica(record) && ignores_clause(ctx.cluster, 3));
 }
 
-// Returns the replica that has every acknowledged write, if its host answers. (rule 25.3)
-const HostedReplica* find_promotable(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.record(s);
-  if (!is_in_sync(ctx, record.replication)) return nullptr;
-  const HostedReplica* current = find_current_replica(ctx.index, record);
-  return current && StateIndex::answers(*current->host) ? current : nullptr;
+// Returns the best of these replicas, or nullptr: one whose host can run the VM and is not drained.
+const HostedReplica* choose_replica(Context& ctx, const Subject& s,
+                                    const std::vector<const HostedReplica*>& replicas) {
+  const auto best = std::ranges::min_element(replicas, {}, [&](const HostedReplica* one) {
+    return std::tuple(!why_cannot_start(ctx, s, *one->host).empty(), one->replica->unverified,
+                      one->host->drain);
+  });
+  return best == replicas.end() ? nullptr : *best;
+}
+
+// Returns a replica that has every acknowledged write and whose host answers. (rule 25.3)
+const HostedReplica* find_promotable(Context& ctx, const Subject& s) {
+  const ReplicationRecord& record = ctx.record(s).replication;
+  std::vector<const HostedReplica*> found;
+  for (const RecordedReplica& recorded : record.replicas) {
+    const HostedReplica* one = find_replica(ctx.index, s.name, recorded);
+    if (one && (recorded.in_sync || ignores_clause(ctx.cluster, 3)) &&
+        StateIndex::answers(*one->host)) {
+      found.push_back(one);
+    }
+  }
+  return choose_replica(ctx, s, found);
+}
+
+// True when nothing is known against the content of the instance's disk on the primary.
+bool is_disk_sound(const Context& ctx, const Subject& s) {
+  const HostId primary = ctx.record(s).host;
+  return std::ranges::none_of(ctx.index.observed(s.name), [&](const Observed* seen) {
+    return seen->host == primary && (seen->disk_unfit || seen->primary.own_disk_fails);
+  });
 }
 
 // Returns why the instance must leave its disk for the replica; empty when it need not.
@@ -27,7 +54,7 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.record(s);
   const std::string name = ctx.index.host_name(record.host);
   if (s.vm && !has_superseded_vm(ctx, s)) {
-    return s.vm->link.own_disk_fails ? "its disk on " + name + " is failing" : "";
+    return s.vm->primary.own_disk_fails ? "its disk on " + name + " is failing" : "";
   }
   if (!s.copies.unknown.empty() || s.desired.resource->ensure != Ensure::running) return {};
   const HostView* primary = ctx.index.host(record.host);
@@ -140,6 +167,7 @@ bool has_superseded_vm(const Context& ctx, const Subject& s) {
 }
 
 bool can_restart_on_replica(Context& ctx, const Subject& s) {
+  if (!is_in_sync(ctx, ctx.record(s).replication)) return false;
   const HostedReplica* replica = find_promotable(ctx, s);
   return replica && replica->host->drain == HostDrain::no &&
          why_cannot_start(ctx, s, *replica->host).empty();
@@ -150,8 +178,15 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
   const ReplicationRecord replication = records.of(s.instance).replication;
   if (s.desired.resource->ensure == Ensure::absent) return Decision::pass();
   if (replication.state == ReplicationState::promoting) {
+    // No VM has run since the other replicas were in sync, so any of them can take over instead.
+    const HostView* host = ctx.index.host(replication.replica);
+    if (!host || host->state == HostState::lost ||
+        promotion_keeps_failing(ctx.cluster, ctx.record(s))) {
+      if (const HostedReplica* other = find_promotable(ctx, s))
+        begin_promotion(ctx.cluster, ctx.index, records.edit(s.instance), *other);
+    }
     if (!must_cancel_promotion(ctx, s)) return continue_promotion(ctx, s);
-    records.change_replication(s.instance, ReplicationState::degraded);
+    degrade(ctx.cluster, ctx.index, records.edit(s.instance));
     records.edit(s.instance).next_host = {};
     return ctx.wait(
         s.name, ReasonCode::action_in_progress,
@@ -180,7 +215,8 @@ Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject&
                      why + ", and its replica is on " + replica->host->name + ", which " + lacks);
   }
   if (ctx.cluster.maintenance) return Decision::pass();
-  begin_promotion(ctx.cluster, ctx.index, records.edit(s.instance), *replica);
+  begin_promotion(ctx.cluster, ctx.index, records.edit(s.instance), *replica,
+                  is_disk_sound(ctx, s));
   return continue_promotion(ctx, s);
 }
 

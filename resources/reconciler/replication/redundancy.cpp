@@ -8,7 +8,9 @@
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/failover.hpp"
+#include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -19,8 +21,11 @@ using ReplicaStep = Replicate::Step;
 
 // After so many failures of one step, the sync is given up and another host is preferred.
 constexpr int step_failures_max = 3;
-// A replica needs this much space beyond the present size of the disk.
-constexpr std::uint64_t replica_headroom_bytes = 64 << 20;
+// A disk waits for the host of a former copy for about three times as long as a full copy takes at
+// the default rate. A small disk is copied sooner than any host boots.
+constexpr Duration replica_timeout_per_gib = std::chrono::seconds(30);
+constexpr Duration replica_timeout_max = std::chrono::minutes(30);
+constexpr std::uint64_t small_disk_bytes = 512 << 20;
 
 bool wants_replica(const Subject& s) {
   return storage_traits(s.instance.disk).replicated &&
@@ -31,19 +36,49 @@ bool has_lost_replicas(const HostView& host) {
   return host.state == HostState::lost && !host.serves_replicas;
 }
 
-bool is_linked(const ReplicaLink& link) {
-  return link.state != Link::none && link.state != Link::unknown;
+bool lacks_current_copies(const ReplicationRecord& record, const Instance& instance) {
+  return std::ranges::count_if(record.replicas, &RecordedReplica::in_sync) + 1 <
+         instance.replication.copies;
 }
 
-std::uint64_t replica_bytes(const Subject& s) {
-  const std::uint64_t used = s.vm ? s.vm->link.layout.used_bytes : 0;
-  return std::max(used + replica_headroom_bytes, declared_disk_bytes(s.instance));
+bool is_leaving(const Context& ctx, const Subject& s) {
+  return !evacuation_reason(ctx, s, *s.vm).empty() || has_lost_uplink(ctx, s);
+}
+
+// A replica stays until its host is off, because the VM's own host may be next.
+bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& replica) {
+  const HostView* host = ctx.index.host(replica.host);
+  return host &&
+         ((host->drain != HostDrain::no && !host->shutdown_at) || !pool_rank(s.instance, *host));
+}
+
+Duration replica_timeout_of(const Subject& s) {
+  const std::uint64_t bytes = s.vm->primary.layout.used_bytes;
+  const auto mib = static_cast<std::int64_t>(bytes < small_disk_bytes ? 0 : bytes >> 20);
+  return s.instance.replication.timeout.value_or(
+      std::min<Duration>(replica_timeout_per_gib / 1024 * mib, replica_timeout_max));
+}
+
+// Returns the hosts with a former copy that are away, and may be back soon.
+std::vector<const HostView*> find_awaited_hosts(const Context& ctx, const Subject& s) {
+  std::vector<const HostView*> hosts;
+  for (const FormerCopy& copy : ctx.record(s).replication.former) {
+    const HostView* host = ctx.index.host(copy.host);
+    if (!host || host->id == s.vm->host || !pool_rank(s.instance, *host)) continue;
+    // After a boot, the agent reports before the guard and the bridges are ready.
+    const bool is_away =
+        !could_ever_take(*host, s.instance) || host->shutdown_at || host->maintenance;
+    const bool is_drained = host->drain != HostDrain::no && !host->shutdown_at && !host->vacated;
+    if (is_away && !is_drained && (!host->confirmed_lost || host->vacated)) hosts.push_back(host);
+  }
+  return hosts;
 }
 
 // Returns a step of the last sync that has failed repeatedly and is still backing off, or nullptr.
 const Failure* find_repeated_failure(const Context& ctx, const Subject& s, HostId replica) {
   for (const Failure* failure :
        {ctx.cluster.failure_of(s.name, replica, Replicate{ReplicaStep::serve}),
+        ctx.cluster.failure_of(s.name, s.vm->host, Replicate{ReplicaStep::hash}),
         ctx.cluster.failure_of(s.name, s.vm->host, Replicate{ReplicaStep::copy})}) {
     if (failure && failure->count >= step_failures_max && due(*failure) > ctx.cluster.now) {
       return failure;
@@ -52,43 +87,91 @@ const Failure* find_repeated_failure(const Context& ctx, const Subject& s, HostI
   return nullptr;
 }
 
-// Returns why the replica of an `in_sync` record cannot be relied on; empty when it can. The record
-// of a disk without a VM does not change when its replica is lost.
-std::string why_replica_is_gone(const Context& ctx, const DiskRecord& record) {
-  const HostView* host = ctx.index.host(record.replication.replica);
+// Returns why the VM must give up this replica at once; empty when it need not.
+std::string why_replica_is_lost(const Context& ctx, const Subject& s,
+                                const RecordedReplica& replica) {
+  const Observed& vm = *s.vm;
+  const ReplicaLink* link = vm.primary.link(replica.generation);
+  const HostView* host = ctx.index.host(replica.host);
+  if (!host) return "its host was removed from the cluster";
+  if (has_lost_replicas(*host)) return "host " + host->name + " is " + describe_loss(*host);
+  if (!wants_replica(s)) return "the disk is no longer replicated";
+  // QEMU closes its connections when it exits. If the replica has really failed, the guest's next
+  // write pauses the VM, and ends a live migration.
+  const bool may_be_exiting =
+      (ctx.index.in_flight<MigrateVm>(s.name) && !ignores_clause(ctx.cluster, 13)) ||
+      (vm.run == RunState::running ? ctx.index.in_flight<StopVm>(s.name) != nullptr
+                                   : vm.run != RunState::paused);
+  if (link && link->state == Link::failed && !may_be_exiting) return link->error;
+  if (host->id == vm.host) return "the VM has moved to its host";
+  if (replica.in_sync) return link || vm.primary.unknown ? "" : "the VM is not attached to it";
+  if (const Failure* failure = find_repeated_failure(ctx, s, host->id)) return failure->error;
+  const HostedReplica* found = find_replica(ctx.index, s.name, replica);
+  const bool ended = found && found->replica->port == 0 && !found->replica->preparing;
+  if (ended && !ctx.index.replicating(s.name, host->id)) return "its server has ended";
+  const bool is_connected = link && link->state != Link::hashing && link->state != Link::hashed;
+  if (!is_connected && (host->state == HostState::stopped || host->vacated))
+    return "the agent of " + host->name + " is stopped";
+  return {};
+}
+
+// Returns a link to a replica that the record does not have, or nullptr.
+const ReplicaLink* find_unrecorded_link(const ReplicationRecord& record, const Observed& vm) {
+  for (const ReplicaLink& link : vm.primary.links) {
+    if (!find_by(record.replicas, &RecordedReplica::generation, link.generation)) return &link;
+  }
+  return nullptr;
+}
+
+// Returns why a replica that is recorded as in sync cannot be relied on; empty when it can. The
+// record of a disk without a VM does not change when its replica is lost.
+std::string why_replica_is_gone(const Context& ctx, const InstanceName& name,
+                                const RecordedReplica& replica) {
+  const HostView* host = ctx.index.host(replica.host);
   if (!host) return "the host of its replica was removed from the cluster";
   if (has_lost_replicas(*host))
     return "its replica is on " + host->name + ", which is " + describe_loss(*host);
-  const bool missing = StateIndex::answers(*host) && !find_current_replica(ctx.index, record);
+  const bool missing = StateIndex::answers(*host) && !find_replica(ctx.index, name, replica);
   return missing ? "its replica is missing on " + host->name : "";
 }
 
-DiskRedundancy describe_redundancy(const Context& ctx, const Subject& s, const DiskRecord& record,
-                                   const Reason& pending) {
+DiskRedundancy describe_redundancy(const Context& ctx, const Subject& s, const Reason& pending) {
+  const DiskRecord& record = ctx.record(s);
   DiskRedundancy entry{s.name, record.replication.state, record.host, {}, 0, 0, pending.text};
   entry.blocked = pending.code == ReasonCode::replica_missing;
-  if (entry.state == ReplicationState::none) entry.state = ReplicationState::degraded;
-  if (entry.state == ReplicationState::in_sync) {
+  entry.copies = s.instance.replication.copies;
+  entry.scrub = value_or(ctx.cluster.scrubs, s.name);
+  if (entry.state == ReplicationState::promoting) {
+    entry.replica = record.replication.replica;
+    return entry;
+  }
+  const DiskRecord* stored = find_value(ctx.cluster.disk_records, s.name);
+  for (const RecordedReplica& replica : record.replication.replicas) {
     // Only a stored record allows a promotion.
-    const DiskRecord* stored = find_value(ctx.cluster.disk_records, s.name);
-    if (!stored || stored->replication != record.replication) {
-      entry.state = ReplicationState::syncing;
-    } else if (entry.reason = why_replica_is_gone(ctx, record); !entry.reason.empty()) {
-      entry.state = ReplicationState::degraded;
+    const RecordedReplica* known = stored ? replica_on(stored->replication, replica.host) : nullptr;
+    if (!replica.in_sync || !known || *known != replica) {
+      entry.target = replica.host;
+    } else if (std::string why = why_replica_is_gone(ctx, s.name, replica); !why.empty()) {
+      entry.reason = std::move(why);
+    } else {
+      entry.in_sync.push_back(replica.host);
+      const HostedReplica* found = find_replica(ctx.index, s.name, replica);
+      if (found && found->replica->unverified) entry.unverified.push_back(replica.host);
+    }
+    if (const ReplicaLink* link = s.vm ? s.vm->primary.link(replica.generation) : nullptr;
+        link && link->state == Link::copying) {
+      entry.bytes = link->bytes;
+      entry.done = link->done;
     }
   }
-  if (entry.state != ReplicationState::degraded) entry.replica = record.replication.replica;
-  if (s.vm && entry.state == ReplicationState::syncing) {
-    entry.bytes = s.vm->link.bytes;
-    entry.done = s.vm->link.done;
-  }
+  entry.state = std::ssize(entry.in_sync) + 1 >= entry.copies ? ReplicationState::in_sync
+                : entry.target != HostId{}                    ? ReplicationState::syncing
+                                                              : ReplicationState::degraded;
+  entry.replica = entry.in_sync.empty() ? entry.target : entry.in_sync.front();
   if (s.vm && !wants_replica(s)) {
     entry.reason = "replication begins when the VM is restarted";
     entry.blocked = s.desired.resource->update == Update::manual;
-  } else if (!s.vm && entry.reason.empty() && entry.state != ReplicationState::in_sync &&
-             entry.state != ReplicationState::promoting) {
-    entry.state = ReplicationState::degraded;
-    entry.replica = {};
+  } else if (!s.vm && entry.reason.empty() && entry.state == ReplicationState::degraded) {
     entry.reason = "a replica is made only while the VM runs";
   }
   return entry;
@@ -116,25 +199,9 @@ std::vector<Subject> find_failovers(const Context& ctx) {
 
 }  // namespace
 
-Redundancy::Redundancy(Context& ctx, ImageDistribution& images) : ctx_(ctx), images_(images) {
-  for (const Observed& seen : ctx.cluster.observed) {
-    if (seen.presence == Presence::present && seen.link.state == Link::copying) ++syncs_[seen.host];
-  }
-}
-
 Decision Redundancy::pause(ReasonCode code, std::string text) {
-  pending_ = {code, std::move(text)};
+  current_.pending = {code, std::move(text)};
   return Decision::pass();
-}
-
-Decision Redundancy::try_step(const Subject& s, HostId on, Replicate step, std::string reason) {
-  if (const Action* sent = ctx_.index.replicating(s.name, on)) {
-    return pause(ReasonCode::replica_sync, ctx_.describe_progress(*sent));
-  }
-  if (Reason why = ctx_.obstacle(s.name, on, step); !why.empty()) {
-    return pause(ReasonCode::replica_sync, std::move(why.text));
-  }
-  return ctx_.emit(s.name, on, std::move(step), std::move(reason));
 }
 
 // Takes the capacity for the failovers of this priority that the plan has not yet started.
@@ -163,17 +230,37 @@ std::vector<std::pair<HostId, const Instance*>> Redundancy::reserve_failovers(in
 }
 
 ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
+  const ReplicationRecord& record = ctx_.record(s).replication;
   const std::string image = s.vm ? s.vm->spec.image : s.instance.image;
   ReplicaRequest request{&s.instance, ctx_.index.host(primary), image, replica_bytes(s)};
-  const HostId last = ctx_.record(s).replication.replica;
-  if (s.vm && (s.vm->replication.count > 0 ||
-               ctx_.cluster.failure_of(s.name, last, Replicate{ReplicaStep::serve}) ||
+  request.only = current_.destination;
+  request.is_urgent = lacks_current_copies(record, s.instance);
+  for (const RecordedReplica& replica : record.replicas) request.taken.insert(replica.host);
+  std::set<HostId> with_bitmap;
+  const auto note_copy = [&](HostId host) {
+    const ReusableCopy copy = find_reusable_copy(ctx_, s, host);
+    if (copy.generation != 0) request.reusable.insert(host);
+    if (copy.has_bitmap && !request.taken.contains(host)) with_bitmap.insert(host);
+  };
+  for (const HostedReplica& one : ctx_.index.replicas(s.name)) note_copy(one.host->id);
+  for (const Observed* disk : s.copies.disks) note_copy(disk->host);
+  // A host whose copy can catch up gets a second chance, because the alternative is a full copy.
+  const int tolerated = request.reusable.contains(record.failed) ? 1 : 0;
+  if (s.vm && (s.vm->replication.count > tolerated ||
+               ctx_.cluster.failure_of(s.name, record.failed, Replicate{ReplicaStep::serve}) ||
                ctx_.cluster.failure_of(s.name, primary, Replicate{ReplicaStep::copy}))) {
-    request.avoid = last;
+    request.avoid = record.failed;
   }
   // A replica keeps its capacity for good, so a VM that is down comes first.
   const auto taken = reserve_failovers(s.desired.resource->priority);
   ReplicaPlacement there = place_replica(request, ctx_.ledger());
+  // A comparison reads the whole disk, which is too slow while copies are missing.
+  if (request.is_urgent && there.host && !with_bitmap.contains(there.host->id)) {
+    ReplicaRequest faster = request;
+    faster.reusable = with_bitmap;
+    const ReplicaPlacement other = place_replica(faster, ctx_.ledger());
+    if (other.host && with_bitmap.contains(other.host->id)) there = other;
+  }
   for (const auto& [host, instance] : taken) ctx_.ledger().give_back(host, *instance);
   if (!there.host && !taken.empty() && place_replica(request, ctx_.ledger()).host)
     there.problem +=
@@ -181,66 +268,101 @@ ReplicaPlacement Redundancy::place(const Subject& s, HostId primary) {
   return there;
 }
 
-// Returns why the VM must give up the record's replica; empty when it need not.
-std::string Redundancy::why_replica_is_lost(const Subject& s) {
-  const DiskRecord& record = ctx_.record(s);
-  const ReplicationRecord& replication = record.replication;
-  const ReplicaLink& link = s.vm->link;
-  const HostView* host = ctx_.index.host(replication.replica);
-  if (!host) return "its host was removed from the cluster";
-  if (has_lost_replicas(*host)) return "host " + host->name + " is " + describe_loss(*host);
-  if (!wants_replica(s)) return "the disk is no longer replicated";
-  // QEMU closes its connections when it exits. If the replica has really failed, the guest's next
-  // write pauses the VM.
-  const bool may_be_exiting = s.vm->run == RunState::running
-                                  ? ctx_.index.in_flight<StopVm>(s.name) != nullptr
-                                  : s.vm->run != RunState::paused;
-  if (link.state == Link::failed && !may_be_exiting) return link.error;
-  if (host->id == s.vm->host) return "the VM has moved to its host";
-  const bool in_sync = replication.state == ReplicationState::in_sync;
-  if (in_sync && link.state == Link::none) return "the VM is not attached to it";
-  if (!in_sync) {
-    if (const Failure* failure = find_repeated_failure(ctx_, s, host->id)) return failure->error;
-    const HostedReplica* current = find_current_replica(ctx_.index, record);
-    const bool ended = current && current->replica->port == 0;
-    if (ended && !ctx_.index.replicating(s.name, host->id)) return "its server has ended";
-    if (!is_linked(link) && (host->state == HostState::stopped || host->vacated)) {
-      return "the agent of " + host->name + " is stopped";
-    }
-  }
-  // A replica stays on a drained host while no other host can take it, because one is better than
-  // none. It also stays until its host is off, because the VM's own host may be next.
-  const bool must_move =
-      (host->drain != HostDrain::no && !host->shutdown_at) || !pool_rank(s.instance, *host);
-  if (!must_move || !place(s, s.vm->host).host) return {};
-  return "host " + host->name + (host->drain != HostDrain::no ? " is drained" : " left its pool");
+// Counts the replicas that the disk lacks, and those that must move. A sync counts as a replica.
+int Redundancy::missing_replicas(const Subject& s) const {
+  const auto stays = [&](const RecordedReplica& one) { return !must_move(ctx_, s, one); };
+  const auto staying = std::ranges::count_if(ctx_.record(s).replication.replicas, stays);
+  return s.instance.replication.copies - 1 - static_cast<int>(staying);
 }
 
-// Without a VM nothing is written, so the record stays as it is and the replica stays current.
+void Redundancy::drop(const Subject& s, HostId host) {
+  drop_replica(ctx_.cluster, ctx_.index, ctx_.ledger().records().edit(s.instance), host);
+  current_.has_dropped = true;
+}
+
+// True when a long sync should make way for a host that has returned with a former copy.
+bool Redundancy::has_faster_host(const Subject& s, const RecordedReplica& syncing) {
+  const ReplicaLink* link = s.vm->primary.link(syncing.generation);
+  const HostedReplica* replica = find_replica(ctx_.index, s.name, syncing);
+  if (!link || !replica || replica->replica->method == SyncMethod::bitmap ||
+      link->bytes < link->done + small_disk_bytes || ctx_.record(s).replication.former.empty() ||
+      s.vm->replication.count > 1 || is_leaving(ctx_, s)) {
+    return false;
+  }
+  const HostView* other = place(s, s.vm->host).host;
+  return other && other->drain == HostDrain::no &&
+         find_reusable_copy(ctx_, s, other->id).has_bitmap;
+}
+
+void Redundancy::drop_surplus(const Subject& s) {
+  const ReplicationRecord& record = ctx_.record(s).replication;
+  if (ctx_.index.in_flight<MigrateVm>(s.name)) return;  // A detach would end the migration.
+  if (const RecordedReplica* syncing = syncing_replica(record)) {
+    const HostId host = syncing->host;
+    // A copy on a drained host may catch up first, because that is the fastest way to redundancy.
+    const HostedReplica* replica = find_replica(ctx_.index, s.name, *syncing);
+    const bool is_urgent = lacks_current_copies(record, s.instance) &&
+                           (!replica || replica->replica->method != SyncMethod::full);
+    const bool has_place = must_move(ctx_, s, *syncing) && !is_urgent && place(s, s.vm->host).host;
+    const bool is_unneeded = !is_leaving(ctx_, s) && missing_replicas(s) < 0;
+    if (has_place || is_unneeded || has_faster_host(s, *syncing)) drop(s, host);
+    return;
+  }
+  const auto moves = [&](const RecordedReplica& one) { return must_move(ctx_, s, one); };
+  if (std::ssize(record.replicas) >= s.instance.replication.copies) {
+    // The newest replica of a VM that is to leave is its destination.
+    if (const auto old = std::ranges::find_if(record.replicas, moves);
+        old != record.replicas.end()) {
+      drop(s, old->host);
+    } else if (!is_leaving(ctx_, s)) {
+      drop(s, record.replicas.back().host);
+    }
+  }
+  if (!record.former.empty() && missing_replicas(s) <= 0)
+    ctx_.ledger().records().edit(s.instance).replication.former.clear();
+}
+
 void Redundancy::update_record(const Subject& s) {
   DiskRecords& records = ctx_.ledger().records();
-  const ReplicationRecord replication = records.of(s.instance).replication;
-  if (!s.vm || replication.state == ReplicationState::promoting) return;
-  const ReplicaLink& link = s.vm->link;
-  // The replica has all acknowledged writes, which a failing disk may not have. (rule 25.8)
-  const bool fails = link.own_disk_fails && !ignores_clause(ctx_.cluster, 8);
-  if (fails && replication.state == ReplicationState::in_sync) return;
-  const bool attached =
-      link.state == Link::attached || (is_linked(link) && ignores_clause(ctx_.cluster, 1));
+  const ReplicationRecord before = records.of(s.instance).replication;
+  if (before.state == ReplicationState::promoting) return;
+  const RecordedReplica* syncing = syncing_replica(before);
+  // Without a VM nothing is written, so the replicas that are in sync stay current.
+  if (!s.vm) {
+    if (!syncing || !s.copies.unknown.empty() || ignores_clause(ctx_.cluster, 3)) return;
+    // A lost host may return and continue the sync. A catch-up is undone all the same, so that an
+    // administrator can promote the outdated replica.
+    const HostedReplica* replica = find_replica(ctx_.index, s.name, *syncing);
+    if (!s.copies.lost || (replica && replica->replica->reverts)) drop(s, syncing->host);
+    return;
+  }
+  const PrimaryState& primary = s.vm->primary;
+  // A replica has all acknowledged writes, which a failing disk may not have. (rule 25.8)
+  const bool fails = primary.own_disk_fails && !ignores_clause(ctx_.cluster, 8);
+  if (fails && before.state == ReplicationState::in_sync) return;
   // Only a lost catalog can leave the record behind a link.
-  const bool is_ahead = is_linked(link) && link.generation >= replication.generation &&
-                        !(has_replica(replication) && link.generation == replication.generation);
-  const bool is_other = is_linked(link) && link.generation != replication.generation;
-  if (is_ahead || (has_replica(replication) && (is_other || !why_replica_is_lost(s).empty())) ||
-      (replication.state == ReplicationState::none && wants_replica(s))) {
-    records.change_replication(s.instance, ReplicationState::degraded);
-  } else if (replication.state == ReplicationState::syncing && attached) {
-    records.edit(s.instance).replication.state = ReplicationState::in_sync;  // rule 25.1
-  } else if (replication.state == ReplicationState::degraded && link.state == Link::none &&
+  const auto is_ahead = [&](const ReplicaLink& link) {
+    return link.generation >= before.generation &&
+           !find_by(before.replicas, &RecordedReplica::generation, link.generation);
+  };
+  if (std::ranges::any_of(primary.links, is_ahead) ||
+      (before.state == ReplicationState::none && wants_replica(s))) {
+    return degrade(ctx_.cluster, ctx_.index, records.edit(s.instance));
+  }
+  for (const RecordedReplica& replica : before.replicas) {
+    if (!why_replica_is_lost(ctx_, s, replica).empty()) drop(s, replica.host);
+  }
+  if (current_.has_dropped || primary.unknown) return;
+  const ReplicaLink* link = syncing ? primary.link(syncing->generation) : nullptr;
+  if (link && (link->state == Link::attached || ignores_clause(ctx_.cluster, 1))) {
+    note_in_sync(records.edit(s.instance).replication);  // rule 25.1
+  } else if (has_replica(before)) {
+    drop_surplus(s);
+  } else if (before.state == ReplicationState::degraded && primary.links.empty() &&
              !storage_traits(s.instance.disk).replicated) {
     // The generations stay, because replicas that must be retained may still exist. (rule 25.5)
     records.edit(s.instance).replication = {
-        ReplicationState::none, replication.generation, {}, 0, replication.before_start};
+        ReplicationState::none, before.generation, {}, 0, before.before_start};
   }
 }
 
@@ -249,61 +371,26 @@ void Redundancy::update_record(const Subject& s) {
 Decision Redundancy::detach(const Subject& s) {
   const Observed& vm = *s.vm;
   if (const Action* sent = ctx_.index.replicating(s.name, vm.host)) return ctx_.await(*sent);
-  const ReplicationRecord& replication = ctx_.record(s).replication;
-  std::string reason = why_replica_is_lost(s);
-  if (reason.empty()) reason = "the VM or its disk is about to change";
-  return ctx_.emit(s.name, vm.host, Replicate{ReplicaStep::detach, replication.generation},
-                   std::move(reason));
-}
-
-Decision Redundancy::continue_sync(const Subject& s) {
-  const DiskRecord& record = ctx_.record(s);
-  const Observed& vm = *s.vm;
-  const HostView& primary = *ctx_.index.host(vm.host);
-  const HostView& host = *ctx_.index.host(record.replication.replica);
-  const std::string image = vm.spec.image;
-  Replicate step{ReplicaStep::attach, record.replication.generation};
-  pending_ = {ReasonCode::replica_sync, "syncing its replica on " + host.name};
-  if (vm.link.state == Link::copying && vm.link.bytes > 0) {
-    pending_.text += ", " + progress(vm.link.done, vm.link.bytes);
+  const ReplicationRecord& record = ctx_.record(s).replication;
+  const ReplicaLink& link = *find_unrecorded_link(record, vm);
+  std::string reason = link.error;
+  if (record.failed != HostId{})
+    reason = why_replica_is_lost(ctx_, s, {record.failed, link.generation, true});
+  if (reason.empty()) {
+    reason = record.state == ReplicationState::in_sync ? "the disk has enough other copies"
+                                                       : "the VM or its disk is about to change";
   }
-  // These steps must not meet the start, the stop or the live migration of the VM.
-  const InFlight* command = ctx_.index.in_flight(s.name);
-  if (vm.run != RunState::running || (command && loads_host(command->action.work))) {
-    return Decision::pass();
-  }
-  if (vm.link.state == Link::copied) return try_step(s, vm.host, step, "the copy has caught up");
-  if (vm.link.state != Link::none) return Decision::pass();
-  const HostedReplica* current = find_current_replica(ctx_.index, record);
-  if (!current) {
-    step.step = ReplicaStep::serve;
-    step.resource = s.instance.resource;
-    step.image = image;
-    step.address = primary.address;
-    step.layout = vm.link.layout;
-    step.layout.used_bytes = replica_bytes(s);
-    return try_step(s, host.id, std::move(step), "only " + primary.name + " has the current disk");
-  }
-  if (!StateIndex::answers(host) || current->replica->port == 0) return Decision::pass();
-  if (syncs_[vm.host] >= syncs_per_host_max) {
-    return pause(ReasonCode::replica_sync,
-                 "the sync of its replica is queued behind others on " + primary.name);
-  }
-  step.step = ReplicaStep::copy;
-  step.address = host.address;
-  step.port = current->replica->port;
-  step.key = current->replica->key;
-  step.with_image = is_same_image(primary, host, image) != true;
-  const Decision decision = try_step(s, vm.host, std::move(step), "the replica is on " + host.name);
-  if (decision.acts()) ++syncs_[vm.host];
-  return decision;
+  Replicate step{ReplicaStep::detach, record.generation};
+  for (const RecordedReplica& replica : record.replicas)
+    step.generations.insert(replica.generation);
+  return ctx_.emit(s.name, vm.host, std::move(step), std::move(reason));
 }
 
 Decision Redundancy::maintain(const Subject& s) {
-  pending_ = {};
-  is_unreserved_ = ctx_.ledger().release_for_migration(s.instance);
+  current_ = {};
+  current_.is_unreserved = ctx_.ledger().release_for_migration(s.instance);
   const DiskRecords& records = ctx_.ledger().records();
-  if (!storage_traits(s.instance.disk).replicated && !(s.vm && is_linked(s.vm->link)) &&
+  if (!storage_traits(s.instance.disk).replicated && (!s.vm || s.vm->primary.links.empty()) &&
       records.of(s.instance).replication.state == ReplicationState::none &&
       ctx_.index.replicas(s.name).empty()) {
     return Decision::pass();
@@ -311,31 +398,96 @@ Decision Redundancy::maintain(const Subject& s) {
   if (s.desired.resource->ensure == Ensure::absent) return erase_replicas(ctx_, s.name);
   if (has_superseded_vm(ctx_, s)) return Decision::pass();
   update_record(s);
-  const ReplicationRecord& replication = records.of(s.instance).replication;
-  if (s.vm && replication.state != ReplicationState::promoting) {
+  const ReplicationRecord& record = records.of(s.instance).replication;
+  if (s.vm && record.state != ReplicationState::promoting) {
+    const ReplicaLink* outdated = find_unrecorded_link(record, *s.vm);
     // A process that the guard has stopped takes no commands. It is resumed first, which is safe
-    // because it cannot write without its replica.
-    const bool outdated = is_linked(s.vm->link) && s.vm->link.generation < replication.generation;
-    if (outdated && s.vm->paused_under == 0) return detach(s);
-    if (replication.state == ReplicationState::syncing) {
-      if (const Decision decision = continue_sync(s)) return decision;
+    // because it cannot write without its replicas.
+    if (outdated && outdated->generation < record.generation && s.vm->paused_under == 0)
+      return detach(s);
+    if (syncing_replica(record) && !outdated && ctx_.index.host(syncing_replica(record)->host)) {
+      if (const Decision decision = sync_.advance(s)) return decision;
     }
   }
-  return tidy_replicas(ctx_, s);
+  // The guest is paused until its arrival is resumed, so nothing else comes first.
+  return s.copies.arrivals.empty() ? tidy_replicas(ctx_, s) : Decision::pass();
 }
 
-Decision Redundancy::fetch_image(const Subject& s, const HostView& to) {
-  if (const auto delay = images_.check_transfer(s.instance.image, to)) {
+std::string Redundancy::prepare_migration(const Subject& s, const HostView& to) {
+  current_.destination = to.id;
+  if (replica_on(ctx_.record(s).replication, to.id)) return {};
+  const ReplicaPlacement there = place(s, s.vm->host);
+  if (!there.host) current_.destination.reset();
+  return there.problem;
+}
+
+// Returns why no replica is made on that host now; empty if one is.
+Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& there) {
+  const bool has_all =
+      std::ssize(ctx_.record(s).replication.replicas) + 1 >= s.instance.replication.copies;
+  // A replica stays on a drained host while no other host can take it.
+  if (!there.host) return {has_all ? ReasonCode::none : ReasonCode::replica_missing, there.problem};
+  if (current_.destination || find_reusable_copy(ctx_, s, there.host->id).generation != 0)
+    return {};
+  const std::vector<const HostView*> awaited = find_awaited_hosts(ctx_, s);
+  const Time until = s.vm->primary.since + replica_timeout_of(s);
+  if (std::ssize(awaited) < missing_replicas(s) || until <= ctx_.cluster.now) return {};
+  ctx_.requeue(until);
+  const std::string& name = awaited.front()->name;
+  return {ReasonCode::replica_missing,
+          "waiting up to " + format_duration(until - ctx_.cluster.now) + " for " + name +
+              ", whose copy needs only the changes. If that host stays down, run: agentctl "
+              "confirm-lost " +
+              name};
+}
+
+// Provides the image and the space for a replica. It passes without a reason once both are there.
+Decision Redundancy::prepare_host(const Subject& s, const ReplicaPlacement& there) {
+  const HostView& host = *there.host;
+  const std::string& image = s.vm->spec.image;
+  if (!host.images.contains(image)) {
+    const auto delay = images_.check_transfer(s.instance.image, host);
+    if (!delay) return images_.transfer(s, host, "needed for the replica of " + s.name.value);
     return pause(delay->waiting ? ReasonCode::replica_sync : ReasonCode::replica_missing,
-                 delay->why.empty() ? to.name + " has no image " + s.instance.image : delay->why);
+                 delay->why.empty() ? host.name + " has no image " + s.instance.image : delay->why);
   }
-  return images_.transfer(s, to, "needed for the replica of " + s.name.value);
+  // A full copy leaves out the image only if both hosts are known to have the same.
+  const ReusableCopy reusable = find_reusable_copy(ctx_, s, host.id);
+  for (const HostView* one : {ctx_.index.host(s.vm->host), &host}) {
+    if (reusable.generation != 0 || image.starts_with('/') || one->contents.contains(image) ||
+        !one->images.contains(image)) {
+      continue;
+    }
+    return pause(ReasonCode::replica_sync, one->name + " has not read " + image + " yet");
+  }
+  const ReplicationRecord& record = ctx_.record(s).replication;
+  for (const HostedReplica& old : ctx_.index.replicas(s.name)) {
+    if (old.host != &host) continue;
+    if (old.replica->reverts)
+      return pause(ReasonCode::replica_sync, "undoing an unfinished sync on " + host.name);
+    if (!there.lacks_space || reusable.generation != 0) continue;
+    if (may_be_last_copy(ctx_.cluster, record, *old.replica, s.vm->primary.layout.id)) {
+      return sync_.try_step(s, host.id, Replicate{ReplicaStep::retain, old.replica->generation},
+                            why_retained(ctx_, *old.replica));
+    }
+    if (is_needed_for_snapshots(ctx_, s, host.id, old.replica->generation)) {
+      return sync_.try_step(s, host.id, Replicate{ReplicaStep::retain, old.replica->generation},
+                            "it has snapshots that the current copies lack");
+    }
+    return sync_.try_step(s, host.id, Replicate{ReplicaStep::erase, old.replica->generation},
+                          "it is outdated, and the next replica needs its space");
+  }
+  return Decision::pass();
 }
 
 Decision Redundancy::rebuild(const Subject& s) {
-  DiskRecords& records = ctx_.ledger().records();
-  const DiskRecord& record = records.of(s.instance);
-  if (record.replication.state != ReplicationState::degraded || !wants_replica(s)) {
+  const DiskRecord& record = ctx_.record(s);
+  const ReplicationState state = record.replication.state;
+  const bool is_needed = current_.destination
+                             ? !replica_on(record.replication, *current_.destination)
+                             : missing_replicas(s) > 0;
+  if (state == ReplicationState::none || state == ReplicationState::promoting ||
+      !wants_replica(s) || syncing_replica(record.replication) || !is_needed) {
     return Decision::pass();
   }
   const Observed& vm = *s.vm;
@@ -345,95 +497,89 @@ Decision Redundancy::rebuild(const Subject& s) {
                                                   primary.problem_with(Capability::replication));
   }
   const bool is_recorded = record.host == vm.host && record.next_host == HostId{};
-  if (vm.link.state != Link::none || !is_recorded || !record.restore.empty() || record.abandoned) {
+  if (!vm.primary.is_settled() || find_unrecorded_link(record.replication, vm) || !is_recorded ||
+      current_.has_dropped || !record.restore.empty() || record.abandoned) {
     return pause(ReasonCode::replica_sync, "preparing a replica");
   }
   const ReplicaPlacement there = place(s, vm.host);
-  if (!there.host) return pause(ReasonCode::replica_missing, there.problem);
+  if (Reason why = why_not_placed(s, there); !there.host || !why.empty())
+    return why.code == ReasonCode::none ? Decision::pass() : pause(why.code, std::move(why.text));
   const HostView& host = *there.host;
   // The first failure is retried at once, because it is usually the end of the replica's host.
   const Failure* failure = find_repeated_failure(ctx_, s, host.id);
   // Another host is tried at once too, until the failures seem to be the primary's.
-  const int free_failures = host.id == record.replication.replica ? 1 : step_failures_max;
+  const int free_failures = host.id == record.replication.failed ? 1 : step_failures_max;
   if (!failure && vm.replication.count > free_failures) failure = &vm.replication;
   if (failure && ctx_.requeue_retry(*failure)) {
     return pause(ReasonCode::replica_missing, ctx_.describe_retry("replication", *failure));
   }
-  const std::string image = vm.spec.image;
-  if (!host.images.contains(image)) return fetch_image(s, host);
-  for (const HostView* one : {&primary, &host}) {
-    if (image.starts_with('/') || one->contents.contains(image) || !one->images.contains(image)) {
-      continue;
-    }
-    return pause(ReasonCode::replica_sync, one->name + " has not read " + image + " yet");
-  }
-  for (const HostedReplica& old : ctx_.index.replicas(s.name)) {
-    if (!there.lacks_space || old.host != &host) continue;
-    if (may_be_last_copy(ctx_.cluster, record.replication, *old.replica, vm.link.layout.id)) {
-      return try_step(s, host.id, Replicate{ReplicaStep::retain, old.replica->generation},
-                      why_retained(ctx_, *old.replica));
-    }
-    // A spare copy lasts until its space is really needed. (rule 25.10)
-    Replicate step{ReplicaStep::erase, old.replica->generation};
-    step.spare = old.replica->complete && step.generation <= record.replication.before_start;
-    if (step.spare) step.step = ReplicaStep::retain;
-    return try_step(s, host.id, std::move(step),
-                    "it is outdated, and the next replica needs its space");
-  }
-  records.change_replication(s.instance, ReplicationState::syncing);
-  records.edit(s.instance).replication.replica = host.id;
-  is_unreserved_ = true;
+  if (const Decision decision = prepare_host(s, there); decision || !current_.pending.empty())
+    return decision;
+  add_replica(ctx_.cluster, ctx_.index, ctx_.ledger().records().edit(s.instance), host.id);
+  if (!current_.is_unreserved) ctx_.ledger().reserve_for_promotion(host.id, s.instance);
   std::uint64_t& free_bytes = ctx_.ledger().of(host.id)->disk_free_bytes;
   free_bytes -= std::min(free_bytes, replica_bytes(s));
-  return continue_sync(s);
+  return sync_.advance(s);
+}
+
+bool Redundancy::needs_disk_on(const Subject& s, HostId host) const {
+  const ReplicationRecord& record = ctx_.record(s).replication;
+  const FormerCopy* copy = find_by(record.former, &FormerCopy::host, host);
+  if (!copy || !copy->is_disk) return false;
+  const RecordedReplica* syncing = syncing_replica(record);
+  if (syncing) return syncing->host == host || missing_replicas(s) > 0;
+  return current_.pending.code == ReasonCode::replica_sync || ctx_.index.host(host)->shutdown_at;
 }
 
 Decision Redundancy::report(const Subject& s) {
-  if (pending_.code == ReasonCode::replica_sync) {
-    return ctx_.wait(s.name, pending_.code, pending_.text);
-  }
-  if (pending_.empty()) return Decision::pass();
-  return ctx_.block(s.name, pending_.code,
-                    "its disk has no replica, so it cannot fail over: " + pending_.text);
+  const Reason& pending = current_.pending;
+  if (pending.empty()) return Decision::pass();
+  const auto copies = 1 + std::ssize(ctx_.record(s).replication.replicas);
+  if (pending.code == ReasonCode::replica_sync || copies >= s.instance.replication.copies)
+    return ctx_.wait(s.name, ReasonCode::replica_sync, pending.text);
+  return ctx_.block(s.name, pending.code,
+                    (copies == 1 ? "its disk has no replica, so it cannot fail over: "
+                                 : "its disk has only two of three copies: ") +
+                        pending.text);
 }
 
 void Redundancy::finish(const Subject& s) {
-  Reason pending = std::exchange(pending_, {});
-  const bool is_unreserved = std::exchange(is_unreserved_, false);
   if (!storage_traits(s.instance.disk).replicated) return;
   if (s.desired.resource->ensure == Ensure::absent) return;
   const DiskRecord& record = ctx_.record(s);
   const ReplicationRecord& replication = record.replication;
-  const bool has_host =
-      has_replica(replication) || replication.state == ReplicationState::promoting;
+  const bool lacks_replica = replication.state != ReplicationState::promoting &&
+                             !syncing_replica(replication) && missing_replicas(s) > 0 &&
+                             s.desired.resource->ensure == Ensure::running;
   // Another step may have come before rebuild(). The status must not change with every command.
-  if (pending.empty() && !has_host && s.vm && wants_replica(s) &&
-      s.desired.resource->ensure == Ensure::running && evacuation_reason(ctx_, s, *s.vm).empty()) {
+  Reason& pending = current_.pending;
+  if (pending.empty() && lacks_replica && s.vm && wants_replica(s) &&
+      evacuation_reason(ctx_, s, *s.vm).empty()) {
     const ReplicaPlacement there = place(s, s.vm->host);
-    if (!there.host) pending = {ReasonCode::replica_missing, there.problem};
+    pending = why_not_placed(s, there);
+    if (pending.code == ReasonCode::none) pending = {};
+    if (there.host && pending.empty() && has_replica(replication))
+      pending = {ReasonCode::replica_sync, "preparing a replica"};
   }
-  if (record.host != HostId{}) {
-    ctx_.plan.redundancy.push_back(describe_redundancy(ctx_, s, record, pending));
+  if (record.host != HostId{})
+    ctx_.plan.redundancy.push_back(describe_redundancy(ctx_, s, pending));
+  // Instances that are planned later must leave capacity for this one's replicas.
+  if (current_.is_unreserved) {
+    const auto& actions = ctx_.plan.actions;
+    const bool has_acted = !actions.empty() && actions.back().instance == s.name;
+    const InFlight planned{has_acted ? actions.back() : Action{}, {}};
+    const InFlight* command = ctx_.index.in_flight(s.name);
+    for (const HostId host : ctx_.ledger().standby_hosts(s.instance, command ? command : &planned))
+      ctx_.ledger().reserve_for_promotion(host, s.instance);
+    if (replication.state == ReplicationState::promoting)
+      ctx_.ledger().reserve_for_promotion(replication.replica, s.instance);
   }
-  // Instances that are planned later must leave capacity for this one's replica.
-  if (has_host && is_unreserved)
-    ctx_.ledger().reserve_for_promotion(replication.replica, s.instance);
   const HostId primary = record.next_host == HostId{} ? record.host : record.next_host;
-  if (has_host || s.desired.resource->ensure != Ensure::running || !ctx_.index.host(primary))
-    return;
+  if (!lacks_replica || !ctx_.index.host(primary)) return;
   if (ctx_.index.host(primary)->state == HostState::lost) return;
   if (const HostView* host = place(s, primary).host) {
     ctx_.ledger().reserve_for_promotion(host->id, s.instance);
   }
-}
-
-bool release_replica(Context& ctx, const Subject& s) {
-  if (ignores_clause(ctx.cluster, 9)) return true;
-  DiskRecords& records = ctx.ledger().records();
-  if (has_replica(records.of(s.instance).replication)) {
-    records.change_replication(s.instance, ReplicationState::degraded);
-  }
-  return s.vm->link.state == Link::none && !ctx.index.replicating(s.name, s.vm->host);
 }
 
 }  // namespace cierzo::reconciler

@@ -1,35 +1,38 @@
-// Keeps a replica of each running VM with `disk: replicated`. (rule 25)
+// Keeps the replicas of each running VM with `disk: replicated`. (rule 25)
 //
-//   degraded -> a host is chosen -> syncing -> serve, copy, attach -> in_sync -> confirm
-//   the replica fails, or must move        -> degraded -> detach
+//   a replica is missing, or must move -> a host is chosen -> sync.hpp -> in sync -> confirm
+//   a replica fails, or is surplus     -> it is dropped from the record -> detach
 //
-// Only `detach` holds up the instance. The other steps run beside its provisioning, so they pass
-// when they have to wait, and report() gives their reason once nothing else is left to do.
+// A replica that must move is surplus only once its successor is in sync. Only `detach` holds up
+// the instance. The other steps run beside its provisioning, so they pass when they have to wait,
+// and report() gives their reason once nothing else is left to do.
 #pragma once
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "resources/reconciler/context.hpp"
+#include "resources/reconciler/replication/sync.hpp"
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
 #include "resources/scheduler/replica_placement.hpp"
 
 namespace cierzo::reconciler {
 
-// The most syncs that one host sends at a time. More would only share its network.
-inline constexpr int syncs_per_host_max = 2;
-
 // An object lasts for one plan. The steps of an instance are called in the order below.
 class Redundancy {
  public:
-  Redundancy(Context& ctx, ImageDistribution& images);
+  Redundancy(Context& ctx, ImageDistribution& images) : ctx_(ctx), images_(images) {}
 
   // Brings the record up to date with the hosts' reports, and takes the next step that it calls
   // for. It comes before all other steps, because their commands may hang on a failed replica.
   Decision maintain(const Subject& s);
-  // Begins a sync for a running VM that has no replica.
+  // Makes rebuild() provide a replica on the destination of a live migration, and no other.
+  // Returns why that host cannot keep one; empty if it can, or has one.
+  [[nodiscard]] std::string prepare_migration(const Subject& s, const HostView& to);
+  // Begins a sync for a running VM that lacks a replica.
   Decision rebuild(const Subject& s);
+  // True when the instance's older disk on that host may yet become its replica.
+  [[nodiscard]] bool needs_disk_on(const Subject& s, HostId host) const;
   // Reports what keeps the disk of a running VM from being in sync.
   Decision report(const Subject& s);
   // Adds the instance to Plan::redundancy, and reserves capacity for a replica that is yet to come.
@@ -37,26 +40,31 @@ class Redundancy {
   void finish(const Subject& s);
 
  private:
+  // What the steps of the current instance tell each other.
+  struct Current {
+    Reason pending{};                     // What its next replica waits for.
+    bool is_unreserved = false;           // The hosts of its replicas have no capacity reserved.
+    bool has_dropped = false;             // This plan has dropped a replica.
+    std::optional<HostId> destination{};  // Of its live migration.
+  };
+
   void update_record(const Subject& s);
-  std::string why_replica_is_lost(const Subject& s);
+  void drop_surplus(const Subject& s);
+  void drop(const Subject& s, HostId host);
+  [[nodiscard]] bool has_faster_host(const Subject& s, const RecordedReplica& syncing);
+  [[nodiscard]] int missing_replicas(const Subject& s) const;
   std::vector<std::pair<HostId, const Instance*>> reserve_failovers(int priority);
   ReplicaPlacement place(const Subject& s, HostId primary);
+  [[nodiscard]] Reason why_not_placed(const Subject& s, const ReplicaPlacement& there);
   Decision detach(const Subject& s);
-  Decision continue_sync(const Subject& s);
-  Decision fetch_image(const Subject& s, const HostView& to);
-  Decision try_step(const Subject& s, HostId on, Replicate step, std::string reason);
+  Decision prepare_host(const Subject& s, const ReplicaPlacement& there);
   Decision pause(ReasonCode code, std::string text);
 
   Context& ctx_;
   ImageDistribution& images_;
-  std::map<HostId, int> syncs_;                    // By primary.
-  Reason pending_;                                 // What the current instance's replica waits for.
-  bool is_unreserved_ = false;                     // Its replica's host has no capacity reserved.
+  Current current_;
+  ReplicaSync sync_{ctx_, current_.pending};
   std::optional<std::vector<Subject>> failovers_;  // Found when the first replica is placed.
 };
-
-// Makes a VM give up its replica, because a live migration cannot take the link along (rule 25.9).
-// Returns true once the VM is detached.
-[[nodiscard]] bool release_replica(Context& ctx, const Subject& s);
 
 }  // namespace cierzo::reconciler

@@ -3,25 +3,13 @@
 #include <algorithm>
 #include <string>
 
-#include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 
 namespace cierzo::reconciler {
 namespace {
 
-// A cautious estimate of a live migration: a quarter of a gigabit link, and the time to set it up.
-constexpr std::uint64_t migration_mib_per_second = 25;
-constexpr Duration migration_setup = std::chrono::seconds(15);
 // How long the source of a migration stays on for a VM that nobody resumes.
 constexpr Duration resume_timeout = std::chrono::seconds(30);
-
-// A migration gives up the replica. If it then took too long, the VM would be down until this host
-// returns, while a restart on the replica costs only a boot.
-bool is_safer_on_replica(Context& ctx, const Subject& s, Duration time_left) {
-  const std::uint64_t mib = (s.vm->link.layout.used_bytes >> 20) + (s.instance.memory_kib >> 10);
-  const Duration needed = migration_setup + std::chrono::seconds(mib / migration_mib_per_second);
-  return needed > time_left && can_restart_on_replica(ctx, s);
-}
 
 bool are_all_hosts_stopping(const ClusterState& cluster) {
   return std::ranges::all_of(cluster.hosts, [](const HostView& host) {
@@ -55,10 +43,8 @@ Decision leave_stopping_host(Context& ctx, LiveMigration& migrations, Shutdown& 
   const Duration time_left = *host.shutdown_at - ctx.cluster.now;
   if (time_left > Duration::zero()) {
     ctx.requeue(*host.shutdown_at);
-    if (!is_safer_on_replica(ctx, s, time_left)) {
-      const LiveMigration::Attempt live = migrations.migrate(s, why);
-      if (live.decision) return *live.decision;
-    }
+    const LiveMigration::Attempt live = migrations.migrate(s, why);
+    if (live.decision) return *live.decision;
     const ReplicationState replication = ctx.record(s).replication.state;
     if (replication == ReplicationState::syncing && !is_taken_down(vm)) {
       ctx.plan.leaving.push_back(

@@ -5,10 +5,10 @@
 
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
-#include "resources/reconciler/replication/redundancy.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
+#include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo::reconciler {
@@ -79,6 +79,45 @@ Decision await_arrival(Context& ctx, const Subject& s) {
                   "migrated to " + to->name + ", which has not reported it yet");
 }
 
+// Prefers a host that has a replica, because any other needs a full copy first. It takes a second
+// failed migration to make that worthwhile.
+void prefer_replica(Context& ctx, const Subject& s, PlacementRequest& request) {
+  if (s.vm->leave.failure.count < 2) request.avoid.reset();
+  for (const RecordedReplica& replica : ctx.record(s).replication.replicas) {
+    const FreeCapacity* capacity = ctx.ledger().of(replica.host);
+    if (!request.towards && capacity && request.avoid != replica.host &&
+        pool_rank(s.instance, *capacity->host) &&
+        refusal(request, ctx.ledger(), *capacity).empty()) {
+      request.towards = replica.host;
+    }
+  }
+}
+
+// Returns what the replica on the destination still lacks; empty when the VM can arrive on it. No
+// other sync may run, because its block job cannot migrate.
+std::string why_replica_is_unready(const Context& ctx, const Subject& s, const HostView& to) {
+  const ReplicationRecord& record = ctx.record(s).replication;
+  const RecordedReplica* recorded = replica_on(record, to.id);
+  const HostedReplica* replica = recorded ? find_replica(ctx.index, s.name, *recorded) : nullptr;
+  const bool is_ready = replica && replica->replica->complete && replica->replica->port != 0 &&
+                        !syncing_replica(record) && s.vm->primary.is_settled() &&
+                        s.vm->primary.links.size() == record.replicas.size() &&
+                        !ctx.index.replicating(s.name, s.vm->host) &&
+                        !ctx.index.replicating(s.name, to.id);
+  return is_ready ? "" : "waiting for the sync of its replica on " + to.name;
+}
+
+// Makes the record name the replica on which the VM has arrived as the next disk. The replica has
+// every write only if it was in sync throughout the migration. (rule 25.13)
+void accept_replica(Context& ctx, const Subject& s, const Observed& arrival) {
+  const ReplicationRecord& record = ctx.record(s).replication;
+  const RecordedReplica* replica = replica_on(record, arrival.host);
+  if (record.state == ReplicationState::in_sync && replica && replica->in_sync &&
+      replica->generation == s.copies.left->leave.replica) {
+    hand_over(ctx.cluster, ctx.index, ctx.ledger().records().edit(s.instance), arrival.host);
+  }
+}
+
 }  // namespace
 
 bool can_migrate(const HostView& home, const Instance& instance, const Observed& vm) {
@@ -112,8 +151,9 @@ Decision finish_migration(Context& ctx, const Subject& s) {
                     why);
   };
   const auto resume = [&](const std::string& why) {
-    return run_vm(ctx, s, arrival.host, Resume{arrival.incarnation, {}, arrival.paused_under}, why,
-                  true);
+    Resume work{arrival.incarnation, {}, arrival.paused_under};
+    work.replicas = replicas_handed_over(ctx.record(s), arrival.host);
+    return run_vm(ctx, s, arrival.host, std::move(work), why, true);
   };
   if (s.vm)
     return discard("live migration failed; the VM is still on " + ctx.index.host_name(s.vm->host));
@@ -127,6 +167,14 @@ Decision finish_migration(Context& ctx, const Subject& s) {
                    went_to->name);
   }
   const bool whole = arrival.arrival == Arrival::whole;
+  if (whole && storage_traits(arrival.disk).replicated) {
+    if (confirmed && !ignores_clause(ctx.cluster, 9)) accept_replica(ctx, s, arrival);
+    const bool is_mutated = ignores_clause(ctx.cluster, 9) || ignores_clause(ctx.cluster, 13);
+    if (!replicas_handed_over(ctx.record(s), arrival.host).empty() || (confirmed && is_mutated))
+      return resume("live-migrated from " + ctx.index.host_name(ctx.record(s).host));
+    return discard(confirmed ? "its replica fell out of sync during the live migration"
+                             : "the live migration was not confirmed as complete");
+  }
   if (confirmed) {
     if (whole) return resume("live-migrated from " + ctx.index.host_name(copies.left->host));
     // The destination's report is older than the source's.
@@ -134,11 +182,9 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   }
   // Without confirmation the source may have let the VM run on, so the arrival may be older than a
   // shared disk or the source's disk. If no such disk exists, the arrival is the newest state.
-  // A replica is such a disk too, because it can only have been made after the migration.
-  const ReplicationState state = ctx.record(s).replication.state;
-  const bool replicated =
-      state == ReplicationState::in_sync || state == ReplicationState::promoting;
-  if (!whole || !disk_is_copy || !copies.disks.empty() || replicated)
+  // So is a replica, if the disk has been replicated since.
+  if (!whole || !disk_is_copy || !copies.disks.empty() ||
+      ctx.record(s).replication.state != ReplicationState::none)
     return discard("the live migration was not confirmed as complete");
   if (const Decision decision = ctx.hold_failover(s)) return decision;
   if (const Decision decision = await_disk(ctx, s)) return decision;
@@ -166,10 +212,8 @@ std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
   if (ctx_.requeue_retry(last.failure)) {
     return ctx_.describe_retry("live migration to " + ctx_.index.host_name(last.to), last.failure);
   }
-  // Each attempt costs the replica, so a retry leaves time to make a new one.
-  const ReplicationState replication = ctx_.record(s).replication.state;
-  if (last.failure.count > 0 && replication == ReplicationState::syncing) {
-    return "waiting for the sync of its replica";
+  if (needs_standby_host(s.instance)) {
+    if (std::string why = why_replica_is_unready(ctx_, s, to); !why.empty()) return why;
   }
   for (const HostId host : {s.vm->host, to.id}) {
     const auto busy = migrating().find(host);
@@ -184,7 +228,12 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
   PlacementRequest request = placement_request(ctx_, s);
   request.live_from = ctx_.index.host(vm.host);
   if (vm.leave.failure.count > 0) request.avoid = vm.leave.to;
+  if (needs_standby_host(s.instance)) prefer_replica(ctx_, s, request);
   const Placement there = place(request, ctx_.ledger());
+  if (there.host && needs_standby_host(s.instance)) {
+    if (std::string why = redundancy_.prepare_migration(s, *there.host); !why.empty())
+      return {std::nullopt, std::move(why)};
+  }
   Leaving leaving{s.name, vm.host, Leaving::State::waiting, false, {}, true};
   Decision decision = Decision::pass();
   if (!there.host) {
@@ -202,11 +251,9 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     migrating().emplace(vm.host, s.name);
     migrating().emplace(to.id, s.name);
     MigrateVm work{s.instance, vm.incarnation, to.id, to.name};
-    const bool can_begin = ctx_.obstacle(s.name, vm.host, work).empty();
-    decision = can_begin && !release_replica(ctx_, s)
-                   ? ctx_.wait(s.name, ReasonCode::live_migration,
-                               "detaching its replica for the live migration")
-                   : ctx_.emit(s.name, vm.host, std::move(work), reason);
+    if (const RecordedReplica* replica = replica_on(ctx_.record(s).replication, to.id))
+      work.replica = replica->generation;
+    decision = ctx_.emit(s.name, vm.host, std::move(work), reason);
   }
   ctx_.plan.leaving.push_back(std::move(leaving));
   return {decision};

@@ -7,12 +7,15 @@
 //
 // Meanwhile two hosts have a VM of the same incarnation. The destination's VM counts neither as a
 // duplicate nor as a disk (Copies::arrivals), so no other step has to know about it.
+//
+// A VM with a replicated disk migrates onto a replica, which is made first if need be. (rule 25.13)
 #pragma once
 #include <map>
 #include <optional>
 #include <string>
 
 #include "resources/reconciler/context.hpp"
+#include "resources/reconciler/replication/redundancy.hpp"
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
 
 namespace cierzo::reconciler {
@@ -37,14 +40,11 @@ class LiveMigration {
     bool lacks_capacity = false;  // The obstacle is capacity, which warm VMs then give up.
   };
 
-  LiveMigration(Context& ctx, ImageDistribution& images) : ctx_(ctx), images_(images) {}
+  LiveMigration(Context& ctx, ImageDistribution& images, Redundancy& redundancy)
+      : ctx_(ctx), images_(images), redundancy_(redundancy) {}
 
   // Tries to migrate a running VM. If it can be migrated, Plan::leaving gets its entry.
   [[nodiscard]] Attempt migrate(const Subject& s, const std::string& reason);
-
-  // Keeps the turn of a VM that is giving up its replica for its migration. Otherwise it would make
-  // a new replica while it waits, and give that up too.
-  void hold_turn(const Subject& s) { migrating().emplace(s.vm->host, s.name); }
 
  private:
   std::map<HostId, InstanceName>& migrating();
@@ -52,6 +52,7 @@ class LiveMigration {
 
   Context& ctx_;
   ImageDistribution& images_;
+  Redundancy& redundancy_;
   std::optional<std::map<HostId, InstanceName>> migrating_;  // By source and by destination.
 };
 

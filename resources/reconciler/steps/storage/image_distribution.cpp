@@ -202,11 +202,12 @@ Decision ImageDistribution::spread(const Subject& s) {
   const std::string& image = s.instance.image;
   if (needs_standby_host(s.instance) && may_copy_image(s.instance)) {
     // A failover starts the declared image, which may be newer than that of the replica.
-    const ReplicationRecord& record = ctx_.record(s).replication;
-    const HostView* to = has_replica(record) ? ctx_.index.host(record.replica) : nullptr;
-    if (to && StateIndex::answers(*to) && !to->maintenance && !to->images.contains(image) &&
-        unusable_image(*to, image).empty() && !check_transfer(image, *to)) {
-      return transfer(s, *to, "needed for the failover of " + s.name.value);
+    for (const RecordedReplica& replica : ctx_.record(s).replication.replicas) {
+      const HostView* to = ctx_.index.host(replica.host);
+      if (to && StateIndex::answers(*to) && !to->maintenance && !to->images.contains(image) &&
+          unusable_image(*to, image).empty() && !check_transfer(image, *to)) {
+        return transfer(s, *to, "needed for the failover of " + s.name.value);
+      }
     }
   }
   if (replicated_.contains(image)) return Decision::pass();

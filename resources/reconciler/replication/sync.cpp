@@ -1,0 +1,146 @@
+#include "resources/reconciler/replication/sync.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "resources/common/lookup.hpp"
+#include "resources/scheduler/replica_placement.hpp"
+#include "resources/storage/promotion.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+using SyncState = ReplicaLink::State;
+
+std::string describe_sync(const HostView& host, const Replica* replica, const ReplicaLink* link) {
+  const auto with = [](std::string text, std::uint64_t done, std::uint64_t bytes) {
+    return bytes == 0 ? text : text + ", " + progress(done, bytes);
+  };
+  const std::string comparing = "comparing its disk with the copy on " + host.name;
+  if (link && link->state == SyncState::hashing) return with(comparing, link->done, link->bytes);
+  if (replica && replica->preparing)
+    return with(comparing, replica->hashed, replica->hashing_bytes);
+  const std::string syncing = "syncing its replica on " + host.name;
+  return link && link->state == SyncState::copying ? with(syncing, link->done, link->bytes)
+                                                   : syncing;
+}
+
+std::string why_sent(const HostView& host, SyncMethod method) {
+  if (method == SyncMethod::full) return "the replica is on " + host.name;
+  return "the replica on " + host.name + " needs only the blocks that " +
+         (method == SyncMethod::bitmap ? "have changed" : "differ");
+}
+
+}  // namespace
+
+std::uint64_t replica_bytes(const Subject& s) {
+  const std::uint64_t used = s.vm ? s.vm->primary.layout.used_bytes : 0;
+  return std::max(used + replica_headroom_bytes, declared_disk_bytes(s.instance));
+}
+
+ReusableCopy find_reusable_copy(const Context& ctx, const Subject& s, HostId host) {
+  const ReplicationRecord& record = ctx.record(s).replication;
+  const auto has_bitmap = [&](std::uint64_t base) {
+    return s.vm && s.vm->primary.bitmaps.contains(base);
+  };
+  const FormerCopy* former = find_by(record.former, &FormerCopy::host, host);
+  const auto is_there = [&](const Observed* disk) { return disk->host == host; };
+  if (former && former->is_disk && std::ranges::any_of(s.copies.disks, is_there))
+    return {former->generation, true, has_bitmap(former->generation)};
+  for (const HostedReplica& one : ctx.index.replicas(s.name)) {
+    const Replica& old = *one.replica;
+    if (one.host->id != host || !(old.complete || old.reverts)) continue;
+    // Without a VM this is only a forecast. (rule 25.5)
+    if (s.vm && may_be_last_copy(ctx.cluster, record, old, s.vm->primary.layout.id)) continue;
+    return {old.generation, false, has_bitmap(old.base)};
+  }
+  return {};
+}
+
+ReplicaSync::ReplicaSync(Context& ctx, Reason& pending) : ctx_(ctx), pending_(pending) {
+  for (const Observed& seen : ctx.cluster.observed) {
+    const bool is_busy =
+        seen.primary.has_link(SyncState::copying) || seen.primary.has_link(SyncState::hashing);
+    if (seen.presence == Presence::present && is_busy) ++syncs_[seen.host];
+  }
+}
+
+Decision ReplicaSync::try_step(const Subject& s, HostId on, Replicate step, std::string reason) {
+  const Action* sent = ctx_.index.replicating(s.name, on);
+  std::string why = sent ? ctx_.describe_progress(*sent) : ctx_.obstacle(s.name, on, step).text;
+  if (why.empty()) return ctx_.emit(s.name, on, std::move(step), std::move(reason));
+  pending_ = {ReasonCode::replica_sync, std::move(why)};
+  return Decision::pass();
+}
+
+Decision ReplicaSync::take_turn(const Subject& s, Replicate step, std::string reason) {
+  const HostId primary = s.vm->host;
+  if (syncs_[primary] >= syncs_per_host_max) {
+    pending_.text =
+        "the sync of its replica is queued behind others on " + ctx_.index.host_name(primary);
+    return Decision::pass();
+  }
+  const Decision decision = try_step(s, primary, std::move(step), std::move(reason));
+  if (decision.acts()) ++syncs_[primary];
+  return decision;
+}
+
+Decision ReplicaSync::serve(const Subject& s, const RecordedReplica& recorded) {
+  const Observed& vm = *s.vm;
+  const HostView& primary = *ctx_.index.host(vm.host);
+  const HostView& host = *ctx_.index.host(recorded.host);
+  const bool has_others = ctx_.record(s).replication.state == ReplicationState::in_sync;
+  const ReusableCopy copy = find_reusable_copy(ctx_, s, host.id);
+  Replicate step{Replicate::Step::serve, recorded.generation, s.instance.resource,
+                 vm.spec.image,          vm.primary.layout,   primary.address};
+  step.layout.used_bytes = replica_bytes(s);
+  step.generations = vm.primary.bitmaps;
+  step.method = has_others ? SyncMethod::comparison : SyncMethod::full;
+  step.reuses = copy.generation;
+  step.reuses_disk = copy.is_disk;
+  step.lacks_space =
+      host.capacity.disk_total_bytes != 0 && host.capacity.disk_free_bytes < step.layout.used_bytes;
+  return try_step(s, host.id, std::move(step),
+                  has_others ? "the disk needs another copy"
+                             : "only " + primary.name + " has the current disk");
+}
+
+Decision ReplicaSync::advance(const Subject& s) {
+  const RecordedReplica& recorded = *syncing_replica(ctx_.record(s).replication);
+  const Observed& vm = *s.vm;
+  const HostView& host = *ctx_.index.host(recorded.host);
+  const HostedReplica* found = find_replica(ctx_.index, s.name, recorded);
+  const Replica* replica = found ? found->replica : nullptr;
+  const ReplicaLink* link = vm.primary.link(recorded.generation);
+  pending_ = {ReasonCode::replica_sync, describe_sync(host, replica, link)};
+  // These steps must not meet the start, the stop or the live migration of the VM.
+  const InFlight* command = ctx_.index.in_flight(s.name);
+  if (vm.run != RunState::running || vm.primary.unknown ||
+      (command && loads_host(command->action.work))) {
+    return Decision::pass();
+  }
+  Replicate step{Replicate::Step::attach, recorded.generation};
+  if (replica) step.base = replica->base;
+  if (link && link->state == SyncState::copied)
+    return try_step(s, vm.host, step, "the copy has caught up");
+  if (link && link->state != SyncState::hashed) return Decision::pass();
+  if (!replica) return serve(s, recorded);
+  if (!StateIndex::answers(host) || (replica->port == 0 && !replica->preparing))
+    return Decision::pass();
+  if (replica->method == SyncMethod::comparison && !link) {
+    step.step = Replicate::Step::hash;
+    return take_turn(s, step, "it is compared with the copy on " + host.name);
+  }
+  if (replica->preparing) return Decision::pass();
+  step.step = Replicate::Step::copy;
+  step.address = host.address;
+  step.port = replica->port;
+  step.key = replica->key;
+  step.with_image = is_same_image(*ctx_.index.host(vm.host), host, vm.spec.image) != true;
+  step.method = replica->method;
+  std::string reason = why_sent(host, step.method);
+  return step.method == SyncMethod::full ? take_turn(s, std::move(step), std::move(reason))
+                                         : try_step(s, vm.host, std::move(step), std::move(reason));
+}
+
+}  // namespace cierzo::reconciler
