@@ -44,14 +44,15 @@ def test_an_outage_counts_from_the_fault_and_until_now():
     assert judge.longest_outage([], since=10, now=15) == 5
 
 
-def test_only_the_loss_of_the_only_copy_during_a_resync_excuses_a_wait():
+def test_only_the_loss_of_the_only_copy_during_a_short_resync_excuses_a_wait():
     syncing, in_sync = ({"replication": {"state": state}} for state in ("syncing", "in_sync"))
     waits = {"reason_code": "disk_unavailable", "reason": "its disk is on node2, which is lost"}
-    assert judge.may_wait_for_host(True, [in_sync, syncing], waits, "node2")
-    assert not judge.may_wait_for_host(False, [syncing], waits, "node2")
-    assert not judge.may_wait_for_host(True, [in_sync, in_sync], waits, "node2")
-    assert not judge.may_wait_for_host(True, [syncing], waits, "node3")
-    assert not judge.may_wait_for_host(True, [syncing], {**waits, "reason_code": "backoff"}, "node2")
+    assert judge.may_wait_for_host(10, 1, [in_sync, syncing], waits, "node2")
+    assert not judge.may_wait_for_host(0, 0, [syncing], waits, "node2")
+    assert not judge.may_wait_for_host(10, 11, [syncing], waits, "node2")
+    assert not judge.may_wait_for_host(10, 1, [in_sync, in_sync], waits, "node2")
+    assert not judge.may_wait_for_host(10, 1, [syncing], waits, "node3")
+    assert not judge.may_wait_for_host(10, 1, [syncing], {**waits, "reason_code": "backoff"}, "node2")
 
 
 def test_a_restore_excuses_only_the_writes_from_its_backup_to_its_first_boot(monkeypatch):

@@ -2,12 +2,13 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import urllib.request
 
 from . import enclosure, samples
-from .cluster import BUILD, CommandFailed
+from .cluster import BUILD, REPOSITORY, CommandFailed
 from .replication import Instance
 from .waiting import wait_until
 
@@ -70,6 +71,26 @@ def restic(url, *words):
     """The command line and the environment of plain restic, as arguments for subprocess."""
     return {"args": ["restic", "--no-cache", "-r", str(url), *[str(word) for word in words]],
             "env": {**os.environ, "RESTIC_PASSWORD": PASSWORD}}
+
+
+def create(cluster, resource, *options):
+    """Makes a backup. Returns its job, and in it as `notes` the output, which says how it was made."""
+    row = backup(cluster, "create", resource, *options)["job"]
+    return {**row, "notes": "\n".join(row["output"])}
+
+
+def restore_without_cierzo(cluster, url, backup_id, name):
+    """Runs the commands of the manual, and returns the path of the raw disk."""
+    guide = (REPOSITORY / "docs" / "guides" / "backups.md").read_text("utf-8")
+    script = re.search(r"### Without Cierzo.*?```sh\n(.*?)```", guide, re.DOTALL)[1]
+    for example, value in (("/mnt/nas/backups", str(url)), ("3fa9c1d2", backup_id),
+                           ("myweb-database-1", name)):
+        script = script.replace(example, value)
+    directory = cluster.directory / f"{backup_id}.{name}"
+    directory.mkdir()
+    subprocess.run(["sh", "-ec", script], cwd=directory, check=True,
+                   env={**restic(url)["env"], "RESTIC_CACHE_DIR": str(directory / "cache")})
+    return directory / "disk.raw"
 
 
 def leftovers(cluster):

@@ -4,6 +4,9 @@
 //     write FILE N   writes record N, and answers N once fdatasync has returned
 //     list FILE 0    answers the numbers of all records in the file
 //     time FILE N    writes and flushes one 4 KiB block N times, and answers the microseconds
+//     fill DISK N    writes N MiB of data, beginning 1 GiB into a disk, and flushes them
+//     change DISK N  rewrites 1 % of those N MiB in scattered pieces of 64 KiB, and flushes them
+//     churn DISK N   makes 16 writes of random sizes within those N MiB, and flushes nothing
 //     panic - 0      answers an empty line, and then makes the kernel panic without a reboot
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -29,6 +32,23 @@ static int store(int file, long size, long offset) {
   return pwrite(file, buffer, size, offset) == size && fdatasync(file) == 0;
 }
 
+// Each call writes other data. Most of it stays the same, because an emulated CPU is slow.
+static int scribble(int file, long size, long offset) {
+  for (long at = 0; at < size; at += page) buffer[at / sizeof(long)] = random() ^ microseconds();
+  return pwrite(file, buffer, size, (1L << 30) + offset) == size;
+}
+
+static int write_data(const char* command, int file, long mib) {
+  const long piece = sizeof buffer, pieces = (mib << 20) / piece;
+  const int fills = strcmp(command, "fill") == 0, churns = strcmp(command, "churn") == 0;
+  srandom(microseconds());
+  for (long i = 0; i < (fills ? pieces : churns ? 16 : pieces / 100); ++i) {
+    const long offset = (fills ? i : random() % pieces) * piece + (churns ? random() % 16 * page : 0);
+    if (!scribble(file, churns ? (1 + random() % 16) * page : piece, offset)) return 0;
+  }
+  return churns || fdatasync(file) == 0;
+}
+
 static int answer(FILE* out, const char* command, int file, long number) {
   if (strcmp(command, "write") == 0) {
     buffer[0] = number;
@@ -40,6 +60,8 @@ static int answer(FILE* out, const char* command, int file, long number) {
         if (at > 0 && buffer[offset / sizeof(long)] == at) fprintf(out, "%ld ", at);
       }
     }
+  } else if (strcmp(command, "time") != 0) {
+    if (!write_data(command, file, number)) return 0;
   } else {
     const long began = microseconds();
     while (number-- > 0) {

@@ -2,11 +2,15 @@
 
 import contextlib
 import dataclasses
+import json
 import os
 import pathlib
 import tempfile
+import threading
+import time
 
 from . import samples
+from .network import port, run
 from .vms import arguments, qemu_pids_on
 
 SYNC_SECONDS = 120
@@ -64,6 +68,52 @@ class Instance:
                     found[pid] = pathlib.Path(words[words.index("--pidfile") + 1]).parent
         return {pid: directory for pid, directory in found.items() if directory.stem == self.name}
 
+    def disk_file(self, host=None):
+        """The root disk on the primary, or on that host."""
+        return (host or self.primary()).directory / "cierzo/state/disks" / f"{self.name}.qcow2"
+
+    def files_on(self, host):
+        """The qcow2 files of the disk, or of its replica, on a host."""
+        disks = host.directory / "cierzo/state/disks"
+        return [path for path in disks.rglob("*.qcow2")
+                if self.name in str(path.relative_to(disks))]
+
+    def damage(self, host, mark, replacement):
+        """Overwrites the bytes `mark` in a host's copy behind QEMU's back."""
+        path, = [path for path in self.files_on(host) if mark in path.read_bytes()]
+        with open(path, "r+b") as file:
+            file.seek(file.read().index(mark))
+            file.write(replacement)
+
+    def compare_copies(self):
+        """Waits until the disk is in sync, and compares each replica with it bit for bit.
+
+        Returns the number of copies. Nothing may write to the disk meanwhile.
+        """
+        self.wait_until_in_sync()
+        self.shell("sync")
+        replicas = [directory for name in self.disk()["in_sync"]
+                    for directory in self.servers(self.cluster.host(name)).values()]
+        self.primary().virsh("domfsfreeze", self.name)
+        try:
+            for directory in replicas:
+                run("qemu-img", "compare", "-U", str(self.disk_file()), str(directory / "disk.qcow2"))
+        finally:
+            self.primary().virsh("domfsthaw", self.name)
+        return 1 + len(replicas)
+
+    def wait_until_flushed(self):
+        """Waits until the replica's bitmap no longer marks the data that was written so far."""
+        name = f"cz-{self.wait_until_in_sync().directory.suffix[1:]}"
+
+        def dirty_bytes():
+            reply = self.primary().virsh("qemu-monitor-command", self.name, json.dumps(
+                {"execute": "query-named-block-nodes", "arguments": {"flat": True}}))
+            return sum(bitmap["count"] for node in json.loads(reply)["return"]
+                       for bitmap in node.get("dirty-bitmaps", [])
+                       if bitmap.get("name") == name)
+        self.cluster.wait_until(lambda: dirty_bytes() < 4 << 20, SYNC_SECONDS, "the bitmap is shrunk")
+
     def wait_for_disk(self, state):
         """Waits until `agentctl status` reports this state of the disk."""
         self.cluster.wait_until(lambda: self.disk()["state"] == state, SYNC_SECONDS,
@@ -73,7 +123,8 @@ class Instance:
         """Waits until the VM runs with a replica in sync, and returns the `Replica`."""
         def in_sync():
             row = self.row()
-            if row["state"] != "running" or row.get("replication", {}).get("state") != "in_sync":
+            disk = row.get("replication", {})
+            if row["state"] != "running" or disk.get("state") != "in_sync" or disk.get("syncing_to"):
                 return None
             # The status is out of date until the leader has noticed a fault.
             host = self.cluster.host(row["replication"]["replica"])
@@ -91,6 +142,64 @@ class Replica:
     host: object
     server: int
     directory: pathlib.Path
+
+
+class Traffic:
+    """Counts the bytes that the hosts send while it is used as a context manager."""
+
+    def __init__(self, cluster):
+        self._ports = {port(host.number) for host in cluster.hosts}
+        self._last, self._done = self._read(), threading.Event()
+        self._thread = threading.Thread(target=self._follow, daemon=True)
+        self.bytes = 0
+
+    def _read(self):
+        lines = pathlib.Path("/proc/net/dev").read_text(encoding="ascii").splitlines()[2:]
+        counters = {name.strip(): int(rest.split()[0]) for name, rest in
+                    (line.split(":") for line in lines)}
+        return {name: count for name, count in counters.items() if name in self._ports}
+
+    def _follow(self):
+        # A host gets a new port when it boots, so the counters are read all the time.
+        for is_last in iter(lambda: self._done.wait(0.05), None):
+            before, self._last = self._last, self._read()
+            self.bytes += sum(count - before.get(name, 0) if count >= before.get(name, 0) else count
+                              for name, count in self._last.items())
+            if is_last:
+                return
+
+    def __enter__(self):
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self._done.set()
+        self._thread.join()
+
+
+class SingleCopyTime:
+    """Measures how long the status shows one current copy, while it is used as a context manager."""
+
+    def __init__(self, instance):
+        self._instance, self._done = instance, threading.Event()
+        self._thread = threading.Thread(target=self._follow, daemon=True)
+        self.seconds = 0.0
+
+    def _follow(self):
+        last = time.monotonic()
+        while not self._done.wait(0.05):
+            copies = self._instance.disk().get("current_copies", 1)
+            last, before = time.monotonic(), last
+            self.seconds += last - before if copies < 2 else 0
+
+    def __enter__(self):
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_):
+        assert self._thread.is_alive(), "the status could not be read"
+        self._done.set()
+        self._thread.join()
 
 
 @contextlib.contextmanager

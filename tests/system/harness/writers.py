@@ -4,6 +4,7 @@ They run outside all hosts, so no fault of a host can make them forget an acknow
 """
 
 import contextlib
+import itertools
 import json
 import pathlib
 import shutil
@@ -16,7 +17,7 @@ from .cluster import IMAGES
 from .network import run
 
 RECORDER_IMAGE, RECORDER_PORT = "recorder.qcow2", 7000
-RECORDS = "/data/records"
+RECORDS, RAW_DISK = "/data/records", "/dev/vda"
 CONNECT_SECONDS = 0.25  # Short, so that a restarted VM is found without TCP's backoff.
 REPLY_SECONDS = 2  # A host without power never closes the connection.
 
@@ -37,6 +38,7 @@ class Writer(threading.Thread):
         self.acknowledged = {}
         self._cluster = cluster
         self._done = threading.Event()
+        self._numbers = itertools.count(1)
 
     def __enter__(self):
         self.start()
@@ -47,11 +49,10 @@ class Writer(threading.Thread):
         self.join()
 
     def run(self):
-        number = 0
         while not self._done.wait(self.pause):
             with contextlib.suppress(*self.ERRORS), self.connect() as connection:
                 while not self._done.is_set():
-                    number += 1
+                    number = next(self._numbers)
                     self.write(connection, number)
                     self.acknowledged[number] = time.monotonic()
                     time.sleep(self.pause)
@@ -101,8 +102,13 @@ class RecorderConnection:
 class RecordWriter(Writer):
     """Writes to a file in a guest that has booted RECORDER_IMAGE."""
 
+    # A record of an earlier writer would hide the loss of one with the same number.
+    _numbers_of_files = {}
+
     def __init__(self, cluster, address, file=RECORDS):
         super().__init__(cluster)
+        self._numbers = self._numbers_of_files.setdefault((cluster.directory, address, file),
+                                                          self._numbers)
         self._address, self._file = address, file
 
     def connect(self):
@@ -116,10 +122,27 @@ class RecordWriter(Writer):
             return set(connection.ask("list", self._file))
 
 
-def recorder_images():
+class RandomWriter(Writer):
+    """Writes at random, and without a flush, into the `mib` of raw data of a recorder's disk."""
+
+    pause = 0.02
+
+    def __init__(self, cluster, address, mib):
+        super().__init__(cluster)
+        self._address, self._mib = address, mib
+
+    def connect(self):
+        return RecorderConnection(self._address, CONNECT_SECONDS, REPLY_SECONDS)
+
+    def write(self, connection, number):
+        connection.ask("churn", RAW_DISK, self._mib)
+
+
+def recorder_images(size=None):
     """Creates an image directory for a cluster, with a mini image that runs recorder.c.
 
-    Only an image in that directory allows a live migration.
+    Only an image in that directory allows a live migration. With a `size` such as "4G", the disk
+    has room for the recorder's raw data behind its file system.
     """
     images = enclosure.scratch() / "recorder-images"
     (images / "boot").mkdir(parents=True)
@@ -130,6 +153,8 @@ def recorder_images():
         str(pathlib.Path(__file__).with_name("recorder.c")))
     image.add_to_mini(images, images / RECORDER_IMAGE, {"/sbin/recorder": program},
                       "::respawn:/sbin/recorder\n")
+    if size:
+        run("qemu-img", "resize", str(images / RECORDER_IMAGE), size)
     sidecar = images / f"{RECORDER_IMAGE}.yaml"
     sidecar.write_text(sidecar.read_text("utf-8").replace(f"{images}/", ""), "utf-8")
     return images

@@ -10,6 +10,7 @@ import shutil
 import pytest
 
 from harness import samples
+from harness.network import run
 from harness.replication import Instance
 from harness.vms import retained_files
 
@@ -73,12 +74,15 @@ def test_a_disk_from_earlier_in_the_same_run_is_left_for_its_replica(cluster, db
     assert (db.shell(CHECKSUM), db.primary()) == (checksum, replica.host)
 
 
-@pytest.mark.parametrize("harm", [lambda _: None, truncate], ids=["intact", "truncated"])
-def test_a_good_disk_is_used_and_its_last_replica_is_retained(cluster, db, harm):
+@pytest.mark.parametrize("harmed", ["disk", "replica"])
+def test_a_good_disk_is_used_and_a_replica_that_is_overwritten_is_retained(cluster, db, harmed):
     replica, checksum, primary = db.wait_until_in_sync(), write(db), db.primary()
     inode = (replica.directory / "disk.qcow2").stat().st_ino
     agentctl(cluster, "stop", "db")
-    harm(replica.directory / "disk.qcow2")
+    if harmed == "replica":
+        truncate(replica.directory / "disk.qcow2")
+    else:  # No check can tell whether this change has damaged the guest's data.
+        run("qemu-io", "-c", "write 63M 4k", str(disk_file(primary, db)))
     agentctl(cluster, "start", "db")
     db.wait_until_in_sync()
     assert (db.shell(CHECKSUM), db.primary()) == (checksum, primary)

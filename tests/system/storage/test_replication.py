@@ -116,7 +116,7 @@ def test_the_replica_takes_over_with_every_acknowledged_write(cluster, safe):
     cluster.wait_until(lambda: samples.retained_disks(cluster, NAME), 30, "the old disk is retained")
 
 
-def test_a_drain_migrates_the_vm_and_rebuilds_the_replica(cluster, safe):
+def test_a_drain_migrates_the_vm_and_moves_the_replica(cluster, safe):
     primary = safe.primary()
     boot = "cat /proc/sys/kernel/random/boot_id"
     before = samples.ManagedVm(primary, NAME).shell(boot)

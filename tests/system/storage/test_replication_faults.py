@@ -173,7 +173,7 @@ def test_the_traffic_is_encrypted(cluster, safe, replica):
 
 
 def test_the_server_refuses_a_client_without_the_key(cluster, safe, replica, tmp_path):
-    # The server takes only one client. While the agent is stopped, nothing replaces the killed VM.
+    # While the agent is stopped, nothing replaces the killed VM.
     primary, process = safe.primary(), safe.pid()
     cluster.make_leader(cluster.host(3))
     primary.stop("agentd")
@@ -329,8 +329,9 @@ def test_an_outdated_replica_is_promoted_only_with_force(cluster, safe, writer, 
 
 def test_a_sync_keeps_to_the_rate_limit_and_shows_its_progress(cluster, safe, replica):
     ballast_mib, burst_mib = 40, 16  # QEMU sends one buffer before it starts to wait.
+    replica.host.power_cut()
     safe.write_ballast(ballast_mib)
-    os.kill(replica.server, signal.SIGKILL)
+    cluster.boot(replica.host)
     safe.wait_for_disk("syncing")
     since, progress = time.monotonic(), set()
 

@@ -3,6 +3,8 @@
 import bisect
 
 OUTAGE_MAX = 90  # Seconds, as docs/safety.md guarantees.
+# The longest time for which a restart or a role swap may leave a disk with one current copy.
+WINDOW_MAX = 10
 
 
 def longest_outage(times, since, now):
@@ -16,12 +18,12 @@ def has_one_copy(row):
     return (row.get("replication") or {}).get("state") in ("syncing", "degraded")
 
 
-def may_wait_for_host(resyncs, rows_at_fault, row, victim):
+def may_wait_for_host(allowed, single_for, rows_at_fault, row, victim):
     """True in the guarantee's only exception: the host `victim` took the only current copy along.
 
-    The operation must be one that `resyncs` the disk, and must have done so when the fault hit,
-    which one of `rows_at_fault` shows. The instance's present `row` must say that it waits for its
-    disk on that host.
+    The disk must have had one copy when the fault hit, which one of `rows_at_fault` shows. That
+    must have lasted for `single_for` seconds by then, and the operation is `allowed` more. The
+    instance's present `row` must say that it waits for its disk on that host.
     """
-    return (resyncs and any(has_one_copy(earlier) for earlier in rows_at_fault)
+    return (single_for < allowed and any(has_one_copy(earlier) for earlier in rows_at_fault)
             and row["reason_code"] == "disk_unavailable" and victim in row["reason"])

@@ -7,12 +7,14 @@ command fail. That is no finding, because only the clients judge.
 
 import dataclasses
 import json
+import math
 import subprocess
 import time
 
 from harness.cluster import NO_LEADER, CommandFailed
 from harness.waiting import wait_until
 
+from .judge import WINDOW_MAX
 from .workload import ADDRESSES, REPLICATED, SHARED, STATELESS, Backup
 
 WAIT_SECONDS = 30  # The administrator waits this long for the effect of a command.
@@ -155,12 +157,14 @@ class Operation:
     """A row of the matrix.
 
     `seconds` maps each service that the operation applies to to its usual duration without a fault.
-    `resyncs` has the services on which it leaves the replicated disk with one copy for a while.
+    `window` is the time for which it may leave the replicated disk with one copy, if it acts on one
+    of the services in `resyncs`.
     """
 
     steps: object
     seconds: dict
     resyncs: tuple = (REPLICATED,)
+    window: float = WINDOW_MAX
 
 
 # libvirt refuses to migrate the shared disk's VM, because the harness has no network file system.
@@ -172,7 +176,7 @@ OPERATIONS = {
     "update": Operation(update, {REPLICATED: 7, SHARED: 6, STATELESS: 20}),
     "stop_start": Operation(stop_start, {REPLICATED: 7, SHARED: 6, STATELESS: 7}),
     "scale": Operation(scale, {REPLICATED: 7, STATELESS: 6}),
-    "resync": Operation(resync, {REPLICATED: 1}),
+    "resync": Operation(resync, {REPLICATED: 1}, ()),
     "backup": Operation(backup, {REPLICATED: 2.5, SHARED: 2.5, STATELESS: 3}, ()),
-    "restore": Operation(restore, {REPLICATED: 11, SHARED: 10, STATELESS: 12}),
+    "restore": Operation(restore, {REPLICATED: 11, SHARED: 10, STATELESS: 12}, window=math.inf),
 }

@@ -50,6 +50,7 @@ class Scene:
         self._result, self._round, self._outage_max = result, result.round, outage_max
         self._since = {}  # VM -> the time from which its outages count
         self._rows_at_fault = []
+        self._single_for = 0.0
 
     def _name_hosts(self):
         row = self.workload.rows(self.cluster.leader())[f"{self.service}-vm-1"]
@@ -69,7 +70,7 @@ class Scene:
         next(steps)
         self.wait_until_settled()
         operation = executor.submit(self._operate, steps)
-        time.sleep(self._round.delay)
+        self._wait_for_the_fault()
         bring_back = self._inject(operation)
         self._wait_until_served(operation, victim_is_away=bool(bring_back))
         if bring_back:
@@ -94,6 +95,15 @@ class Scene:
         return wait_until(lambda: self.workload.rows(self.admin.host)[REPLICATED_VM], 30,
                           "a leader answers", poll=0.02)
 
+    def _wait_for_the_fault(self):
+        """Waits for the round's delay, and measures how long the disk has then had one copy."""
+        redundant_at = began = time.monotonic()
+        while (left := began + self._round.delay - time.monotonic()) > 0:
+            time.sleep(min(left, 0.5))
+            if left > 0.5 and not judge.has_one_copy(self._replicated_row()):
+                redundant_at = time.monotonic()
+        self._single_for = time.monotonic() - redundant_at
+
     def _inject(self, operation):
         fault = FAULTS[self._round.fault]
         self._rows_at_fault.append(self._replicated_row())
@@ -108,9 +118,10 @@ class Scene:
         return bring_back
 
     def _may_wait_for_host(self):
-        resyncs = self.service in OPERATIONS[self._round.operation].resyncs
-        return judge.may_wait_for_host(resyncs, self._rows_at_fault, self._replicated_row(),
-                                       self.victim.name)
+        operation = OPERATIONS[self._round.operation]
+        allowed = operation.window if self.service in operation.resyncs else 0
+        return judge.may_wait_for_host(allowed, self._single_for, self._rows_at_fault,
+                                       self._replicated_row(), self.victim.name)
 
     def _supervise(self):
         """Stands in for systemd, updates the outages, and ends the round if one is too long."""
