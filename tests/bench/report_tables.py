@@ -140,9 +140,26 @@ def storage(result):
                   for key, what, name, digits in rows])
 
 
+def resync(result):
+    """Formats the cost of resyncs and snapshots."""
+    rows = [("restart_share", "bytes sent for a stop and a start", "times", 3),
+            ("drain_share", "bytes sent for a drain with two hosts", "times", 3),
+            ("third_host_share", "bytes sent for a drain whose third host has no copy", "times", 3),
+            ("replica_return_share", "bytes sent when the replica's host returns", "times", 3),
+            ("crash_share", "bytes sent after a power cut of the VM's host", "times", 3),
+            ("single_copy_share", "time with one current copy in a drain", "times", 3),
+            ("snapshot_stall_s", "longest write stall during a snapshot", "s", 2)]
+    return table(["", "measured"],
+                 [[what, unit(result[key], name, digits)] for key, what, name, digits in rows])
+
+
 def backup(result):
     """Formats the cost of backups."""
     rows = [("time_ratio", "first backup of the running VM, over plain restic", "times", 2),
+            ("sparse_ratio", "first backup of a 200 GiB disk, over a small one with the same data",
+             "times", 2),
+            ("second_backup_time_share", "time of a backup after 1 % has changed, over the first",
+             "times", 2),
             ("frozen_s", "longest write stall in the guest", "s", 2),
             ("second_backup_share", "data added after 1 % has changed, over the first backup",
              "times", 3),
