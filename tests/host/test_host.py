@@ -258,6 +258,7 @@ def test_a_reboot_shuts_the_vm_down_before_the_units_that_it_needs(host):
 
 def test_a_vm_that_apparmor_confines_writes_to_ceph(host):
     """Follows docs/guides/ceph.md. Ceph runs outside the emulated host."""
+    host.type("agentctl confirm-lost --yes node2")  # Its units do not outlast the reboot.
     host.type("agentctl delete safe --yes")
     run("ip", "address", "add", "10.99.0.1/32", "dev", "lo")
     with Ceph("10.99.0.1") as ceph:

@@ -130,6 +130,8 @@ ClusterOptions options_of(const test::Command& command) {
   options.migrates = command.option("migrates") == "yes";
   options.replicates = command.option("replicates") == "yes";
   options.hypervisor.replica_sync = parse_duration(command.option("sync", "2s"));
+  if (const std::string time = command.option("catch-up"); !time.empty())
+    options.hypervisor.catch_up = parse_duration(time);
   options.hypervisor.memory_total_kib = number(command, "memory", "16") * 1024ULL * 1024;
   return options;
 }

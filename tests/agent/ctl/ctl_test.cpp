@@ -206,7 +206,7 @@ TEST(ProgressTest, ASyncIsShownInQuartersAndAMissingReplicaEndsTheWait) {
   api::StatusView view = cluster("converging", "running", "running", "");
   api::ReplicationRow& disk =
       *view.mutable_resources(0)->mutable_instances(0)->mutable_replication();
-  merge(disk, "state: syncing primary: 'node1' replica: 'node2'");
+  merge(disk, "state: syncing primary: 'node1' replica: 'node2' syncing_to: 'node2'");
   EXPECT_EQ(progress.update(view, {}).back(), "mine-one-1: disk is syncing from node1 to node2");
   merge(disk, "bytes: 1000 done_bytes: 100");
   EXPECT_EQ(progress.update(view, {}), Lines{});

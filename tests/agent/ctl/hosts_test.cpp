@@ -139,7 +139,7 @@ TEST_F(Ctl, DrainWaitsForASyncAndNamesTheDisksWithoutRedundancy) {
          {syncing, syncing, syncing, syncing, {200, api::to_json(draining({alone}))}});
   EXPECT_EQ(run({"drain", "node2"}), exit_done) << err_;
   EXPECT_EQ(out_,
-            "   0 s  db-1 is not in sync yet: 40 %\n   0 s  db-1 is in sync\n"
+            "   0 s  db-1 is waiting for its replica: 40 %\n   0 s  db-1 is in sync\n"
             "node2 runs no VMs and can be shut down\n"
             "  db-2 is left without a replica and cannot fail over: node2 is drained\n");
   script("POST /v1/hosts/drain", {syncing});

@@ -33,7 +33,7 @@
     </disk>
     <disk type="file" device="disk">
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2" />
-      <driver name="qemu" type="qcow2" cache="none" />
+      <driver name="qemu" type="qcow2" cache="none" discard="unmap" />
       <target dev="vda" bus="virtio" />
       <backingStore />
     </disk>

@@ -28,7 +28,7 @@
     </disk>
     <disk type="file" device="disk">
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2" />
-      <driver name="qemu" type="qcow2" cache="none" io="native" />
+      <driver name="qemu" type="qcow2" cache="none" io="native" discard="unmap" />
       <target dev="hda" bus="ide" />
       <address type="drive" controller="0" bus="0" target="0" unit="0" />
       <backingStore />

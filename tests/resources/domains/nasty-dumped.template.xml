@@ -31,7 +31,7 @@
     </disk>
     <disk type="file" device="disk">
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2&lt;&amp;&quot;'>]]>" />
-      <driver name="qemu" type="qcow2&lt;&amp;&quot;'>]]>" cache="none" />
+      <driver name="qemu" type="qcow2&lt;&amp;&quot;'>]]>" cache="none" discard="unmap" />
       <target dev="vda" bus="virtio" />
       <backingStore />
     </disk>

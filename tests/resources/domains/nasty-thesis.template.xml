@@ -22,7 +22,7 @@
   <devices>
     <disk type="file" device="disk">
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2&lt;&amp;&quot;'>]]>" />
-      <driver name="qemu" type="qcow2&lt;&amp;&quot;'>]]>" />
+      <driver name="qemu" type="qcow2&lt;&amp;&quot;'>]]>" discard="unmap" />
       <target dev="vda" bus="virtio" />
       <backingStore />
     </disk>

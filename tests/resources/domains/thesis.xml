@@ -20,7 +20,7 @@
   <devices>
     <disk type="file" device="disk">
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2" />
-      <driver name="qemu" type="qcow2" />
+      <driver name="qemu" type="qcow2" discard="unmap" />
       <target dev="vda" bus="virtio" />
       <backingStore />
     </disk>

@@ -65,7 +65,7 @@
     </disk>
     <disk type="file" device="disk">
       <source file="/var/lib/cierzo/disks/myweb-server-1.qcow2" />
-      <driver name="qemu" type="qcow2" cache="writeback" iothread="1" />
+      <driver name="qemu" type="qcow2" cache="writeback" iothread="1" discard="unmap" />
       <target dev="vdb" bus="virtio" />
       <boot order="1" />
       <serial>ROOT0001</serial>

@@ -6,6 +6,7 @@
 
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
+#include "resources/providers/replication.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "resources/storage/records.hpp"
 
@@ -340,7 +341,7 @@ void FakeCluster::stop(const InstanceName& name, const StopVm& work, HostId on) 
   copy->presence = Presence::absent;
   copy->guest_answers = false;
   copy->checks_digest.clear();
-  copy->link = {};
+  copy->primary = {};
   if (work.remove_disk) copies_.erase({name.value, on.value});
 }
 
@@ -456,7 +457,7 @@ void FakeCluster::migrate(Observed& copy, const MigrateVm& work) {
   copy.presence = Presence::absent;
   copy.guest_answers = false;
   copy.since = now;
-  copy.leave = {Leave::State::left, work.to, copy.incarnation, 0, 0, {}};
+  copy.leave = {Leave::State::left, work.to, copy.incarnation, 0, 0, {}, work.replica};
 }
 
 void FakeCluster::replicate(const InstanceName& name, const Replicate& work, HostView& host) {
@@ -465,27 +466,45 @@ void FakeCluster::replicate(const InstanceName& name, const Replicate& work, Hos
   const auto replica = std::ranges::find_if(host.replicas, [&](const Replica& one) {
     return one.instance == name && one.generation == work.generation;
   });
-  const bool on_primary = work.step == Replicate::Step::copy ||
-                          work.step == Replicate::Step::attach ||
-                          work.step == Replicate::Step::detach;
+  const bool on_primary = work.step <= Replicate::Step::detach;
   const bool has_replica = replica != host.replicas.end();
   ASSERT_TRUE(on_primary ? vm != nullptr : has_replica != (work.step == Replicate::Step::serve));
   switch (work.step) {
+    case Replicate::Step::hash:
+      vm->primary.links.push_back({Link::hashed, work.generation});
+      return;
     case Replicate::Step::copy:
-      vm->link = {copies_take_time ? Link::copying : Link::copied, work.generation};
+      if (!vm->primary.link(work.generation)) vm->primary.links.emplace_back();
+      vm->primary.links.back() = {copies_take_time ? Link::copying : Link::copied, work.generation};
       return;
     case Replicate::Step::attach:
-      vm->link.state = Link::attached;
+      vm->primary.links.back().state = Link::attached;
+      vm->primary.bitmaps.insert(work.generation);
       return;
-    case Replicate::Step::detach:
-      EXPECT_LT(vm->link.generation, work.generation);  // rule 25.2
-      vm->link = {};
+    case Replicate::Step::detach: {
+      const auto leaves = [&](const ReplicaLink& link) {
+        return is_detached_by(work, link.generation);
+      };
+      EXPECT_GT(std::erase_if(vm->primary.links, leaves), 0U);  // rule 25.2
+      vm->primary.own_disk_fails = false;
       return;
-    case Replicate::Step::serve:
-      host.replicas.push_back({name, work.resource, work.generation, {}, false, 0, 7700, "key"});
+    }
+    case Replicate::Step::serve: {
+      Replica made{name, work.resource, work.generation, {}, false, 0, 7700, "key"};
+      made.method = work.reuses == 0 ? work.method : SyncMethod::comparison;
+      if (work.generations.contains(work.reuses)) {
+        made.method = SyncMethod::bitmap;
+        std::erase_if(host.replicas, [&](const Replica& one) {
+          return one.instance == name && one.generation == work.reuses;
+        });
+      }
+      host.replicas.push_back(std::move(made));
       return;
+    }
+    case Replicate::Step::revert:
     case Replicate::Step::confirm:
       replica->complete = true;
+      replica->base = work.generation;
       return;
     case Replicate::Step::inspect:
       replica->samples[""] = {};

@@ -536,9 +536,9 @@ class Scenario {
         copy.run = runs.at(value);
       } else if (name == "link") {
         using Link = ReplicaLink::State;
-        copy.link.state = value == "copied" ? Link::copied : Link::failed;
-        copy.link.own_disk_fails = value == "own-disk";
-        if (value != "copied") copy.link.error = "a write failed";
+        copy.primary.links.back().state = value == "copied" ? Link::copied : Link::failed;
+        copy.primary.own_disk_fails = value == "own-disk";
+        if (value != "copied") copy.primary.links.back().error = "a write failed";
       } else if (name == "silent") {
         copy.reachability = {value, "it does not answer at " + value, true};
         if (value == "no") copy.reachability = {};
@@ -555,7 +555,7 @@ class Scenario {
       } else if (name == "suspect") {
         copy.reachability = {value, "", true};
       } else if (name == "used") {
-        copy.link.layout.used_bytes = std::stoull(value) << 30;
+        copy.primary.layout.used_bytes = std::stoull(value) << 30;
       } else if (name == "guard") {
         copy.paused_under = std::stoull(value);
       } else if (name == "gone") {

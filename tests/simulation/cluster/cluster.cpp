@@ -414,10 +414,12 @@ void draw_replication(Random& random, RandomRun& random_run) {
     if (resource.shared) continue;
     const bool all = resource.instances <= 8 && random.chance(0.25);
     resource.replicated = all ? Replicated::all : Replicated::one;
+    resource.three_copies = random_run.cluster.hosts >= 5 && !all && random.chance(0.5);
     names.merge(replicated_instances_of(resource));
     for (Change& change : random_run.changes) {
       if (change.resource.number != resource.number) continue;
       change.resource.replicated = resource.replicated;
+      change.resource.three_copies = resource.three_copies;
       if (change.what == Change::What::note && random.chance(0.2)) {
         change.what = Change::What::restore;
       }

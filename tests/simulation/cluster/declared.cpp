@@ -32,6 +32,7 @@ std::string manifest(const Declared& declared, bool running) {
     if (declared.replicated == Declared::Replicated::all ||
         (declared.replicated == Declared::Replicated::one && is_last_single)) {
       end_of_role = std::string(", stateful: true, disk: replicated") +
+                    (declared.three_copies ? ", copies: 3" : "") +
                     (is_last_single ? ", volumes: {logs: {size: 1G, mount: /var/log}}}\n" : "}\n");
     }
     if (!declared.shared) return ", image: mini.qcow2" + end_of_role;

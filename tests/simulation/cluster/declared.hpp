@@ -15,6 +15,7 @@ struct Declared {
   // The roles with `disk: replicated`: the last single one, which then has a volume, or all.
   enum class Replicated { none, one, all };
   Replicated replicated = Replicated::none;
+  bool three_copies = false;
 };
 
 [[nodiscard]] std::string name_of(const Declared& declared);  // "r3"

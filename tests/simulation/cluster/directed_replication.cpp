@@ -18,8 +18,8 @@ const InstanceName vault{"vault-data-1"};
 // Three hosts and one VM, whose disk is in sync. Node 1 leads, and has neither copy at first.
 struct ReplicatedVault {
   explicit ReplicatedVault(const RulesOff& off, const std::string& pool = "node2, node3, node1",
-                           const std::string& fields = {})
-      : cluster(options(off)) {
+                           const std::string& fields = {}, std::uint32_t hosts = 3)
+      : cluster(options(off, hosts)) {
     await([this] { return cluster.leader().has_value(); }, "a leader");
     (void)cluster.apply(HostId{1}, "generic:\n  vault:\n    ensure: running\n    pool: [" + pool +
                                        "]\n    data: {ip: 10.7.0.10, image: mini.qcow2, "
@@ -30,10 +30,12 @@ struct ReplicatedVault {
     replica = record().replication.replica;
   }
 
-  static ClusterOptions options(const RulesOff& off) {
+  static ClusterOptions options(const RulesOff& off, std::uint32_t hosts) {
     ClusterOptions made;
+    made.hosts = made.voters = hosts;
     made.skewed_clocks = false;
     made.mutations = off.agent;
+    made.hypervisor.catch_up = made.hypervisor.replica_sync;
     made.replicates = made.migrates = true;
     made.checks_replicas = false;  // Each schedule goes on until a VM really misses a write.
     return made;
@@ -54,6 +56,14 @@ struct ReplicatedVault {
   void await_write() {
     const std::size_t before = cluster.data().writes(vault);
     await([&] { return cluster.data().writes(vault) > before; }, "a write");
+  }
+  void drain(HostId host) {
+    const auto request = test::make<api::DrainRequest>(node_name(host), false, false, false);
+    (void)cluster.request(HostId{1}, "POST", "/v1/hosts/drain", api::to_json(request));
+  }
+  [[nodiscard]] bool has_vm(HostId host, bool running) const {
+    const auto vms = cluster.hypervisor(host).vms();
+    return vms.contains(vault) && vms.at(vault).runs == running;
   }
   // The host stays off for long enough that any replica would be promoted.
   Violations lose(HostId host) {
@@ -154,23 +164,67 @@ Violations disk_of_the_primary_fails(const RulesOff& off) {
   return it.cluster.checker().failures();
 }
 
-// The destination is lost before it can report that the VM runs there without a replica.
+// The destination is lost before it can report that the VM runs there without its replicas.
 Violations destination_is_lost_after_a_migration(const RulesOff& off) {
-  ReplicatedVault it(off);
-  it.cluster.provider(it.replica).add_foreign_vm(1ULL << 40, 0);
-  it.cluster.run_for(10s);
-  const auto drain = test::make<api::DrainRequest>(node_name(it.primary), false, false, false);
-  (void)it.cluster.request(HostId{1}, "POST", "/v1/hosts/drain", api::to_json(drain));
-  const auto runs_there = [&] {
-    const auto vms = it.cluster.hypervisor(HostId{1}).vms();
-    return vms.contains(vault) && vms.at(vault).runs;
-  };
-  it.await(runs_there, "the migration");
-  it.cluster.inject(fault::PowerCut{HostId{1}});
-  it.cluster.inject(fault::PowerCut{it.replica});  // This ends the foreign VM.
-  it.cluster.inject(fault::Boot{it.replica});
-  it.cluster.run_for(20s);
+  ReplicatedVault it(off, "node2, node3, node4", ", copies: 3", 5);
+  it.await([&] { return it.cluster.hypervisor(it.primary).vms().at(vault).attached.size() == 2; },
+           "three copies");
+  it.cluster.run_for(1s);
+  it.drain(it.primary);
+  it.await([&] { return it.record().next_host != HostId{}; }, "the end of the migration");
+  const HostId destination = it.record().next_host;
+  it.cluster.inject(fault::Cut{destination, HostId{1}});
+  it.await([&] { return it.has_vm(destination, true); }, "the VM on its destination");
+  it.await_write();
+  it.cluster.inject(fault::PowerCut{destination});
+  it.cluster.inject(fault::PowerCut{it.primary});
+  it.cluster.run_for(30s);
   return it.cluster.checker().failures();
+}
+
+Violations dead_server_catches_up(const RulesOff& off) {
+  ReplicatedVault it(off, "node2, node3");
+  it.await_write();
+  it.cluster.inject(fault::KillReplicaServers{it.replica});
+  it.await_state(ReplicationState::syncing);
+  it.await_state(ReplicationState::in_sync);
+  it.await_write();
+  return it.lose(it.primary);
+}
+
+Violations vm_crashes_while_degraded(const RulesOff& off) {
+  ReplicatedVault it(off, "node2, node3");
+  it.cluster.run_for(1s);
+  it.cluster.inject(fault::PowerCut{it.replica});
+  it.await_state(ReplicationState::degraded);
+  it.cluster.run_for(3s);
+  it.cluster.inject(fault::CrashGuest{vault});
+  it.await_write();
+  it.cluster.inject(fault::Boot{it.replica});
+  it.await_state(ReplicationState::in_sync);
+  return it.lose(it.primary);
+}
+
+// The VM goes on writing to its own disk alone, and the replica stays away.
+Violations replica_fails_during_a_migration(const RulesOff& off) {
+  ReplicatedVault it(off, "node2, node3");
+  it.cluster.run_for(5s);
+  it.drain(it.primary);
+  it.await([&] { return it.has_vm(it.replica, false); }, "the begin of the migration");
+  it.cluster.inject(fault::BreakLinks{it.primary});
+  it.cluster.run_for(30s);
+  return it.cluster.checker().failures();
+}
+
+Violations one_of_two_replicas_misses_writes(const RulesOff& off) {
+  ReplicatedVault it(off, "node2, node3, node4", ", copies: 3", 5);
+  it.await([&] { return it.cluster.hypervisor(it.primary).vms().at(vault).attached.size() == 2; },
+           "three copies");
+  it.cluster.run_for(1s);
+  it.cluster.inject(fault::KillAgent{it.primary});  // The leader does not hear of the failure.
+  it.cluster.inject(fault::KillReplicaServers{it.replica});
+  it.cluster.run_for(1s);
+  return it.lose(it.primary);
 }
 
 }  // namespace
@@ -189,6 +243,13 @@ std::vector<DirectedCluster> directed_replication() {
       {"25-8", "the primary's disk fails", "stall", disk_of_the_primary_fails},
       {"25-9", "the destination is lost after a migration", "data",
        destination_is_lost_after_a_migration},
+      {"25-11", "a server with unflushed writes dies, and catches up", "data",
+       dead_server_catches_up},
+      {"25-12", "the VM crashes while its replica is away", "data", vm_crashes_while_degraded},
+      {"25-13", "the replica fails during a migration onto it", "data",
+       replica_fails_during_a_migration},
+      {"25-14", "one of two replicas fails, and then the primary", "data",
+       one_of_two_replicas_misses_writes},
   };
 }
 

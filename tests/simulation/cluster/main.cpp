@@ -26,7 +26,7 @@ constexpr const char* usage =
     "  --seeds COUNT      Number of seeds (default: 500)\n"
     "  --jobs N           Number of processes (default: one per CPU)\n"
     "  --mutate RULE      Disable a rule of the election, the guard, mass-failure\n"
-    "                     protection (19), live migration (24) or promotion (25-1 to 25-9)\n"
+    "                     protection (19), live migration (24) or promotion (25-1 to 25-14)\n"
     "                     (repeatable)\n"
     "  --hit-leaders 1    Run small clusters whose leader fails during an operation\n"
     "  --recoveries 1     Run small clusters that lose quorum and are recovered\n"

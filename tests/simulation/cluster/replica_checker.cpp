@@ -21,13 +21,17 @@ std::string find_unsafe_replica(Simulator& cluster, const Leader& leader) {
     if (replication.state != ReplicationState::in_sync) continue;
     if (recovered && replication.generation >> 32 < recovered->first_term.counter) continue;
     if (record.abandoned || !record.restore.empty()) continue;
-    const FakeReplication& host = cluster.hypervisor(replication.replica).replication();
-    for (const Replica& replica : host.replicas()) {
-      if (replica.instance != name || replica.generation != replication.generation) continue;
-      const std::size_t missing = cluster.data().missing(name, host.flushed_data(replica));
-      if (missing == 0) continue;
-      return "data: the replica of " + name.value + " on " + node_name(replication.replica) +
-             " is recorded as in sync, but lacks " + std::to_string(missing) + " writes";
+    for (const RecordedReplica& recorded : replication.replicas) {
+      const FakeReplication& host = cluster.hypervisor(recorded.host).replication();
+      for (const Replica& replica : host.replicas()) {
+        if (!recorded.in_sync || replica.instance != name ||
+            replica.generation != recorded.generation)
+          continue;
+        const std::size_t missing = cluster.data().missing(name, host.flushed_data(replica));
+        if (missing == 0) continue;
+        return "data: the replica of " + name.value + " on " + node_name(recorded.host) +
+               " is recorded as in sync, but lacks " + std::to_string(missing) + " writes";
+      }
     }
   }
   return {};
@@ -53,13 +57,17 @@ std::string find_missing_redundancy(Simulator& cluster) {
       if (!storage_traits(instance.disk).replicated || !primary) continue;
       const auto vm = cluster.hypervisor(*primary).vms().at(instance.name);
       if (vm.stalled) text += instance.name.value + " is stalled; ";
-      const bool has_spare = std::ranges::any_of(state.hosts, [&](const HostView& host) {
+      const auto spares = std::ranges::count_if(state.hosts, [&](const HostView& host) {
         return host.id != *primary && cluster.is_up(host.id) && host.drain == HostDrain::no;
       });
-      if (!has_spare) continue;
-      if (own.size() == 1 && own[0].complete && own[0].generation == vm.attached) continue;
+      const int wanted = instance.replication.copies - 1;
+      const auto is_attached = [&](const Replica& one) {
+        return one.complete && vm.attached.contains(one.generation);
+      };
+      if (spares < wanted) continue;
+      if (std::ssize(own) == wanted && std::ranges::all_of(own, is_attached)) continue;
       text += instance.name.value + " has " + std::to_string(own.size()) + " replicas" +
-              (vm.attached == 0 ? " and is not attached; " : "; ");
+              (vm.attached.empty() ? " and is not attached; " : "; ");
     }
   }
   for (const auto& [name, left] : replicas) {

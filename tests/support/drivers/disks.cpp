@@ -113,6 +113,7 @@ void FakeDisks::prepare(const StartVm& start, const Image& /*image*/) {
     Overlay next = creates ? make_root(name, instance.image, start.incarnation)
                            : take_retained(name, plan.earlier);
     next.fresh = plan.fresh;
+    next.bitmaps.clear();
     if (plan.keeps_volumes) {
       Overlay& old = overlays.at(name);
       next.volumes = std::exchange(old.volumes, {});
@@ -215,6 +216,7 @@ void FakeDisks::restore(const InstanceName& name, const RestoreDisk& restore) {
   if (plan.root == StartPlan::Root::create)
     root = make_root(name, wanted->image, restore.incarnation);
   Overlay restored = take_retained(name, restore.id);
+  restored.bitmaps.clear();
   if (plan.root == StartPlan::Root::keep) {
     retain_volumes(name, plan.displaced, plan.superseded.reason);
     overlays.at(name).volumes.merge(restored.volumes);
@@ -251,7 +253,7 @@ void FakeDisks::expect(const Instance& instance, const Image& /*image*/, std::ui
   const InstanceName& name = instance.name;
   if (!is_expected(name) && overlays.contains(name))
     refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
-  if (bytes > 0) {
+  if (bytes > 0 && !storage_traits(instance.disk).replicated) {
     if (full) refuse("no space is left for the disk");
     overlays[name] = {instance.image, ++made, false, {}, instance.stateful};
   }

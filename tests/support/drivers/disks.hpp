@@ -1,6 +1,7 @@
 // The storage driver of a fake host: overlays, the retention area and external storage. It follows
 // the production rules (disk_rules.hpp). FakeProvider's mutex protects it.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -38,8 +39,11 @@ struct FakeDisks final : StorageDriver {
     std::map<std::string, Volume> volumes{};
     std::set<std::string> attached{};  // The volumes of its last VM.
     bool has_root = true;
+    // Dirty bitmaps by generation: the position in `data` from which that copy may differ.
+    std::map<std::uint64_t, std::size_t> bitmaps{};
 
     void write(std::uint64_t write, bool flush) {
+      for (auto& [generation, first] : bitmaps) first = std::min(first, data.size());
       data.push_back(write);
       unflushed = flush ? 0 : unflushed + 1;
     }

@@ -3,14 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/os/error.hpp"
 #include "tests/support/drivers/call.hpp"
+#include "tests/support/drivers/replication.hpp"
 
 namespace cierzo {
 
 using What = VmEvent::What;
 
-Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
+Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes, std::uint64_t replica,
                               std::string& destination) {
   const Instance& instance = like.instance;
   const Call call(host_, "expect", instance.name.value);
@@ -21,8 +23,10 @@ Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
   if (!host_.has(instance.image)) {
     return {FailureKind::not_found, "image " + instance.image + " not found"};
   }
-  const Outcome outcome =
-      guarded([&] { host_.driver_of(instance.disk).expect(instance, {}, disk_bytes); });
+  const Outcome outcome = guarded([&] {
+    host_.driver_of(instance.disk).expect(instance, {}, disk_bytes);
+    if (storage_traits(instance.disk).replicated) host_.replication_->lend(instance.name, replica);
+  });
   if (!outcome.ok()) return outcome;
   expected_.insert_or_assign(instance.name, like);
   destination = "simulated";
@@ -79,6 +83,12 @@ void FakeMigration::abort(const InstanceName& name) {
   fail(found->second, {FailureKind::other, "the migration was aborted"});
 }
 
+void FakeMigration::end_for_detach(const InstanceName& name) {
+  Transfer* migration = find_value(migrations_, name);
+  if (migration && *migration->active)
+    fail(*migration, {FailureKind::other, "the migration was aborted"});
+}
+
 void FakeMigration::fail(Transfer& migration, Outcome outcome) {
   *migration.active = false;
   migration.progress.outcome = std::move(outcome);
@@ -104,6 +114,10 @@ void FakeMigration::advance() {
       fail(migration, {FailureKind::unreachable, "the migration tunnel failed"});
       continue;
     }
+    if (vm->write_failed && host_.config_.disabled_clause != 13) {
+      fail(migration, {FailureKind::other, "a disk write has failed"});
+      continue;
+    }
     if (vm->stopped) continue;  // A stopped process sends nothing.
     const auto part = static_cast<double>((now - migration.begun).count()) /
                       static_cast<double>((migration.ends - migration.begun).count());
@@ -115,10 +129,11 @@ void FakeMigration::advance() {
 
 void FakeMigration::hand_over(const InstanceName& name, Transfer& migration,
                               FakeMigration& destination) {
-  const auto disk = host_.disks_.overlays.find(name);
-  const Outcome arrived =
-      destination.end_arrival(name, host_.vms_.at(name), host_.now_(),
-                              disk == host_.disks_.overlays.end() ? nullptr : &disk->second);
+  const Outcome flushed = host_.replication_->flush_all(name);
+  if (flushed.kind == FailureKind::timeout) return;
+  if (!flushed.ok()) return fail(migration, flushed);
+  const Outcome arrived = destination.end_arrival(name, host_.vms_.at(name), host_.now_(),
+                                                  find_value(host_.disks_.overlays, name));
   if (arrived.kind == FailureKind::timeout) return;  // Try again later.
   if (!arrived.ok()) return fail(migration, arrived);
   if (auto& injected = host_.failures_["hand_over"]; !injected.empty()) {
@@ -177,7 +192,7 @@ Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time 
   here->arrival = Arrival::whole;
   if (const auto copy = host_.disks_.overlays.find(name);
       disk != nullptr && copy != host_.disks_.overlays.end()) {
-    copy->second.data = disk->data;
+    if (!storage_traits(vm.metadata.disk).replicated) copy->second.data = disk->data;
     copy->second.id = disk->id;
     copy->second.volumes = disk->volumes;
     copy->second.attached = disk->attached;

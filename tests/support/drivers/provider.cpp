@@ -44,7 +44,7 @@ void FakeProvider::advance() {
   for (auto at = vms_.begin(); at != vms_.end();) {
     auto& [name, vm] = *at;
     // Scripts and shutdowns hang on a stalled disk.
-    if (vm.stopped || (vm.link.holds_writes && vm.link.waiting_since)) {
+    if (vm.stopped || vm.is_stalled()) {
       ++at;
       continue;
     }
@@ -312,6 +312,8 @@ Outcome FakeProvider::renew(const InstanceName& name, const Resume& resume) {
   outcome = claim_disks(name, resume.incarnation,
                         disks_.is_expected(name) ? Claim::arrived : Claim::paused);
   if (!outcome.ok()) return outcome;
+  if (disks_.is_expected(name) && storage_traits(vm->metadata.disk).replicated)
+    replication_->hand_over(name, resume.replicas);
   vm->metadata.incarnation = resume.incarnation;
   vm->arrival = Arrival::no;
   disks_.arriving.erase(name);
@@ -604,6 +606,7 @@ void FakeProvider::lose_disks() {
 void FakeProvider::lose_power() {
   const Call call(*this);
   ++changes_;
+  for (const auto& [name, vm] : vms_) replication_->lose_bitmaps(name);
   vms_.clear();
   if (pool_) pool_ = config_.make_pool_driver(disks_);
   migration_->lose_power();
@@ -631,6 +634,7 @@ void FakeProvider::crash(const InstanceName& name) {
   const Vm* const vm = find(name);
   if (vm == nullptr) return;
   queue_event(What::died, name, vm->metadata.incarnation);
+  replication_->lose_bitmaps(name);
   vms_.erase(name);
 }
 
@@ -653,6 +657,7 @@ void FakeProvider::roll_back_disk(const InstanceName& name) {
   FakeDisks::Overlay& disk = disks_.overlays.at(name);
   disk.lose_unflushed();
   disk.data.resize(disk.data.size() / 2);
+  disk.bitmaps.clear();
 }
 
 void FakeProvider::set_stopped(const InstanceName& name, const HypervisorProcess& process,
@@ -669,6 +674,7 @@ void FakeProvider::kill(const InstanceName& name, const HypervisorProcess& proce
   const Vm* const vm = find(name);
   if (vm == nullptr || vm->process != process) return;
   queue_event(What::died, name, vm->metadata.incarnation);
+  replication_->lose_bitmaps(name);
   vms_.erase(name);
 }
 
@@ -706,7 +712,7 @@ std::map<InstanceName, FakeProvider::VmSnapshot> FakeProvider::vms() const {
   const Time now = now_();
   std::map<InstanceName, VmSnapshot> copies;
   for (const auto& [name, vm] : vms_) {
-    const bool stalled = vm.link.holds_writes && vm.link.waiting_since;
+    const bool stalled = vm.is_stalled();
     if (vm.gone_at && *vm.gone_at <= now && !vm.stopped && !stalled) continue;
     const auto overlay = disks_.overlays.find(name);
     copies[name] = {vm.metadata.incarnation,
@@ -718,8 +724,11 @@ std::map<InstanceName, FakeProvider::VmSnapshot> FakeProvider::vms() const {
                     vm.source_kept_running,
                     overlay != disks_.overlays.end() && overlay->second.was_replica,
                     stalled,
-                    vm.link.state == ReplicaLink::State::attached ? vm.link.generation : 0,
+                    {},
                     vm.pool_client};
+    for (const auto& [generation, link] : vm.links) {
+      if (link.state == ReplicaLink::State::attached) copies[name].attached.insert(generation);
+    }
   }
   return copies;
 }

@@ -4,6 +4,7 @@
 // Guests boot, respond, and remember their configuration until the next boot. No shell runs: the
 // fake reads a script's purpose from its first line (scripts.hpp) and simulates its effect.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -48,6 +49,7 @@ struct FakeConfig {
   // other.
   std::function<FakeProvider*(const std::string& tunnel)> reach{};
   Duration replica_sync = std::chrono::seconds(2);  // The time that a copy to a replica takes.
+  std::optional<Duration> catch_up{};  // The same for an earlier copy; by default a twentieth.
   // Resolves the address of a replica's host, or returns null if no packet gets through. If empty,
   // the host does not replicate. If set, use one thread only.
   std::function<FakeProvider*(const std::string& address)> reach_replica{};
@@ -55,7 +57,8 @@ struct FakeConfig {
   std::function<std::unique_ptr<StorageDriver>(StorageDriver& files)> make_pool_driver{};
   // Opens the disks of that driver as QEMU would. The VM keeps the result for as long as it exists.
   std::function<std::shared_ptr<void>(const RootDisk& disk)> open_pooled{};
-  int disabled_clause = 0;  // A mutation: the driver breaks this clause of rule 25 (4, 5 or 7).
+  int disabled_clause =
+      0;  // A mutation: the driver breaks this clause of rule 25 (4, 5, 7, 11 to 14).
 };
 
 class FakeProvider : public ComputeDriver,
@@ -171,7 +174,7 @@ class FakeProvider : public ComputeDriver,
     bool source_kept_running = false;     // It was migrated here, but also ran on at the source.
     bool on_replica = false;              // Its disk is a promoted replica.
     bool stalled = false;                 // A write waits for its replica.
-    std::uint64_t attached = 0;           // The generation of its replica, if it is attached.
+    std::set<std::uint64_t> attached{};   // The generations of the replicas that it is attached to.
     std::shared_ptr<void> pool_client{};  // From FakeConfig::open_pooled.
   };
   [[nodiscard]] std::map<InstanceName, VmSnapshot> vms() const;
@@ -208,13 +211,15 @@ class FakeProvider : public ComputeDriver,
     std::map<std::string, std::pair<double, Time>> counters;  // Each value, and when it was read.
   };
   struct Link {  // A VM's connection to its replica, as the hypervisor has it.
-    ReplicaLink::State state = ReplicaLink::State::none;
-    std::uint64_t generation = 0;
+    ReplicaLink::State state = ReplicaLink::State::failed;
     std::string address{}, key{};
     Time began{};
     bool connected = false;
     bool holds_writes = false;            // A write fails unless it reaches the replica.
     std::optional<Time> waiting_since{};  // The guest's disk hangs.
+    SyncMethod method = SyncMethod::full;
+    bool has_failed_write = false;
+    Time shrunk_at{};
   };
   struct Vm {
     VmMetadata metadata;
@@ -230,10 +235,16 @@ class FakeProvider : public ComputeDriver,
     Arrival arrival = Arrival::no;
     bool source_kept_running = false;
     std::shared_ptr<bool> active;  // For an incoming VM: the source is still sending.
-    Link link;
-    std::optional<ReplicaLink> known_link;  // What the agent has last read.
+    std::map<std::uint64_t, Link> links;    // By generation.
+    std::optional<PrimaryState> known;      // What the agent has last read.
     bool write_failed = false;              // It is paused because of its replica.
     std::shared_ptr<void> pool_client;
+
+    [[nodiscard]] bool is_stalled() const {
+      return std::ranges::any_of(links, [](const auto& link) {
+        return link.second.holds_writes && link.second.waiting_since;
+      });
+    }
   };
   struct Faults {
     bool silent = false, ignores_shutdown = false, disk_fails = false;

@@ -2,11 +2,15 @@
 //
 // A link has a true state, as QEMU's block graph has, and the state that the agent last read. A
 // replica's server keeps unflushed writes in memory, and loses them when it is killed.
+//
+// A disk is a list of writes, and a position in that list stands for a block. A catch-up keeps the
+// replica's blocks up to the first that a bitmap marks, so a wrong bitmap leaves wrong data.
 #pragma once
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,8 +26,9 @@ class FakeReplication : public Replication {
 
   // Each step counts as a call that is named like its action, such as "attach-replica".
   Outcome perform(const InstanceName& name, const Replicate& step) override;
-  void disconnect(const InstanceName& name, std::uint64_t generation) override;
+  void disconnect(const InstanceName& name, const Replicate& detach) override;
   void refresh(const InstanceName& name) override;
+  void shrink_bitmaps(const InstanceName& name) override;
 
   // ---- Fault injection
 
@@ -46,6 +51,11 @@ class FakeReplication : public Replication {
   void fill(HostPoll& poll);
   // Sends a write of the VM to its replica. Returns false if the write hangs or pauses the VM.
   [[nodiscard]] bool write(const InstanceName& name, std::uint64_t write, bool flush);
+  // Fails with `timeout` while a replica hangs.
+  [[nodiscard]] Outcome flush_all(const InstanceName& name);
+  void lend(const InstanceName& name, std::uint64_t generation);
+  void hand_over(const InstanceName& name, const std::set<std::uint64_t>& replicas);
+  void lose_bitmaps(const InstanceName& name);  // The VM's process has crashed.
   void lose_power();
   void lose_disks() { replicas_.clear(); }
 
@@ -56,6 +66,10 @@ class FakeReplication : public Replication {
   struct Stored {
     Replica listed;
     FakeDisks::Overlay disk;
+    std::size_t own_changes =
+        SIZE_MAX;  // From where a former primary's disk differs from its base.
+    std::vector<std::uint64_t> snapshot{};  // What `revert` returns to.
+    Time prepared_at{};
   };
   // The far end of a link.
   struct Peer {
@@ -67,18 +81,23 @@ class FakeReplication : public Replication {
   [[nodiscard]] Peer reach(const Link& link) const;
   [[nodiscard]] bool ignores(int clause) const { return host_.config_.disabled_clause == clause; }
   [[nodiscard]] Outcome change_link(const InstanceName& name, const Replicate& step, bool halfway);
-  [[nodiscard]] Outcome copy(Vm& vm, const Replicate& step);
-  [[nodiscard]] Outcome attach(const InstanceName& name, Vm& vm);
+  [[nodiscard]] Outcome copy(const InstanceName& name, Vm& vm, const Replicate& step);
+  [[nodiscard]] Outcome attach(const InstanceName& name, Vm& vm, const Replicate& step);
+  void detach(const InstanceName& name, Vm& vm, const Replicate& step, bool halfway);
+  void leave_parked(const InstanceName& name, Vm& vm);
+  [[nodiscard]] bool reuse_copy(const InstanceName& name, const Replicate& step, Stored& into);
   void resume_after_step(const InstanceName& name, Vm& vm);
   void pause_on_error(const InstanceName& name, Vm& vm);
   void remember(const InstanceName& name, Vm& vm);
-  void check_link(const InstanceName& name, Vm& vm, bool disk_error);
+  void check_links(const InstanceName& name, Vm& vm, bool disk_error);
   [[nodiscard]] Outcome change_replica(const InstanceName& name, const Replicate& step,
                                        bool halfway);
   [[nodiscard]] Outcome serve(const InstanceName& name, const Replicate& step);
 
   FakeProvider& host_;
   std::map<std::pair<InstanceName, std::uint64_t>, Stored> replicas_;  // By generation.
+  // The files on which an expected VM arrives, which outlast the removal of their replica.
+  std::map<InstanceName, std::uint64_t> lent_;
   std::function<void()> interrupt_;
   std::uint64_t keys_ = 0;
   bool full_ = false;

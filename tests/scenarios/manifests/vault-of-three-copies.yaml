@@ -1,0 +1,5 @@
+generic:
+  vault:
+    ensure: running
+    pool: [node2, node3, node4, node5]
+    data: {ip: 10.7.0.10, image: mini.qcow2, stateful: true, disk: replicated, copies: 3}
