@@ -45,13 +45,17 @@ constexpr std::array<const char*, static_cast<std::size_t>(Mutation::count)> nam
     "25-6",
     "25-7",
     "25-8",
-    "25-9"};
+    "25-9",
+    "25-11",
+    "25-12",
+    "25-13",
+    "25-14"};
 }
 
 int disabled_clause(const Mutations& mutations) {
   const auto first = static_cast<std::size_t>(Mutation::rule_25_1);
-  for (auto i = first; i <= static_cast<std::size_t>(Mutation::rule_25_9); ++i) {
-    if (mutations.test(i)) return static_cast<int>(i - first) + 1;
+  for (auto i = first; i < mutations.size(); ++i) {
+    if (mutations.test(i)) return std::stoi(std::string(names.at(i)).substr(3));
   }
   return 0;
 }

@@ -44,12 +44,16 @@ enum class Mutation {
   rule_25_1,                // a replica counts as in sync while it is being copied
   rule_25_2,                // a new VM starts while the record is in sync
   rule_25_3,                // a replica is promoted while the record is syncing
-  rule_25_4,  // a replica's server outlives the promotion, and is restarted if it dies
-  rule_25_5,  // a new replica reuses the files of the last one
-  rule_25_6,  // a recovered catalog is trusted
-  rule_25_7,  // an attach omits the flush and the volumes
-  rule_25_8,  // a VM is detached onto a failing disk
-  rule_25_9,  // a live migration or a restore keeps the generation
+  rule_25_4,   // a replica's server outlives the promotion, and is restarted if it dies
+  rule_25_5,   // a new replica reuses the files of the last one
+  rule_25_6,   // a recovered catalog is trusted
+  rule_25_7,   // an attach omits the flush and the volumes
+  rule_25_8,   // a VM is detached onto a failing disk
+  rule_25_9,   // a live migration or a restore keeps the generation
+  rule_25_11,  // a bitmap begins when its replica is detached
+  rule_25_12,  // a bitmap is trusted after a crash
+  rule_25_13,  // a VM resumes on a replica that it has given up during its migration
+  rule_25_14,  // a write succeeds if one of two replicas has it
   count
 };
 
