@@ -27,6 +27,7 @@
 #include "agent/store/sqlite_store.hpp"
 #include "agent/telemetry/event_hooks.hpp"
 #include "agent/worker/backup/performer.hpp"
+#include "agent/worker/jobs/scrub_task.hpp"
 #include "agent/worker/socket_tunnel.hpp"
 #include "resources/guest/ssh/session.hpp"
 #include "resources/os/host_info.hpp"
@@ -175,8 +176,12 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     switch (running.task.kind()) {
       case jobs::IMPORT:
         return images::perform_import(running, socket);
+      case jobs::SCRUB:
+        return perform_scrub(running, *drivers_->scrub);
       case jobs::BUILD:
         return images::perform_build(running, socket);
+      case jobs::SNAPSHOT:
+        return backups_.take_snapshot(running, *drivers_->snapshots);
       default:
         return backups_.perform(running);
     }

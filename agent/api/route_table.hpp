@@ -78,6 +78,7 @@ void list_backups(const Call&, Leader&, const BackupRequest&);
 void create_backup(const Call&, Leader&, const BackupRequest&);
 void request_verification(const Call&, Leader&, const BackupRequest&);
 void restore_backup(const Call&, Leader&, const BackupRequest&);
+void begin_extraction(const Call&, Leader&, const BackupRequest&);
 void request_pruning(const Call&, Leader&, const BackupRequest&);
 
 // clouds.cpp
@@ -124,10 +125,20 @@ void list_jobs(const Call&, Leader&);
 void get_job(const Call&, Leader&);
 void cancel_job(const Call&, Leader&);
 void feed_job(const Call&, Leader*);
+void get_job_files(const Call&);
 
 // ../jobs/image_jobs.cpp
 void begin_image_import(const Call&, Leader&, const ImageJobRequest&);
 void begin_image_build(const Call&, Leader&, const ImageJobRequest&);
+
+// ../jobs/snapshots.cpp
+void list_snapshots(const Call&, Leader&);
+void create_snapshot(const Call&, Leader&, const SnapshotRequest&);
+void roll_back_snapshot(const Call&, Leader&, const SnapshotRequest&);
+void delete_snapshot(const Call&, Leader&, const SnapshotRequest&);
+
+// ../jobs/scrub_job.cpp
+void begin_scrub(const Call&, Leader&, const ScrubRequest&);
 
 // ../access/tokens.cpp
 void list_tokens(const Call&, Leader&);
@@ -222,6 +233,8 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<abandon_missing_disk>},
     {"POST", "/v1/disks/promote", "Make a replica the disk of its instance.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<promote_disk>},
+    {"POST", "/v1/disks/scrub", "Compare and repair the copies of a disk.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<begin_scrub>},
     {"POST", "/v1/disks/purge", "Delete a retained disk.", Role::operating, ServedBy::instance_host,
      Mutates::yes, adapt<purge_retained_disk>, Query::none, locate_retained_disk},
     {"GET", "/v1/backups/repositories", "List the backup repositories.", Role::reader,
@@ -236,8 +249,20 @@ inline constexpr Route route_table[] = {
      ServedBy::leader, Mutates::yes, adapt<request_verification>},
     {"POST", "/v1/backups/restore", "Begin a restore.", Role::operating, ServedBy::leader,
      Mutates::yes, adapt<restore_backup>},
+    {"POST", "/v1/backups/extract", "Begin to extract files from a backup.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<begin_extraction>},
     {"POST", "/v1/backups/prune", "Begin to remove expired backups.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<request_pruning>},
+    {"GET", "/v1/snapshots", "List all snapshots.", Role::reader, ServedBy::leader, Mutates::no,
+     adapt<list_snapshots>},
+    {"GET", "/v1/resources/{resource}/snapshots", "List the snapshots of a resource.", Role::reader,
+     ServedBy::leader, Mutates::no, adapt<list_snapshots>},
+    {"POST", "/v1/resources/{resource}/snapshots/create", "Begin to take a snapshot.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<create_snapshot, Body::optional>},
+    {"POST", "/v1/resources/{resource}/snapshots/rollback", "Begin a rollback to a snapshot.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<roll_back_snapshot>},
+    {"POST", "/v1/resources/{resource}/snapshots/delete", "Delete a snapshot.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<delete_snapshot>},
     {"GET", "/v1/jobs", "List the current and recent jobs.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_jobs>},
     // The output can come from a guest, like its logs.
@@ -248,6 +273,8 @@ inline constexpr Route route_table[] = {
     // The pieces are numbered, so a repeated one has no effect.
     {"PUT", "/v1/jobs/{job}/input", "Upload a piece of the input of a job on this host.",
      Role::admin, ServedBy::any_host, Mutates::no, feed_job, Query::after},
+    {"GET", "/v1/jobs/{job}/files", "Download a piece of the files that this host extracts.",
+     Role::operating, ServedBy::any_host, Mutates::no, adapt<get_job_files>, Query::after},
     {"GET", "/v1/clouds", "List the clouds and their use.", Role::reader, ServedBy::leader,
      Mutates::no, adapt<list_clouds>},
     {"POST", "/v1/clouds", "Add or change a cloud, without verifying it.", Role::admin,

@@ -321,6 +321,11 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) {
          if (const auto kib = f.memory_kib(0)) d.config.replication.rate = *kib * 1024;
        }},
+      {"replication.scrub_rate_limit", "50 MiB",
+       "The most data per second that a scrub reads on this host, or 0 for no limit.",
+       [](Draft& d, const Field& f) {
+         if (const auto kib = f.memory_kib(0)) d.config.replication.scrub_rate = *kib * 1024;
+       }},
       {"replication.ports", "7700-7899",
        "The TCP ports on which this host receives replicated disks from other hosts. Each replica "
        "takes one.",

@@ -67,6 +67,7 @@ void describe(Table<Leave>& table) {
   table.add("bytes", &Leave::bytes);
   table.add("done", &Leave::done);
   table.add("failure", &Leave::failure);
+  table.add("replica", &Leave::replica);
 }
 
 void describe(Table<Silence>& table) {
@@ -89,8 +90,15 @@ void describe(Table<ReplicaLink>& table) {
   table.add("bytes", &ReplicaLink::bytes);
   table.add("done", &ReplicaLink::done);
   table.add("error", &ReplicaLink::error);
-  table.add("own_disk_fails", &ReplicaLink::own_disk_fails);
-  table.add("layout", &ReplicaLink::layout);
+}
+
+void describe(Table<PrimaryState>& table) {
+  table.add("unknown", &PrimaryState::unknown);
+  table.add("links", &PrimaryState::links);
+  table.add("own_disk_fails", &PrimaryState::own_disk_fails);
+  table.add("layout", &PrimaryState::layout);
+  table.add("bitmaps", &PrimaryState::bitmaps);
+  table.add("since", &PrimaryState::since, age);
 }
 
 void describe(Table<Observed>& table) {
@@ -121,7 +129,7 @@ void describe(Table<Observed>& table) {
   table.add("resets", &Observed::resets, not_negative);
   table.add("arrival", &Observed::arrival);
   table.add("leave", &Observed::leave);
-  table.add("link", &Observed::link);
+  table.add("primary", &Observed::primary);
   table.add("replication", &Observed::replication);
   table.add("since", &Observed::since, age);
   table.add("reachability", &Observed::reachability);
@@ -185,6 +193,13 @@ void describe(Table<Replica>& table) {
   table.add("port", &Replica::port);
   table.add("key", &Replica::key);
   table.add("samples", &Replica::samples);
+  table.add("method", &Replica::method);
+  table.add("base", &Replica::base);
+  table.add("reverts", &Replica::reverts);
+  table.add("preparing", &Replica::preparing);
+  table.add("hashing_bytes", &Replica::hashing_bytes);
+  table.add("hashed", &Replica::hashed);
+  table.add("unverified", &Replica::unverified);
 }
 
 void describe(Table<PoolContents>& table) {
@@ -220,6 +235,19 @@ void describe(Table<FilterReport>& table) {
   table.add("addresses", &FilterReport::addresses, short_text);
 }
 
+void describe(Table<SnapshotFiles>& table) { table.add("volumes", &SnapshotFiles::volumes); }
+
+void describe(Table<SnapshotHolder>& table) {
+  table.add("instance", &SnapshotHolder::instance, required);
+  table.add("replica", &SnapshotHolder::replica);
+  table.add("retained", &SnapshotHolder::retained);
+  table.add("pooled", &SnapshotHolder::pooled);
+  table.add("image", &SnapshotHolder::image);
+  table.add("snapshots", &SnapshotHolder::snapshots);
+  table.add("rolled_back", &SnapshotHolder::rolled_back);
+  table.add("is_rolling_back", &SnapshotHolder::is_rolling_back);
+}
+
 void describe(Table<HostInventory>& table) {
   table.add("hypervisor_answers", &HostInventory::hypervisor_answers);
   table.add("hypervisor_error", &HostInventory::hypervisor_error);
@@ -240,6 +268,7 @@ void describe(Table<HostInventory>& table) {
   table.add("gateway", &HostInventory::gateway);
   table.add("originals", &HostInventory::originals);
   table.add("filter", &HostInventory::filter);
+  table.add("snapshot_holders", &HostInventory::snapshot_holders);
 }
 
 void describe(Table<Unfinished>& table) {

@@ -6,6 +6,7 @@ namespace cierzo::codec {
 static_assert(has_same_order(OnIsolation::ignore, wire::OnIsolation_MAX));
 static_assert(has_same_order(Disk::rbd, wire::Disk_MAX));
 static_assert(has_same_order(NetworkBy::image, wire::NetworkBy_MAX));
+static_assert(has_same_order(ScsiDisks::all, wire::ScsiDisks_MAX));
 static_assert(has_same_order(Ensure::absent, wire::Ensure_MAX));
 static_assert(has_same_order(Update::manual, wire::Update_MAX));
 static_assert(has_same_order(PolicyKind::program, wire::PolicyKind_MAX));
@@ -31,6 +32,12 @@ void describe(Table<GuestTimeouts>& table) {
   table.add("shutdown", &GuestTimeouts::shutdown, duration);
 }
 
+void describe(Table<ReplicationPolicy>& table) {
+  table.add("copies", &ReplicationPolicy::copies, at_least(2));
+  table.add("timeout", &ReplicationPolicy::timeout, duration);
+  table.add("scrub_interval", &ReplicationPolicy::scrub_interval, duration);
+}
+
 void describe(Table<VmSettings>& table) {
   table.add("memory_kib", &VmSettings::memory_kib, required);
   table.add("vcpus", &VmSettings::vcpus, at_least(1));
@@ -47,6 +54,8 @@ void describe(Table<VmSettings>& table) {
   table.add("watchdog", &VmSettings::watchdog);
   table.add("disk_format", &VmSettings::disk_format);
   table.add("allowed_addresses", &VmSettings::allowed_addresses);
+  table.add("replication", &VmSettings::replication);
+  table.add("scsi_disks", &VmSettings::scsi_disks);
 }
 
 void describe(Table<Slot>& table) {
@@ -133,6 +142,8 @@ void describe(Table<BackupPolicy>& table) {
   table.add("verify", &BackupPolicy::verify, not_negative);
   table.add("keep", &BackupPolicy::keep, not_negative);
   table.add("roles", &BackupPolicy::roles);
+  table.add("at", &BackupPolicy::at);
+  table.add("time_zone", &BackupPolicy::time_zone);
 }
 
 void describe(Table<Resource>& table) {

@@ -83,6 +83,12 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.vm }} has not been in sync for an hour"
           description: "Its sync is slow or keeps failing. See: agentctl describe {{ $labels.vm }}"
+      - alert: CierzoDiskCopiesDiffer
+        expr: max by (vm) (cierzo_disk_scrub_unresolved_blocks) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The copies of the disk of {{ $labels.vm }} differ"
+          description: "A scrub could not repair them, and a failover may change the guest's data. See: agentctl disk list"
       - alert: CierzoBackupFailing
         expr: max by (resource) (cierzo_backup_failing) > 0
         for: 15m

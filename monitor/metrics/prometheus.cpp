@@ -41,6 +41,26 @@ void add_replicated_disks(Exposition& out, const std::vector<ResourceStatus>& st
                                                 {"state", std::string(to_string(state))}});
     }
   }
+  out.family("disk_current_copies", "gauge",
+             "Copies of a replicated disk that have every acknowledged write.");
+  for (const auto& [resource, disk] : disks) {
+    out.sample(static_cast<double>(1 + disk->in_sync.size()),
+               {{"resource", resource}, {"vm", disk->instance.value}});
+  }
+  const auto add_scrubs = [&](const char* name, const char* help, auto ScrubRecord::*member) {
+    out.family(name, "gauge", help);
+    for (const auto& [resource, disk] : disks) {
+      out.sample(static_cast<double>(disk->scrub.*member),
+                 {{"resource", resource}, {"vm", disk->instance.value}});
+    }
+  };
+  add_scrubs("disk_scrub_timestamp_seconds", "The end of the last complete scrub; 0 for none.",
+             &ScrubRecord::finished_at);
+  add_scrubs("disk_scrub_repaired_blocks", "Blocks that the last scrub has repaired.",
+             &ScrubRecord::repaired_blocks);
+  add_scrubs("disk_scrub_unresolved_blocks",
+             "Blocks in which the last scrub has left a difference.",
+             &ScrubRecord::unresolved_blocks);
   out.family("disk_sync_remaining_bytes", "gauge",
              "Data that the sync of a replicated disk has yet to copy.");
   for (const auto& [resource, disk] : disks) {

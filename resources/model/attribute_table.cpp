@@ -138,33 +138,96 @@ ValueError parse_imported_from(Resource& to, const std::string& text) {
   return {};
 }
 
-// A time in whole seconds, minutes or hours. With `may_be_off`, the word "off" stands for 0.
+constexpr std::pair<char, std::int64_t> time_units[] = {{'h', 3600}, {'m', 60}, {'s', 1}};
+
+std::string print_time(Duration time) {
+  const std::int64_t seconds = time / std::chrono::seconds(1);
+  const auto* unit =
+      std::ranges::find_if(time_units, [&](auto u) { return seconds % u.second == 0; });
+  return seconds == 0 ? "0s" : std::to_string(seconds / unit->second) + unit->first;
+}
+
+// Parses whole seconds, minutes or hours, from `least` seconds to 24 hours.
+std::optional<Duration> parse_time(const std::string& text, std::int64_t least) {
+  constexpr std::int64_t most = 24 * 3600;
+  for (const auto& [suffix, factor] : time_units) {
+    if (!text.ends_with(suffix)) continue;
+    const auto count = manifests::parse_integer(text.substr(0, text.size() - 1), 10, false);
+    if (count && *count <= most / factor && *count * factor >= least)
+      return std::chrono::seconds(*count * factor);
+  }
+  return std::nullopt;
+}
+
+// With `may_be_off`, the word "off" stands for 0.
 AttributeAccess<VmSettings> timeout_of(Duration GuestTimeouts::*member, bool may_be_off = false) {
-  static constexpr std::pair<char, std::int64_t> units[] = {{'h', 3600}, {'m', 60}, {'s', 1}};
-  constexpr std::int64_t least = 5, most = 24 * 3600;
   const auto print = [=](const VmSettings& from) {
-    const std::int64_t seconds = from.timeouts.*member / std::chrono::seconds(1);
-    const auto* unit = std::ranges::find_if(units, [&](auto u) { return seconds % u.second == 0; });
-    return seconds == 0 ? "off" : std::to_string(seconds / unit->second) + unit->first;
+    return from.timeouts.*member == Duration::zero() ? "off" : print_time(from.timeouts.*member);
   };
   const auto parse = [=](VmSettings& to, const std::string& text) -> ValueError {
-    if (may_be_off && (text == "off" || text == "false")) {
-      to.timeouts.*member = Duration::zero();
-      return {};
+    const bool is_off = may_be_off && (text == "off" || text == "false");
+    const auto time = is_off ? Duration::zero() : parse_time(text, 5);
+    if (!time) {
+      return std::string("must be a time from 5s to 24h, such as 90s or 10m") +
+             (may_be_off ? ", or off" : "");
     }
-    for (const auto& [suffix, factor] : units) {
-      if (!text.ends_with(suffix)) continue;
-      const auto count = manifests::parse_integer(text.substr(0, text.size() - 1), 10, false);
-      if (!count || *count > most / factor || *count * factor < least) break;
-      to.timeouts.*member = std::chrono::seconds(*count * factor);
-      return {};
-    }
-    return std::string("must be a time from 5s to 24h, such as 90s or 10m") +
-           (may_be_off ? ", or off" : "");
+    to.timeouts.*member = *time;
+    return {};
   };
   return {print, parse, [=](const VmSettings& from, VmSettings& to) {
             to.timeouts.*member = from.timeouts.*member;
           }};
+}
+
+AttributeAccess<VmSettings> number_of_copies() {
+  return {[](const VmSettings& from) { return std::to_string(from.replication.copies); },
+          [](VmSettings& to, const std::string& text) -> ValueError {
+            if (text != "2" && text != "3") return "must be 2 or 3";
+            to.replication.copies = text.front() - '0';
+            return {};
+          },
+          [](const VmSettings& from, VmSettings& to) {
+            to.replication.copies = from.replication.copies;
+          }};
+}
+
+AttributeAccess<VmSettings> replica_timeout() {
+  return {[](const VmSettings& from) {
+            return from.replication.timeout ? print_time(*from.replication.timeout) : "auto";
+          },
+          [](VmSettings& to, const std::string& text) -> ValueError {
+            const auto time = text == "0" ? Duration::zero() : parse_time(text, 0);
+            if (!time && text != "auto")
+              return "must be a time from 0s to 24h, such as 10m, or auto";
+            to.replication.timeout = time;
+            return {};
+          },
+          [](const VmSettings& from, VmSettings& to) {
+            to.replication.timeout = from.replication.timeout;
+          }};
+}
+
+std::string print_scrub_interval(const VmSettings& from) {
+  const Duration interval = from.replication.scrub_interval;
+  const auto days = std::chrono::floor<std::chrono::days>(interval);
+  if (interval == Duration::zero()) return "off";
+  return days == interval ? std::to_string(days.count()) + "d" : print_time(interval);
+}
+
+ValueError parse_scrub_interval(VmSettings& to, const std::string& text) {
+  std::optional<Duration> interval = parse_time(text, 60);
+  if (text == "off" || text == "false") interval = Duration::zero();
+  if (text.ends_with('d')) {
+    const auto days = manifests::parse_integer(text.substr(0, text.size() - 1), 10, false);
+    if (days && *days >= 1 && *days <= 365) interval = std::chrono::days(*days);
+  }
+  if (!interval) return "must be a time from 1m to 24h or from 1d to 365d, such as 7d, or off";
+  to.replication.scrub_interval = *interval;
+  return {};
+}
+
+void copy_scrub_interval(const VmSettings& from, VmSettings& to) {
+  to.replication.scrub_interval = from.replication.scrub_interval;
 }
 
 ValueError parse_allowed_addresses(VmSettings& to, const std::string& text) {
@@ -290,6 +353,17 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .vm = {[](const VmSettings& vm) { return manifests::join(vm.allowed_addresses, "\n"); },
               parse_allowed_addresses, copy_of(&VmSettings::allowed_addresses)},
        .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "allowed_addresses"},
+      {.name = "copies", .summary = "Copies of a replicated disk: 2 or 3",
+       .vm = number_of_copies()},
+      {.name = "replica_timeout", .summary = "Time to wait for the host of a replica, or `auto`",
+       .vm = replica_timeout()},
+      {.name = "scrub_interval", .summary = "Time between scrubs of a replicated disk, or `off`",
+       .vm = {print_scrub_interval, parse_scrub_interval, copy_scrub_interval}},
+      {.name = "scsi_disks", .summary = "Disks on SCSI, for TRIM: `none`, `volumes` or `all`",
+       .vm = choice_of(&VmSettings::scsi_disks, {{"none", ScsiDisks::none},
+                                                 {"volumes", ScsiDisks::volumes},
+                                                 {"all", ScsiDisks::all}}),
+       .restart_key = "scsi_disks"},
   };
   // clang-format on
   return table;

@@ -157,6 +157,9 @@ struct ClusterState {
   bool shutting_down = false;  // `agentctl cluster shutdown` has stopped the resources.
   // The cluster has no quorum without the hosts that are shutting down, so nothing moves or starts.
   bool losing_quorum = false;
+  std::map<InstanceName, ScrubRecord> scrubs{};  // From the catalog. Only the status uses them.
+  // Null while it is not known, and then no snapshot is deleted.
+  std::shared_ptr<const SnapshotCatalog> snapshots{};
 
   // Returns the entry of `desired`, or nullptr.
   [[nodiscard]] const DesiredResource* find_desired(const ResourceName& name) const {

@@ -18,6 +18,8 @@ namespace cierzo {
 
 class BackupDriver;
 class NetworkProbe;
+class ScrubDriver;
+class SnapshotDriver;
 
 struct HostDrivers {
   ComputeDriver& compute;
@@ -28,8 +30,10 @@ struct HostDrivers {
   Migration* migration = nullptr;
   Console* console = nullptr;
   Replication* replication = nullptr;
-  BackupDriver* backup = nullptr;   // See backup.hpp.
-  NetworkProbe* network = nullptr;  // See network_probe.hpp.
+  BackupDriver* backup = nullptr;       // See backup.hpp.
+  NetworkProbe* network = nullptr;      // See network_probe.hpp.
+  ScrubDriver* scrub = nullptr;         // See scrub.hpp.
+  SnapshotDriver* snapshots = nullptr;  // See snapshots.hpp.
 };
 
 }  // namespace cierzo

@@ -47,12 +47,18 @@ struct Leaving {
 // The redundancy of an instance with `disk: replicated`, once it has a disk.
 struct DiskRedundancy {
   InstanceName instance;
-  ReplicationState state = ReplicationState::degraded;  // Never `none`.
+  // Never `none`. It is `in_sync` only if the disk has all of its `copies`.
+  ReplicationState state = ReplicationState::degraded;
   HostId primary;
-  HostId replica;                     // Zero while degraded.
+  HostId replica;                     // The first of `in_sync`, or `target`, or zero.
   std::uint64_t bytes = 0, done = 0;  // The progress of a sync; zero while unknown.
-  std::string reason;                 // What a degraded or syncing disk waits for; may be empty.
+  std::string reason;                 // What its next replica waits for; may be empty.
   bool blocked = false;               // It stays degraded until the cluster changes.
+  int copies = 2;                     // ReplicationPolicy::copies
+  std::vector<HostId> in_sync{};      // The replicas that can take over.
+  HostId target{};                    // The host of the replica that is being synced, or zero.
+  std::vector<HostId> unverified{};   // Those of `in_sync` with Replica::unverified.
+  ScrubRecord scrub{};
 };
 
 // The planner's decision to give a cloud instance back.

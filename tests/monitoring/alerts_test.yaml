@@ -55,6 +55,19 @@ tests:
             exp_annotations:
               summary: "The agent on node1 cannot be scraped"
               description: "On that host, check: systemctl status agentd"
+  - name: scrubs
+    interval: 10s
+    input_series:
+      - {series: 'cierzo_disk_scrub_unresolved_blocks{instance="node1", vm="resolved"}', values: '2x6 0x60'}
+      - {series: 'cierzo_disk_scrub_unresolved_blocks{instance="node1", vm="rotten"}', values: '2x60'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CierzoDiskCopiesDiffer
+        exp_alerts:
+          - exp_labels: {severity: critical, vm: rotten}
+            exp_annotations:
+              summary: "The copies of the disk of rotten differ"
+              description: "A scrub could not repair them, and a failover may change the guest's data. See: agentctl disk list"
   - name: replicated disks
     interval: 10s
     input_series:

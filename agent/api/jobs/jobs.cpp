@@ -36,6 +36,13 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   row.set_id(job.id());
   row.set_kind(kind_name(job.kind()));
   row.set_subject(job.image().empty() ? job.resource() : job.image());
+  if (job.has_scrub()) row.set_subject(job.scrub().instance());
+  if (job.scrub().has_result()) {
+    const jobs::ScrubResult& found = job.scrub().result();
+    row.mutable_scrub()->set_result(found.result());
+    row.mutable_scrub()->set_repaired_blocks(to_number(found.repaired_blocks()));
+    row.mutable_scrub()->set_unresolved_blocks(to_number(found.unresolved_blocks()));
+  }
   row.set_resource(job.resource());
   row.set_repository(job.repository());
   row.set_backup(job.backup());
@@ -50,6 +57,7 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   row.set_progress(current.progress());
   set_progress(row, current.done_bytes(), current.bytes());
   row.set_added_bytes(to_number(job.added_bytes()));
+  row.set_read_bytes(to_number(job.read_bytes()));
   *row.mutable_warnings() = job.warnings();
   row.set_created_at(format_wall_time(job.created_at()));
   row.set_user(job.user());
@@ -113,12 +121,22 @@ void feed_job(const Call& call, Leader* /*leader*/) {
       });
 }
 
+// The task has made the JSON, which would take too long on the main loop.
+void get_job_files(const Call& call) {
+  if (auto piece = call.host.take_task_result(call.target.name + ".0", call.target.after))
+    return call.answer({200, std::move(*piece)});
+  FilePiece none;
+  none.set_pending(true);
+  call.reply(none);
+}
+
 // The request is stored, so that the next leader also follows it.
 void cancel_job(const Call& call, Leader& leader) {
   const jobs::Job* found = find_job(call, leader);
   if (found == nullptr) return;
   jobs::Job job = *found;
-  if (job.state() == jobs::SWITCHING) {
+  // A rollback may be waiting for a host that never returns.
+  if (job.state() == jobs::SWITCHING && job.kind() == jobs::RESTORE) {
     return call.answer(refused("job " + job.id() + " is already switching the disks", {},
                                "undo it afterwards with: agentctl disk restore INSTANCE --id ID"));
   }

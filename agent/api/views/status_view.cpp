@@ -5,8 +5,10 @@
 
 #include "agent/config/address.hpp"
 #include "agent/proto/json.hpp"
+#include "agent/worker/storage_monitor.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo {
 namespace {
@@ -238,6 +240,18 @@ api::ReplicationRow replication_row(const DiskRedundancy& disk,
   row.set_done_bytes(api::to_number(disk.done));
   row.set_reason(disk.reason);
   row.set_blocked(disk.blocked);
+  row.set_copies(disk.copies);
+  row.set_current_copies(1 + static_cast<int>(disk.in_sync.size()));
+  for (const HostId host : disk.in_sync) row.add_in_sync(name_of(host, hosts));
+  if (disk.target != HostId{}) row.set_syncing_to(name_of(disk.target, hosts));
+  for (const HostId host : disk.unverified) row.add_unverified(name_of(host, hosts));
+  if (disk.scrub.attempted_at == 0) return row;
+  api::ScrubRow& scrub = *row.mutable_scrub();
+  if (disk.scrub.finished_at != 0) scrub.set_finished_at(format_wall_time(disk.scrub.finished_at));
+  scrub.set_result(disk.scrub.result);
+  scrub.set_repaired_blocks(api::to_number(disk.scrub.repaired_blocks));
+  scrub.set_unresolved_blocks(api::to_number(disk.scrub.unresolved_blocks));
+  scrub.set_error(disk.scrub.error);
   return row;
 }
 
@@ -246,10 +260,11 @@ api::ReplicaState::Value replica_state(const ClusterState& cluster, HostId host,
   if (const auto found = cluster.disk_records.find(replica.instance);
       found != cluster.disk_records.end()) {
     const ReplicationRecord& record = found->second.replication;
-    const bool promotes = record.state == ReplicationState::promoting;
-    const bool is_named = record.state != ReplicationState::degraded && record.replica == host &&
-                          replica.generation == (promotes ? record.promoted : record.generation);
-    if (is_named) return api::ReplicaState::current;
+    const bool is_promoted = record.state == ReplicationState::promoting &&
+                             record.replica == host && replica.generation == record.promoted;
+    const RecordedReplica* own = replica_on(record, host);
+    if (is_promoted || (own && own->generation == replica.generation))
+      return api::ReplicaState::current;
   }
   return replica.complete ? api::ReplicaState::outdated : api::ReplicaState::incomplete;
 }

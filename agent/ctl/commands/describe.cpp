@@ -52,6 +52,8 @@ std::string show_instance(const api::InstanceRow& instance, const Style& style) 
   out += line("health", colorize(health_cell(instance), style.color), style);
   if (instance.has_replication()) {
     out += line("disk", describe_replication(instance.replication()), style);
+    for (const std::string& text : scrub_lines(instance.replication()))
+      out += line("scrub", text, style);
   }
   out += line("roles", join(instance.roles(), ", "), style);
   out += line("address", instance.address(), style);
@@ -75,6 +77,7 @@ std::string show_instances(const api::ResourceRow& resource, const Style& style)
                     health_cell(one)});
     if (one.has_replication()) {
       rows.push_back({{"its disk is " + describe_replication(one.replication())}});
+      for (const std::string& text : scrub_lines(one.replication())) rows.push_back({{text}});
     }
   }
   if (rows.empty()) return {};

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "agent/ctl/output/table.hpp"
+#include "manifests/join.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/reason.hpp"
 
@@ -136,12 +137,27 @@ Cell replication_cell(const api::ReplicationRow& disk) {
   return {api::word(disk.state()) + percent, Paint::busy};
 }
 
+std::vector<std::string> scrub_lines(const api::ReplicationRow& disk) {
+  const api::ScrubRow& scrub = disk.scrub();
+  std::vector<std::string> lines;
+  if (!scrub.finished_at().empty())
+    lines.push_back("scrubbed at " + scrub.finished_at() + ": " + scrub.result());
+  if (!scrub.error().empty()) lines.push_back("the last scrub did not finish: " + scrub.error());
+  for (const std::string& host : disk.unverified())
+    lines.push_back("the replica on " + host + " has caught up after a crash, and awaits a scrub");
+  return lines;
+}
+
 std::string describe_replication(const api::ReplicationRow& disk) {
   switch (disk.state()) {
-    case api::SyncState::in_sync:
-      return "in sync on " + disk.primary() + " and " + disk.replica();
+    case api::SyncState::in_sync: {
+      std::string text = "in sync on " + disk.primary();
+      for (const std::string& host : disk.in_sync())
+        text += (host == *disk.in_sync().rbegin() ? " and " : ", ") + host;
+      return text + prefixed(", syncing to ", disk.syncing_to());
+    }
     case api::SyncState::syncing:
-      return "syncing from " + disk.primary() + " to " + disk.replica() +
+      return "syncing from " + disk.primary() + " to " + disk.syncing_to() +
              (disk.bytes() == 0 ? ""
                                 : ", " + progress(api::to_integer(disk.done_bytes()),
                                                   api::to_integer(disk.bytes())));
@@ -292,11 +308,15 @@ std::string show_replicated(const api::DisksView& view) {
   std::map<std::string, std::vector<Row>> by_instance;
   for (const api::ReplicationRow& disk : view.replicated()) {
     auto& rows = by_instance[disk.instance()];
+    std::vector<std::string> hosts(disk.in_sync().begin(), disk.in_sync().end());
+    if (!disk.syncing_to().empty()) hosts.push_back(disk.syncing_to());
+    const std::string replicas = hosts.empty() ? disk.replica() : manifests::join(hosts, ",");
     rows.push_back(
-        {{disk.instance()}, {disk.primary()}, {or_dash(disk.replica())}, replication_cell(disk)});
+        {{disk.instance()}, {disk.primary()}, {or_dash(replicas)}, replication_cell(disk)});
     if (disk.state() == api::SyncState::degraded && !disk.reason().empty()) {
       rows.push_back({{disk.reason()}});
     }
+    for (const std::string& text : scrub_lines(disk)) rows.push_back({{text}});
   }
   for (const api::ReplicaRow& replica : view.replicas()) {
     auto& rows = by_instance[replica.instance()];
@@ -344,7 +364,7 @@ bool is_on_host(const api::EvacuationRow& row) {
 std::string describe_evacuation(const api::EvacuationRow& row) {
   if (row.state() == api::Evacuation::blocked) return "cannot be evacuated: " + row.reason();
   if (row.state() == api::Evacuation::disk_only) return row.reason();
-  if (row.state() == api::Evacuation::syncing) return "is not in sync yet: " + row.reason();
+  if (row.state() == api::Evacuation::syncing) return "is waiting for its replica: " + row.reason();
   if (row.state() == api::Evacuation::degraded) {
     return "is left without a replica and cannot fail over: " + row.reason();
   }

@@ -43,6 +43,8 @@ struct Style {
 [[nodiscard]] Cell replication_cell(const api::ReplicationRow& disk);
 // The same with the hosts or the reason, as the end of a sentence: "in sync on node1 and node2".
 [[nodiscard]] std::string describe_replication(const api::ReplicationRow& disk);
+// Returns a line each for the last result, a later failure and an unverified replica, if any.
+[[nodiscard]] std::vector<std::string> scrub_lines(const api::ReplicationRow& disk);
 // Returns the instance's health, or "-" if it is stopped.
 [[nodiscard]] Cell health_cell(const api::InstanceRow& instance);
 // True when the instance is known to have no VM.

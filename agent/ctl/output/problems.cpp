@@ -134,6 +134,18 @@ void add_degraded_disks(const api::StatusView& view, std::vector<Problem>& found
   }
 }
 
+void add_differing_disks(const api::StatusView& view, std::vector<Problem>& found) {
+  for (const api::ResourceRow& resource : view.resources()) {
+    for (const api::InstanceRow& instance : resource.instances()) {
+      const api::ScrubRow& scrub = instance.replication().scrub();
+      if (scrub.unresolved_blocks() == 0) continue;
+      found.push_back({instance.name() + ": a scrub found that " + scrub.result(),
+                       "name the host with the right data: agentctl disk scrub " + instance.name() +
+                           " --keep HOST"});
+    }
+  }
+}
+
 void add_autoscaling(const api::ResourceRow& resource, std::vector<Problem>& found) {
   for (const api::ScaleRow& scale : resource.scale()) {
     const api::AutoscaleRow& row = scale.autoscale();
@@ -206,6 +218,7 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
     }
   }
   add_degraded_disks(view, found);
+  add_differing_disks(view, found);
   if (!view.failover_capacity().empty()) {
     found.push_back(
         {view.failover_capacity(), failover_capacity_advice(view.failover_capacity_code())});

@@ -5,6 +5,8 @@
 
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/jobs/kinds.hpp"
+#include "agent/leader/jobs/scrubs.hpp"
+#include "agent/leader/snapshots/coordinator.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 
@@ -19,6 +21,14 @@ constexpr std::uint64_t stored_lines_max = 20;  // Of a job that has ended.
 
 void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& observer) {
   const bool failed = job.state() == jobs::FAILED;
+  // A mistyped path of an extraction is no reason for an alarm.
+  if (job.kind() == jobs::EXTRACT || is_snapshot_job(job))
+    return events.add("job", job.resource(), job.message());
+  if (job.kind() == jobs::SCRUB) {
+    const std::string& name = job.scrub().instance();
+    const char* outcome = job.scrub().has_result() ? ": scrub: " : ": scrub did not finish: ";
+    return events.add("disk", name, name + outcome + job.message());
+  }
   if (!uses_repository(job)) {
     const std::string kind = kind_name(job.kind());
     const std::string what = job.image().empty() ? kind : kind + " of " + job.image();
@@ -50,7 +60,10 @@ void JobRound::finish(jobs::Job job, jobs::State end, const std::string& message
 }
 
 JobCoordinator::JobCoordinator(JobDependencies dependencies)
-    : deps_(std::move(dependencies)), backups_(std::make_unique<BackupCoordinator>(*this, deps_)) {}
+    : deps_(std::move(dependencies)),
+      backups_(std::make_unique<BackupCoordinator>(*this, deps_)),
+      scrubs_(std::make_unique<Scrubs>()),
+      snapshots_(std::make_unique<SnapshotCoordinator>(*this, deps_)) {}
 
 JobCoordinator::~JobCoordinator() = default;
 
@@ -61,12 +74,20 @@ void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
     return job == records_.end() || has_ended(job->second.state());
   });
   backups_->catalog_changed(catalog);
+  scrubs_->catalog_changed(catalog);
+  snapshots_->catalog_changed(catalog);
   if (!records_.empty()) advance_soon();
+}
+
+void JobCoordinator::observe(ClusterState& cluster) const {
+  cluster.snapshots = snapshots_->for_planner();
+  cluster.scrubs = scrubs_->records();
 }
 
 void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
   operations_ = find_operations(cluster, plan);
   backups_->after_plan(cluster, plan);
+  scrubs_->after_plan(cluster, plan);
   for (const auto& [id, job] : records_) {
     for (int i = 0; job.state() == jobs::RUNNING && i < job.parts_size(); ++i) {
       const HostView* host = find_by(cluster.hosts, &HostView::id, HostId{job.parts(i).host()});
@@ -119,7 +140,7 @@ void JobCoordinator::received(HostId from, const JobMessage& bytes) {
 // Starts or polls the task, and returns what is known of it. Without `make_task` it only polls.
 const jobs::Status& JobCoordinator::track(const std::string& id, HostId host,
                                           const std::function<jobs::Task()>& make_task,
-                                          std::uint64_t free_memory_kib) {
+                                          std::uint64_t free_memory_kib, bool yields) {
   const Time now = deps_.executor.now();
   Tracked& task = tasks_.try_emplace(id, Tracked{host, {}, now}).first->second;
   task.wanted = now;
@@ -137,6 +158,7 @@ const jobs::Status& JobCoordinator::track(const std::string& id, HostId host,
     message.set_output_after(task.status.output().end());
   }
   message.set_free_memory_kib(free_memory_kib);
+  message.set_yields(yields);
   deps_.peers.send(task.host, JobMessage{message.SerializeAsString()});
   return task.status;
 }
@@ -196,7 +218,8 @@ jobs::Status JobCoordinator::progress(const jobs::Job& job) const {
     sum.set_done_bytes(sum.done_bytes() + std::min(status.done_bytes(), status.bytes()));
   }
   const auto live = live_.find(job.id());
-  if (sum.message().empty() && live != live_.end()) sum.set_message(live->second.note);
+  if (live != live_.end() && (sum.message().empty() || live->second.yields))
+    sum.set_message(live->second.note);
   return sum;
 }
 
@@ -236,11 +259,13 @@ void JobCoordinator::advance() {
   if (!deps_.may_act() || deps_.catalog.is_writing()) return;
   JobRound round{*this, deps_, records_};
   backups_->advance(round);
+  snapshots_->advance(round);
   for (const std::string& id : ordered_ids()) {
     const jobs::Job& job = records_.at(id);
     const auto* row = std::ranges::find(job_kinds, job.kind(), &JobKind::kind);
     if (row != std::end(job_kinds) && !has_ended(job.state())) row->advance(round, job);
   }
+  scrubs_->advance(round);
   delete_unused_build_vms(round);
   expire_jobs(round);
   if (round.changes.empty()) return;

@@ -23,6 +23,8 @@ namespace cierzo {
 
 class BackupCoordinator;
 class JobCoordinator;
+class Scrubs;
+class SnapshotCoordinator;
 
 // The references outlive the coordinator.
 struct JobDependencies {
@@ -64,12 +66,14 @@ class JobCoordinator final : public Controller {
     std::string note{};                   // The current step, unless a task reports one.
     std::optional<Time> waiting_since{};  // Set by the first record_wait().
     std::string canceled{};               // Why the leader itself wants it to end.
+    bool yields = false;  // Its tasks wait for more urgent work, which `note` names.
   };
 
   explicit JobCoordinator(JobDependencies dependencies);
   ~JobCoordinator() override;
 
   void catalog_changed(const election::Catalog& catalog) override;
+  void observe(ClusterState& cluster) const override;
   void after_plan(const ClusterState& cluster, const Plan& plan) override;
   void tick() override;
   void received(HostId from, const JobMessage& message);
@@ -82,6 +86,8 @@ class JobCoordinator final : public Controller {
   // Returns the long operations of the reconciler, as of the last plan.
   [[nodiscard]] const std::vector<Operation>& operations() const { return operations_; }
   [[nodiscard]] BackupCoordinator& backups() const { return *backups_; }
+  [[nodiscard]] const SnapshotCoordinator& snapshots() const { return *snapshots_; }
+  [[nodiscard]] const Scrubs& scrubs() const { return *scrubs_; }
   // Returns a job that waits to begin. The caller stores it under job_key().
   [[nodiscard]] jobs::Job make_job(const std::string& id, jobs::Kind kind) const;
   // Returns the current step and the progress of a job that has not ended.
@@ -104,7 +110,7 @@ class JobCoordinator final : public Controller {
   // Starts or polls the task, and returns what is known of it. Without `make_task` it only polls.
   const jobs::Status& track(const std::string& id, HostId host,
                             const std::function<jobs::Task()>& make_task,
-                            std::uint64_t free_memory_kib = 0);
+                            std::uint64_t free_memory_kib = 0, bool yields = false);
   // True if the host of a tracked task has answered that it has no such task.
   [[nodiscard]] bool is_unknown_to_host(const std::string& id) const;
   // Tells the hosts to cancel all tasks of the job.
@@ -126,6 +132,8 @@ class JobCoordinator final : public Controller {
 
   const JobDependencies deps_;
   const std::unique_ptr<BackupCoordinator> backups_;
+  const std::unique_ptr<Scrubs> scrubs_;
+  const std::unique_ptr<SnapshotCoordinator> snapshots_;
   JobRecords records_;
   std::map<std::string, Tracked> tasks_;
   std::map<std::string, Live> live_;

@@ -1,6 +1,8 @@
 // The catalog's entries about jobs, and the output of a job. Pure.
 //
-//   job/ID   jobs::Job
+//   job/ID          jobs::Job
+//   snapshot/ID     jobs::Snapshot
+//   scrub/INSTANCE  jobs::ScrubResult
 #pragma once
 #include <map>
 #include <string>
@@ -12,6 +14,11 @@ namespace cierzo {
 using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
 
 [[nodiscard]] inline std::string job_key(const std::string& id) { return "job/" + id; }
+[[nodiscard]] inline std::string snapshot_key(const std::string& id) { return "snapshot/" + id; }
+
+[[nodiscard]] inline std::string scrub_key(const std::string& instance) {
+  return "scrub/" + instance;
+}
 [[nodiscard]] inline std::string task_id(const jobs::Job& job, int part) {
   return job.id() + "." + std::to_string(part);
 }
@@ -19,10 +26,16 @@ using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
 [[nodiscard]] inline bool has_ended(jobs::State state) {
   return state == jobs::SUCCEEDED || state == jobs::FAILED;
 }
-// True for a backup, a verification, a restore and a pruning.
+// True for a backup, a verification, a restore, an extraction and a pruning.
 [[nodiscard]] inline bool uses_repository(const jobs::Job& job) {
   return !job.repository().empty();
 }
+// True for a job that takes, rolls back to or deletes a snapshot.
+[[nodiscard]] inline bool is_snapshot_job(const jobs::Job& job) {
+  return job.kind() == jobs::SNAPSHOT || job.kind() == jobs::SNAPSHOT_ROLLBACK ||
+         job.kind() == jobs::SNAPSHOT_DELETE;
+}
+
 // Returns "backup", "verify" and so on.
 [[nodiscard]] std::string kind_name(jobs::Kind kind);
 

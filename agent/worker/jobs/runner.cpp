@@ -51,7 +51,7 @@ void TaskRunner::expire_tasks() {
 
 void TaskRunner::received(HostId from, const JobMessage& bytes) {
   jobs::Message message;
-  if (!message.ParseFromString(bytes.bytes) || message.has_status()) return;
+  if (!message.ParseFromString(bytes.bytes) || message.has_status() || message.has_signal()) return;
   leader_ = from;
   const std::string id = message.has_start()  ? message.start().id()
                          : message.has_poll() ? message.poll()
@@ -63,9 +63,17 @@ void TaskRunner::received(HostId from, const JobMessage& bytes) {
     task.polled = executor_.now();
     task.lines_known = message.output_after();
     if (message.has_poll()) task.running.free_memory_kib = message.free_memory_kib();
+    task.running.yields = message.yields();
     if (message.has_cancel()) task.running.control.cancel("it was canceled");
   }
   send_status(id);
+}
+
+void TaskRunner::receive_signal(HostId from, const JobMessage& bytes) {
+  jobs::Message message;
+  if (tasks_.empty() || !message.ParseFromString(bytes.bytes) || !message.has_signal()) return;
+  if (const auto found = tasks_.find(message.signal().task()); found != tasks_.end())
+    found->second->running.add_signal({from, message.signal().text()});
 }
 
 void TaskRunner::feed(const std::string& id, std::uint64_t number, std::string piece,
@@ -77,11 +85,23 @@ void TaskRunner::feed(const std::string& id, std::uint64_t number, std::string p
   });
 }
 
+std::optional<std::string> TaskRunner::take_result(const std::string& id, std::uint64_t number) {
+  const auto found = tasks_.find(id);
+  return found == tasks_.end() ? std::nullopt : found->second->running.take_result(number);
+}
+
 void TaskRunner::start(const jobs::Task& task, std::uint64_t free_memory_kib) {
   Entry& made = *(tasks_[task.id()] = std::make_unique<Entry>(task));
   made.running.free_memory_kib = free_memory_kib;
   made.polled = executor_.now();
   const auto report = lifetime_.bind([this, id = task.id()] { send_status(id); });
+  const auto send =
+      lifetime_.bind([this](HostId to, const JobMessage& it) { peers_.send(to, it); });
+  made.running.send_signal = [this, send](HostId to, const jobs::Signal& signal) {
+    jobs::Message message;
+    *message.mutable_signal() = signal;
+    executor_.post([send, to, it = JobMessage{message.SerializeAsString()}] { send(to, it); });
+  };
   const Outcome started = guarded([&] {
     made.thread = std::thread([this, report, &running = made.running] {
       running.perform(perform_);

@@ -2,10 +2,13 @@
 #pragma once
 #include <atomic>
 #include <condition_variable>
+#include <deque>
 #include <functional>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "agent/proto/jobs/records.hpp"
@@ -44,9 +47,26 @@ class RunningTask {
   // task is canceled or no piece arrives for 30 s.
   void read_input(const std::function<void(std::string_view)>& consume);
 
+  // Adds a piece to the result that a client downloads. It blocks while a few pieces wait, and
+  // after the last one until the client has them all. Throws Refused if the task is canceled, or if
+  // the client takes nothing for 30 s.
+  void send_result(std::string piece, bool is_last);
+  // Returns the piece that follows `number` others, if it is ready. The request confirms the
+  // earlier ones, and may be repeated.
+  [[nodiscard]] std::optional<std::string> take_result(std::uint64_t number);
+
+  // A text from another task of the same job, and the host of that task. It may be lost.
+  using Signal = std::pair<HostId, std::string>;
+  void add_signal(Signal signal);
+  // Returns the next signal, or none after 0.1 s. Throws Refused if the task is canceled.
+  [[nodiscard]] std::optional<Signal> await_signal();
+  // Set before the task's thread starts. It does not block.
+  std::function<void(HostId to, const jobs::Signal&)> send_signal;
+
   const jobs::Task task;
   TaskControl control;
   std::atomic<std::uint64_t> free_memory_kib = 0;  // From the leader's last poll.
+  std::atomic<bool> yields = false;                // From the leader's last poll too.
   jobs::Status result;  // It belongs to the task's thread until has_ended().
 
  private:
@@ -58,6 +78,12 @@ class RunningTask {
   std::string piece_;                     // The next piece, while `piece_done_` is set.
   std::function<void(bool)> piece_done_;  // It is never set once the task has ended.
   std::condition_variable piece_arrived_;
+  std::deque<std::string> results_;  // The pieces that the client has not confirmed.
+  std::uint64_t results_confirmed_ = 0;
+  bool is_result_taken_ = false;  // The first of `results_` was handed out.
+  std::condition_variable result_confirmed_;
+  std::deque<Signal> signals_;
+  std::condition_variable signal_arrived_;
 };
 
 }  // namespace cierzo

@@ -3,6 +3,8 @@
 #include <optional>
 #include <thread>
 
+#include "resources/providers/libvirt/backup/bitmaps.hpp"
+
 namespace cierzo::libvirt {
 namespace {
 
@@ -38,10 +40,12 @@ bool BlockJobs::end_backup(virDomainPtr domain) {
   return runs == false;
 }
 
-void BlockJobs::register_backup(const InstanceName& name, TaskControl& control) {
+void BlockJobs::register_backup(const InstanceName& name, TaskControl& control, const char* what) {
   const std::lock_guard lock(mutex_);
-  if (!controls_.emplace(name, &control).second)
-    refuse("an earlier backup of " + name.value + " has not ended yet; try again");
+  const auto [entry, is_new] = controls_.try_emplace(name, &control, what);
+  if (is_new) return;
+  refuse("an earlier " + entry->second.second + " of " + name.value +
+         " has not ended yet; try again");
 }
 
 void BlockJobs::unregister_backup(const InstanceName& name) {
@@ -59,7 +63,8 @@ bool BlockJobs::cancel_backup(const InstanceName& name, const std::string& cause
   const std::lock_guard lock(mutex_);
   const auto found = controls_.find(name);
   if (found == controls_.end()) return false;
-  found->second->cancel("the backup was canceled because of " + cause + " of " + name.value);
+  const auto& [control, what] = found->second;
+  control->cancel("the " + what + " was canceled because of " + cause + " of " + name.value);
   return true;
 }
 
@@ -73,9 +78,10 @@ BlockGraph BlockJobs::graph_to_change(const DomainFound& domain, const VolumePat
   return {domain.handle.get(), paths};
 }
 
-void BlockJobs::cut_off_replica(const DomainFound& domain, BlockGraph& graph) {
-  graph.yank();
+// If the migration completes all the same, the leader discards its result. (rule 25.13)
+void BlockJobs::end_for_detach(const DomainFound& domain) {
   abort_backup_for_replica(domain);
+  if (migrations_.is_running(domain.metadata->instance)) virDomainAbortJob(domain.handle.get());
 }
 
 void BlockJobs::release_disks(const InstanceName& name, const std::string& cause) {
@@ -85,14 +91,40 @@ void BlockJobs::release_disks(const InstanceName& name, const std::string& cause
     refuse(FailureKind::timeout, "the backup of " + name.value + " has not ended yet");
 }
 
+void BlockJobs::register_scrub(const InstanceName& name, TaskControl& control) {
+  const std::lock_guard lock(mutex_);
+  if (!scrubs_.emplace(name, &control).second)
+    refuse("an earlier scrub of " + name.value + " has not ended yet; try again");
+}
+
+void BlockJobs::unregister_scrub(const InstanceName& name) {
+  const std::lock_guard lock(mutex_);
+  scrubs_.erase(name);
+  removed_.notify_all();
+}
+
+void BlockJobs::cancel_scrub(const InstanceName& name, const std::string& cause) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = scrubs_.find(name); found != scrubs_.end())
+    found->second->cancel("it gave way to " + cause);
+}
+
 void BlockJobs::begin_migration(DomainFound domain, const MigrationSockets& sockets,
                                 const std::string& destination, const LeavingDisk& disk) {
   const InstanceName name = domain.metadata->instance;
+  cancel_scrub(name, "a live migration");
+  // A scrub could not resume the VM once the migration has begun.
+  if (std::unique_lock lock(mutex_);
+      !removed_.wait_for(lock, capture_end_limit, [&] { return !scrubs_.contains(name); })) {
+    refuse(FailureKind::timeout, "the scrub of " + name.value + " has not ended yet");
+  }
   release_disks(name, "the live migration");
   if (is_unfinished_ && is_unfinished_(name)) {
     refuse(FailureKind::timeout, "a backup has yet to thaw " + name.value +
                                      " or to run its `post_backup`; check its guest agent");
   }
+  // libvirt would send them along, although only this host knows the backups that they belong to.
+  (void)guarded([&] { remove_persistent_backup_bitmaps(domain.handle.get()); });
   migrations_.begin(std::move(domain), sockets, destination, disk);
 }
 

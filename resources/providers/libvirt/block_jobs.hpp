@@ -18,8 +18,8 @@ namespace cierzo::libvirt {
 class BlockJobs {
  public:
   // Registers a backup, or refuses if the instance has one. `control` must live until
-  // unregister_backup().
-  void register_backup(const InstanceName& name, TaskControl& control);
+  // unregister_backup(). A snapshot gives way like a backup, and `what` names either in messages.
+  void register_backup(const InstanceName& name, TaskControl& control, const char* what = "backup");
   void unregister_backup(const InstanceName& name);
   [[nodiscard]] bool has_backup(const InstanceName& name) const;
   // Starts the job of a registered backup. Returns false if libvirt fails, whose error is then this
@@ -37,6 +37,12 @@ class BlockJobs {
   // `cause` completes "the backup was canceled because of ...".
   void release_disks(const InstanceName& name, const std::string& cause);
 
+  // The same for the part of a scrub that pauses the VM. It can run beside a backup.
+  void register_scrub(const InstanceName& name, TaskControl& control);
+  void unregister_scrub(const InstanceName& name);
+  void cancel_scrub(const InstanceName& name, const std::string& cause);  // It does not wait.
+  [[nodiscard]] bool is_migrating(const InstanceName& name) { return migrations_.is_running(name); }
+
   // Migrations::begin(), after a backup has ended. It refuses while a backup is unfinished, because
   // no host would finish it after the migration.
   void begin_migration(DomainFound domain, const MigrationSockets& sockets,
@@ -48,9 +54,9 @@ class BlockJobs {
   // Returns the block graph for a change of the replica, after it has ended a backup's job. It does
   // not wait for the guest, which may hang on its disk.
   [[nodiscard]] BlockGraph graph_to_change(const DomainFound& domain, const VolumePaths& paths);
-  // Breaks the connections to the replica, and then ends a backup's job. That needs the monitor,
-  // which only the first step is sure to free.
-  void cut_off_replica(const DomainFound& domain, BlockGraph& graph);
+  // Ends a backup's job, and a live migration, which may be onto that replica. That needs the
+  // monitor, so the connections to the replica must be broken first.
+  void end_for_detach(const DomainFound& domain);
 
  private:
   // Returns false if the instance has no backup.
@@ -60,7 +66,8 @@ class BlockJobs {
   Migrations migrations_;
   mutable std::mutex mutex_;
   std::condition_variable removed_;
-  std::map<InstanceName, TaskControl*> controls_;
+  std::map<InstanceName, std::pair<TaskControl*, std::string>> controls_;  // With their `what`.
+  std::map<InstanceName, TaskControl*> scrubs_;
   std::function<bool(const InstanceName&)> is_unfinished_;
 };
 

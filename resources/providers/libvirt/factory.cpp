@@ -7,6 +7,8 @@
 #include "resources/providers/libvirt/backup/driver.hpp"
 #include "resources/providers/libvirt/compute.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
+#include "resources/providers/libvirt/replication/scrub.hpp"
+#include "resources/providers/libvirt/snapshots/driver.hpp"
 #include "resources/storage/local/file_image_store.hpp"
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/rbd/ceph_tools.hpp"
@@ -43,15 +45,18 @@ struct Host {
   Firewall firewall{config};
   LibvirtReplication replication{config, hypervisor, disks, firewall};
   LibvirtCompute compute{config, hypervisor, storage, images, ssh, console, replication, firewall};
-  LibvirtMigration migration{hypervisor, compute, storage, config.migration_directory};
+  LibvirtMigration migration{hypervisor, compute, storage, replication.replicas(),
+                             config.migration_directory};
   AgentChannel agent_channel{hypervisor};
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
   LibvirtBackup backup{config, hypervisor, storage, guests};
+  LibvirtSnapshots snapshots{hypervisor, disks, ceph, replication, backup.capturer()};
   bridge::BridgeProbe network{config.networks};
-  const HostDrivers drivers{
-      compute,      storage,    images,
-      guests,       &migration, &console,
-      &replication, &backup,    compute.is_test_driver() ? nullptr : &network};
+  LibvirtScrub scrub{config, hypervisor, replication};
+  const HostDrivers drivers{compute,      storage,    images,
+                            guests,       &migration, &console,
+                            &replication, &backup,    compute.is_test_driver() ? nullptr : &network,
+                            &scrub,       &snapshots};
 };
 
 }  // namespace cierzo::libvirt

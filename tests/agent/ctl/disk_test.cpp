@@ -187,6 +187,63 @@ TEST_F(Ctl, DiskPromoteFailsWhenTheLeaderCancelsIt) {
   }
 }
 
+class DiskScrub : public Ctl {
+ protected:
+  DiskScrub() {
+    script("GET /v1/status",
+           message<api::StatusView>(
+               "resources { name: 'db' instances { name: 'db-1' replication {} } "
+               "instances { name: 'db-2' replication {} } instances { name: 'db-app-1' } } "
+               "resources { name: 'web' instances { name: 'web-1' } }"));
+    script("POST /v1/disks/scrub", {started("1"), started("2")});
+    end("1", "state: succeeded message: 'identical' scrub {}");
+    end("2", "state: succeeded message: 'repaired' scrub { repaired_blocks: 1 }");
+  }
+
+  static api::JobRow job(const std::string& id, const std::string& fields) {
+    return message<api::JobRow>("id: '" + id + "' subject: 'db-" + id + "' " + fields);
+  }
+  static ApiResponse started(const std::string& id) {
+    return {200, api::to_json(job(id, "state: running"))};
+  }
+  void end(const std::string& id, const std::string& fields) {
+    script("GET /v1/jobs/" + id, job(id, fields));
+  }
+};
+
+TEST_F(DiskScrub, WaitsForEachReplicatedDiskOfAResource) {
+  EXPECT_EQ(run({"disk", "scrub", "db"}), exit_done) << err_;
+  EXPECT_EQ(out_, "db-1: identical\ndb-2: repaired\n");
+  EXPECT_EQ(run({"disk", "scrub", "web"}), exit_failed);
+  EXPECT_NE(err_.find("web has no replicated disk"), std::string::npos) << err_;
+}
+
+TEST_F(DiskScrub, FailsIfADifferenceRemainsOrAScrubDoesNotFinish) {
+  end("1", "state: failed message: 'they differ' hint: 'use --keep' scrub {}");
+  end("2", "state: failed message: 'node2 was lost'");
+  EXPECT_EQ(run({"disk", "scrub", "db"}), exit_failed);
+  EXPECT_EQ(out_,
+            "db-1: they differ\n  use --keep\ndb-2: the scrub did not finish: node2 was lost\n");
+}
+
+TEST_F(DiskScrub, ScrubsTheOtherDisksIfOneIsRefused) {
+  script("POST /v1/disks/scrub", {api::not_found("cannot scrub db-1"), started("2")});
+  EXPECT_EQ(run({"disk", "scrub", "db"}), exit_failed);
+  EXPECT_EQ(out_, "db-2: repaired\n");
+  EXPECT_NE(err_.find("cannot scrub db-1"), std::string::npos) << err_;
+}
+
+TEST_F(DiskScrub, KeepsAHostOnlyForOneDisk) {
+  EXPECT_EQ(run({"disk", "scrub", "db", "--keep", "node2"}), exit_usage);
+  EXPECT_EQ(last_request().method, "GET");
+  EXPECT_EQ(run({"disk", "scrub", "db-1", "--keep", "node2", "--no-wait"}), exit_done);
+  const auto sent =
+      std::get<api::ScrubRequest>(api::from_json<api::ScrubRequest>(last_request().body));
+  EXPECT_EQ(sent.instance(), "db-1");
+  EXPECT_EQ(sent.keep(), "node2");
+  EXPECT_EQ(out_, "db-1: the scrub is job 1\n");
+}
+
 TEST_F(Ctl, DiskPurgeFailsIfTheDiskMayBeOnAnOfflineHost) {
   script("GET /v1/disks", message<api::DisksView>("offline_hosts: 'node1'"));
   EXPECT_EQ(run({"disk", "purge", "db-1", "--id", "aaaaaaaa", "--yes"}), exit_failed);

@@ -43,7 +43,8 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
   void change_leader() {
     leader_.emplace(JobDependencies{executor_, *this, *this, *this, *this, desired_, "cluster",
                                     [] { return true; }, [this] { return cluster(); },
-                                    [this] { return 1000 + executor_.now() / 1s; }, nullptr});
+                                    [this] { return 1000 + executor_.now() / 1s; },
+                                    [this] { return std::to_string(++ids_); }});
     commit({});
   }
   void commit(const std::vector<election::CatalogChange>& changes) {
@@ -89,7 +90,8 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
   std::optional<JobCoordinator> leader_;
   std::map<std::string, jobs::Status> tasks_;  // Those of the host.
   std::set<std::string> canceled_;
-  int starts_ = 0;
+  std::set<std::string> yielding_;
+  int starts_ = 0, ids_ = 0;
   bool silent_ = false;
 
  private:
@@ -103,6 +105,8 @@ class Jobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink, Leade
       tasks_[id].set_state(jobs::RUNNING);
       ++starts_;
     }
+    yielding_.erase(id);
+    if (message.yields()) yielding_.insert(id);
     jobs::Status& status = *reply.mutable_status();
     if (tasks_.contains(id)) status = tasks_[id];
     status.set_id(id);
@@ -246,6 +250,7 @@ TEST(Operations, ListsOnlyTheWorkThatIsInProgress) {
     DiskRedundancy& disk = plan.redundancy.emplace_back();
     disk.instance = {"db"};
     disk.state = state;
+    if (state == ReplicationState::syncing) disk.target = {2};
   }
   ClusterState cluster;
   cluster.hosts.emplace_back().copies = {{"new.qcow2", {1}, 8, 2, true, {}},
@@ -255,6 +260,105 @@ TEST(Operations, ListsOnlyTheWorkThatIsInProgress) {
   for (const Operation& one : find_operations(cluster, plan))
     listed += one.kind + " " + one.subject + "; ";
   EXPECT_EQ(listed, "migration live; replication db; launch web; copy new.qcow2; ");
+}
+
+class ScrubJobs : public Jobs {
+ protected:
+  // Adds a VM on host 1 with a replica on host 2.
+  void add_disk(const std::string& resource, bool unverified = false) {
+    declare(resource, false);
+    const InstanceName name = desired_.resources().at({resource}).instances.at(0).name;
+    DiskRecord record;
+    record.instance = name;
+    record.host = {1};
+    record.local = true;
+    record.replication = {.state = ReplicationState::in_sync,
+                          .generation = 2,
+                          .replica = {2},
+                          .replicas = {{{2}, 2, true}}};
+    commit({store_disk_record(record)});
+    Observed& vm = vms_.emplace_back();
+    vm.name = name;
+    vm.host = {1};
+    vm.resource = {resource};
+    vm.presence = Presence::present;
+    vm.primary.since = executor_.now();
+    Replica& replica = replicas_.emplace_back();
+    replica.instance = name;
+    replica.generation = 2;
+    replica.complete = true;
+    replica.port = 7700;
+    replica.unverified = unverified;
+    DiskRedundancy& disk = plan_.redundancy.emplace_back();
+    disk.instance = name;
+    disk.primary = {1};
+    disk.in_sync = {{2}};
+    replan();
+  }
+  void replan() {
+    ClusterState state = cluster();
+    state.disk_records = desired_.disk_records();
+    state.hosts[1].replicas = replicas_;
+    leader_->after_plan(state, plan_);
+    run_for(3s);
+  }
+  void succeed(const std::vector<std::string>& ids) {
+    for (const std::string& id : ids) tasks_.at(id).set_state(jobs::SUCCEEDED);
+    run_for(3s);
+  }
+  ScrubRecord last_scrub() const {
+    ClusterState state;
+    leader_->observe(state);
+    return value_or(state.scrubs, vms_.front().name);
+  }
+
+  std::vector<Replica> replicas_;
+  Plan plan_;
+};
+
+TEST_F(ScrubJobs, TakeTurnsOnAHostAndSurviveALeaderChange) {
+  add_disk("a");
+  add_disk("b");
+  run_for(11min);
+  EXPECT_EQ(leader_->records().size(), 1U);
+  change_leader();
+  run_for(3s);
+  replan();
+  EXPECT_EQ(starts_, 2);
+  succeed({"1.0", "1.1"});
+  tasks_.at("1.2").mutable_scrub()->set_unresolved_blocks(3);
+  succeed({"1.2"});
+  EXPECT_EQ(job("1").state(), jobs::FAILED);
+  EXPECT_EQ(last_scrub().unresolved_blocks, 3U);
+  EXPECT_EQ(job("2").scrub().instance(), vms_.back().name.value);
+}
+
+TEST_F(ScrubJobs, WaitForOtherSyncsAndEndWithTheirOwnReplica) {
+  add_disk("a");
+  run_for(11min);
+  add_disk("b");
+  plan_.redundancy.back().target = {3};
+  replan();
+  EXPECT_EQ(yielding_, (std::set<std::string>{"1.0", "1.1"}));
+  DiskRecord record = desired_.disk_records().at(vms_.front().name);
+  record.replication.replicas[0].generation = record.replication.generation = 4;
+  commit({store_disk_record(record)});
+  run_for(3s);
+  EXPECT_TRUE(canceled_.contains("1.1"));
+  EXPECT_EQ(last_scrub().error, "it gave way to a change of the disk's copies");
+  EXPECT_EQ(last_scrub().finished_at, 0);
+}
+
+TEST_F(ScrubJobs, ConfirmAnUnverifiedReplicaOnItsHost) {
+  add_disk("a", true);
+  run_for(1min);
+  succeed({"1.0", "1.1"});
+  succeed({"1.2"});
+  EXPECT_EQ(job("1").parts(3).host(), 2U);
+  succeed({"1.3"});
+  EXPECT_EQ(job("1").state(), jobs::SUCCEEDED);
+  run_for(2h);
+  EXPECT_EQ(leader_->records().size(), 1U);
 }
 
 }  // namespace

@@ -32,9 +32,11 @@ TEST(Metrics, EachReplicatedDiskHasItsState) {
   resource.instances.resize(2);
   resource.instances[0].redundancy =
       DiskRedundancy{{"shop-db-1"}, ReplicationState::syncing, HostId{1}, HostId{2}, 500, 200, ""};
+  resource.instances[0].redundancy->scrub.unresolved_blocks = 3;
   Exposition out;
   add_resources(out, {resource});
   const std::string labels = R"({resource="shop",vm="shop-db-1")";
+  EXPECT_TRUE(has(out.text(), "cierzo_disk_scrub_unresolved_blocks" + labels + "} 3"));
   EXPECT_TRUE(has(out.text(), "cierzo_disk_replication" + labels + R"(,state="syncing"} 1)"));
   EXPECT_TRUE(has(out.text(), "cierzo_disk_replication" + labels + R"(,state="in_sync"} 0)"));
   EXPECT_TRUE(has(out.text(), "cierzo_disk_sync_remaining_bytes" + labels + "} 300"));

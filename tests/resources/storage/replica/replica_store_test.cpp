@@ -8,10 +8,13 @@
 #include <csignal>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
+#include "resources/storage/nbd/digests.hpp"
 
 namespace cierzo {
 namespace {
@@ -62,6 +65,40 @@ class ReplicaStoreTest : public testing::Test {
                 "driver=nbd,host=" + address_ + ",port=" + std::to_string(list().back().port) +
                     ",export=" + nbd_export_name(volume) + (key.empty() ? "" : ",tls-creds=tls"),
                 "-c", command});
+  }
+
+  // Makes replica 2 with one block of sevens on its volume, and closes it.
+  void make_closed_replica() {
+    store_->serve(name_, serving(2));
+    ASSERT_TRUE(through_server("data", list().at(0).key, "write -P 7 0 64k").ok);
+    store_->confirm(name_, 2);
+    (void)list();
+    store_->stop(name_, 2);
+  }
+  Replicate reusing(std::uint64_t old, std::uint64_t generation) const {
+    Replicate step = serving(generation);
+    step.reuses = old;
+    step.generations = {old};
+    return step;
+  }
+  Replica await_server() {
+    while (list().back().preparing) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    return list().back();
+  }
+  std::string volume_of(std::uint64_t generation) const {
+    return store_->directory_of(name_, generation).file("data");
+  }
+  // Returns the blocks in which the newest replica says that it differs from that file.
+  Extents differences_from(const std::string& file) {
+    TaskControl control;
+    const std::string own = directory_ / "digests";
+    clear_digests(own, 8 << 20);
+    if (!file.empty()) hash_disks({{file, own}}, 0, control);
+    const Replica replica = await_server();
+    NbdClient digests(
+        {address_, replica.port, store_->directory_of(name_, replica.generation).path},
+        nbd_digests_name("data"), control);
+    return find_differences(digests, own, 8 << 20);
   }
 
   const InstanceName name_{"db-main-1"};
@@ -185,6 +222,111 @@ TEST_F(ReplicaStoreTest, a_replica_that_was_damaged_or_changed_at_rest_has_no_sa
   EXPECT_EQ(inspect(), FailureKind::unfit);
 }
 
+TEST_F(ReplicaStoreTest, a_replica_that_a_bitmap_covers_catches_up_in_place) {
+  make_closed_replica();
+  store_->serve(name_, reusing(2, 4));
+  ASSERT_EQ(list().size(), 1U);
+  EXPECT_EQ(list()[0].method, SyncMethod::bitmap);
+  EXPECT_EQ(list()[0].base, 2U);
+  EXPECT_FALSE(list()[0].complete);
+  EXPECT_TRUE(through_server("data", list()[0].key, "read -P 7 0 64k").ok);
+  store_->confirm(name_, 4);
+  store_->stop(name_, 4);
+  EXPECT_EQ(list()[0].base, 4U);
+  EXPECT_TRUE(read_metadata_of(volume_of(4)).snapshots.empty());
+}
+
+TEST_F(ReplicaStoreTest, an_unfinished_catch_up_is_undone_and_can_be_repeated) {
+  make_closed_replica();
+  store_->serve(name_, reusing(2, 4));
+  ASSERT_TRUE(through_server("data", list()[0].key, "write -P 8 0 128k").ok);
+  store_->revert(name_, 4);
+  EXPECT_TRUE(list()[0].complete);
+  EXPECT_TRUE(run({"qemu-io", "-r", volume_of(4), "-c", "read -P 7 0 64k"}).ok);
+  EXPECT_TRUE(run({"qemu-io", "-r", volume_of(4), "-c", "read -P 0 64k 64k"}).ok);
+  Replicate again = reusing(4, 6);
+  again.generations = {2};
+  store_->serve(name_, again);
+  EXPECT_EQ(list().at(0).method, SyncMethod::bitmap);
+}
+
+TEST_F(ReplicaStoreTest, a_replica_without_a_bitmap_is_compared_and_stays_as_it_is) {
+  make_closed_replica();
+  Replicate step = reusing(2, 4);
+  step.generations = {3};
+  store_->serve(name_, step);
+  const std::string disk = directory_ / "primary.qcow2";
+  ASSERT_TRUE(run({"cp", volume_of(2), disk}).ok);
+  ASSERT_TRUE(run({"qemu-io", disk, "-c", "write -P 1 1028k 512", "-c", "write -P 0 2M 64k"}).ok);
+  EXPECT_EQ(differences_from(disk), (Extents{{1 << 20, 64 << 10}}));
+  ASSERT_TRUE(run({"qemu-io", disk, "-c", "write -z -u 0 64k"}).ok);
+  EXPECT_EQ(differences_from(disk).size(), 2U) << "a block that only the replica has";
+  ASSERT_TRUE(through_server("data", list().back().key, "write -P 8 0 64k").ok);
+  EXPECT_TRUE(list().at(0).complete);
+  EXPECT_TRUE(run({"qemu-io", "-r", volume_of(2), "-c", "read -P 7 0 64k"}).ok);
+}
+
+TEST_F(ReplicaStoreTest, a_replica_that_was_changed_or_damaged_at_rest_is_not_trusted) {
+  make_closed_replica();
+  fs::resize_file(volume_of(2), 4 << 16);
+  store_->serve(name_, reusing(2, 4));
+  EXPECT_EQ(await_server().method, SyncMethod::comparison);
+  EXPECT_TRUE(run({"qemu-img", "check", "-U", volume_of(4)}).ok);
+}
+
+TEST_F(ReplicaStoreTest, a_replica_that_was_rolled_back_after_a_crash_is_not_trusted) {
+  store_->serve(name_, serving(2));
+  const std::string key = list().at(0).key;
+  store_->confirm(name_, 2);
+  ASSERT_TRUE(through_server("data", key, "write -P 7 0 64k").ok);
+  (void)list();
+  fs::copy_file(volume_of(2), directory_ / "older");
+  store_->directory_of(name_, 2).note_progress();
+  fs::last_write_time(volume_of(2), fs::file_time_type::clock::now() + std::chrono::seconds(1));
+  (void)list();
+  stop_nbd_server(store_->directory_of(name_, 2).path);
+  EXPECT_FALSE(store_->directory_of(name_, 2).is_rolled_back());
+  fs::copy_file(directory_ / "older", volume_of(2), fs::copy_options::overwrite_existing);
+  store_->serve(name_, reusing(2, 4));
+  EXPECT_EQ(await_server().method, SyncMethod::comparison);
+}
+
+TEST_F(ReplicaStoreTest, the_disk_of_a_former_primary_lists_its_own_changes) {
+  make_closed_replica();
+  store_->promote(name_, 2, incarnation_);
+  ASSERT_TRUE(run({"qemu-io", disks_->volumes(name_).at("data"), "-c", "write 3M 4k"}).ok);
+  Replicate step = reusing(2, 4);
+  step.reuses_disk = true;
+  store_->serve(name_, step);
+  EXPECT_TRUE(disks_->overlays().empty());
+  EXPECT_EQ(list().at(0).method, SyncMethod::bitmap);
+  EXPECT_EQ(differences_from(""), (Extents{{3 << 20, 64 << 10}}));
+}
+
+TEST_F(ReplicaStoreTest, the_disk_of_a_crashed_primary_is_used_up_only_for_lack_of_space) {
+  make_closed_replica();
+  store_->promote(name_, 2, incarnation_);
+  ASSERT_TRUE(disown_bitmaps(disks_->overlay_path(name_)));
+  Replicate step = reusing(2, 4);
+  step.reuses_disk = true;
+  store_->serve(name_, step);
+  EXPECT_EQ(await_server().method, SyncMethod::comparison);
+  EXPECT_TRUE(disks_->overlays().contains(name_));
+  store_->erase(name_, 4);
+  step.generation = 6;
+  step.lacks_space = true;
+  store_->serve(name_, step);
+  EXPECT_TRUE(through_server("data", await_server().key, "read -P 7 0 64k").ok);
+  EXPECT_TRUE(disks_->overlays().empty());
+}
+
+TEST(Extents, are_coarsened_at_their_smallest_gaps) {
+  const std::uint64_t b = block_bytes;
+  const Extents three{{0, b}, {2 * b, b}, {100 * b, b}};
+  EXPECT_EQ(coarsen(three, 3), three);
+  EXPECT_EQ(coarsen(three, 2), (Extents{{0, 3 * b}, {100 * b, b}}));
+}
+
 TEST_F(ReplicaStoreTest, only_a_server_that_stays_frozen_is_killed) {
   store_->serve(name_, serving(2));
   const std::string replica = directory_ / "state/disks/replicas/db-main-1.2";
@@ -203,6 +345,52 @@ TEST_F(ReplicaStoreTest, only_a_server_that_stays_frozen_is_killed) {
   EXPECT_TRUE(survives_checks(5));
   ::kill(pid, SIGSTOP);
   EXPECT_FALSE(survives_checks(250));
+}
+
+TEST_F(ReplicaStoreTest, AScrubHashesAroundAnUnreadableBlock) {
+  const std::string file = directory_ / "damaged.qcow2";
+  ASSERT_TRUE(run({"qemu-img", "create", "-q", "-f", "qcow2", file, "8M"}).ok);
+  ASSERT_TRUE(run({"qemu-io", "-c", "write -c -P 7 64k 64k", "-c", "write -P 7 0 64k", file}).ok);
+  // The compressed cluster follows the header, the reference counts, and the L1 and L2 tables.
+  std::fstream(file, std::ios::in | std::ios::out).seekp(5 << 16) << std::string(64, '\xff');
+  ASSERT_FALSE(run({"qemu-io", "-c", "read 64k 64k", file}).ok);
+  TaskControl control;
+  std::vector<std::string> digests;
+  for (const char* name : {"one", "two"}) {
+    hash_readable_blocks(
+        {{file, directory_ / name}}, [](std::uint64_t) {}, control);
+    digests.push_back(file_text(directory_ / name));
+  }
+  EXPECT_EQ(digests[0].substr(0, 32), digests[1].substr(0, 32));
+  EXPECT_NE(digests[0].substr(0, 32), std::string(32, '\0'));
+  EXPECT_NE(digests[0].substr(32, 32), digests[1].substr(32, 32));
+}
+
+TEST_F(ReplicaStoreTest, ALateScrubCannotReachTheDigestsOfTheNextGeneration) {
+  make_closed_replica();
+  std::fstream late(digests_path(store_->directory_of(name_, 2).path, "data"));
+  store_->serve(name_, reusing(2, 3));
+  ASSERT_TRUE(late << "digest" << std::flush);
+  EXPECT_EQ(differences_from(""), Extents{});
+}
+
+TEST_F(ReplicaStoreTest, AReplicaWhoseServerDiedIsUnverifiedUntilAScrub) {
+  store_->serve(name_, serving(2));
+  store_->confirm(name_, 2);
+  stop_nbd_server(store_->directory_of(name_, 2).path);  // As the shutdown of its host does.
+  store_->serve(name_, reusing(2, 3));
+  store_->confirm(name_, 3);
+  EXPECT_FALSE(list().at(0).unverified);
+
+  const std::string replica = store_->directory_of(name_, 3).path;
+  ::kill(std::stoi(file_text(replica + "/server.pid")), SIGKILL);
+  while (is_nbd_server_running(replica)) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  store_->serve(name_, reusing(3, 4));
+  EXPECT_THROW(store_->mark_verified(name_, 4), Refused);
+  store_->confirm(name_, 4);
+  EXPECT_TRUE(list().at(0).unverified);
+  store_->mark_verified(name_, 4);
+  EXPECT_FALSE(list().at(0).unverified);
 }
 
 }  // namespace

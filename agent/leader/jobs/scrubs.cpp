@@ -1,0 +1,277 @@
+#include "agent/leader/jobs/scrubs.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "resources/storage/promotion.hpp"
+#include "resources/storage/scrubber.hpp"
+
+namespace cierzo {
+namespace {
+
+// For a new leader to get the reports, or for a new replica to be confirmed.
+constexpr Duration scrub_wait_limit = std::chrono::minutes(1);
+constexpr const char* scrub_yield_note = "waiting for a sync, a start or a migration on its hosts";
+
+bool is_open_scrub(const jobs::Job& job) {
+  return job.kind() == jobs::SCRUB && !has_ended(job.state());
+}
+
+// Returns an open scrub of the same disk, or a running one on one of its hosts, or nullptr.
+const jobs::Job* find_rival_scrub(const JobRecords& all, const jobs::Scrub& scrub,
+                                  const std::string& except = {}) {
+  for (const auto& [id, job] : all) {
+    if (!is_open_scrub(job) || id == except) continue;
+    if (except.empty() && job.scrub().instance() == scrub.instance()) return &job;
+    for (const jobs::Scrub::Copy& copy : job.scrub().copies()) {
+      if (find_by(scrub.copies(), &jobs::Scrub::Copy::host, copy.host())) return &job;
+    }
+  }
+  return nullptr;
+}
+
+// The record decides, because a new leader lacks the reports for a moment.
+bool has_recorded_copies(const JobRound& round, const jobs::Scrub& scrub) {
+  const DiskRecord* record =
+      find_value(round.deps.desired.disk_records(), InstanceName{scrub.instance()});
+  std::vector<RecordedReplica> replicas;
+  for (const jobs::Scrub::Copy& copy : scrub.copies()) {
+    if (copy.generation() != 0) replicas.push_back({{copy.host()}, copy.generation(), true});
+  }
+  return record && record->replication.state == ReplicationState::in_sync &&
+         record->host.value == scrub.copies(0).host() && record->replication.replicas == replicas;
+}
+
+// Adds the parts of a step. Returns false if it has none.
+bool begin_scrub_step(jobs::Job& job, jobs::Scrub::Step step) {
+  jobs::Scrub& scrub = *job.mutable_scrub();
+  scrub.set_step(step);
+  scrub.set_first_part(job.parts_size());
+  for (const jobs::Scrub::Copy& copy : scrub.copies()) {
+    if (step == jobs::Scrub::HASH ||
+        (step == jobs::Scrub::COMPARE ? copy.generation() == 0 : copy.unverified())) {
+      job.add_parts()->set_host(copy.host());
+    }
+  }
+  return job.parts_size() > scrub.first_part();
+}
+
+}  // namespace
+
+void Scrubs::catalog_changed(const election::Catalog& catalog) {
+  records_.clear();
+  for (const auto& [name, one] : records_under<jobs::ScrubResult>(catalog, scrub_key(""))) {
+    records_[{name}] = {one.finished_at(), one.repaired_blocks(), one.unresolved_blocks(),
+                        one.result(),      one.generation(),      one.attempted_at(),
+                        one.error()};
+  }
+}
+
+void Scrubs::after_plan(const ClusterState& cluster, const Plan& plan) {
+  candidates_.clear();
+  busy_hosts_.clear();
+  if (plan.redundancy.empty()) return;
+  for (const InFlight& sent : cluster.in_flight) {
+    if (loads_host(sent.action.work)) busy_hosts_.insert(sent.action.on);
+    if (const auto* move = std::get_if<MigrateVm>(&sent.action.work)) busy_hosts_.insert(move->to);
+  }
+  const StateIndex index(cluster);
+  for (const DiskRedundancy& disk : plan.redundancy) {
+    if (disk.target != HostId{}) busy_hosts_.insert({disk.primary, disk.target});
+    Candidate& candidate = candidates_[disk.instance];
+    const Observed* vm = nullptr;
+    for (const Observed* seen : index.observed(disk.instance)) {
+      if (seen->host == disk.primary && seen->presence == Presence::present) vm = seen;
+    }
+    const DesiredResource* desired = vm ? cluster.find_desired(vm->resource) : nullptr;
+    const Instance* instance =
+        desired ? find_instance_or_surplus(*desired, disk.instance) : nullptr;
+    const DiskRecord* record = find_value(cluster.disk_records, disk.instance);
+    if (!instance || !record || vm->run != RunState::running) {
+      candidate.obstacle = "its VM is not running";
+      continue;
+    }
+    if (disk.in_sync.empty() || disk.in_sync.size() != record->replication.replicas.size()) {
+      candidate.obstacle = "its disk is not in sync";
+      continue;
+    }
+    candidate.interval = instance->replication.scrub_interval;
+    // No scrub is scheduled while the cluster is in maintenance.
+    candidate.stable_since = cluster.maintenance ? cluster.now : vm->primary.since;
+    candidate.is_ready = vm->primary.is_settled();
+    candidate.scrub.set_instance(disk.instance.value);
+    const auto add_copy = [&](HostId host) {
+      jobs::Scrub::Copy* copy = candidate.scrub.add_copies();
+      copy->set_host(host.value);
+      copy->set_name(index.host_name(host));
+      return copy;
+    };
+    add_copy(disk.primary);
+    for (const RecordedReplica& replica : record->replication.replicas) {
+      const HostedReplica* found = find_replica(index, disk.instance, replica);
+      const bool is_served = found && StateIndex::answers(*found->host) &&
+                             found->replica->complete && found->replica->port != 0;
+      candidate.is_ready = candidate.is_ready && is_served;
+      jobs::Scrub::Copy* copy = add_copy(replica.host);
+      copy->set_generation(replica.generation);
+      copy->set_unverified(found && found->replica->unverified);
+    }
+  }
+}
+
+std::string Scrubs::obstacle(const InstanceName& name, const std::string& keep) const {
+  const Candidate* candidate = find_value(candidates_, name);
+  if (!candidate) return "it has no replicated disk";
+  if (!candidate->obstacle.empty() || keep.empty()) return candidate->obstacle;
+  const bool has_copy = find_by(candidate->scrub.copies(), &jobs::Scrub::Copy::name, keep);
+  return has_copy ? "" : keep + " has no current copy of its disk";
+}
+
+bool Scrubs::is_busy(const jobs::Scrub& scrub) const {
+  return std::ranges::any_of(scrub.copies(), [&](const jobs::Scrub::Copy& copy) {
+    return busy_hosts_.contains({copy.host()});
+  });
+}
+
+void Scrubs::advance(JobRound& round) {
+  bool has_waiting = false;
+  for (const std::string& id : round.coordinator.ordered_ids()) {
+    const jobs::Job& job = round.coordinator.records().at(id);
+    if (!is_open_scrub(job)) continue;
+    has_waiting = has_waiting || job.state() == jobs::WAITING;
+    if (const std::string why = round.coordinator.cancel_reason(job); !why.empty()) {
+      finish(round, job, why);
+    } else if (job.state() == jobs::WAITING) {
+      begin(round, job);
+    } else {
+      follow(round, job);
+    }
+  }
+  if (!has_waiting) schedule(round);
+  for (const auto& [name, last] : records_) {
+    const DiskRecord* disk = find_value(round.deps.desired.disk_records(), name);
+    if (!disk || disk->replication.state == ReplicationState::none)
+      round.changes[scrub_key(name.value)] = std::nullopt;
+  }
+}
+
+// It adds the job of the disk that has waited longest, and only if that can begin at once.
+void Scrubs::schedule(JobRound& round) const {
+  if (candidates_.empty() || !round.changes.empty()) return;
+  const std::int64_t now = round.deps.wall_seconds();
+  const Candidate* next = nullptr;
+  std::int64_t oldest = 0;
+  for (const auto& [name, candidate] : candidates_) {
+    const ScrubRecord last = value_or(records_, name);
+    if (!candidate.is_ready || (next && last.attempted_at >= oldest)) continue;
+    std::vector<ScrubbedCopy> copies;
+    for (const jobs::Scrub::Copy& copy : candidate.scrub.copies())
+      copies.push_back({{}, copy.generation(), copy.unverified()});
+    const Duration stable_for = round.deps.executor.now() - candidate.stable_since;
+    if (!is_scrub_due(last, copies, candidate.interval, stable_for, now) ||
+        is_busy(candidate.scrub) || find_rival_scrub(round.jobs, candidate.scrub)) {
+      continue;
+    }
+    next = &candidate;
+    oldest = last.attempted_at;
+  }
+  if (!next) return;
+  jobs::Job job = round.coordinator.make_job(round.deps.random_id(), jobs::SCRUB);
+  job.mutable_scrub()->set_instance(next->scrub.instance());
+  round.put(job);
+}
+
+void Scrubs::begin(JobRound& round, jobs::Job job) const {
+  const InstanceName name{job.scrub().instance()};
+  const std::string why = obstacle(name, job.scrub().keep());
+  if (!why.empty() || !candidates_.at(name).is_ready) {
+    const std::string reason = why.empty() ? "its replica is not ready" : why;
+    if (round.coordinator.record_wait(job, reason, scrub_wait_limit)) finish(round, job, reason);
+    return;
+  }
+  const jobs::Scrub& found = candidates_.at(name).scrub;
+  JobCoordinator::Live& live = round.coordinator.live(job);
+  live = {};
+  if (const jobs::Job* rival = find_rival_scrub(round.jobs, found, job.id())) {
+    live.note = "waiting for the scrub of " + rival->scrub().instance() + ", job " + rival->id();
+  } else if (is_busy(found)) {
+    live.note = scrub_yield_note;
+  } else {
+    *job.mutable_scrub()->mutable_copies() = found.copies();
+    begin_scrub_step(job, jobs::Scrub::HASH);
+    job.set_state(jobs::RUNNING);
+    job.set_started_at(round.deps.wall_seconds());
+    round.put(job);
+  }
+}
+
+void Scrubs::follow(JobRound& round, jobs::Job job) const {
+  jobs::Scrub& scrub = *job.mutable_scrub();
+  if (!has_recorded_copies(round, scrub))
+    return finish(round, job, "it gave way to a change of the disk's copies");
+  JobCoordinator::Live& live = round.coordinator.live(job);
+  live.yields = is_busy(scrub);
+  live.note = live.yields ? scrub_yield_note : "";
+  const jobs::Status* last = nullptr;
+  bool has_all = true;
+  for (int part = scrub.first_part(); part < job.parts_size(); ++part) {
+    const auto copy =
+        std::ranges::find(scrub.copies(), job.parts(part).host(), &jobs::Scrub::Copy::host);
+    const auto make_task = [&] {
+      jobs::Task task;
+      task.set_id(task_id(job, part));
+      task.set_kind(jobs::SCRUB);
+      task.set_part_index(static_cast<std::uint32_t>(copy - scrub.copies().begin()));
+      *task.mutable_scrub() = scrub;
+      return task;
+    };
+    last = &round.coordinator.track(task_id(job, part), {copy->host()}, make_task, 0, live.yields);
+    if (last->state() == jobs::FAILED)
+      return finish(round, job, copy->name() + ": " + last->message());
+    has_all = has_all && last->state() == jobs::SUCCEEDED;
+  }
+  if (!has_all || !last) return;
+  if (scrub.step() == jobs::Scrub::HASH) {
+    begin_scrub_step(job, jobs::Scrub::COMPARE);
+    return round.put(job);
+  }
+  if (scrub.step() == jobs::Scrub::COMPARE) {
+    *scrub.mutable_result() = last->scrub();
+    *job.mutable_output() = last->output();
+    if (scrub.result().unresolved_blocks() == 0 && begin_scrub_step(job, jobs::Scrub::CONFIRM))
+      return round.put(job);
+  }
+  finish(round, job, {});
+}
+
+// A result counts even if a later step fails. Without one, the record keeps the last.
+void Scrubs::finish(JobRound& round, jobs::Job job, const std::string& error) const {
+  const jobs::Scrub scrub = job.scrub();
+  const ScrubRecord last = value_or(records_, InstanceName{scrub.instance()});
+  if (!error.empty()) round.coordinator.cancel_tasks(job);
+  jobs::ScrubResult record = scrub.result();
+  record.set_attempted_at(round.deps.wall_seconds());
+  if (scrub.has_result()) {
+    record.set_finished_at(record.attempted_at());
+    for (const jobs::Scrub::Copy& copy : scrub.copies())
+      record.set_generation(std::max(record.generation(), copy.generation()));
+  } else {
+    record.set_finished_at(last.finished_at);
+    record.set_repaired_blocks(last.repaired_blocks);
+    record.set_unresolved_blocks(last.unresolved_blocks);
+    record.set_result(last.result);
+    record.set_generation(last.generation);
+    record.set_error(error);
+  }
+  round.changes[scrub_key(scrub.instance())] = record.SerializeAsString();
+  if (!scrub.has_result()) return round.finish(std::move(job), jobs::FAILED, error);
+  if (!error.empty()) job.add_warnings("a replica remains unverified: " + error);
+  if (record.unresolved_blocks() > 0) {
+    job.set_hint("name the host with the right data: agentctl disk scrub " + scrub.instance() +
+                 " --keep HOST");
+  }
+  round.finish(std::move(job), record.unresolved_blocks() > 0 ? jobs::FAILED : jobs::SUCCEEDED,
+               record.result());
+}
+
+}  // namespace cierzo

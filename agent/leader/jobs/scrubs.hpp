@@ -1,0 +1,44 @@
+// The leader's part of scrubs: it schedules their jobs, takes them through their steps, and keeps
+// the last result for each disk. Main loop only. (docs/design/STORAGE.md, "Scrub")
+#pragma once
+#include <map>
+#include <set>
+#include <string>
+
+#include "agent/leader/jobs/coordinator.hpp"
+
+namespace cierzo {
+
+class Scrubs {
+ public:
+  void catalog_changed(const election::Catalog& catalog);
+  void after_plan(const ClusterState& cluster, const Plan& plan);
+  void advance(JobRound& round);
+
+  [[nodiscard]] const std::map<InstanceName, ScrubRecord>& records() const { return records_; }
+  // Returns why the disk cannot be scrubbed, as of the last plan; empty if it can, or soon can.
+  // `keep` is as in ScrubOrder.
+  [[nodiscard]] std::string obstacle(const InstanceName& name, const std::string& keep) const;
+
+ private:
+  // A replicated disk, as of the last plan.
+  struct Candidate {
+    jobs::Scrub scrub{};  // The instance and its copies.
+    std::string obstacle{};
+    bool is_ready = false;  // Its replicas are confirmed too.
+    Duration interval{};
+    Time stable_since{};
+  };
+
+  [[nodiscard]] bool is_busy(const jobs::Scrub& scrub) const;
+  void schedule(JobRound& round) const;
+  void begin(JobRound& round, jobs::Job job) const;
+  void follow(JobRound& round, jobs::Job job) const;
+  void finish(JobRound& round, jobs::Job job, const std::string& error) const;
+
+  std::map<InstanceName, ScrubRecord> records_;
+  std::map<InstanceName, Candidate> candidates_;
+  std::set<HostId> busy_hosts_;  // They sync a disk, or start or migrate a VM.
+};
+
+}  // namespace cierzo

@@ -1,0 +1,57 @@
+#include "resources/storage/replica/saved_blocks.hpp"
+
+#include <gtest/gtest.h>
+
+#include "resources/os/files.hpp"
+
+namespace cierzo {
+namespace {
+
+class SavedBlocksTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    state_ = std::filesystem::temp_directory_path() / "cierzo-scrubbed-XXXXXX";
+    ASSERT_NE(mkdtemp(state_.data()), nullptr);
+    make_private_directory(state_ + "/disks");
+  }
+  void TearDown() override { remove_tree(state_); }
+  std::string save(std::uint64_t disk_bytes = 1 << 20) const {
+    return save_blocks(state_, order_, disk_bytes,
+                       {{{"data", 131072, 5}, {"wrong", "right", std::nullopt}, 1}});
+  }
+
+  std::string state_;
+  ScrubOrder order_{{"db-main-1"}, "1234", {{"node1"}, {"node2"}, {"node3"}}};
+};
+
+TEST_F(SavedBlocksTest, TheIndexLeadsToEachBlockEvenAfterATornWrite) {
+  const std::string directory = save();
+  EXPECT_EQ(directory, state_ + "/disks/scrubbed/db-main-1.1234");
+  std::filesystem::resize_file(directory + "/blocks", 65536 + 100);
+  (void)save();
+  EXPECT_EQ(file_text(directory + "/index"),
+            "node1 volume-data 131072 0\nnode3 volume-data 131072 unreadable\n"
+            "node1 volume-data 131072 2\nnode3 volume-data 131072 unreadable\n");
+  EXPECT_EQ(file_text(directory + "/blocks").substr(2 * 65536, 5), "wrong");
+}
+
+TEST_F(SavedBlocksTest, OnlyAnAdministratorExceedsTheShareOfAnInstance) {
+  std::filesystem::resize_file(save() + "/blocks", 256 << 20);
+  order_.job = "5678";
+  EXPECT_THROW(save(), Refused);
+  EXPECT_NO_THROW(save(10ULL << 30));
+  order_.keep = "node2";
+  EXPECT_NO_THROW(save());
+}
+
+TEST_F(SavedBlocksTest, TheyExpire) {
+  const std::string directory = save();
+  const auto now = std::filesystem::file_time_type::clock::now();
+  expire_saved_blocks(state_, now + std::chrono::days(29));
+  EXPECT_TRUE(path_exists(directory));
+  expire_saved_blocks(state_, now + std::chrono::days(31));
+  EXPECT_FALSE(path_exists(directory));
+}
+
+}  // namespace
+}  // namespace cierzo
