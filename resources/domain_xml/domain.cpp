@@ -157,11 +157,43 @@ xml_node add_disk(xml_node devices, const char* device, const std::string& forma
   return disk;
 }
 
-// Attaches a volume. It is a virtio disk whatever the boot disk's bus is, because the guest can
-// then read its serial number without udev.
+void move_to_scsi(xml_node devices, xml_node disk) {
+  if (disk_bus(disk) == "scsi") return;
+  for (const char* name : {"target", "address"}) remove_all(disk, name);
+  disk.remove_attribute("model");
+  // libvirt accepts these only for virtio-blk.
+  xml_node driver = disk.child("driver");
+  for (const char* name : {"queues", "queue_size", "iothread", "ioeventfd", "event_idx", "iommu",
+                           "ats", "packed", "page_per_vq"}) {
+    driver.remove_attribute(name);
+  }
+  remove_all(driver, "iothreads");
+  const std::string target = next_target(devices, "scsi", "the root disk");
+  add_child(disk, "target", {{"dev", target}, {"bus", "scsi"}});
+}
+
+// libvirt puts seven disks on each controller, and would add a model that few guests support.
+void add_scsi_controllers(xml_node devices) {
+  for (const xml_node disk : devices.children("disk")) {
+    const std::string target = value_of(disk.child("target"), "dev");
+    if (disk_bus(disk) != "scsi" || disk.child("address") || target.size() != 3) continue;
+    const int index = (target.back() - 'a') / 7;
+    const auto is_its = [index](xml_node node) {
+      return std::string_view(node.name()) == "controller" && has_value(node, "type", "scsi") &&
+             node.attribute("index").as_int() == index;
+    };
+    if (devices.find_child(is_its)) continue;
+    add_child(devices, "controller",
+              {{"type", "scsi"}, {"index", std::to_string(index)}, {"model", "virtio-scsi"}});
+  }
+}
+
+// Attaches a volume. Its bus does not follow that of the boot disk, because the guest must be able
+// to read its serial number without udev.
 void add_volume(xml_node devices, const VolumeDisk& volume, const DomainInput& input) {
-  const std::string target = next_target(devices, "virtio", "the volume " + volume.name);
-  xml_node disk = add_disk(devices, "disk", volume.format, volume.path, target, "virtio");
+  const std::string bus = input.instance.scsi_disks == ScsiDisks::none ? "virtio" : "scsi";
+  const std::string target = next_target(devices, bus, "the volume " + volume.name);
+  xml_node disk = add_disk(devices, "disk", volume.format, volume.path, target, bus);
   set_text(disk, "serial", volume_serial(volume.name));
   input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, {});
 }
@@ -177,14 +209,49 @@ void set_seed(xml_node devices, const std::string& path) {
       .append_child("readonly");
 }
 
+// Returns the root disk and the volumes, if they are files.
+std::vector<xml_node> find_own_files(xml_node devices, const DomainInput& input) {
+  std::vector<xml_node> found;
+  for (const xml_node disk : devices.children("disk")) {
+    const std::string_view path = disk.child("source").attribute("file").value();
+    const auto is_this = [&](const VolumeDisk& volume) { return volume.path == path; };
+    if (path == input.disk_path || std::ranges::any_of(input.volumes, is_this))
+      found.push_back(disk);
+  }
+  return found;
+}
+
+// The quorum of a replicated disk drops discards, but passes writes of zeros that may unmap. A
+// guest trims with those (WRITE SAME) if its SCSI disk does not support UNMAP.
+void disable_scsi_unmap(xml_node domain, xml_node disk) {
+  const std::string alias = "ua-cierzo-" + value_of(disk.child("target"), "dev");
+  set_attribute(child(disk, "alias"), "name", alias);
+  set_attribute(domain, "xmlns:qemu", "http://libvirt.org/schemas/domain/qemu/1.0");
+  xml_node device = add_child(child(domain, "qemu:override"), "qemu:device", {{"alias", alias}});
+  add_child(device.append_child("qemu:frontend"), "qemu:property",
+            {{"name", "max_unmap_size"}, {"type", "unsigned"}, {"value", "0"}});
+}
+
+// Lets a trim free space. A replica's server always unmaps, so a template cannot turn that off for
+// a replicated disk: its copies could differ after a trim during a full copy.
+void enable_discard(xml_node domain, const DomainInput& input) {
+  const StorageTraits traits = storage_traits(input.instance.disk);
+  if (!traits.managed || traits.pooled) return;
+  for (const xml_node disk : find_own_files(domain.child("devices"), input)) {
+    const xml_node driver = disk.child("driver");
+    if (traits.replicated || !driver.attribute("discard"))
+      set_attribute(driver, "discard", "unmap");
+    if (!traits.replicated) continue;
+    set_attribute(driver, "detect_zeroes", "unmap");
+    if (disk_bus(disk) == "scsi") disable_scsi_unmap(domain, disk);
+  }
+}
+
 // Prepares the root disk and the volumes for a replica. A write that fails on either host must
 // pause the VM, and no flush may be dropped. QEMU cannot switch the node of a disk in an I/O
 // thread.
 void prepare_for_replica(xml_node devices, const DomainInput& input) {
-  for (xml_node disk : devices.children("disk")) {
-    const std::string_view path = disk.child("source").attribute("file").value();
-    const auto is_this = [&](const VolumeDisk& volume) { return volume.path == path; };
-    if (path != input.disk_path && std::ranges::none_of(input.volumes, is_this)) continue;
+  for (const xml_node disk : find_own_files(devices, input)) {
     xml_node driver = disk.child("driver");
     set_attribute(driver, "error_policy", "stop");
     for (const char* name : {"iothread", "copy_on_read"}) driver.remove_attribute(name);
@@ -344,9 +411,12 @@ std::string domain_xml(const DomainInput& input) {
   set_nvram(domain, input.nvram_path);
   xml_node devices = child(domain, "devices");
   set_disk(devices, input);
+  if (input.instance.scsi_disks == ScsiDisks::all) move_to_scsi(devices, own_disk(devices));
   for (const VolumeDisk& volume : input.volumes) add_volume(devices, volume, input);
   if (storage_traits(input.instance.disk).replicated) prepare_for_replica(devices, input);
+  enable_discard(domain, input);
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
+  if (input.instance.scsi_disks != ScsiDisks::none) add_scsi_controllers(devices);
   set_interfaces(devices, input, uuid);
   name_taps(devices, input.instance, input.bridge);
   set_guest_agent(devices);

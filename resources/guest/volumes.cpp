@@ -21,6 +21,9 @@ locate() {
     { read -r serial <"$block/serial"; } 2>/dev/null
     [ "$serial" != "$2" ] || device=/dev/${block##*/}
   done
+  [ -n "$device" ] || for block in /sys/block/sd*; do
+    [ "$(tail -c +5 "$block/device/vpd_pg80" 2>/dev/null)" != "$2" ] || device=/dev/${block##*/}
+  done
   [ -n "$device" ] || volume_fails "no virtio disk has the serial number $2"
   directory=$(readlink -f "$3") || directory=$3
 }

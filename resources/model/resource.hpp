@@ -15,6 +15,7 @@
 #include "resources/common/ids.hpp"
 #include "resources/model/cloud/overflow.hpp"
 #include "resources/model/storage/backup_policy.hpp"
+#include "resources/model/storage/replication.hpp"
 #include "resources/model/storage/storage_traits.hpp"
 #include "resources/model/type.hpp"
 
@@ -29,6 +30,9 @@ enum class Update { rolling, manual };
 // The source of a guest's address and name: the host through the guest agent, cloud-init with a
 // seed from the host (nocloud_seed.hpp), or the image's own configuration.
 enum class NetworkBy { agent, cloud_init, image };
+
+// The disks that Cierzo attaches by virtio-scsi. Only there does a trim reach a replicated disk.
+enum class ScsiDisks { none, volumes, all };
 
 // The settings for cloud-init, besides the address and the name. (NetworkBy::cloud_init)
 struct CloudInit {
@@ -109,6 +113,8 @@ struct VmSettings {
   // What the guest may use besides its own address and MAC: addresses, networks and MACs, or only
   // the word `any`. (docs/design/SECURITY.md, "Packet filter")
   std::vector<std::string> allowed_addresses{};
+  ReplicationPolicy replication{};
+  ScsiDisks scsi_disks = ScsiDisks::none;
   bool operator==(const VmSettings&) const = default;
 };
 

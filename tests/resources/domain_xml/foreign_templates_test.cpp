@@ -366,5 +366,38 @@ TEST(ForeignTemplates, NothingDependsOnAReplacedSetting) {
   EXPECT_EQ(found_in(input, "(average|/forward)"), (Texts{"average", "/forward"}));
 }
 
+TEST(Discard, OnlyALocalDiskLetsItsTemplateTurnItOff) {
+  const std::string discard = "discard=\"(\\w+)";
+  DomainInput input = with_template("");
+  input.disk_path = "/disks/root";
+  EXPECT_EQ(found_in(input, discard), Texts{"unmap"});
+  input.instance.disk = Disk::shared;
+  EXPECT_EQ(found_in(input, discard), Texts{});
+  input = with_template("<disk><driver discard='ignore'/><target dev='vda'/></disk>");
+  input.disk_path = "/disks/root";
+  EXPECT_EQ(found_in(input, discard), Texts{"ignore"});
+  input.instance.disk = Disk::replicated;
+  EXPECT_EQ(found_in(input, discard), Texts{"unmap"});
+}
+
+TEST(Discard, ReplicatedScsiDisksMakeTheGuestTrimWithZeros) {
+  const std::string targets = "target dev=\"([sv]d.)", overrides = "qemu:device alias=\"([^\"]+)";
+  DomainInput input = with_template("<disk><driver queues='4'/><target dev='vda'/></disk>");
+  input.disk_path = "/disks/root";
+  VolumeDisk& volume = input.volumes.emplace_back();
+  volume.name = "data";
+  volume.path = "/disks/data";
+  input.instance.disk = Disk::replicated;
+  EXPECT_EQ(found_in(input, targets), (Texts{"vda", "vdb"}));
+  EXPECT_EQ(found_in(input, overrides), Texts{});
+  input.instance.scsi_disks = ScsiDisks::volumes;
+  EXPECT_EQ(found_in(input, targets), (Texts{"vda", "sda"}));
+  EXPECT_EQ(found_in(input, overrides), Texts{"ua-cierzo-sda"});
+  input.instance.scsi_disks = ScsiDisks::all;
+  EXPECT_EQ(found_in(input, targets), (Texts{"sda", "sdb"}));
+  EXPECT_EQ(found_in(input, overrides), (Texts{"ua-cierzo-sda", "ua-cierzo-sdb"}));
+  EXPECT_EQ(found_in(input, "(queues|virtio-scsi)"), Texts{"virtio-scsi"});
+}
+
 }  // namespace
 }  // namespace cierzo::test
