@@ -64,6 +64,18 @@ std::optional<TimeWindow> parse_time_window(std::string_view text) {
   return TimeWindow{.days = *days, .begin = *begin, .end = *end};
 }
 
+std::set<int> parse_weekly_time(std::string_view text) {
+  const std::size_t space = text.find(' ');
+  const auto days = space == text.npos ? every_day : parse_days(text.substr(0, space));
+  const auto minute = parse_time_of_day(text.substr(space == text.npos ? 0 : space + 1));
+  std::set<int> minutes;
+  if (!days || !minute || *minute == minutes_per_day) return minutes;
+  for (int day = 0; day < 7; ++day) {
+    if ((*days >> day & 1) != 0) minutes.insert(day * minutes_per_day + *minute);
+  }
+  return minutes;
+}
+
 std::string to_string(const TimeWindow& window) {
   std::string days;
   for (int first = 0; first < 7; ++first) {

@@ -1,6 +1,8 @@
-// Weekly time windows, which raise the minimum of an autoscaled role. Pure.
+// Weekly time windows, which raise the minimum of an autoscaled role, and the weekly times at which
+// backups begin. Pure.
 #pragma once
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -21,6 +23,9 @@ struct TimeWindow {
 // Parses "mon-fri 08:30-18:00", "sat,sun 22:00-02:00", "08:00-20:00" (daily) or "sat" (all day).
 // Only the days and times of the result are set.
 [[nodiscard]] std::optional<TimeWindow> parse_time_window(std::string_view text);
+
+// Parses "02:00" (daily) or "mon-fri 22:30" into minutes since Monday 00:00. Empty after an error.
+[[nodiscard]] std::set<int> parse_weekly_time(std::string_view text);
 
 // Returns "mon-fri 08:30-18:00 Europe/Madrid".
 [[nodiscard]] std::string to_string(const TimeWindow& window);

@@ -3,9 +3,23 @@
 #include <algorithm>
 
 #include "manifests/ascii.hpp"
+#include "resources/autoscale/time_window.hpp"
 #include "resources/common/backoff.hpp"
 
 namespace cierzo {
+namespace {
+
+// Seconds. A run that is further in the future was noted by a leader with a wrong clock.
+constexpr std::int64_t timed_run_lead_max = 3600;
+
+bool is_retry_due(std::int64_t first_retry, const ScheduleState& state, std::int64_t now) {
+  if (state.failures == 0) return false;
+  const std::chrono::seconds first(first_retry);
+  const Backoff retries{first, first * 65536};
+  return now >= state.failed_at + retries.after(state.failures) / std::chrono::seconds(1);
+}
+
+}  // namespace
 
 bool is_repository_name(const std::string& name) {
   return manifests::is_alnum_or(name, "-_") && name.size() <= 40 && name[0] != '-';
@@ -58,15 +72,24 @@ std::set<RoleName> unprotected_roles(const DesiredResource& desired) {
   return roles;
 }
 
+std::set<int> backup_minutes(const BackupPolicy& policy) {
+  std::set<int> minutes;
+  for (const std::string& time : policy.at) minutes.merge(parse_weekly_time(time));
+  return minutes;
+}
+
 bool is_run_due(std::int64_t every, std::int64_t first_retry, const ScheduleState& state,
                 std::int64_t now) {
   if (every == 0) return false;
   // A time far in the future was written by a leader with a wrong clock.
   if (now >= state.scheduled_at + every || state.scheduled_at > now + every) return true;
-  if (state.failures == 0) return false;
-  const std::chrono::seconds first(first_retry);
-  const Backoff retries{first, first * 65536};
-  return now >= state.failed_at + retries.after(state.failures) / std::chrono::seconds(1);
+  return is_retry_due(first_retry, state, now);
+}
+
+bool is_timed_run_due(std::int64_t latest, std::int64_t first_retry, const ScheduleState& state,
+                      std::int64_t now) {
+  return state.scheduled_at < latest || state.scheduled_at > now + timed_run_lead_max ||
+         is_retry_due(first_retry, state, now);
 }
 
 }  // namespace cierzo

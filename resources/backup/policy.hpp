@@ -20,6 +20,9 @@ namespace cierzo {
 // Returns the first roles of the stateful instances that no schedule covers.
 [[nodiscard]] std::set<RoleName> unprotected_roles(const DesiredResource& desired);
 
+// Returns the policy's times of day as minutes since Monday 00:00 in its time zone.
+[[nodiscard]] std::set<int> backup_minutes(const BackupPolicy& policy);
+
 // The past runs of a scheduled job. The times are seconds since 1970, or 0.
 struct ScheduleState {
   std::int64_t scheduled_at = 0, failed_at = 0;
@@ -29,5 +32,8 @@ struct ScheduleState {
 // late after each further one, but never later than the next regular run.
 [[nodiscard]] bool is_run_due(std::int64_t every, std::int64_t first_retry,
                               const ScheduleState& state, std::int64_t now);
+// The same for a schedule by time of day. `latest` is its last time that is not after `now`, or 0.
+[[nodiscard]] bool is_timed_run_due(std::int64_t latest, std::int64_t first_retry,
+                                    const ScheduleState& state, std::int64_t now);
 
 }  // namespace cierzo

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/number.hpp"
 #include "manifests/source.hpp"
@@ -107,6 +108,13 @@ std::optional<std::string> FieldReport::read_text(const std::string& file, const
   if (!defect) return text;
   error(defect->at, defect->what + ": " + defect->expected + hint);
   return std::nullopt;
+}
+
+bool is_time_zone(const std::string& name, const FileReader& read_file) {
+  if (name == "UTC") return true;
+  if (name.empty() || !manifests::is_upper(name[0]) || name.find('.') != name.npos) return false;
+  std::string ignored;
+  return read_file("/usr/share/zoneinfo/" + name, ignored).value_or("").starts_with("TZif");
 }
 
 }  // namespace cierzo

@@ -25,6 +25,11 @@ namespace cierzo {
 [[nodiscard]] std::string invalid_value(const manifests::Value& value,
                                         const AttributeType& attribute);
 
+// True for "UTC" and for the name of a zone in /usr/share/zoneinfo.
+[[nodiscard]] bool is_time_zone(const std::string& name, const FileReader& read_file);
+inline constexpr const char* expected_time_zone =
+    "must be UTC or a zone of /usr/share/zoneinfo, such as Europe/Madrid";
+
 // Reports the diagnostics of one field of a manifest, such as "web.myweb.server". The overloads
 // with a key report those of a field below it.
 class FieldReport {

@@ -260,22 +260,13 @@ class AutoscaleReader : FieldReport {
                fmt::format("must be at most {}, the value of max", policy_.max));
       }
       window.time_zone = scalar_text(*zone).value_or("");
-      if (!is_time_zone(window.time_zone)) {
-        reject(*zone, "time_windows.time_zone",
-               "must be UTC or a zone of /usr/share/zoneinfo, such as Europe/Madrid");
-      }
+      if (!is_time_zone(window.time_zone, read_file_))
+        reject(*zone, "time_windows.time_zone", expected_time_zone);
       policy_.time_windows.push_back(std::move(window));
     }
     if (policy_.time_windows.size() > time_windows_max) {
       error(list.at, "time_windows", fmt::format("at most {} are allowed", time_windows_max));
     }
-  }
-
-  [[nodiscard]] bool is_time_zone(const std::string& name) const {
-    if (name == "UTC") return true;
-    if (name.empty() || !manifests::is_upper(name[0]) || name.find('.') != name.npos) return false;
-    std::string ignored;
-    return read_file_("/usr/share/zoneinfo/" + name, ignored).value_or("").starts_with("TZif");
   }
 
   // A role without instances reports nothing, so its own metric cannot bring it back.

@@ -90,7 +90,7 @@ class ResourceReader {
     check_disk_settings(context);
     warn_of_colocated_roles(context);
     if (!manifests::has_errors(diagnostics_)) check_autoscaled_vms(context);
-    if (backup_) resource_.backup = read_backup_settings(*backup_, context);
+    if (backup_) resource_.backup = read_backup_settings(*backup_, context, read_file_);
     if (!manifests::has_errors(diagnostics_)) check_overflow_vms(context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/local_time.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/join.hpp"
 #include "resources/backup/policy.hpp"
@@ -17,7 +18,8 @@ std::string describe_age(double seconds) {
   return format_duration(std::chrono::seconds(whole)) + " old";
 }
 
-std::string describe_summary(const BackupSummary& summary, bool unfrozen) {
+std::string describe_summary(const BackupSummary& summary, bool unfrozen,
+                             const std::string& times) {
   std::vector<std::string> parts;
   if (summary.has_age_s()) {
     parts.push_back("the last is " + describe_age(summary.age_s()) +
@@ -26,7 +28,7 @@ std::string describe_summary(const BackupSummary& summary, bool unfrozen) {
                          ? "the last verified one is " + describe_age(summary.verified_age_s())
                          : "none is verified"));
   } else if (!summary.repository().empty()) {
-    parts.emplace_back("none yet");
+    parts.push_back(times.empty() ? "none yet" : "none yet, scheduled at " + times);
   }
   if (const auto& roles = summary.unprotected_roles(); !roles.empty()) {
     parts.push_back((summary.has_age_s() && summary.repository().empty() ? "no policy" : "none") +
@@ -61,6 +63,11 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
         history.verify_error(), history.prune_error()}) {
     if (!problem.empty()) summary.add_problems(problem);
   }
+  if (const auto& policy = desired.resource->backup;
+      policy && !policy->at.empty() && !minute_of_week(policy->time_zone, now)) {
+    summary.add_problems("the leader lacks the time zone " + policy->time_zone + ", so " + name +
+                         " is backed up by UTC; install the package tzdata on every voter");
+  }
   if (history.latest_time() > now + clock_tolerance) {
     summary.add_problems(name + " has a backup that is dated in the future (" +
                          format_wall_time(history.latest_time()) +
@@ -74,7 +81,7 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
                            (job.state() == jobs::WAITING ? " is waiting" : " is running"));
     }
   }
-  summary.set_text(describe_summary(summary, history.unfrozen()));
+  summary.set_text(describe_summary(summary, history.unfrozen(), history.times()));
   return summary;
 }
 

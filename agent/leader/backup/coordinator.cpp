@@ -5,6 +5,8 @@
 
 #include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/assignment.hpp"
+#include "agent/leader/local_time.hpp"
+#include "agent/leader/snapshots/coordinator.hpp"
 #include "agent/runtime/clock.hpp"
 #include "monitor/inventory/cluster_clock.hpp"
 #include "resources/backup/policy.hpp"
@@ -22,9 +24,10 @@ constexpr std::int64_t backup_first_retry = 30, verify_first_retry = 900;
 // backup that is two intervals late counts as one. These are the bounds of that delay. An hour is
 // the shortest period of `keep`.
 constexpr std::int64_t backup_delay_min = 3600, backup_delay_max = 30 * 86400;
-constexpr std::ptrdiff_t running_backups_max = 4;
+constexpr std::ptrdiff_t running_backups_max = 4;  // Extractions have the same limit.
 // Each task runs restic, which takes up to 200 MiB that no host has reserved.
 constexpr std::size_t running_seats_max = 4;
+constexpr std::uint64_t job_notes_max = 40;  // Lines of output in the catalog. A lab may have more.
 
 // Returns an empty string for a part that is not a VM of a lab.
 std::string seat_of_part(const Desired& desired, const jobs::Job& job, int part) {
@@ -47,6 +50,8 @@ std::string describe_job(const jobs::Job& job) {
       return "verification of " + which + job.resource();
     case jobs::RESTORE:
       return "restore of " + job.resource() + " from backup " + job.backup();
+    case jobs::EXTRACT:
+      return "extraction from " + which + job.resource();
     default:
       return "pruning of the backups of " + job.resource();
   }
@@ -55,8 +60,10 @@ std::string describe_job(const jobs::Job& job) {
 std::string describe_success(const jobs::Job& job, const jobs::Status& result) {
   switch (job.kind()) {
     case jobs::BACKUP:
-      return describe_job(job) + " is complete in " + job.repository() + "; it added " +
-             format_bytes(job.added_bytes());
+      return describe_job(job) + " is complete in " + job.repository() + "; it read " +
+             format_bytes(job.read_bytes()) + " and added " + format_bytes(job.added_bytes());
+    case jobs::EXTRACT:
+      return result.message();
     case jobs::VERIFY:
       return describe_job(job) + " passed";
     case jobs::RESTORE:
@@ -103,6 +110,7 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
     history.set_latest_time(std::max(history.latest_time(), job.started_at()));
     history.set_repository(job.repository());
     history.set_unfrozen(job.unfrozen());
+    if (!job.full_reason().empty()) history.clear_distrusted();
     if (scheduled) history.set_prune_due(true);
   } else if (job.kind() == jobs::VERIFY) {
     // The result of an older backup says nothing about the current ones. A failure of the one that
@@ -110,7 +118,9 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
     const bool is_old = !scheduled && !job.backup().empty() && job.backup() != history.last_id();
     const bool refutes = !ok && !job.backup().empty() && job.backup() == history.verified_id();
     if (!is_old || refutes) history.set_verify_error(error);
-    if (refutes && !result.backups().empty() && result.backups(0).verification_failed()) {
+    const bool is_bad = !result.backups().empty() && result.backups(0).verification_failed();
+    if (is_bad) history.set_distrusted(true);
+    if (refutes && is_bad) {
       history.clear_verified_at();
       history.clear_verified_id();
       history.clear_verified_sequence();
@@ -140,6 +150,7 @@ void note_clock_jump(std::int64_t seconds, backup::History& history) {
   history.set_verify_scheduled_at(moved(history.verify_scheduled_at()));
   history.set_backup_failed_at(moved(history.backup_failed_at()));
   history.set_verify_failed_at(moved(history.verify_failed_at()));
+  history.set_times_since(moved(history.times_since()));
   history.set_clock_epoch(history.clock_epoch() + 1);
 }
 
@@ -219,6 +230,8 @@ jobs::Task BackupCoordinator::task_of(Round& round, const jobs::Job& job, int pa
   task.set_scheduled(job.user().empty());
   task.set_all_clusters(job.all_clusters());
   task.set_lineage(job.lineage());
+  task.set_full_reason(job.full_reason());
+  *task.mutable_extraction() = job.extraction();
   *task.mutable_confirmed() = job.confirmed();
   *task.mutable_part() = job.parts(part);
   task.set_part_index(static_cast<std::uint32_t>(part));
@@ -284,6 +297,24 @@ void BackupCoordinator::follow_clock(Round& round) {
   }
 }
 
+bool BackupCoordinator::is_backup_due(Round& round, const DesiredResource& desired,
+                                      const backup::History& history, std::int64_t now) const {
+  const BackupPolicy& policy = *desired.resource->backup;
+  const ScheduleState state{history.backup_scheduled_at(), history.backup_failed_at(),
+                            history.backup_failures()};
+  bool is_due = is_run_due(policy.every, backup_first_retry, state, now);
+  if (!policy.at.empty()) {
+    // A backup at the wrong hour is better than none. The status names a missing zone.
+    const std::string zone = minute_of_week(policy.time_zone, now) ? policy.time_zone : "UTC";
+    const std::int64_t latest = latest_weekly_time(zone, backup_minutes(policy), now).value_or(0);
+    is_due = is_timed_run_due(latest < history.times_since() ? 0 : latest, backup_first_retry,
+                              state, now);
+  }
+  return is_due && desired.resource->ensure == Ensure::running &&
+         !round.has_open_job(desired.resource->name.value, jobs::BACKUP) &&
+         (state.scheduled_at != 0 || is_provisioned(round.cluster(), desired));
+}
+
 // A job and the time of its run are stored in one write, so that no leader skips or repeats it.
 void BackupCoordinator::schedule(Round& round) {
   const std::int64_t now = deps_.wall_seconds();
@@ -298,20 +329,24 @@ void BackupCoordinator::schedule(Round& round) {
       round.put(name, history);
     };
     const auto has = [&](jobs::Kind kind) { return round.has_open_job(name, kind); };
+    // A time in the future was written by a leader with a wrong clock.
+    if (const std::string times = print_backup_times(*policy);
+        times != history.times() || history.times_since() > now + clock_tolerance) {
+      history.set_times(times);
+      history.set_times_since(now);
+      round.put(name, history);
+    }
     if (has(jobs::RESTORE) || !round.records.repositories.contains(policy->repository)) continue;
-    const ScheduleState backups{history.backup_scheduled_at(), history.backup_failed_at(),
-                                history.backup_failures()};
     const ScheduleState verifications{history.verify_scheduled_at(), history.verify_failed_at(),
                                       history.verify_failures()};
     if (history.prune_due() && !has(jobs::PRUNE)) {
       history.set_prune_due(false);
       add(jobs::PRUNE);
-    } else if (is_run_due(policy->every, backup_first_retry, backups, now) && !has(jobs::BACKUP) &&
-               desired.resource->ensure == Ensure::running &&
-               (backups.scheduled_at != 0 || is_provisioned(round.cluster(), desired))) {
+    } else if (is_backup_due(round, desired, history, now)) {
+      const std::int64_t previous = history.backup_scheduled_at();
       const std::int64_t delay =
           std::clamp<std::int64_t>(2 * policy->every, backup_delay_min, backup_delay_max);
-      if (backups.scheduled_at != 0 && now - backups.scheduled_at > policy->every + delay)
+      if (previous != 0 && now - previous > policy->every + delay)
         history.set_clock_epoch(history.clock_epoch() + 1);
       history.set_backup_scheduled_at(now);
       add(jobs::BACKUP);
@@ -331,12 +366,17 @@ void BackupCoordinator::assign_hosts(Round& round, jobs::Job job) {
     return finish(round, job, "repository " + job.repository() + " was removed");
   std::ptrdiff_t backups = 0;
   for (const auto& [id, other] : round.all.jobs) {
+    if (excludes_each_other(job, other) && is_in_progress(other)) {
+      live = {"waiting for job " + id};
+      return;
+    }
     if (!uses_repository(other)) continue;
     // Pruning must not remove the backup that a waiting job is about to read.
     const bool reads_later = other.state() == jobs::WAITING && job.kind() == jobs::PRUNE &&
                              other.kind() == jobs::RESTORE;
     if (!is_in_progress(other) && !reads_later) continue;
-    if (other.kind() == jobs::BACKUP && job.kind() == jobs::BACKUP) ++backups;
+    if (other.kind() == job.kind() && (job.kind() == jobs::BACKUP || job.kind() == jobs::EXTRACT))
+      ++backups;
     if (!jobs_conflict(job, other) && backups < running_backups_max) continue;
     live = {"waiting for the " + describe_job(other)};
     return;
@@ -355,6 +395,8 @@ void BackupCoordinator::assign_hosts(Round& round, jobs::Job job) {
     round.put(job.resource(), history);
     emptied_.erase(job.resource());
   }
+  if (job.kind() == jobs::BACKUP && history.distrusted() && job.full_reason().empty())
+    job.set_full_reason("an earlier backup has failed its verification");
   job.set_lineage(history.lineage());
   job.set_clock_epoch(history.clock_epoch());
   job.set_state(jobs::RUNNING);
@@ -380,12 +422,16 @@ void BackupCoordinator::follow_tasks(Round& round, jobs::Job job) {
     job.set_unfrozen(job.unfrozen() || result.unfrozen());
     all_done = all_done && result.state() == jobs::SUCCEEDED;
     job.set_added_bytes(job.added_bytes() + result.added_bytes());
+    job.set_read_bytes(job.read_bytes() + result.read_bytes());
     job.mutable_warnings()->MergeFrom(result.warnings());
+    for (const std::string& note : result.notes()) {
+      if (job.output().end() < job_notes_max) append_line(*job.mutable_output(), note);
+    }
     if (result.state() == jobs::FAILED)
       error = "on " + StateIndex(round.cluster()).host_name(host) + ": " + result.message();
   }
   if (error.empty() && !all_done) return;
-  if (job.kind() == jobs::VERIFY && !result.backups().empty())
+  if ((job.kind() == jobs::VERIFY || job.kind() == jobs::EXTRACT) && !result.backups().empty())
     job.set_backup(result.backups(0).id());
   if (error.empty() && job.kind() == jobs::RESTORE) return switch_disks(round, std::move(job));
   if (!error.empty()) jobs_.cancel_tasks(job);

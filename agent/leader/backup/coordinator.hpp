@@ -35,6 +35,8 @@ class BackupCoordinator {
   void end_lineages(Round& round);
   void follow_clock(Round& round);
   void schedule(Round& round);
+  [[nodiscard]] bool is_backup_due(Round& round, const DesiredResource& desired,
+                                   const backup::History& history, std::int64_t now) const;
   void assign_hosts(Round& round, jobs::Job job);
   void follow_tasks(Round& round, jobs::Job job);
   void switch_disks(Round& round, jobs::Job job);

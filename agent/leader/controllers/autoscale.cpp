@@ -7,6 +7,7 @@
 
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
+#include "agent/leader/local_time.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "monitor/autoscale/resize.hpp"

@@ -1,10 +1,7 @@
 #include "agent/leader/controllers/autoscale_host.hpp"
 
-#include <cctz/civil_time.h>
-#include <cctz/time_zone.h>
 #include <unistd.h>
 
-#include "resources/autoscale/time_window.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/schema/type_fields.hpp"
@@ -43,18 +40,6 @@ ProgramCount run_scaling_program(const std::string& directory, const std::string
   line.erase(0, line.find_first_not_of(" \t"));
   if (const auto count = small_number(line)) return {count};
   return {{}, path + " must print a count from 0 to 9999, but printed: " + printed};
-}
-
-std::optional<int> minute_of_week(const std::string& time_zone, std::int64_t seconds) {
-  cctz::time_zone zone;
-  // cctz would also open a path.
-  const bool is_name =
-      !time_zone.starts_with('/') && time_zone.find_first_of(".:") == time_zone.npos;
-  if (!is_name || !cctz::load_time_zone(time_zone, &zone)) return std::nullopt;
-  const cctz::civil_second local =
-      cctz::convert(cctz::time_point<cctz::seconds>(cctz::seconds(seconds)), zone);
-  const auto day = static_cast<int>(cctz::get_weekday(cctz::civil_day(local)));  // Monday is 0.
-  return day * minutes_per_day + local.hour() * 60 + local.minute();
 }
 
 }  // namespace cierzo

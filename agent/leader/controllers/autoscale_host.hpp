@@ -1,4 +1,4 @@
-// What autoscaling needs from the leader's host: the administrator's programs and the local time.
+// What autoscaling needs from the leader's host: the administrator's programs and the time.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -23,10 +23,6 @@ struct ProgramCount {
 // at most scaling_program_limit.
 [[nodiscard]] ProgramCount run_scaling_program(const std::string& directory,
                                                const std::string& name, const std::string& json);
-
-// Returns the minutes since Monday 00:00 in a time zone, for a time in seconds since 1970. Returns
-// none if this host lacks the zone. The first call for a zone reads its file.
-[[nodiscard]] std::optional<int> minute_of_week(const std::string& time_zone, std::int64_t seconds);
 
 // The real functions or fakes.
 struct AutoscaleHost {

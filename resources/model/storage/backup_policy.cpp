@@ -1,5 +1,6 @@
 #include "resources/model/storage/backup_policy.hpp"
 
+#include "manifests/join.hpp"
 #include "manifests/number.hpp"
 
 namespace cierzo {
@@ -33,9 +34,17 @@ std::optional<std::int64_t> parse_backup_interval(const std::string& text) {
   return std::nullopt;
 }
 
+std::string print_backup_times(const BackupPolicy& policy) {
+  return policy.at.empty() ? "" : manifests::join(policy.at, " and ") + " " + policy.time_zone;
+}
+
 std::string to_string(const BackupPolicy& policy) {
   std::string text = "to " + policy.repository;
-  if (policy.every != 0) text += ", every " + print_backup_interval(policy.every);
+  if (!policy.at.empty()) {
+    text += ", at " + print_backup_times(policy);
+  } else if (policy.every != 0) {
+    text += ", every " + print_backup_interval(policy.every);
+  }
   if (policy.verify != 0) text += ", verify " + print_backup_interval(policy.verify);
   for (std::size_t i = 0; i < policy.keep.size(); ++i) {
     if (policy.keep[i] == 0) continue;

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "resources/common/ids.hpp"
 
@@ -22,6 +23,9 @@ struct BackupPolicy {
   std::int64_t verify = 0;     // Likewise.
   KeepCounts keep{};           // If all are 0, every backup is kept.
   std::set<RoleName> roles{};  // Empty selects the stateful roles.
+  // Times of day for parse_weekly_time(). With them, `every` is the longest time between two.
+  std::vector<std::string> at{};
+  std::string time_zone{};  // That of `at`: a name of the IANA database.
   bool operator==(const BackupPolicy&) const = default;
 };
 
@@ -30,6 +34,9 @@ struct BackupPolicy {
 // Parses those, "hourly", "daily", "weekly" or "monthly" (30 days) into seconds, and "never" into
 // 0.
 [[nodiscard]] std::optional<std::int64_t> parse_backup_interval(const std::string& text);
+
+// Returns "02:00 and sat 14:00 Europe/Madrid", or an empty string without times of day.
+[[nodiscard]] std::string print_backup_times(const BackupPolicy& policy);
 
 // Returns "to offsite, every 1h, verify 1w, hourly 24".
 [[nodiscard]] std::string to_string(const BackupPolicy& policy);

@@ -1,7 +1,9 @@
 #include "resources/schema/backup/settings.hpp"
 
 #include <algorithm>
+#include <utility>
 
+#include "resources/autoscale/time_window.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/schema/attributes.hpp"
@@ -11,11 +13,24 @@ namespace cierzo {
 namespace {
 
 constexpr std::int64_t default_backup_interval = 86400;
+constexpr std::size_t backup_times_max = 48;
+
+// Returns seconds. `minutes` are those of a week, and not empty.
+std::int64_t longest_gap(const std::set<int>& minutes) {
+  int longest = 0, previous = *minutes.rbegin() - minutes_per_week;
+  for (const int minute : minutes)
+    longest = std::max(longest, minute - std::exchange(previous, minute));
+  return std::int64_t{longest} * 60;
+}
 
 class BackupReader : FieldReport {
  public:
-  BackupReader(const manifests::Entry& attribute, const ResourceContext& context)
-      : FieldReport(context.report(attribute.key)), attribute_(attribute), context_(context) {}
+  BackupReader(const manifests::Entry& attribute, const ResourceContext& context,
+               const FileReader& read_file)
+      : FieldReport(context.report(attribute.key)),
+        attribute_(attribute),
+        context_(context),
+        read_file_(read_file) {}
 
   std::optional<BackupPolicy> read() {
     const auto* entries = attribute_.value.get<manifests::Hash>();
@@ -24,8 +39,10 @@ class BackupReader : FieldReport {
       return {};
     }
     policy_.every = default_backup_interval;
-    check_keys(*entries, {"to", "every", "keep", "verify", "roles"});
+    check_keys(*entries, {"to", "every", "at", "time_zone", "keep", "verify", "roles"});
+    const std::size_t reported_before = reported();
     for (const manifests::Entry& entry : *entries) read_entry(entry);
+    if (reported() == reported_before) complete_schedule(*entries);
     if (!manifests::find(*entries, "to"))
       error(attribute_.at, "to", "required: a name from `agentctl backup repo add`");
     if (!manifests::has_errors(context_.diagnostics)) check_instances();
@@ -46,11 +63,48 @@ class BackupReader : FieldReport {
       reject(
           entry.value, entry.key,
           "must be a duration such as 30m, 6h or 2d, or hourly, daily, weekly, monthly or never");
+    } else if (entry.key == "at") {
+      read_times(entry.value);
+    } else if (entry.key == "time_zone") {
+      policy_.time_zone = text;
+      if (!is_time_zone(text, read_file_)) reject(entry.value, entry.key, expected_time_zone);
     } else if (entry.key == "keep") {
       read_keep(entry.value);
     } else if (entry.key == "roles") {
       read_roles(entry.value);
     }
+  }
+
+  void read_times(const manifests::Value& value) {
+    const manifests::Array times = as_list(value);
+    if (times.empty() || times.size() > backup_times_max)
+      return error(value.at, "at", "must have 1 to " + std::to_string(backup_times_max) + " times");
+    for (const manifests::Value& time : times) {
+      policy_.at.push_back(scalar_text(time).value_or(""));
+      if (parse_weekly_time(policy_.at.back()).empty())
+        reject(time, "at", "must be a time of day such as '02:00' or 'mon-fri 22:30'");
+    }
+  }
+
+  // `every: daily` may accompany a daily time, because that is how people say it.
+  void complete_schedule(const manifests::Hash& entries) {
+    const manifests::Value* zone = manifests::find(entries, "time_zone");
+    if (policy_.at.empty()) {
+      if (zone)
+        error(zone->at, "time_zone", "applies only to `at`; add a time such as at: '02:00'");
+      return;
+    }
+    const std::int64_t gap = longest_gap(backup_minutes(policy_));
+    const manifests::Value* every = manifests::find(entries, "every");
+    if (every && policy_.every != gap) {
+      error(every->at, "every",
+            "contradicts `at`; remove it, and name the days or several times there, as in "
+            "at: 'sun 02:00' or at: ['02:00', '14:00']");
+    }
+    policy_.every = gap;
+    if (zone) return;
+    policy_.time_zone = "UTC";
+    warn(manifests::find(entries, "at")->at, "`at` is in UTC; for local time, add `time_zone`");
   }
 
   void read_keep(const manifests::Value& value) {
@@ -111,14 +165,16 @@ class BackupReader : FieldReport {
 
   const manifests::Entry& attribute_;
   const ResourceContext& context_;
+  const FileReader& read_file_;
   BackupPolicy policy_;
 };
 
 }  // namespace
 
 std::optional<BackupPolicy> read_backup_settings(const manifests::Entry& attribute,
-                                                 const ResourceContext& context) {
-  return BackupReader(attribute, context).read();
+                                                 const ResourceContext& context,
+                                                 const FileReader& read_file) {
+  return BackupReader(attribute, context, read_file).read();
 }
 
 }  // namespace cierzo

@@ -9,8 +9,9 @@
 namespace cierzo {
 
 // Returns the value for Resource::backup, or reports errors. Call it after all other attributes
-// have been read.
+// have been read. `read_file` looks up time zones.
 [[nodiscard]] std::optional<BackupPolicy> read_backup_settings(const manifests::Entry& attribute,
-                                                               const ResourceContext& context);
+                                                               const ResourceContext& context,
+                                                               const FileReader& read_file);
 
 }  // namespace cierzo

@@ -72,7 +72,12 @@ void put_attributes(Hash& to, const std::map<std::string, AttributeType>& attrib
 Value backup_value(const BackupPolicy& policy) {
   Hash to, keep;
   put(to, "to", {policy.repository});
-  if (policy.every != 0) put(to, "every", {print_backup_interval(policy.every)});
+  if (!policy.at.empty()) {
+    put(to, "at", policy.at.size() == 1 ? Value{policy.at.front()} : strings(policy.at));
+    put(to, "time_zone", {policy.time_zone});
+  } else if (policy.every != 0) {
+    put(to, "every", {print_backup_interval(policy.every)});
+  }
   if (policy.verify != 0) put(to, "verify", {print_backup_interval(policy.verify)});
   if (policy.every == 0) put(to, "every", plain("never"));
   for (std::size_t i = 0; i < policy.keep.size(); ++i) {

@@ -1,4 +1,4 @@
-// Autoscaling programs as real processes, and the local time of a time zone.
+// Autoscaling programs as real processes.
 #include "agent/leader/controllers/autoscale_host.hpp"
 
 #include <gtest/gtest.h>
@@ -36,17 +36,6 @@ TEST(ScalingProgram, MustBeExecutableAndSafeFromOtherUsers) {
   EXPECT_EQ(run_as_program("echo 1", 0644).error,
             "p is missing or not executable; install it on every voter");
   EXPECT_TRUE(run_as_program("echo 1", 0775).error.starts_with("p or its directory is writable"));
-}
-
-TEST(MinuteOfWeek, FollowsDaylightSavingTime) {
-  constexpr std::int64_t winter = 1767571200,
-                         summer = winter + 26 * 7 * 86400;  // Mondays, 00:00 UTC
-  EXPECT_EQ(minute_of_week("UTC", winter), 0);
-  EXPECT_EQ(minute_of_week("Europe/Madrid", winter), 60);
-  EXPECT_EQ(minute_of_week("Europe/Madrid", summer), 120);
-  EXPECT_EQ(minute_of_week("America/New_York", winter), (7 * 24 - 5) * 60);
-  EXPECT_EQ(minute_of_week("Europe/Nowhere", winter), std::nullopt);
-  EXPECT_EQ(minute_of_week("/etc/localtime", winter), std::nullopt);
 }
 
 }  // namespace

@@ -191,6 +191,38 @@ TEST_F(BackupJobs, RunsThatWereMissedWithoutALeaderAreMadeUpOnce) {
   EXPECT_EQ(started(jobs::BACKUP), 2);
 }
 
+TEST_F(BackupJobs, ATimeOfDayIsKeptThroughLeaderChangesAndMadeUpOnce) {
+  const std::int64_t one_in_madrid = 1767571200;
+  epoch_ = one_in_madrid - executor_.now() / 1s;
+  resource_.backup = BackupPolicy{"nas", 86400, 0, {}, {}, {"02:00"}, "Europe/Madrid"};
+  declare();
+  run_for(59min, true);
+  EXPECT_EQ(started(jobs::BACKUP), 0);
+  run_for(20min, true);
+  ASSERT_EQ(started(jobs::BACKUP), 1);
+  EXPECT_NEAR(static_cast<double>(started_.front().time() - one_in_madrid), 3600, 15);
+  executor_.run_for(3 * 24h + 5h);
+  run_for(5min, true);
+  EXPECT_EQ(started(jobs::BACKUP), 2);
+
+  resource_.backup->at = {"07:24"};  // It has passed since that backup, but was not missed.
+  run_for(3min);
+  declare();
+  run_for(2min);
+  EXPECT_EQ(started(jobs::BACKUP), 2);
+}
+
+TEST_F(BackupJobs, OneFullBackupFollowsAFailedVerification) {
+  run_for(1min);
+  fails_ = damaged_ = true;
+  run_by_hand(jobs::VERIFY, "nas");
+  fails_ = damaged_ = false;
+  run_by_hand(jobs::BACKUP, "nas");
+  EXPECT_NE(started_.back().full_reason(), "");
+  run_by_hand(jobs::BACKUP, "nas");
+  EXPECT_EQ(started_.back().full_reason(), "");
+}
+
 TEST_F(BackupJobs, ALineageEndsWithTheDataOfItsResource) {
   const auto lineage_after = [this](Duration duration) {
     run_for(duration);
@@ -248,10 +280,10 @@ TEST_F(BackupJobs, AJobFailsWhenItsHostForgetsItOrFallsSilent) {
 }
 
 TEST_F(BackupJobs, ABackupWaitsWhileTheReplicaIsCopied) {
-  vms_[0].link.state = ReplicaLink::State::copying;
+  vms_[0].primary.links = {{ReplicaLink::State::copying, 1}};
   run_for(1min);
   EXPECT_EQ(started(jobs::BACKUP), 0);
-  vms_[0].link.state = ReplicaLink::State::attached;
+  vms_[0].primary.links = {{ReplicaLink::State::attached, 1}};
   run_for(2s);
   EXPECT_EQ(started(jobs::BACKUP), 1);
 }

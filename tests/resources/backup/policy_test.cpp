@@ -18,7 +18,7 @@ Read web_with(const std::string& line) {
       "    server: {ips: 10.0.0.11-10.0.0.12, image: w}\n"
       "    database: {ip: 10.0.0.20, image: w}\n    " +
           line + "\n",
-      "shop.yaml");
+      "shop.yaml", {{"/usr/share/zoneinfo/Europe/Madrid", "TZif2"}});
 }
 
 DesiredResource desired_web(const std::string& line) {
@@ -34,6 +34,19 @@ TEST(BackupPolicy, IsReadFromTheManifestAndSurvivesItsStoredForm) {
             "to nas, every 1h, verify 1w, hourly 24, daily 7, weekly 4");
   EXPECT_EQ(read.resource->backup, (BackupPolicy{"nas", 3600, 604800, {0, 24, 7, 4, 0, 0}}));
   EXPECT_EQ(web_with("backup: {to: nas}").resource.value().backup, (BackupPolicy{"nas", 86400}));
+}
+
+TEST(BackupPolicy, HasTimesOfDayInATimeZone) {
+  const auto policy_of = [](const std::string& keys) {
+    return web_with("backup: {to: nas, " + keys + "}").resource.value().backup.value();
+  };
+  const BackupPolicy nightly = policy_of("every: daily, at: '02:00', time_zone: Europe/Madrid");
+  EXPECT_EQ(to_string(nightly), "to nas, at 02:00 Europe/Madrid");
+  EXPECT_EQ(backup_minutes(nightly).size(), 7U);
+  // The alert for an overdue backup must not fire on a weekend.
+  EXPECT_EQ(policy_of("at: ['mon-fri 08:00', 'mon-fri 20:00'], time_zone: UTC").every, 60 * 3600);
+  EXPECT_NE(web_with("backup: {to: nas, at: '02:00'}").messages.at(0).find("is in UTC"),
+            std::string::npos);
 }
 
 TEST(BackupPolicy, NeitherRestartsAVmNorRunsAScriptAgain) {
@@ -57,6 +70,12 @@ TEST(BackupPolicy, ErrorsHaveAPositionAndSayWhatIsExpected) {
       {"{to: nas, every: 0h}", "backup.every: must be a duration"},
       {"{to: nas, every: 99999999999999999999h}", "backup.every: must be a duration"},
       {"{to: nas, verify: true}", "backup.verify: must be a duration"},
+      {"{to: nas, at: '24:00'}", "backup.at: must be a time of day"},
+      {"{to: nas, at: 'someday 02:00'}", "backup.at: must be a time of day"},
+      {"{to: nas, at: []}", "backup.at: must have 1 to 48"},
+      {"{to: nas, at: '02:00', time_zone: Mars/Base}", "backup.time_zone: must be UTC or"},
+      {"{to: nas, at: '02:00', time_zone: UTC, every: 1h}", "backup.every: contradicts `at`"},
+      {"{to: nas, time_zone: UTC}", "backup.time_zone: applies only to `at`"},
       {"{to: nas, evry: 1h}", "did you mean 'every'"},
       {"{to: nas, keep: 7}", "backup.keep: must be a mapping"},
       {"{to: nas, keep: {dayly: 7}}", "did you mean 'daily'"},
