@@ -103,7 +103,11 @@ std::int64_t period_of(KeepRule rule, std::int64_t time) {
 
 }  // namespace
 
-std::vector<std::string> disk_tags(const BackupLabel& backup) { return label_tags(backup, "disk"); }
+std::vector<std::string> disk_tags(const BackupLabel& backup, const std::string& name) {
+  std::vector<std::string> tags = label_tags(backup, "disk");
+  tags.push_back("name=" + name);
+  return tags;
+}
 
 std::vector<std::string> part_tags(const BackupLabel& backup, const PartLabel& part) {
   std::vector<std::string> tags = label_tags(backup, "part");

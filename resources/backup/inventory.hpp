@@ -43,7 +43,9 @@ struct PartLabel {
   std::vector<std::string> disks{};  // The snapshots of its disks; a prefix of each ID suffices.
 };
 
-[[nodiscard]] std::vector<std::string> disk_tags(const BackupLabel& backup);
+// `name` is "INSTANCE" or "INSTANCE.VOLUME", for whoever restores the disk without Cierzo.
+[[nodiscard]] std::vector<std::string> disk_tags(const BackupLabel& backup,
+                                                 const std::string& name);
 [[nodiscard]] std::vector<std::string> part_tags(const BackupLabel& backup, const PartLabel& part);
 [[nodiscard]] std::vector<std::string> verification_tags(const BackupLabel& backup, bool passed,
                                                          std::int64_t at);

@@ -63,17 +63,18 @@ void connect_to_switch(pugi::xml_node devices, pugi::xml_node original,
 
 }  // namespace
 
-std::map<std::string, std::string> backup_targets(const std::string& xml,
-                                                  const VmMetadata& metadata,
-                                                  const std::string& root_path) {
+BackupTargets backup_targets(const std::string& xml, const VmMetadata& metadata,
+                             const std::string& root_path) {
   const pugi::xml_document document = parse_domain(xml);
-  std::map<std::string, std::string> targets;
+  BackupTargets targets;
   for (const pugi::xml_node disk : document.document_element().child("devices").children("disk")) {
-    const std::string target = disk.child("target").attribute("dev").value();
     const auto volume = std::ranges::find_if(metadata.volumes, [&](const auto& one) {
       return volume_serial(one.first) == disk.child_value("serial");
     });
     const std::string name = disk.child("source").attribute("name").value();
+    const BackupTarget target{disk.child("target").attribute("dev").value(),
+                              disk.child("source").attribute("index").value(),
+                              name.empty() ? disk.child("source").attribute("file").value() : name};
     if (volume != metadata.volumes.end()) {
       targets[volume->first] = target;
     } else if (root_path.empty() ? name.find("." + metadata.instance.value + ".") != name.npos
@@ -86,16 +87,16 @@ std::map<std::string, std::string> backup_targets(const std::string& xml,
   return targets;
 }
 
-std::string backup_job_xml(const std::map<std::string, std::string>& targets,
-                           const std::string& socket, const std::string& scratch_directory) {
+std::string backup_job_xml(const BackupTargets& targets, const std::string& socket,
+                           const std::string& scratch_directory) {
   pugi::xml_document document;
   pugi::xml_node job = add_child(document, "domainbackup", {{"mode", "pull"}});
   add_child(job, "server", {{"transport", "unix"}, {"socket", socket}});
   pugi::xml_node disks = job.append_child("disks");
   for (const auto& [volume, target] : targets) {
-    pugi::xml_node disk =
-        add_child(disks, "disk", {{"name", target}, {"type", "file"}, {"exportname", target}});
-    add_child(disk, "scratch", {{"file", scratch_directory + "/scratch-" + target + ".qcow2"}});
+    pugi::xml_node disk = add_child(
+        disks, "disk", {{"name", target.device}, {"type", "file"}, {"exportname", target.device}});
+    add_child(disk, "scratch", {{"file", scratch_directory + scratch_file_suffix(target)}});
   }
   return printed(job);
 }

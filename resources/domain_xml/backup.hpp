@@ -10,17 +10,28 @@
 
 namespace cierzo {
 
-// Maps the volumes of a running domain to their target names ("vdb"). The root disk has the empty
-// name. `root_path` is its file, or empty if it is in the Ceph pool.
-[[nodiscard]] std::map<std::string, std::string> backup_targets(const std::string& xml,
-                                                                const VmMetadata& metadata,
-                                                                const std::string& root_path);
+// One disk of a running domain.
+struct BackupTarget {
+  std::string device;  // "vdb"
+  std::string index;   // libvirt's number of the layer that the guest writes to.
+  std::string source;  // The path of that layer, or "POOL/IMAGE".
+  bool operator==(const BackupTarget&) const = default;
+};
+using BackupTargets = std::map<std::string, BackupTarget>;  // By volume; "" is the root disk.
 
-// Describes a pull backup. Each disk is an NBD export named after its target. Blocks that the guest
+// `root_path` is the file of the root disk, or empty if it is in the Ceph pool.
+[[nodiscard]] BackupTargets backup_targets(const std::string& xml, const VmMetadata& metadata,
+                                           const std::string& root_path);
+
+// Describes a pull backup. Each disk is an NBD export named after its device. Blocks that the guest
 // overwrites meanwhile are saved in `scratch_directory`.
-[[nodiscard]] std::string backup_job_xml(const std::map<std::string, std::string>& targets,
-                                         const std::string& socket,
+[[nodiscard]] std::string backup_job_xml(const BackupTargets& targets, const std::string& socket,
                                          const std::string& scratch_directory);
+
+// The end of the path of a disk's file in that directory.
+[[nodiscard]] inline std::string scratch_file_suffix(const BackupTarget& target) {
+  return "/scratch-" + target.device + ".qcow2";
+}
 
 struct Isolation {
   std::string name;             // Of the test VM's domain.

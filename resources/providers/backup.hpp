@@ -7,9 +7,12 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
+#include <span>
 #include <string>
 #include <vector>
 
+#include "resources/backup/layer.hpp"
 #include "resources/guest/command.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/instance.hpp"
@@ -19,6 +22,20 @@
 
 namespace cierzo {
 
+// Which changes of the disks are recorded. A *mark* is a random name for the instant of a capture.
+struct ChangeTracking {
+  std::string since;           // The mark that this capture can be compared with; may be empty.
+  std::string next;            // Its own mark.
+  std::set<std::string> kept;  // The changes since all other marks are forgotten.
+};
+
+struct CapturedDisk {
+  std::string volume;  // Empty for the root disk.
+  std::uint64_t bytes = 0;
+  std::string identity{};   // It changes when the disk or an image below it is replaced.
+  std::string untracked{};  // Why the changes since ChangeTracking::since are unknown, or empty.
+};
+
 // The disks of an instance as they were at one instant, for as long as this object exists.
 class DiskCapture {
  public:
@@ -27,7 +44,18 @@ class DiskCapture {
   // several times a second.
   virtual void check() = 0;
 
-  std::vector<DiskReader> disks;
+  // Returns the clusters that may have data. All others are zeros.
+  [[nodiscard]] virtual LayerMap find_data(const CapturedDisk& disk) = 0;
+  // Returns the clusters that may differ from the capture with the mark ChangeTracking::since.
+  // Precondition: the disk is not `untracked`.
+  [[nodiscard]] virtual LayerMap find_changes(const CapturedDisk& disk) = 0;
+  // Precondition: one of these two was called for the disk.
+  virtual void read(const CapturedDisk& disk, std::uint64_t offset, std::span<char> buffer) = 0;
+
+  std::vector<CapturedDisk> disks;
+  // The changes since ChangeTracking::next are recorded. The files of a stopped VM are not written
+  // to, so they get no mark.
+  bool is_marked = false;
   bool frozen = false;        // The file systems were frozen, or the VM was stopped.
   std::string nvram;          // A copy of the UEFI variables; empty if there are none.
   std::string disk_id;        // DiskOwner::id; empty if the disk has none.
@@ -76,6 +104,7 @@ class BackupDriver {
   // With `running`, it refuses a stopped VM, whose disk may be outdated.
   [[nodiscard]] virtual std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
                                                              const BackupScripts& scripts,
+                                                             const ChangeTracking& tracking,
                                                              const std::string& directory,
                                                              TaskControl& control) = 0;
 

@@ -1,8 +1,10 @@
 // Stores one part of a backup: the disks of an instance, and then the manifest with the images. The
 // manifest's snapshot is the commit point.
 #include <filesystem>
+#include <optional>
 
 #include "agent/proto/json.hpp"
+#include "agent/worker/backup/disks.hpp"
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/desired/script_input.hpp"
 #include "resources/guest/scripts.hpp"
@@ -11,23 +13,6 @@
 
 namespace cierzo {
 namespace {
-
-// The roles are prepared in the order of the type, and released in the opposite order.
-BackupScripts scripts_of(const DesiredResource& desired, const Instance& instance) {
-  BackupScripts scripts;
-  for (const RoleName& name : instance.roles) {
-    const RoleType& role = *desired.type->role(name);
-    const auto command = [&](const Program& program, const std::string& kind) {
-      return GuestCommand{backup_script(name, kind, desired.type->scripts.at(program.script)),
-                          script_input(desired, instance, name).environment,
-                          name.value + "-" + kind, program.timeout};
-    };
-    if (role.pre_backup) scripts.before.push_back(command(*role.pre_backup, "pre-backup"));
-    if (role.post_backup)
-      scripts.after.insert(scripts.after.begin(), command(*role.post_backup, "post-backup"));
-  }
-  return scripts;
-}
 
 class PartWriter {
  public:
@@ -46,21 +31,26 @@ class PartWriter {
     manifest_.set_format(backup_format);
     manifest_.set_instance(part_.instance);
     *manifest_.mutable_declaration() = task_.declaration();
-    if (!part_.instance.empty()) store_disks(require_instance(desired_, part_.instance));
+    std::optional<ChainRecord> record;
+    context_.repository.with_pack_check([&] {
+      if (part_.instance.empty()) return;
+      const Instance& instance = require_instance(desired_, part_.instance);
+      store_disks(instance, record.emplace(context_.state_directory + "/chains", part_.instance,
+                                           task_.repository().url()));
+    });
     for (const std::string& image : task_.part().images()) add_image(image);
     context_.control.begin_step("storing the declaration and the images");
     const std::string path = directory_.path + "/" + backup_manifest_name;
     write_whole_file(path, api::to_json(manifest_));
     files_.insert(path);
-    add_to_result(
-        context_.repository.store_files({files_.begin(), files_.end()}, part_tags(label_, part_)));
+    const Restic::Stored stored =
+        context_.repository.store_files({files_.begin(), files_.end()}, part_tags(label_, part_));
+    context_.result.set_added_bytes(context_.result.added_bytes() + stored.added_bytes);
+    // The part is committed, so nothing may fail it. The earlier record stays correct.
+    if (next_chain_) (void)guarded([&] { record->replace(*next_chain_); });
   }
 
  private:
-  void add_to_result(const Restic::Stored& stored) {
-    context_.result.set_added_bytes(context_.result.added_bytes() + stored.added_bytes);
-  }
-
   // restic would store a symbolic link and not its target.
   std::string add_file(const std::string& path) {
     return path.empty() ? path : *files_.insert(std::filesystem::canonical(path)).first;
@@ -90,27 +80,45 @@ class PartWriter {
     entry.set_path(add_file(flat));
   }
 
-  void store_disks(const Instance& instance) {
-    context_.control.begin_step("capturing the disks of " + part_.instance);
-    const auto capture =
-        context_.driver.capture(instance, task_.part().running(), scripts_of(desired_, instance),
-                                directory_.path, context_.control);
-    for (const DiskReader& source : capture->disks) {
-      context_.control.begin_step("storing " + describe_disk(part_.instance, source.volume),
-                                  source.bytes);
-      const std::string name =
-          part_.instance + (source.volume.empty() ? "" : "." + source.volume) + ".raw";
-      backup::Manifest::Disk& disk = *manifest_.add_disks();
-      disk.set_volume(source.volume);
-      disk.set_path("/" + name);
-      disk.set_bytes(source.bytes);
-      const Restic::Stored stored = context_.repository.store_stream(
-          source.reader, source.bytes, name, disk_tags(label_), [&] { capture->check(); });
-      add_to_result(stored);
-      disk.set_snapshot(stored.snapshot);
-      part_.disks.push_back(disk.snapshot());
-      part_.bytes += source.bytes;
+  backup::Chain::Disk store_one_disk(DiskCapture& capture, const CapturedDisk& disk,
+                                     const backup::Chain& last) {
+    const std::string what = describe_disk(part_.instance, disk.volume);
+    const std::string name = part_.instance + (disk.volume.empty() ? "" : "." + disk.volume);
+    const StoredDisk stored =
+        store_disk(context_.repository,
+                   {capture, disk, name, "storing " + what, disk_tags(label_, name),
+                    directory_.path + "/" + name + ".layers", task_.full_reason()},
+                   last, context_.control);
+    backup::Manifest::Disk& entry = *manifest_.add_disks();
+    entry.set_volume(disk.volume);
+    entry.set_bytes(disk.bytes);
+    entry.set_snapshot(stored.chain.snapshot());
+    for (const backup::Chain::Layer& layer : stored.chain.layers()) {
+      entry.add_layers(layer_name(name, entry.layers_size()));
+      entry.set_layer_bytes(entry.layer_bytes() + layer.bytes());
     }
+    part_.disks.push_back(entry.snapshot());
+    part_.bytes += disk.bytes;
+    jobs::Status& result = context_.result;
+    result.set_added_bytes(result.added_bytes() + stored.added_bytes);
+    result.set_read_bytes(result.read_bytes() + stored.read_bytes);
+    result.add_notes(what + ": read " + format_bytes(stored.read_bytes) +
+                     (stored.full_reason.empty()
+                          ? " for an incremental backup since " + last.backup()
+                          : " for a full backup, because " + stored.full_reason));
+    return stored.chain;
+  }
+
+  void store_disks(const Instance& instance, const ChainRecord& record) {
+    context_.control.begin_step("capturing the disks of " + part_.instance);
+    const auto capture = context_.driver.capture(
+        instance, task_.part().running(), backup_scripts_of(desired_, instance), record.tracking(),
+        directory_.path, context_.control);
+    backup::Chain chain;
+    chain.set_backup(label_.id);
+    for (const CapturedDisk& disk : capture->disks)
+      (*chain.mutable_disks())[disk.volume] = store_one_disk(*capture, disk, record.last());
+    if (capture->is_marked) next_chain_ = std::move(chain);
     capture->check();
     part_.frozen = capture->frozen;
     context_.result.set_unfrozen(!capture->frozen);
@@ -127,9 +135,27 @@ class PartWriter {
   const WorkDirectory directory_;
   backup::Manifest manifest_;
   std::set<std::string> files_;
+  std::optional<backup::Chain> next_chain_;  // None unless the capture has a mark.
 };
 
 }  // namespace
+
+// The roles are prepared in the order of the type, and released in the opposite order.
+BackupScripts backup_scripts_of(const DesiredResource& desired, const Instance& instance) {
+  BackupScripts scripts;
+  for (const RoleName& name : instance.roles) {
+    const RoleType& role = *desired.type->role(name);
+    const auto command = [&](const Program& program, const std::string& kind) {
+      return GuestCommand{backup_script(name, kind, desired.type->scripts.at(program.script)),
+                          script_input(desired, instance, name).environment,
+                          name.value + "-" + kind, program.timeout};
+    };
+    if (role.pre_backup) scripts.before.push_back(command(*role.pre_backup, "pre-backup"));
+    if (role.post_backup)
+      scripts.after.insert(scripts.after.begin(), command(*role.post_backup, "post-backup"));
+  }
+  return scripts;
+}
 
 void store_part(const TaskContext& context) { PartWriter(context).write(); }
 

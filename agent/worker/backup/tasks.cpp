@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "agent/proto/json.hpp"
+#include "agent/worker/backup/disks.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
@@ -119,7 +120,8 @@ void perform_backup_task(RunningTask& running, BackupDriver& driver, const std::
                      task.kind() == jobs::VERIFY},
                     directory, running.control);
   const TaskContext context{
-      task, driver, repository, running.control, running.free_memory_kib, running.result};
+      task,           driver,   repository, running.control, running.free_memory_kib,
+      running.result, directory};
   switch (task.kind()) {
     case jobs::BACKUP:
       return store_part(context);
@@ -127,6 +129,8 @@ void perform_backup_task(RunningTask& running, BackupDriver& driver, const std::
       return verify_backup(context);
     case jobs::RESTORE:
       return restore_part(context);
+    case jobs::EXTRACT:
+      return extract_files(context, running);
     case jobs::PRUNE:
       return prune_backups(context);
     case jobs::INIT:
@@ -202,6 +206,16 @@ std::string OpenBackup::image_of(const std::string& instance) {
   return require_instance(desired, instance).image;
 }
 
+void OpenBackup::fetch_raw_disk(const std::string& instance, const backup::Manifest::Disk& disk,
+                                const std::string& file) {
+  const std::string what = describe_disk(instance, disk.volume());
+  context_.control.begin_step("fetching " + what, disk.layer_bytes());
+  if (disk.volume().find('/') != std::string::npos ||
+      !fetch_disk(context_.repository, disk, file, context_.control))
+    refuse(FailureKind::damaged,
+           "backup " + stored_.id + " is damaged: " + what + " is incomplete");
+}
+
 FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::string& prefix,
                                      bool volumes_only) {
   const unsigned part = part_of(instance);
@@ -211,14 +225,8 @@ FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::str
   if (!manifests::consists_of(disks.disk_id, "0123456789abcdef")) disks.disk_id.clear();
   for (const backup::Manifest::Disk& disk : found.disks()) {
     if (volumes_only && disk.volume().empty()) continue;
-    const std::string what = describe_disk(instance, disk.volume());
     const std::string file = prefix + std::to_string(disks.files.size()) + ".raw";
-    context_.control.begin_step("fetching " + what, disk.bytes());
-    if (disk.volume().find('/') != std::string::npos ||
-        context_.repository.fetch(disk.snapshot(), disk.path(), file) != disk.bytes()) {
-      refuse(FailureKind::damaged,
-             "backup " + stored_.id + " is damaged: " + what + " is incomplete");
-    }
+    fetch_raw_disk(instance, disk, file);
     disks.files[disk.volume()] = file;
   }
   if (volumes_only) {

@@ -12,10 +12,11 @@
 
 namespace cierzo {
 
-// Performs a task of any kind, and fills in the details of its result. `directory` is for restic.
+// Performs a task of any kind, and fills in the details of its result. `directory` is for restic
+// and for the records of incremental backups.
 void perform_backup_task(RunningTask& running, BackupDriver& driver, const std::string& directory);
 
-inline constexpr std::uint32_t backup_format = 2;  // backup::Manifest::format
+inline constexpr std::uint32_t backup_format = 3;  // backup::Manifest::format
 inline constexpr const char* backup_manifest_name = "manifest.json";
 
 struct TaskContext {
@@ -25,11 +26,13 @@ struct TaskContext {
   TaskControl& control;
   const std::atomic<std::uint64_t>& free_memory_kib;  // From the leader's last poll.
   jobs::Status& result;
+  const std::string& state_directory;  // As for perform_backup_task().
 };
 
-void store_part(const TaskContext& context);     // store.cpp
-void restore_part(const TaskContext& context);   // restore.cpp
-void verify_backup(const TaskContext& context);  // verify.cpp
+void store_part(const TaskContext& context);                           // store.cpp
+void restore_part(const TaskContext& context);                         // restore.cpp
+void verify_backup(const TaskContext& context);                        // verify.cpp
+void extract_files(const TaskContext& context, RunningTask& running);  // extract.cpp
 
 // Exists from its construction until its destruction.
 class WorkDirectory {
@@ -54,6 +57,13 @@ class OpenBackup {
   [[nodiscard]] const backup::Declaration& declaration() { return manifest(0).declaration(); }
   [[nodiscard]] bool has_disks(const std::string& instance) const;
 
+  [[nodiscard]] const backup::Manifest& manifest_of(const std::string& instance) {
+    return manifest(part_of(instance));
+  }
+
+  // Writes one of the instance's disks as a raw file.
+  void fetch_raw_disk(const std::string& instance, const backup::Manifest::Disk& disk,
+                      const std::string& file);
   // These two write files whose names begin with `prefix`.
   [[nodiscard]] FetchedDisks fetch_disks(const std::string& instance, const std::string& prefix,
                                          bool volumes_only = false);
@@ -74,6 +84,8 @@ class OpenBackup {
 [[nodiscard]] DesiredResource read_desired(const backup::Declaration& declaration);
 [[nodiscard]] const Instance& require_instance(const DesiredResource& desired,
                                                const std::string& name);
+[[nodiscard]] BackupScripts backup_scripts_of(const DesiredResource& desired,
+                                              const Instance& instance);
 [[nodiscard]] backup::Listed to_listed(const StoredBackup& stored);
 // "the root disk of shop-database-1"
 [[nodiscard]] std::string describe_disk(const std::string& instance, const std::string& volume);

@@ -1,14 +1,19 @@
 #include "resources/backup/restic/repository.hpp"
 
 #include <fcntl.h>
+#include <fmt/chrono.h>
+#include <sys/inotify.h>
+#include <sys/stat.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
-#include <cstring>
 #include <filesystem>
+#include <future>
 #include <nlohmann/json.hpp>
 #include <sstream>
 
+#include "resources/backup/layer.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/files.hpp"
 
@@ -30,11 +35,6 @@ constexpr std::size_t text_bytes_max = 256 << 20;
 constexpr std::size_t forget_ids_max = 5000;  // For the limit on the size of arguments.
 
 Time steady_now() { return std::chrono::steady_clock::now().time_since_epoch(); }
-
-bool is_zero(std::span<const char> bytes) {
-  return bytes.empty() ||
-         (bytes[0] == 0 && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0);
-}
 
 // restic 0.14 exits with 1 for every error, so only its text tells them apart. The first row that
 // matches counts. A text that none matches costs the advice, and nothing else.
@@ -90,15 +90,38 @@ Restic::Words backup_arguments(const Restic::Words& tags, const Restic::Words& r
   return arguments;
 }
 
-Restic::Stored read_summary(const std::string& output) {
+// restic reads the time in its time zone, which is UTC.
+std::string time_option(const Restic::File& file) {
+  return fmt::format("--time={:%Y-%m-%d %H:%M:%S}", fmt::gmtime(std::time_t{file.time}));
+}
+
+nlohmann::json find_summary(const std::string& output) {
   std::istringstream lines(output);
   for (std::string line; std::getline(lines, line);) {
-    const auto summary = nlohmann::json::parse(line, nullptr, false);
-    if (!summary.is_object() || !summary.contains("snapshot_id")) continue;
-    return {summary["snapshot_id"].get<std::string>(),
-            summary.value("data_added", std::uint64_t{0})};
+    nlohmann::json summary = nlohmann::json::parse(line, nullptr, false);
+    if (summary.is_object() && summary.contains("snapshot_id")) return summary;
   }
   refuse("restic did not report a snapshot: " + brief(output));
+}
+
+Restic::Stored read_summary(const std::string& output) {
+  const nlohmann::json summary = find_summary(output);
+  return {summary.at("snapshot_id").get<std::string>(),
+          summary.value("data_added", std::uint64_t{0})};
+}
+
+UniqueFd create_staged_file(const std::string& path) {
+  UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file) refuse_errno(path);
+  return file;
+}
+
+// Gives the file the size and the time by which restic recognizes it.
+void set_size_and_time(const UniqueFd& descriptor, const Restic::File& file) {
+  const std::array<timespec, 2> times{{{file.time, 0}, {file.time, 0}}};
+  if (::ftruncate(descriptor.get(), static_cast<off_t>(file.bytes)) != 0 ||
+      ::futimens(descriptor.get(), times.data()) != 0)
+    refuse_errno(file.name);
 }
 
 }  // namespace
@@ -106,15 +129,16 @@ Restic::Stored read_summary(const std::string& output) {
 Restic::Restic(RepositoryAccess access, std::string directory, TaskControl& control)
     : access_(std::move(access)), directory_(std::move(directory)), control_(control) {}
 
-std::unique_ptr<Child> Restic::start(const Words& arguments) const {
+std::unique_ptr<Child> Restic::start(const Words& arguments, Words wrapper) const {
   control_.check();
   Words environment{"RESTIC_REPOSITORY=" + access_.url, "RESTIC_PASSWORD=" + access_.password,
-                    "RESTIC_CACHE_DIR=" + directory_ + "/cache", "TMPDIR=" + directory_};
+                    "RESTIC_CACHE_DIR=" + directory_ + "/cache", "TMPDIR=" + directory_, "TZ=UTC"};
   for (const auto& [name, value] : access_.credentials) environment.push_back(name + "=" + value);
   for (const std::string name : {"PATH", "HOME", "SSL_CERT_FILE", "https_proxy", "no_proxy"}) {
     if (const char* value = std::getenv(name.c_str())) environment.push_back(name + "=" + value);
   }
-  Words words{"restic"};
+  Words words = std::move(wrapper);
+  words.emplace_back("restic");
   words.insert(words.end(), arguments.begin(), arguments.end());
   try {
     return std::make_unique<Child>(words, ChildOptions{.environment = environment});
@@ -226,60 +250,125 @@ std::vector<StoredSnapshot> Restic::snapshots(std::string& damage) {
   return found;
 }
 
-// restic saves a snapshot whenever its input ends, so the input is closed only after the last byte.
-Restic::Stored Restic::copy_stream(const Words& reader, std::uint64_t bytes, const Words& arguments,
-                                   const std::function<void()>& watch) const {
-  const std::unique_ptr<Child> restic = start(arguments);
-  Child source(reader);
-  std::vector<char> buffer(stream_buffer_bytes);
+// Passes the file on at the repository's rate, and reports the progress.
+void Restic::read_source(const Source& source, const std::function<void()>& watch,
+                         const Consumer& consume) const {
   std::uint64_t done = 0;
-  Time moved = steady_now(), watched{}, paid_until{};
+  Time paid_until{};
+  source.produce([&](std::span<const char> bytes) {
+    if (access_.rate > 0 && !is_all_zeros(bytes)) {
+      paid_until = std::max(paid_until, steady_now() - rate_credit) +
+                   Duration(static_cast<std::int64_t>(bytes.size() * 1'000'000'000 / access_.rate));
+      for (; paid_until > steady_now(); watch())
+        control_.pause(std::min(paid_until - steady_now(), watch_interval));
+    }
+    watch();
+    consume(bytes);
+    control_.set_done(done += bytes.size());
+  });
+  source.watch();
+  if (done != source.file.bytes) refuse("the disk could not be read to its end");
+}
+
+// restic saves a snapshot whenever its input ends, so the input is closed only after the last byte.
+Restic::Stored Restic::copy_stream(const Source& source, const Words& arguments) const {
+  const std::unique_ptr<Child> restic = start(arguments);
+  std::uint64_t done = 0;
+  Time moved = steady_now(), watched{};
   const auto check = [&] {
     if (steady_now() - watched < watch_interval) return;
     watched = steady_now();
-    watch();
+    source.watch();
     // The pipe holds the first bytes before restic has opened the repository.
     watch_program(*restic, moved, done <= 2 * stream_buffer_bytes ? 4 * query_limit : stream_limit);
   };
-  while (const auto count = source.read(buffer)) {
-    std::span<const char> rest(buffer.data(), *count);
-    if (access_.rate > 0 && !is_zero(rest)) {
-      paid_until = std::max(paid_until, steady_now() - rate_credit) +
-                   Duration(static_cast<std::int64_t>(*count * 1'000'000'000 / access_.rate));
-      for (; paid_until > steady_now(); check())
-        control_.pause(std::min(paid_until - steady_now(), watch_interval));
-    }
-    for (check(); !rest.empty(); check()) {
+  read_source(source, check, [&](std::span<const char> rest) {
+    for (; !rest.empty(); check()) {
       const auto written = restic->write(rest);
       if (!written) {
         (void)restic->wait(query_limit);
         fail(restic->errors());
       }
       if (*written > 0) moved = steady_now();
+      done += *written;
       rest = rest.subspan(*written);
     }
-    control_.set_done(done += *count);
-  }
-  if (source.wait(query_limit) != 0 || done != bytes) {
-    control_.check();
-    watch();
-    refuse("the disk could not be read to its end: " + brief(source.errors()));
-  }
+  });
   std::string output;
   finish(*restic, stream_limit, [&](std::span<const char> text) {
-    watch();
+    source.watch();
     output.append(text.data(), text.size());
   });
   return read_summary(output);
 }
 
-Restic::Stored Restic::store_stream(const Words& reader, std::uint64_t bytes,
-                                    const std::string& name, const Words& tags,
-                                    const std::function<void()>& watch) {
-  const Words arguments = backup_arguments(tags, {"--stdin", "--stdin-filename=" + name});
+Restic::Stored Restic::store_stream(const Source& source, const Words& tags) {
+  const Words arguments = backup_arguments(
+      tags, {"--stdin", "--stdin-filename=" + source.file.name, time_option(source.file)});
   Stored stored;
-  retry_after_unlock([&] { stored = copy_stream(reader, bytes, arguments, watch); });
+  retry_after_unlock([&] { stored = copy_stream(source, arguments); });
   return stored;
+}
+
+UniqueFd Restic::stage(const Source& source, const std::string& directory) const {
+  const std::string path = directory + "/" + source.file.name;
+  UniqueFd file = create_staged_file(path);
+  Time watched{};
+  const auto check = [&] {
+    if (steady_now() - watched < watch_interval) return;
+    watched = steady_now();
+    control_.check();
+    source.watch();
+    require_free_space(directory);
+  };
+  read_source(source, check, [&](std::span<const char> rest) {
+    while (!rest.empty()) {
+      const ssize_t count = ::write(file.get(), rest.data(), rest.size());
+      if (count < 0) refuse_errno(path);
+      rest = rest.subspan(static_cast<std::size_t>(count));
+    }
+  });
+  set_size_and_time(file, source.file);
+  return file;
+}
+
+// Each kept file gets an empty *placeholder* of its size and time, so that restic takes the content
+// from the parent. If restic cannot do that, it stores the placeholder's zeros. (PITFALLS.md, K5)
+Restic::Stored Restic::store_addition(const std::string& parent, const std::vector<File>& kept,
+                                      const Source& source, const Words& tags,
+                                      const std::string& directory) {
+  const UniqueFd staged = stage(source, directory);
+  // The summary is the proof. The notification only saves the hours of reading zeros.
+  const UniqueFd accesses(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC));
+  for (const File& file : kept) {
+    const std::string path = directory + "/" + file.name;
+    set_size_and_time(create_staged_file(path), file);
+    ::inotify_add_watch(accesses.get(), path.c_str(), IN_ACCESS);
+  }
+  const std::string lost = "repository " + access_.name + " has lost data of snapshot " + parent;
+  const Words arguments =
+      backup_arguments(tags, {"--parent=" + parent, "--ignore-inode", time_option(source.file),
+                              "--limit-upload=" + std::to_string(access_.rate / 1024), "."});
+  std::string output;
+  retry_after_unlock([&] {
+    output.clear();
+    finish(*start(arguments, {"env", "--chdir=" + directory}), bulk_limit,
+           [&](std::span<const char> text) {
+             source.watch();
+             std::array<char, 1024> events{};
+             if (::read(accesses.get(), events.data(), events.size()) > 0)
+               refuse(FailureKind::damaged, lost);
+             output.append(text.data(), text.size());
+           });
+  });
+  // After a failed write to this host's disk, restic may have read other data. This writes nothing.
+  if (::sync_file_range(staged.get(), 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) != 0)
+    refuse_errno(directory + "/" + source.file.name);
+  const nlohmann::json summary = find_summary(output);
+  if (summary.value("files_new", 0) != 1 || summary.value("files_changed", -1) != 0 ||
+      summary.value("files_unmodified", std::size_t{0}) != kept.size())
+    refuse(FailureKind::damaged, lost);
+  return read_summary(output);
 }
 
 Restic::Stored Restic::store_files(const Words& paths, const Words& tags) {
@@ -295,9 +384,53 @@ Restic::Stored Restic::store_files(const Words& paths, const Words& tags) {
   return stored;
 }
 
+// `check` is ended once it has listed the packs. Its next stage reads the trees of all snapshots,
+// and fails for as long as an old one lacks data. Only one stream shows the order of its messages.
+bool Restic::has_lost_packs() const {
+  std::string output;
+  std::size_t end = output.npos;
+  const Outcome outcome = guarded([&] {
+    finish(*start({"check", "--no-lock", "--with-cache"}, {"sh", "-c", R"(exec "$@" 2>&1)", "sh"}),
+           4 * query_limit, [&](std::span<const char> text) {
+             output.append(text.data(), text.size());
+             end = output.find("check snapshots");
+             if (end != output.npos) refuse("the packs are checked");
+           });
+  });
+  control_.check();
+  if (std::min(output.find(": does not exist"), output.find(": unexpected file size")) < end)
+    return true;
+  if (end != output.npos || outcome.ok()) return false;
+  if (outcome.kind == FailureKind::unreachable) throw Refused{outcome};
+  fail(output);
+}
+
+// restic uploads nothing that its index lists, even for a full backup. (PITFALLS.md, K5)
+void Restic::with_pack_check(const std::function<void()>& store) {
+  std::future<bool> has_lost = std::async(std::launch::async, [this] { return has_lost_packs(); });
+  store();
+  if (!has_lost.get()) return;
+  control_.begin_step("repairing the index of repository " + access_.name);
+  const Outcome repair =
+      guarded([&] { retry_after_unlock([&] { run({"rebuild-index"}, bulk_limit); }); });
+  control_.check();
+  refuse(FailureKind::damaged,
+         fmt::format("repository {} ({}) has lost data, so earlier backups may be damaged; {}",
+                     access_.name, access_.url,
+                     repair.ok() ? "its index is now repaired, so make the backup again"
+                                 : "run `restic rebuild-index` while nothing else uses it, and "
+                                   "make the backup again"));
+}
+
 // The repository's writer has chosen both names, and an option of restic can run a command.
 std::string Restic::read(const std::string& snapshot, const std::string& path) {
   return run({"dump", "--no-lock", "--", snapshot, path}, stream_limit);
+}
+
+void Restic::read(const std::string& snapshot, const std::string& path, const Consumer& consume) {
+  const std::string kib = std::to_string(access_.limits_fetch ? access_.rate / 1024 : 0);
+  finish(*start({"dump", "--no-lock", "--limit-download=" + kib, "--", snapshot, path}),
+         stream_limit, consume);
 }
 
 std::uint64_t Restic::fetch(const std::string& snapshot, const std::string& path,
@@ -310,20 +443,27 @@ std::uint64_t Restic::fetch(const std::string& snapshot, const std::string& path
     require_free_space(directory);
     while (!bytes.empty()) {
       const auto part = bytes.first(std::min(bytes.size(), hole_bytes - size % hole_bytes));
-      const ssize_t count =
-          is_zero(part) ? std::ssize(part)
-                        : ::pwrite(file.get(), part.data(), part.size(), static_cast<off_t>(size));
+      const ssize_t count = is_all_zeros(part) ? std::ssize(part)
+                                               : ::pwrite(file.get(), part.data(), part.size(),
+                                                          static_cast<off_t>(size));
       if (count < 0) refuse_errno(to);
       size += static_cast<std::size_t>(count);
       bytes = bytes.subspan(static_cast<std::size_t>(count));
     }
     control_.set_done(size);
   };
-  const std::string kib = std::to_string(access_.limits_fetch ? access_.rate / 1024 : 0);
-  finish(*start({"dump", "--no-lock", "--limit-download=" + kib, "--", snapshot, path}),
-         stream_limit, append);
+  read(snapshot, path, append);
   if (::ftruncate(file.get(), static_cast<off_t>(size)) != 0) refuse_errno(to);
   return size;
+}
+
+std::unique_ptr<Child> Restic::mount(const std::string& tag, const std::string& directory) {
+  return start({"mount", "--no-lock", "--quiet", "--owner-root", "--tag=" + tag, "--", directory},
+               {"unshare", "--mount", "setpriv", "--pdeathsig=KILL"});
+}
+
+void Restic::check_mount(const Child& restic) const {
+  if (const std::string errors = restic.errors(); find_symptom(errors)) fail(errors);
 }
 
 void Restic::remove(const Words& snapshots) {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -21,13 +22,26 @@ struct RepositoryAccess {
   // restic gets these in its environment, never as arguments.
   std::string password;
   std::map<std::string, std::string> credentials{};
-  std::uint64_t rate = 0;     // The limit for store_stream() in bytes per second; 0 means none.
+  std::uint64_t rate = 0;     // The limit for storing, in bytes per second; 0 means none.
   bool limits_fetch = false;  // The rate also applies to fetch().
 };
 
 class Restic {
  public:
   using Words = std::vector<std::string>;
+  using Consumer = std::function<void(std::span<const char>)>;
+  // A file in the root directory of a snapshot.
+  struct File {
+    std::string name;
+    std::uint64_t bytes = 0;
+    std::int64_t time = 0;  // Of its last change, in seconds since 1970.
+  };
+  // A file to store. Its time also becomes that of the snapshot.
+  struct Source {
+    File file;
+    std::function<void(const Consumer&)> produce;  // It must pass exactly `file.bytes`.
+    std::function<void()> watch;  // It is called ten times a second, and may throw.
+  };
   struct Stored {
     std::string snapshot;           // A prefix of its ID.
     std::uint64_t added_bytes = 0;  // New data, before compression.
@@ -41,19 +55,32 @@ class Restic {
   // If a snapshot cannot be read, it is left out, and `damage` receives a message.
   [[nodiscard]] std::vector<StoredSnapshot> snapshots(std::string& damage);
 
-  // Stores the output of the program `reader` as the file /`name`. It fails unless the program
-  // succeeds and prints exactly `bytes`. `watch` is called ten times a second, and may throw.
-  // Runs of zeros do not count against the rate.
-  Stored store_stream(const Words& reader, std::uint64_t bytes, const std::string& name,
-                      const Words& tags, const std::function<void()>& watch);
+  // Stores the file without a copy on this host. Runs of zeros do not count against the rate.
+  Stored store_stream(const Source& source, const Words& tags);
+  // Stores a snapshot with the new file and with `kept`, which are all files of the snapshot
+  // `parent`. Those are not transferred, yet the new snapshot does not depend on the parent. It
+  // fails with `damaged` if the repository no longer has all of them. `directory` must be empty,
+  // and receives a copy of the new file.
+  Stored store_addition(const std::string& parent, const std::vector<File>& kept,
+                        const Source& source, const Words& tags, const std::string& directory);
   // Stores files under their absolute paths. It fails unless all of them can be read.
   Stored store_files(const Words& paths, const Words& tags);
+  // Calls `store`, and meanwhile checks that the repository has every pack of its index. Otherwise
+  // the new snapshots may lack data: it then repairs the index if it can, and fails with `damaged`.
+  void with_pack_check(const std::function<void()>& store);
 
-  // These two fail if a checksum is wrong. The first is for small files.
+  // These three fail if a checksum is wrong. The first is for small files.
   [[nodiscard]] std::string read(const std::string& snapshot, const std::string& path);
+  void read(const std::string& snapshot, const std::string& path, const Consumer& consume);
   // Writes a new, sparse file with mode 0600, and returns its size. It keeps the reserve of
   // require_free_space().
   std::uint64_t fetch(const std::string& snapshot, const std::string& path, const std::string& to);
+
+  // Starts to mount the snapshots with this tag at `directory`, where each is ids/SHORT-ID/. The
+  // mount is in a new mount namespace, and ends with the returned program or with this thread.
+  [[nodiscard]] std::unique_ptr<Child> mount(const std::string& tag, const std::string& directory);
+  // Throws if that program has reported a problem of the repository.
+  void check_mount(const Child& restic) const;
 
   // Removes the snapshots, and then the data that no snapshot needs.
   void remove(const Words& snapshots);
@@ -61,13 +88,16 @@ class Restic {
   void remove_locks();
 
  private:
-  using Consumer = std::function<void(std::span<const char>)>;
-  [[nodiscard]] std::unique_ptr<Child> start(const Words& arguments) const;
+  // `wrapper` is a command that runs restic.
+  [[nodiscard]] std::unique_ptr<Child> start(const Words& arguments, Words wrapper = {}) const;
   void watch_program(const Child& restic, Time since, Duration limit) const;
   void finish(Child& restic, Duration limit, const Consumer& consume) const;
   std::string run(const Words& arguments, Duration limit, std::string* errors = nullptr) const;
-  Stored copy_stream(const Words& reader, std::uint64_t bytes, const Words& arguments,
-                     const std::function<void()>& watch) const;
+  void read_source(const Source& source, const std::function<void()>& watch,
+                   const Consumer& consume) const;
+  Stored copy_stream(const Source& source, const Words& arguments) const;
+  [[nodiscard]] UniqueFd stage(const Source& source, const std::string& directory) const;
+  [[nodiscard]] bool has_lost_packs() const;
   void retry_after_unlock(const std::function<void()>& work) const;
   [[noreturn]] void fail(const std::string& errors) const;
 

@@ -1,4 +1,5 @@
 // The part of LocalStorage that backups use.
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -6,6 +7,7 @@
 
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/local/snapshots.hpp"
 
@@ -26,21 +28,44 @@ void convert_raw(const std::string& from, const std::string& format, const std::
   throw Refused{outcome};
 }
 
+// The rebase compares the content, so it is correct even if the image differs from the backup's. It
+// reads holes too, so it gets only the part of the disk that the image covers. `raw` loses that
+// part.
+void rebase_raw(const std::string& raw, const Image& image, const std::string& to,
+                const TaskControl& control) {
+  constexpr std::uint64_t mib = 1 << 20;
+  const std::string directory = std::filesystem::path(to).parent_path();
+  const std::uint64_t bytes = std::filesystem::file_size(raw);
+  const std::uint64_t image_bytes =
+      image.format == "qcow2" ? virtual_size(image.path) : std::filesystem::file_size(image.path);
+  const std::uint64_t covered = std::min(bytes, (image_bytes / mib + 1) * mib);
+  require_free_space(directory, allocated_size(raw));
+  run_to_end({"qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", raw, to,
+              std::to_string(covered)},
+             control);
+  run_to_end({"qemu-img", "rebase", "-f", "qcow2", "-F", image.format, "-b", image.path, to},
+             control, directory);
+  if (covered < bytes) {
+    grow_disk(to, bytes);
+    // Without the hole, that part is only copied once more.
+    const UniqueFd file(::open(raw.c_str(), O_WRONLY | O_CLOEXEC));
+    (void)::fallocate(file.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
+                      static_cast<off_t>(covered));
+    run_to_end({"qemu-img", "convert", "-n", "--target-is-zero", "-t", "writeback", "-f", "raw",
+                "-O", "qcow2", raw, to},
+               control, directory);
+  }
+  sync_with_mode(to, 0600);
+}
+
 // The root disk becomes an overlay of the image again, as live migration and replication require.
-// The rebase compares the content, so it is correct even if the image differs from the backup's.
 void convert_to_overlay(const Image& image, const Instance& instance, const FetchedDisks& disks,
                         const std::string& to, DiskOwner& owner, TaskControl& control) {
   owner.samples[image.path] = sample_of(image.path);
   owner.sized = instance.disk_bytes != 0;
   for (const auto& [volume, file] : disks.files) {
     if (volume.empty()) {
-      const std::string root = to + "/disk.qcow2";
-      require_free_space(to, allocated_size(file));
-      run_to_end({"qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", file, root},
-                 control);
-      run_to_end({"qemu-img", "rebase", "-f", "qcow2", "-F", image.format, "-b", image.path, root},
-                 control, to);
-      sync_with_mode(root, 0600);
+      rebase_raw(file, image, to + "/disk.qcow2", control);
     } else {
       make_qemu_directory(to + "/volumes");
       convert_raw(file, "qcow2", to + "/volumes/" + volume + ".qcow2", control);
@@ -59,28 +84,31 @@ BackupSource LocalStorage::backup_source(const Instance& instance) const {
   const InstanceName& name = instance.name;
   BackupSource source{
       disks_.overlay_path(name), {}, disks_.owner_of(name).id, disks_.nvram_path(name)};
-  if (storage_traits(instance.disk).managed) return source;
+  if (storage_traits(instance.disk).managed) {
+    // A running VM keeps an image that was removed or replaced, so it need not be found.
+    (void)guarded([&] {
+      for (const BackingFile& file : disks_.find(instance.image).chain())
+        source.base_identity += file_identity(file.path) + " ";
+    });
+    return source;
+  }
   const Image image = disks_.find(instance.image, instance.disk_format);
   source.root_file = image.path;
   source.shared_format = image.format;
   return source;
 }
 
-// QEMU's lock keeps a VM away from each file while it is read.
-std::vector<DiskReader> LocalStorage::open_for_reading(const Instance& instance) const {
+VolumePaths LocalStorage::files_to_read(const Instance& instance) const {
   const InstanceName& name = instance.name;
   VolumePaths paths = disks_.files(name);
   if (!storage_traits(instance.disk).managed || !path_exists(paths[""]) || is_expected(name))
     return {};
-  std::vector<DiskReader> readers;
+  disks_.require_complete(name);
   for (const auto& [volume, path] : paths) {
     if (!snapshots_on(path).empty())
       refuse(name.value + " has an external snapshot; start it before the backup");
-    readers.push_back({volume,
-                       virtual_size(path),
-                       {"nbdcopy", "--", "[", "qemu-nbd", "-r", "-f", "qcow2", path, "]", "-"}});
   }
-  return readers;
+  return paths;
 }
 
 void LocalStorage::adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,

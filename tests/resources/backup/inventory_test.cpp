@@ -16,7 +16,7 @@ class Inventory : public ::testing::Test {
     return {id, "shop", cluster_, time, false, {}, id.front(), clock_epoch_};
   }
   void add_disk(const std::string& id, std::int64_t time, const std::string& disk) {
-    snapshots_.push_back({disk + "0000", disk_tags(label(id, time)), {}});
+    snapshots_.push_back({disk + "0000", disk_tags(label(id, time), "db"), {}});
   }
   void add_part(const std::string& id, std::int64_t time, unsigned index = 0, unsigned count = 1) {
     const std::string disk = id + "-disk" + std::to_string(index);

@@ -42,8 +42,10 @@ TEST(BackupTargets, AreTheRootDiskAndTheVolumesWhereverTheyAre) {
   metadata.volumes["data"] = {};
   std::string xml = production;
   xml.replace(xml.find("cierzo-data"), 11, volume_serial("data"));
-  EXPECT_EQ(backup_targets(xml, metadata, "/own.raw"),
-            (std::map<std::string, std::string>{{"", "vdb"}, {"data", "vdc"}}));
+  const BackupTargets targets = backup_targets(xml, metadata, "/own.raw");
+  ASSERT_EQ(targets.size(), 2U);
+  EXPECT_EQ(targets.at("").device, "vdb");
+  EXPECT_EQ(targets.at("data").device, "vdc");
   metadata.volumes["detached"] = {};
   EXPECT_THROW((void)backup_targets(xml, metadata, "/own.raw"), std::invalid_argument);
 }

@@ -30,8 +30,13 @@ def test_a_disk_is_restored_in_place_and_as_a_copy(cluster, disk):
     shared = {"image": str(samples.shared_image(cluster)), "volumes": None}
     store = Store(cluster, disk, table).apply("10.77.7.1", disk=disk,
                                               **(shared if disk == "shared" else {}))
+    store.write("early")
+    first = backups.create(cluster, disk)
+    assert first["warnings"] == []
+    assert first["read_bytes"] < backups.listed(cluster, disk)[0]["bytes"] / 2  # Most is holes.
     store.write("saved")
-    backup(cluster, "create", disk)
+    second = backups.create(cluster, disk)
+    assert "incremental" in second["notes"] and "full" not in second["notes"], second
     store.write("newer")
 
     refusal = backups.failure(cluster, "restore", disk, "--as", "copy", "--yes")
@@ -55,6 +60,35 @@ def test_a_disk_is_restored_in_place_and_as_a_copy(cluster, disk):
         agentctl(cluster, "disk", "restore", store.name, "--id", replaced[0]["id"], "--yes")
         assert store.read() == "newer"
     agentctl(cluster, "delete", "--yes", disk)
+
+
+def test_a_backed_up_vm_migrates_and_is_then_backed_up_in_full(cluster):
+    store = Store(cluster).apply("10.77.7.1", disk="local")
+    backup(cluster, "create", "db")
+    source, boot = store.primary(), store.shell("cat /proc/sys/kernel/random/boot_id")
+    agentctl(cluster, "drain", source.name, "--yes")
+    agentctl(cluster, "undrain", source.name)
+    assert store.shell("cat /proc/sys/kernel/random/boot_id") == boot
+    assert "incremental" not in backups.create(cluster, "db")["notes"]
+    agentctl(cluster, "delete", "--yes", "db")
+
+
+def test_an_external_snapshot_hides_no_change(cluster):
+    """libvirt gives the new file an empty bitmap that has the name of ours."""
+    store = Store(cluster).apply("10.77.7.1", disk="local")
+    snapshot = ("snapshot-create-as", store.name, "night", "--disk-only", "--no-metadata")
+    store.primary().virsh(*snapshot)
+    backup(cluster, "create", "db")
+    store.write("between")
+    store.shell("sync")
+    for device in ("vda", "vdb"):
+        store.primary().virsh("blockcommit", store.name, device, "--shallow", "--active", "--pivot",
+                              "--delete")
+    store.primary().virsh(*snapshot)
+    backup(cluster, "create", "db")
+    backup(cluster, "extract", "db", "/store/table", copy := cluster.directory / "table")
+    assert copy.read_text("utf-8") == "between\n"
+    agentctl(cluster, "delete", "--yes", "db")
 
 
 def test_a_stopped_resource_is_backed_up_and_restored_after_its_deletion(cluster):

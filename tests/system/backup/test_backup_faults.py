@@ -19,7 +19,7 @@ from harness.enclosure import scratch
 from harness.network import run
 from harness.replication import full_disk
 
-SLOW = ("create", "db", "--repo", "slow")  # It takes about 8 s.
+SLOW = ("create", "db", "--repo", "slow", "--full")  # It takes about 8 s.
 
 
 @pytest.fixture(scope="module", name="cluster")
@@ -87,6 +87,16 @@ def test_a_backup_continues_under_a_new_leader(cluster, store):
     cluster.make_leader(next(host for host in cluster.hosts if host is not cluster.leader()))
     assert ended(cluster, job_id)["state"] == "succeeded"
     assert [row["id"] for row in listed(cluster, "--repo", "nas")] == [store.first, job_id]
+
+
+def test_the_backup_after_a_canceled_one_has_all_changes(cluster, store):
+    backup(cluster, "create", "db")
+    store.shell("echo unsaved >/store/note; sync")
+    backup(cluster, "cancel", begin(cluster, *SLOW, step="storing the root disk"))
+    cluster.wait_until(lambda: backups.leftovers(cluster) == [], 30, "the capture has ended")
+    assert "full" not in backups.create(cluster, "db")["notes"]
+    backup(cluster, "extract", "db", "/store/note", copy := cluster.directory / "note")
+    assert copy.read_text("utf-8") == "unsaved\n"
 
 
 def test_a_backup_is_canceled_for_a_degrading_replica(cluster, store):

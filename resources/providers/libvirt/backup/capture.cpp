@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <iomanip>
+#include <map>
 #include <sstream>
 #include <thread>
 
@@ -12,6 +13,7 @@
 #include "resources/model/spec.hpp"
 #include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
+#include "resources/providers/libvirt/backup/disk_readers.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/replication/block_graph.hpp"
 
@@ -100,25 +102,27 @@ struct Capturer::Marker {
 
 class Capturer::Capture final : public DiskCapture {
  public:
-  Capture(Capturer& owner, const InstanceName& name, std::string directory, TaskControl& control)
+  Capture(Capturer& owner, const InstanceName& name, std::string directory, TaskControl& control,
+          const char* what = "backup")
       : owner_(owner),
         hypervisor_(owner.hypervisor_),
         name_(name),
         directory_(std::move(directory)),
-        control_(control) {
-    hypervisor_.block_jobs.register_backup(name_, control_);
+        control_(control),
+        what_(what) {
+    hypervisor_.block_jobs.register_backup(name_, control_, what);
   }
   ~Capture() override {
+    readers_.clear();
     (void)guarded([&] { owner_.undo(name_); });  // Otherwise recover() tries again.
     watchdog_.reset();
     hypervisor_.block_jobs.unregister_backup(name_);
   }
 
-  void begin(const Instance& instance, bool running, const BackupScripts& scripts) {
-    owner_.undo(name_);
-    const auto domain = hypervisor_.find(name_);
-    if (domain ? !domain->metadata || run_state(domain->handle) != RunState::running : running)
-      refuse(name_.value + " is not running on this host");
+  void begin(const Instance& instance, bool running, const BackupScripts& scripts,
+             const ChangeTracking& tracking) {
+    tracking_ = tracking;
+    const auto domain = find_vm(running);
     // The VM may have been started with other settings than are declared now.
     Instance own = instance;
     if (domain) {
@@ -130,9 +134,16 @@ class Capturer::Capture final : public DiskCapture {
     if (domain) {
       begin_running(*domain, scripts, source.root_file);
     } else {
-      disks = storage.open_for_reading(own);
-      if (disks.empty()) refuse(name_.value + " has neither a VM nor a disk on this host");
+      for (const auto& [volume, path] : storage.files_to_read(own))
+        readers_[volume] = read_stopped_disk(volume, path, tracking_, control_);
+      if (readers_.empty()) refuse(name_.value + " has neither a VM nor a disk on this host");
       frozen = true;
+    }
+    for (const auto& [volume, reader] : readers_) {
+      disks.push_back(reader->disk);
+      // A volume outlives the root disk and its image.
+      if (volume.empty())
+        disks.back().identity += " " + source.disk_id + " " + source.base_identity;
     }
     disk_id = source.disk_id;
     shared_format = source.shared_format;
@@ -140,6 +151,16 @@ class Capturer::Capture final : public DiskCapture {
       nvram = directory_ + "/nvram.fd";
       write_whole_file(nvram, file_text(source.nvram_path));
     }
+  }
+
+  void hold_still(bool running, const BackupScripts& scripts,
+                  const std::function<void(const DomainFound*)>& work) {
+    const auto domain = find_vm(running);
+    if (domain && !running) refuse(name_.value + " was started meanwhile; try again");
+    frozen = !domain;
+    if (domain) return with_guest_frozen(*domain, scripts, [&] { work(&*domain); });
+    work(nullptr);
+    control_.check();
   }
 
   void check() override {
@@ -150,11 +171,46 @@ class Capturer::Capture final : public DiskCapture {
     require_free_space(directory_);
   }
 
+  LayerMap find_data(const CapturedDisk& disk) override {
+    return readers_.at(disk.volume)->find_data();
+  }
+  LayerMap find_changes(const CapturedDisk& disk) override {
+    return readers_.at(disk.volume)->find_changes();
+  }
+  void read(const CapturedDisk& disk, std::uint64_t offset, std::span<char> buffer) override {
+    const Outcome outcome = guarded([&] { readers_.at(disk.volume)->read(offset, buffer); });
+    if (outcome.ok()) return;
+    check();  // It may know the cause.
+    refuse("the disk could not be read to its end: " + outcome.text);
+  }
+
  private:
+  // Undoes an earlier capture first. With `running`, it refuses if there is no VM.
+  std::optional<DomainFound> find_vm(bool running) {
+    owner_.undo(name_);
+    auto domain = hypervisor_.find(name_);
+    if (domain ? !domain->metadata || run_state(domain->handle) != RunState::running : running)
+      refuse(name_.value + " is not running on this host");
+    return domain;
+  }
+
   void begin_running(const DomainFound& domain, const BackupScripts& scripts,
                      const std::string& root_file) {
     require_free_space(directory_);
-    const std::string job = describe_job(domain, root_file);
+    const BackupTargets targets = find_targets(domain, root_file);
+    const std::string job = prepare_job(domain, targets);
+    with_guest_frozen(domain, scripts, [&] {
+      if (!BlockJobs::begin_backup(domain.handle.get(), job))
+        hypervisor_.refuse_last(domain.connection, "starting the backup of " + name_.value);
+    });
+    // After an external snapshot, the job would read another file than the bitmaps describe.
+    if (find_targets(domain, root_file) != targets)
+      refuse("the disks of " + name_.value + " have changed during the backup");
+  }
+
+  // Runs the scripts around a freeze of the guest, and calls `work` during the freeze.
+  void with_guest_frozen(const DomainFound& domain, const BackupScripts& scripts,
+                         const std::function<void()>& work) {
     if (is_guest_frozen(domain) == true) refuse(name_.value + ": " + frozen_guest_error(name_));
     marker_ = {domain.name.uuid, domain.name.id};
     start_watchdog();
@@ -179,13 +235,12 @@ class Capturer::Capture final : public DiskCapture {
     frozen = why_not.empty();
     if (!frozen) thaw(domain);
     control_.check();
-    if (!BlockJobs::begin_backup(domain.handle.get(), job))
-      hypervisor_.refuse_last(domain.connection, "starting the backup of " + name_.value);
+    work();
     thaw(domain);
     control_.check();
     if (!frozen) {
       control_.warn("the file systems of " + name_.value + " were not frozen (" + why_not +
-                    "), so its backup is like a disk after a power failure");
+                    "), so its " + what_ + " is like a disk after a power failure");
     }
     // A failure counts, because a lock that `pre_backup` took may have ended too early.
     for (const GuestCommand& script : marker_.scripts) run_script(script);
@@ -231,19 +286,39 @@ class Capturer::Capture final : public DiskCapture {
     if (!error.empty()) refuse(name_.value + ": " + error);
   }
 
-  // Fills in `disks`, and returns the XML of the job.
-  std::string describe_job(const DomainFound& domain, const std::string& root_file) {
+  BackupTargets find_targets(const DomainFound& domain, const std::string& root_file) {
     const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
     if (!xml) hypervisor_.refuse_last(domain.connection, "reading the XML of " + name_.value);
-    const auto targets = backup_targets(xml.get(), *domain.metadata, root_file);
+    return backup_targets(xml.get(), *domain.metadata, root_file);
+  }
+
+  // A connection is only lent, so none is kept while the disks are read.
+  DomainFound find_captured_vm() {
+    auto found = hypervisor_.find(name_);
+    if (!found || found->name.uuid != marker_.uuid || found->name.id != marker_.id)
+      refuse(name_.value + " stopped during the backup");
+    return std::move(*found);
+  }
+
+  // Adds the bitmaps and the readers, and returns the XML of the job. A bitmap that begins before
+  // the job has every later write.
+  std::string prepare_job(const DomainFound& domain, const BackupTargets& targets) {
     const std::string socket = private_directory(domain.handle.get()) + "/backup.sock";
+    const Disk kind = domain.metadata->disk;
+    // QEMU stores a bitmap when it ends, and a fenced VM must not write to a disk that others
+    // reach.
+    const bool persistent = !storage_traits(kind).survives_host_loss;
     for (const auto& [volume, target] : targets) {
       virDomainBlockInfo info{};
-      if (virDomainGetBlockInfo(domain.handle.get(), target.c_str(), &info, 0) != 0)
+      if (virDomainGetBlockInfo(domain.handle.get(), target.device.c_str(), &info, 0) != 0)
         hypervisor_.refuse_last(domain.connection, "reading the size of a disk of " + name_.value);
-      disks.push_back(
-          {volume, info.capacity, {"nbdcopy", "nbd+unix:///" + target + "?socket=" + socket, "-"}});
+      const BitmapState previous =
+          begin_tracking(domain.handle.get(), volume, target, tracking_, persistent);
+      readers_[volume] = read_running_disk(
+          {volume, target, info.capacity, socket, previous, [this] { return find_captured_vm(); }},
+          tracking_, owner_.storage_.of(kind), control_);
     }
+    is_marked = true;
     return backup_job_xml(targets, socket, directory_);
   }
 
@@ -262,7 +337,10 @@ class Capturer::Capture final : public DiskCapture {
   const InstanceName name_;
   const std::string directory_;
   TaskControl& control_;
-  Marker marker_;  // Its UUID is empty for a stopped VM.
+  const std::string what_;  // "backup" or "snapshot"
+  Marker marker_;           // Its UUID is empty for a stopped VM.
+  ChangeTracking tracking_;
+  std::map<std::string, std::unique_ptr<CapturedDiskReader>> readers_;  // By volume.
   std::optional<Child> watchdog_;
 };
 
@@ -290,11 +368,21 @@ std::string Capturer::marker_path(const InstanceName& name) const {
 
 std::unique_ptr<DiskCapture> Capturer::capture(const Instance& instance, bool running,
                                                const BackupScripts& scripts,
+                                               const ChangeTracking& tracking,
                                                const std::string& directory, TaskControl& control) {
   make_qemu_directory(markers_);
   auto made = std::make_unique<Capture>(*this, instance.name, directory, control);
-  made->begin(instance, running, scripts);
+  made->begin(instance, running, scripts, tracking);
   return made;
+}
+
+bool Capturer::hold_still(const InstanceName& name, bool running, const BackupScripts& scripts,
+                          const std::string& directory, TaskControl& control,
+                          const std::function<void(const DomainFound*)>& work) {
+  make_qemu_directory(markers_);
+  Capture held(*this, name, directory, control, "snapshot");
+  held.hold_still(running, scripts, work);
+  return held.frozen;
 }
 
 void Capturer::undo(const InstanceName& name) {

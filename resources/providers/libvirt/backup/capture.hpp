@@ -23,8 +23,16 @@ class Capturer {
 
   [[nodiscard]] std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
                                                      const BackupScripts& scripts,
+                                                     const ChangeTracking& tracking,
                                                      const std::string& directory,
                                                      TaskControl& control);
+  // Calls `work` at the instant at which capture() would begin its job, with the same scripts,
+  // freeze and guarantees. It gets the VM, or null if there is none, and that must agree with
+  // `running`. Returns false if the guest could not be frozen.
+  [[nodiscard]] bool hold_still(const InstanceName& name, bool running,
+                                const BackupScripts& scripts, const std::string& directory,
+                                TaskControl& control,
+                                const std::function<void(const DomainFound*)>& work);
   void recover();
 
  private:

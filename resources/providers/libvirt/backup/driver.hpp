@@ -16,9 +16,10 @@ class LibvirtBackup final : public BackupDriver {
   void recover() override;
   std::string make_work_directory(const std::string& name) override;
   std::unique_ptr<DiskCapture> capture(const Instance& instance, bool running,
-                                       const BackupScripts& scripts, const std::string& directory,
+                                       const BackupScripts& scripts, const ChangeTracking& tracking,
+                                       const std::string& directory,
                                        TaskControl& control) override {
-    return capturer_.capture(instance, running, scripts, directory, control);
+    return capturer_.capture(instance, running, scripts, tracking, directory, control);
   }
   Image find_image(const std::string& name) const override {
     return storage_.of(Disk::local).find_image(name);
@@ -32,6 +33,8 @@ class LibvirtBackup final : public BackupDriver {
   }
   std::unique_ptr<Sandbox> make_sandbox(const std::string& directory,
                                         TaskControl& control) override;
+
+  [[nodiscard]] Capturer& capturer() { return capturer_; }
 
  private:
   void clear_work_directories();

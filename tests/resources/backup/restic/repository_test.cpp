@@ -24,8 +24,13 @@ class ResticRepository : public ::testing::Test {
   Restic open(const std::string& password = "secret") {
     return Restic({"nas", root_ / "nas", password}, root_, control_);
   }
-  Restic::Stored store(const std::string& script, std::uint64_t bytes) {
-    return open().store_stream({"sh", "-c", script}, bytes, "disk.raw", {"a=b"}, [] {});
+  static Restic::Source source_of(const std::string& content, std::uint64_t bytes) {
+    return {{"disk.raw", bytes, 1000},
+            [content](const Restic::Consumer& write) { write(content); },
+            [] {}};
+  }
+  Restic::Stored store(const std::string& content, std::uint64_t bytes) {
+    return open().store_stream(source_of(content, bytes), {"a=b"});
   }
 
   fs::path root_;
@@ -34,9 +39,14 @@ class ResticRepository : public ::testing::Test {
 
 TEST_F(ResticRepository, ReturnsADiskAsASparseFileAndStoresNoTruncatedOne) {
   ASSERT_TRUE(open().open_or_create());
-  EXPECT_FALSE(guarded([&] { store("head -c 3000000 /dev/zero; exit 1", 3000000); }).ok());
-  EXPECT_FALSE(guarded([&] { store("head -c 3000000 /dev/zero", 3000001); }).ok());
-  const auto stored = store("printf abc; head -c 8000000 /dev/zero", 8000003);
+  Restic::Source failing = source_of(std::string(3000000, '\0'), 3000000);
+  failing.produce = [whole = failing.produce](const Restic::Consumer& write) {
+    whole(write);
+    refuse("the disk has failed");
+  };
+  EXPECT_FALSE(guarded([&] { open().store_stream(failing, {}); }).ok());
+  EXPECT_FALSE(guarded([&] { store(std::string(3000000, '\0'), 3000001); }).ok());
+  const auto stored = store("abc" + std::string(8000000, '\0'), 8000003);
   std::string damage;
   const auto snapshots = open().snapshots(damage);
   ASSERT_EQ(snapshots.size(), 1U);
@@ -66,7 +76,7 @@ TEST_F(ResticRepository, TakesNoOptionFromABackup) {
 
 // An empty mount point must not silently become a new repository.
 TEST_F(ResticRepository, IsNeverCreatedByABackup) {
-  const Outcome missing = guarded([&] { store("head -c 9000000 /dev/zero", 9000000); });
+  const Outcome missing = guarded([&] { store(std::string(9000000, '\0'), 9000000); });
   EXPECT_EQ(missing.kind, FailureKind::not_found) << missing.text;
   EXPECT_FALSE(fs::exists(root_ / "nas"));
 }
@@ -80,7 +90,7 @@ TEST_F(ResticRepository, WorksOverSftp) {
   Restic remote({"far", "sftp:user@far:" + root_.string() + "/far", "secret"}, root_, control_);
   const Outcome outcome = guarded([&] {
     remote.open_or_create();
-    const auto stored = remote.store_stream({"printf", "abc"}, 3, "disk.raw", {}, [] {});
+    const auto stored = remote.store_stream(source_of("abc", 3), {});
     EXPECT_EQ(remote.read(stored.snapshot, "/disk.raw"), "abc");
   });
   setenv("PATH", path.c_str(), 1);

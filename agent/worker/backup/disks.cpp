@@ -1,0 +1,210 @@
+#include "agent/worker/backup/disks.hpp"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <vector>
+
+#include "agent/runtime/clock.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
+
+namespace cierzo {
+namespace {
+
+// Each layer costs a restore one run of restic. A full backup also ends any error that a bitmap may
+// have let in.
+constexpr int layers_max = 100;
+// A restore fetches all increments, so they may be as large as the first layer, or as this.
+constexpr std::uint64_t increments_allowance_bytes = 256 << 20;
+constexpr int tracked_repositories_max = 4;  // Each costs a VM two bitmaps for each disk.
+constexpr std::size_t mark_digits = 16;
+// The record of an instance that was deleted or has left this host is removed after this time.
+constexpr auto chain_record_lifetime = std::chrono::days(400);
+
+// Returns why no increment can be added to `parent`, or an empty string.
+std::string find_full_reason(const backup::Chain::Disk* parent, const CapturedDisk& disk) {
+  if (parent == nullptr || parent->layers().empty())
+    return "this host has no earlier backup of it in this repository to build on";
+  if (parent->identity() != disk.identity) return "the disk or its image was replaced";
+  if (parent->bytes() != disk.bytes) return "its size has changed";
+  if (!disk.untracked.empty()) return disk.untracked;
+  if (parent->layers_size() >= layers_max)
+    return "the last full backup has " + std::to_string(layers_max - 1) + " increments";
+  return {};
+}
+
+class DiskWriter {
+ public:
+  DiskWriter(Restic& repository, const DiskToStore& source, TaskControl& control)
+      : repository_(repository), source_(source), control_(control) {}
+
+  // Returns why a full backup is needed after all, or an empty string.
+  std::string try_increment(const backup::Chain::Disk& parent) {
+    std::string reason;
+    const Outcome outcome = guarded([&] { reason = store_increment(parent); });
+    remove_tree(source_.directory);
+    if (outcome.ok()) return reason;
+    // A full backup would fail as well.
+    source_.capture.check();
+    if (outcome.kind == FailureKind::unreachable || outcome.kind == FailureKind::already_exists)
+      throw Refused{outcome};
+    if (outcome.kind == FailureKind::damaged)
+      return "the repository no longer has all data of the previous backup";
+    return "the increment failed: " + outcome.text;
+  }
+
+  void store_full() {
+    const LayerMap map = source_.capture.find_data(source_.disk);
+    const Restic::Source layer = begin_layer(map, 0);
+    stored.chain.Clear();
+    note_layer(map, layer, repository_.store_stream(layer, source_.tags));
+  }
+
+  StoredDisk stored;
+
+ private:
+  std::string store_increment(const backup::Chain::Disk& parent) {
+    const LayerMap map = source_.capture.find_changes(source_.disk);
+    std::vector<Restic::File> kept;
+    std::uint64_t increments = map.file_bytes();
+    for (const backup::Chain::Layer& one : parent.layers()) {
+      if (!kept.empty()) increments += one.bytes();
+      kept.push_back(
+          {layer_name(source_.name, static_cast<int>(kept.size())), one.bytes(), one.time()});
+    }
+    if (increments > std::max(kept.front().bytes, increments_allowance_bytes))
+      return "the changes since the last full backup are larger than that backup";
+    make_private_directory(source_.directory);
+    // The guest's writes need space too, for as long as the capture lasts.
+    if (!guarded([&] { require_free_space(source_.directory, 2 * map.file_bytes()); }).ok())
+      return "this host lacks the space for an increment of " + format_bytes(map.file_bytes());
+    const Restic::Source layer = begin_layer(map, parent.layers_size());
+    stored.chain = parent;
+    note_layer(map, layer,
+               repository_.store_addition(parent.snapshot(), kept, layer, source_.tags,
+                                          source_.directory));
+    return {};
+  }
+
+  // `map` must outlive the result.
+  Restic::Source begin_layer(const LayerMap& map, int number) {
+    control_.begin_step(source_.step, map.file_bytes());
+    // A failed increment may have left a snapshot, which must not count as the latest.
+    time_ = std::max(time_ + 1, wall_seconds());
+    const auto produce = [this, &map, number](const Restic::Consumer& write) {
+      const auto read = [this](std::uint64_t offset, std::span<char> buffer) {
+        source_.capture.read(source_.disk, offset, buffer);
+      };
+      write_layer(map, number == 0 ? "" : layer_name(source_.name, number - 1), read, write);
+    };
+    return {{layer_name(source_.name, number), map.file_bytes(), time_}, produce, [this] {
+              source_.capture.check();
+            }};
+  }
+
+  void note_layer(const LayerMap& map, const Restic::Source& layer, const Restic::Stored& result) {
+    stored.chain.set_identity(source_.disk.identity);
+    stored.chain.set_bytes(source_.disk.bytes);
+    stored.chain.set_snapshot(result.snapshot);
+    backup::Chain::Layer& added = *stored.chain.add_layers();
+    added.set_bytes(layer.file.bytes);
+    added.set_time(layer.file.time);
+    stored.read_bytes = map.data_bytes();
+    stored.added_bytes = result.added_bytes;
+  }
+
+  Restic& repository_;
+  const DiskToStore& source_;
+  TaskControl& control_;
+  std::int64_t time_ = 0;  // That of the last layer.
+};
+
+}  // namespace
+
+ChainRecord::ChainRecord(std::string directory, const std::string& instance,
+                         const std::string& repository_url)
+    : directory_(std::move(directory)),
+      path_(directory_ + "/" + instance),
+      repository_(sha256(repository_url)) {
+  backup::Chains all;
+  if (!all.ParseFromString(file_text(path_))) all.Clear();
+  for (const backup::Chain& chain : all.chains()) {
+    (chain.repository() == repository_ ? last_ : *others_.add_chains()) = chain;
+    tracking_.kept.insert(chain.mark());
+  }
+  if (others_.chains_size() >= tracked_repositories_max)
+    others_.mutable_chains()->DeleteSubrange(0, 1);
+  tracking_.since = last_.mark();
+  tracking_.next = random_hex(mark_digits);
+}
+
+void ChainRecord::replace(backup::Chain chain) const {
+  chain.set_repository(repository_);
+  chain.set_mark(tracking_.next);
+  backup::Chains all = others_;
+  *all.add_chains() = std::move(chain);
+  make_private_directory(directory_);
+  write_whole_file(path_, all.SerializeAsString());
+  const auto expired = std::filesystem::file_time_type::clock::now() - chain_record_lifetime;
+  for (const std::filesystem::path& other : try_list_directory(directory_)) {
+    std::error_code error;
+    if (std::filesystem::last_write_time(other, error) < expired && !error)
+      std::filesystem::remove(other, error);
+  }
+}
+
+StoredDisk store_disk(Restic& repository, const DiskToStore& source, const backup::Chain& last,
+                      TaskControl& control) {
+  const auto found = last.disks().find(source.disk.volume);
+  const backup::Chain::Disk* parent = found == last.disks().end() ? nullptr : &found->second;
+  control.begin_step(source.step);
+  DiskWriter writer(repository, source, control);
+  std::string reason = source.full_reason;
+  if (reason.empty()) reason = find_full_reason(parent, source.disk);
+  if (reason.empty()) reason = writer.try_increment(*parent);
+  if (!reason.empty()) writer.store_full();
+  writer.stored.full_reason = reason;
+  return std::move(writer.stored);
+}
+
+// The top layer comes first, so each cluster is written once and no hole needs to be punched.
+bool fetch_disk(Restic& repository, const backup::Manifest::Disk& disk, const std::string& to,
+                TaskControl& control) {
+  const UniqueFd file(::open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file || ::ftruncate(file.get(), static_cast<off_t>(disk.bytes())) != 0) refuse_errno(to);
+  const std::string directory = std::filesystem::path(to).parent_path();
+  LayerMap settled(disk.bytes());
+  const auto put = [&](std::uint64_t offset, std::span<const char> bytes) {
+    if (settled.at(offset) != LayerMap::Content::absent) return;
+    settled.set(offset, 1, LayerMap::Content::data);
+    if (is_all_zeros(bytes)) return;
+    while (!bytes.empty()) {
+      const ssize_t count =
+          ::pwrite(file.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
+      if (count < 0) refuse_errno(to);
+      offset += static_cast<std::size_t>(count);
+      bytes = bytes.subspan(static_cast<std::size_t>(count));
+    }
+  };
+  std::uint64_t done = 0;
+  for (int number = disk.layers_size(); number-- > 0;) {
+    LayerReader reader(disk.bytes(), put);
+    bool is_valid = true;
+    const Outcome outcome = guarded([&] {
+      repository.read(disk.snapshot(), "/" + disk.layers(number), [&](std::span<const char> bytes) {
+        require_free_space(directory);
+        is_valid = reader.add(bytes);
+        if (!is_valid) refuse("the layer is not valid");  // That ends restic.
+        control.set_done(done += bytes.size());
+      });
+    });
+    if (is_valid) require_ok(outcome);
+    if (!reader.is_complete()) return false;
+  }
+  return !disk.layers().empty();
+}
+
+}  // namespace cierzo

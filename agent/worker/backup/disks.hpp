@@ -1,0 +1,61 @@
+// Stores captured disks in a repository, in full or as an increment, and fetches them again.
+// (docs/design/BACKUPS.md, "Incremental backups") Everything here runs on the thread of its task,
+// blocks, and throws Refused.
+#pragma once
+#include <cstdint>
+#include <string>
+
+#include "agent/proto/backup.pb.h"
+#include "resources/backup/restic/repository.hpp"
+#include "resources/providers/backup.hpp"
+
+namespace cierzo {
+
+// This host's record of an instance's last backup in one repository. Without it, the next backup is
+// full.
+class ChainRecord {
+ public:
+  // `directory` has the records of all instances.
+  ChainRecord(std::string directory, const std::string& instance,
+              const std::string& repository_url);
+
+  [[nodiscard]] const backup::Chain& last() const { return last_; }  // Empty if there is none.
+  // Asks a capture for the changes since last(). It keeps the marks of the other repositories.
+  [[nodiscard]] const ChangeTracking& tracking() const { return tracking_; }
+  // Stores durably that these disks were captured with tracking(), and are in a committed part.
+  void replace(backup::Chain chain) const;
+
+ private:
+  const std::string directory_, path_, repository_;
+  backup::Chains others_;
+  backup::Chain last_;
+  ChangeTracking tracking_;
+};
+
+struct StoredDisk {
+  backup::Chain::Disk chain;
+  std::uint64_t read_bytes = 0, added_bytes = 0;
+  std::string full_reason{};  // Why it is no increment; empty if it is one.
+};
+
+struct DiskToStore {
+  DiskCapture& capture;
+  const CapturedDisk& disk;
+  std::string name;  // For layer_name().
+  std::string step;  // For the progress.
+  Restic::Words tags;
+  std::string directory;      // An increment is staged in a new directory of this name.
+  std::string full_reason{};  // Why it must not be an increment; may be empty.
+};
+
+// Stores an increment if the capture proves what has changed since `last`, and the repository still
+// has that backup's data. Otherwise it stores all data of the disk.
+[[nodiscard]] StoredDisk store_disk(Restic& repository, const DiskToStore& source,
+                                    const backup::Chain& last, TaskControl& control);
+
+// Writes the disk as a new, sparse raw file with mode 0600. Returns false if its layers are not
+// valid. It keeps the reserve of require_free_space().
+[[nodiscard]] bool fetch_disk(Restic& repository, const backup::Manifest::Disk& disk,
+                              const std::string& to, TaskControl& control);
+
+}  // namespace cierzo

@@ -1,0 +1,179 @@
+// Full and incremental backups of a disk in memory, with the real restic and qemu-img.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <random>
+
+#include "agent/worker/backup/disks.hpp"
+#include "resources/backup/extract/mounted_disk.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+constexpr std::uint64_t cluster = layer_cluster_bytes;
+
+class MemoryCapture final : public DiskCapture {
+ public:
+  MemoryCapture() { disks.push_back({"", content.size(), "first"}); }
+
+  void write(std::uint64_t offset, std::uint64_t bytes, bool zeros = false) {
+    for (char& byte : std::span(content).subspan(offset, bytes))
+      byte = zeros ? '\0' : static_cast<char>(random_());
+    changes.set(offset, bytes, zeros ? LayerMap::Content::zeros : LayerMap::Content::data);
+  }
+  void check() override {}
+  LayerMap find_data(const CapturedDisk&) override {
+    LayerMap map(content.size());
+    for (std::uint64_t at = 0; at < content.size(); at += cluster) {
+      if (!is_all_zeros(std::string_view(content).substr(at, cluster)))
+        map.set(at, 1, LayerMap::Content::data);
+    }
+    return map;
+  }
+  LayerMap find_changes(const CapturedDisk&) override { return changes; }
+  void read(const CapturedDisk&, std::uint64_t offset, std::span<char> buffer) override {
+    content.copy(buffer.data(), buffer.size(), offset);
+  }
+
+  std::string content = std::string(200 * cluster + 512, '\0');
+  LayerMap changes{content.size()};
+
+ private:
+  std::mt19937 random_;
+};
+
+class BackupDisks : public ::testing::Test {
+ protected:
+  BackupDisks() {
+    repository_.open_or_create();
+    capture_.write(0, 40 * cluster);
+    capture_.write(200 * cluster, 512);
+  }
+  ~BackupDisks() override { fs::remove_all(root_); }
+
+  static std::string make_root() {
+    std::string name = fs::temp_directory_path() / "cierzo-disks-XXXXXX";
+    return ::mkdtemp(name.data());
+  }
+  StoredDisk back_up() {
+    StoredDisk stored;
+    repository_.with_pack_check([&] {
+      stored =
+          store_disk(repository_,
+                     {capture_, capture_.disks[0], "db", "storing", {"name=db"}, root_ + "/stage"},
+                     last_, control_);
+    });
+    (*last_.mutable_disks())[""] = stored.chain;
+    capture_.changes = LayerMap(capture_.content.size());
+    return stored;
+  }
+  // Returns the disk of the last backup.
+  std::string fetch() {
+    const backup::Chain::Disk& chain = last_.disks().at("");
+    backup::Manifest::Disk disk;
+    disk.set_snapshot(chain.snapshot());
+    disk.set_bytes(chain.bytes());
+    for (int i = 0; i < chain.layers_size(); ++i) disk.add_layers(layer_name("db", i));
+    remove_file(root_ + "/fetched");
+    EXPECT_TRUE(fetch_disk(repository_, disk, root_ + "/fetched", control_));
+    return file_text(root_ + "/fetched");
+  }
+  void shell(const std::string& script) {
+    const ProgramResult result = run_program(
+        {"sh", "-ec",
+         "cd " + root_ + "; export RESTIC_REPOSITORY=nas RESTIC_PASSWORD=secret\n" + script},
+        std::chrono::minutes(2));
+    ASSERT_TRUE(result.ok) << result.output;
+  }
+
+  const std::string root_ = make_root();
+  TaskControl control_;
+  Restic repository_{{"nas", root_ + "/nas", "secret"}, root_, control_};
+  MemoryCapture capture_;
+  backup::Chain last_;
+};
+
+TEST_F(BackupDisks, AnIncrementReadsOnlyTheChangesAndOutlivesTheEarlierBackups) {
+  const StoredDisk first = back_up();
+  EXPECT_EQ(first.read_bytes, 41 * cluster);
+  capture_.write(3 * cluster, cluster, true);
+  capture_.write(150 * cluster, 100);
+  const StoredDisk second = back_up();
+  EXPECT_EQ(second.full_reason, "");
+  EXPECT_EQ(second.read_bytes, cluster);
+  capture_.write(150 * cluster + 50, cluster);
+  EXPECT_EQ(back_up().full_reason, "");
+
+  repository_.remove({first.chain.snapshot(), second.chain.snapshot()});
+  EXPECT_TRUE(fetch() == capture_.content);
+  shell(R"(restic --no-cache restore latest --tag name=db --target layers
+           for layer in layers/*; do qemu-img check -q -f qcow2 "$layer"; done
+           qemu-img convert -f qcow2 -O raw "$layer" converted)");
+  EXPECT_TRUE(file_text(root_ + "/converted") == capture_.content);
+}
+
+// With a repaired index, restic reads the placeholder of the first layer, and would store its
+// zeros.
+TEST_F(BackupDisks, ALostPackOrAPrunedParentEndsInAFullBackup) {
+  (void)back_up();
+  shell("rm $(ls -S nas/data/*/* | head -1)");
+  capture_.write(0, 1);
+  const Outcome refused = guarded([&] { (void)back_up(); });
+  EXPECT_EQ(refused.kind, FailureKind::damaged);
+  EXPECT_TRUE(refused.text.ends_with("its index is now repaired, so make the backup again"))
+      << refused.text;
+  const StoredDisk healed = back_up();
+  EXPECT_NE(healed.full_reason, "");
+  EXPECT_TRUE(fetch() == capture_.content);
+
+  shell("restic --no-cache forget " + healed.chain.snapshot());
+  EXPECT_EQ(back_up().full_reason, "the repository no longer has all data of the previous backup");
+}
+
+TEST_F(BackupDisks, ALayerThatLinksToAFileOfTheHostIsNotMounted) {
+  if (::geteuid() != 0) GTEST_SKIP() << "needs root, to mount";  // CI runs as root.
+  (void)back_up();
+  shell(R"(restic --no-cache restore latest --target layers; cd layers; mv db.* regular
+           ln -s "$PWD/regular" link; restic --no-cache -r ../nas backup --tag crafted .)");
+  std::string damage, snapshot;
+  for (const StoredSnapshot& one : repository_.snapshots(damage)) {
+    if (one.tags == Restic::Words{"crafted"}) snapshot = one.id;
+  }
+  const auto error_of = [&](const std::string& layer) {
+    const LayeredDisk disk{"crafted", snapshot, {layer}, capture_.content.size()};
+    make_private_directory(root_ + "/" + layer);
+    return guarded([&] { (void)MountedDisk(repository_, disk, root_ + "/" + layer, control_); })
+        .text;
+  };
+  EXPECT_EQ(error_of("regular"), "");
+  EXPECT_EQ(error_of("link"), "a layer of the disk is not valid");
+}
+
+TEST_F(BackupDisks, AnotherDiskOrAnUntrackedOneIsStoredInFull) {
+  (void)back_up();
+  capture_.disks[0].identity = "second";
+  EXPECT_EQ(back_up().full_reason, "the disk or its image was replaced");
+  capture_.disks[0].untracked = "its bitmap is gone";
+  EXPECT_EQ(back_up().full_reason, "its bitmap is gone");
+  (*last_.mutable_disks())[""].set_bytes(cluster);
+  EXPECT_EQ(back_up().full_reason, "its size has changed");
+}
+
+TEST_F(BackupDisks, EachRepositoryHasAMarkOfItsOwn) {
+  const auto open = [&](const char* url) { return ChainRecord(root_ + "/chains", "db", url); };
+  const ChainRecord near = open("/near");
+  near.replace({});
+  const ChainRecord far = open("/far");
+  EXPECT_EQ(far.tracking().since, "");
+  far.replace({});
+  const ChangeTracking again = open("/near").tracking();
+  EXPECT_EQ(again.since, near.tracking().next);
+  EXPECT_EQ(again.kept, (std::set{near.tracking().next, far.tracking().next}));
+  write_whole_file(root_ + "/chains/db", "damaged");
+  EXPECT_EQ(open("/near").tracking().since, "");
+}
+
+}  // namespace
+}  // namespace cierzo
