@@ -101,6 +101,11 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
     if (parts_.dependencies.tasks == nullptr) return done(false);
     parts_.dependencies.tasks->feed(id, number, std::move(piece), std::move(done));
   }
+  std::optional<std::string> take_task_result(const std::string& id,
+                                              std::uint64_t number) override {
+    if (parts_.dependencies.tasks == nullptr) return std::nullopt;
+    return parts_.dependencies.tasks->take_result(id, number);
+  }
   void purge_disk(const InstanceName& instance, const std::string& id,
                   std::function<void(const Outcome&)> done) override {
     parts_.worker.storage().purge(instance, id, std::move(done));

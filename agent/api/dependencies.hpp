@@ -104,6 +104,9 @@ class LocalHost {
   // See TaskRunner::feed().
   virtual void feed_task(const std::string& id, std::uint64_t number, std::string piece,
                          std::function<void(bool)> done) = 0;
+  // See RunningTask::take_result().
+  [[nodiscard]] virtual std::optional<std::string> take_task_result(const std::string& id,
+                                                                    std::uint64_t number) = 0;
 
   // Gives up the leadership in favor of another voter.
   virtual void hand_over(HostId successor) = 0;

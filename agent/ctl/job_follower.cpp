@@ -15,11 +15,12 @@ namespace {
 constexpr auto job_progress_interval = std::chrono::seconds(10);  // Without a terminal.
 
 std::string interruption_note;  // It does not change while the handler is installed.
-volatile std::sig_atomic_t is_uploading = 0;  // A job does not continue without its input.
+volatile std::sig_atomic_t is_transferring = 0;  // Such a job does not continue without its client.
 
 void print_note_and_end(int number) {
   [[maybe_unused]] const ssize_t written =
-      is_uploading ? 0 : ::write(STDERR_FILENO, interruption_note.data(), interruption_note.size());
+      is_transferring ? 0
+                      : ::write(STDERR_FILENO, interruption_note.data(), interruption_note.size());
   std::signal(number, SIG_DFL);
   std::raise(number);
 }
@@ -51,7 +52,7 @@ JobFollower::JobFollower(Context& context, api::JobRow job, std::chrono::seconds
 JobFollower::~JobFollower() { std::signal(SIGINT, former_handler_); }
 
 bool JobFollower::upload(const std::string& piece) {
-  is_uploading = 1;
+  is_transferring = 1;
   const std::string target = job_path(job_.id()) + "/input?after=" + std::to_string(pieces_sent_++);
   // The host refuses the piece until the task has started, and after it has ended.
   while (!is_over(job_)) {
@@ -62,6 +63,23 @@ bool JobFollower::upload(const std::string& piece) {
     if (is_taken) return true;
   }
   return false;
+}
+
+std::optional<api::FilePiece> JobFollower::download() {
+  is_transferring = 1;
+  const std::string target =
+      job_path(job_.id()) + "/files?after=" + std::to_string(pieces_received_);
+  while (!is_over(job_)) {
+    auto answer = ask_view<api::FilePiece>(context_, "GET", target);
+    auto* piece = std::get_if<api::FilePiece>(&answer);
+    const bool is_ready = piece != nullptr && !piece->pending();
+    if (!is_ready) pause();
+    if (!is_ready || waiting_.elapsed() - polled_at_ >= context_.poll) poll();
+    if (!is_ready) continue;
+    ++pieces_received_;
+    return std::move(*piece);
+  }
+  return std::nullopt;
 }
 
 void JobFollower::poll() {
@@ -102,7 +120,7 @@ void JobFollower::pause() {
 }
 
 const api::JobRow& JobFollower::await_end() {
-  is_uploading = 0;
+  is_transferring = 0;
   for (poll(); !is_over(job_); poll()) pause();
   waiting_.clear();
   return job_;
@@ -113,6 +131,23 @@ const api::JobRow& JobFollower::await_success() {
   if (job_.state() == api::JobState::succeeded) return job_;
   throw Refusal{
       exit_failed, job_.message(), job_.hint(), {job_.errors().begin(), job_.errors().end()}};
+}
+
+void await_health_after(Context& context, const WaitOptions& options, const std::string& name,
+                        const std::string& result) {
+  const auto status = api_get<api::StatusView>(context, "/v1/status");
+  const api::ResourceRow* row = find_named(status.resources(), name);
+  if (row && row->ensure() == api::DesiredState::running) {
+    // With JSON output, only this command's own answer may go to standard output.
+    Context waiting{{context.in, context.messages(), context.err, context.interactive,
+                     context.live && context.output == Output::table, context.color, context.poll},
+                    context.subcommand,
+                    context.socket};
+    WaitOptions limit = options;
+    if (limit.timeout.count() == 0) limit.timeout = WaitOptions{}.timeout;
+    if (finish_change(waiting, limit, {}, {{name, Ensure::running}}, true) != exit_done)
+      throw Refusal{exit_failed, result + ", but " + name + " is not healthy"};
+  }
 }
 
 api::JobRow cancel_job(Context& context, const std::string& id) {

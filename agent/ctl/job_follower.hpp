@@ -1,6 +1,7 @@
 // Follows a job of the cluster, and prints its steps and its output. The job does not depend on
 // this process.
 #pragma once
+#include <optional>
 #include <string>
 
 #include "agent/ctl/wait.hpp"
@@ -21,6 +22,9 @@ class JobFollower {
   // Sends the next piece of the input to a job of this host. Returns false if the job has ended
   // without it, for example because the image exists.
   [[nodiscard]] bool upload(const std::string& piece);
+  // Returns the next piece of the files that a job of this host extracts, or none once it has
+  // ended.
+  [[nodiscard]] std::optional<api::FilePiece> download();
   // Returns the job once it has ended.
   const api::JobRow& await_end();
   // The same, but prints the job's warnings, and throws its error.
@@ -37,9 +41,14 @@ class JobFollower {
   api::JobRow job_;
   std::string step_, shown_;  // The last step that got a line, and the last status line.
   Duration printed_at_{}, polled_at_{};
-  std::uint64_t pieces_sent_ = 0;
+  std::uint64_t pieces_sent_ = 0, pieces_received_ = 0;
   void (*former_handler_)(int) = nullptr;
 };
+
+// Waits until a resource that is to run is healthy, after a job with this `result` has replaced its
+// data. Throws Refusal if it does not become healthy.
+void await_health_after(Context& context, const WaitOptions& options, const std::string& name,
+                        const std::string& result);
 
 // Cancels the job, and returns it once it has ended. Throws Refusal if it has succeeded instead.
 [[nodiscard]] api::JobRow cancel_job(Context& context, const std::string& id);

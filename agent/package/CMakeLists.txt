@@ -68,9 +68,10 @@ set(CPACK_DEBIAN_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, systemd | syst
 systemd | systemd-standalone-tmpfiles, tzdata")
 # A witness runs no VMs and needs none of these. resources/images/build needs the last five.
 # qemu-system-x86 brings qemu-storage-daemon, which serves replicas. Their setpriv is essential.
-# Backups need restic, nbdcopy from libnbd-bin, and virsh to thaw a guest if the agent dies.
+# Backups need restic, and virsh to thaw a guest if the agent dies. Their extraction needs e2fsprogs,
+# and fuse3 to fetch only what it reads.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
-curl, xz-utils, nftables, restic, libnbd-bin, libvirt-clients, cpio, e2fsprogs, kmod, lz4, zstd")
+curl, xz-utils, nftables, restic, fuse3, libvirt-clients, cpio, e2fsprogs, kmod, lz4, zstd")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ansible-core, ceph-common, fence-agents, iproute2, openssh-client, \
 puppet-agent, qemu-block-extra, wireguard-go, wireguard-tools")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "")

@@ -9,12 +9,14 @@
 #include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/worker/storage_monitor.hpp"
+#include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/backup/rename.hpp"
 #include "resources/backup/restore_plan.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/lab/expiry.hpp"
 
@@ -23,6 +25,7 @@ namespace {
 
 constexpr std::uint64_t default_backup_rate = 200 << 20;  // Bytes per second.
 constexpr std::size_t repositories_max = 32, query_hosts_max = 3;
+constexpr std::size_t extracted_path_bytes_max = 1024;
 
 BackupAnswer backup_answer(const std::string& message) {
   BackupAnswer answer;
@@ -460,7 +463,9 @@ void create_backup(const Call& call, Leader& leader, const BackupRequest& reques
   if (!lacks_dry_run(call, request) || !find_backed_up(call, leader, request.resource())) return;
   const auto* repository = find_repository(call, leader, request.repository(), request.resource());
   if (repository == nullptr) return;
-  submit_backup_job(call, leader, job_of(call, leader, jobs::BACKUP, request, repository->name()));
+  jobs::Job job = job_of(call, leader, jobs::BACKUP, request, repository->name());
+  if (request.full()) job.set_full_reason("that was requested");
+  submit_backup_job(call, leader, job);
 }
 
 // The resource need not be declared, because the backup has its declaration.
@@ -527,6 +532,33 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
                      resource.name.value + " with the addresses " +
                      manifests::join(source.instances, ", ", &Instance::address));
   declare_restored(call, leader, source, repository->name(), request.dry_run(), answer);
+}
+
+void begin_extraction(const Call& call, Leader& leader, const BackupRequest& request) {
+  if (!lacks_dry_run(call, request)) return;
+  const std::string& path = request.path();
+  if (request.resource().empty()) return call.answer(usage("the request needs a resource"));
+  if (!path.starts_with('/') || std::ranges::any_of(path, manifests::is_control) ||
+      path.size() + request.instance().size() + request.volume().size() > extracted_path_bytes_max)
+    return call.answer(
+        usage("the path must be absolute, at most 1 KiB long, and without control characters"));
+  const auto* repository = find_repository(call, leader, request.repository(), request.resource());
+  if (repository == nullptr) return;
+  const ClusterState cluster = leader.cluster();
+  const HostView* host = find_by(cluster.hosts, &HostView::name, request.host());
+  if (host == nullptr) {
+    return call.answer(refused(request.host() + " is a witness or no member, and reads no backups",
+                               {}, "run the command on a host that runs VMs"));
+  }
+  jobs::Job job = job_of(call, leader, jobs::EXTRACT, request, repository->name());
+  job.set_backup(request.id());
+  job.add_parts()->set_host(host->id.value);
+  backup::Extraction& extraction = *job.mutable_extraction();
+  extraction.set_instance(request.instance());
+  extraction.set_path(path);
+  extraction.set_volume(request.volume());
+  extraction.set_partition(request.partition());
+  submit_backup_job(call, leader, job);
 }
 
 void request_pruning(const Call& call, Leader& leader, const BackupRequest& request) {

@@ -1,8 +1,10 @@
-// agentctl backup: repositories, and the jobs that create, verify, restore and prune backups. A job
-// belongs to the cluster, so it continues when agentctl is interrupted.
+// agentctl backup: repositories, and the jobs that create, verify, restore, extract and prune
+// backups. A job belongs to the cluster, so it continues when agentctl is interrupted.
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 
+#include "agent/ctl/backup/file_receiver.hpp"
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
@@ -21,8 +23,10 @@ constexpr Duration backup_query_limit = std::chrono::minutes(10);
 struct BackupOptions : WaitOptions {
   BackupOptions() { timeout = {}; }
   std::string resource, repository, id, name, first_address, url, password_file, rate, accept;
+  std::string source, destination, volume;
   std::vector<std::string> addresses;
-  bool yes = false, dry_run = false, all_clusters = false;
+  std::uint32_t partition = 0;
+  bool yes = false, dry_run = false, all_clusters = false, full = false;
 };
 
 // Repeats the request while the cluster is reading the repository.
@@ -48,6 +52,7 @@ api::BackupRequest backup_request(const BackupOptions& options) {
   request.set_accept(options.accept);
   request.set_first_address(options.first_address);
   request.set_all_clusters(options.all_clusters);
+  request.set_full(options.full);
   for (const std::string& pair : options.addresses) {
     const std::size_t equals = pair.find('=');
     if (equals == pair.npos)
@@ -147,20 +152,37 @@ int run_backup_restore(Context& context, const BackupOptions& options) {
   api::BackupAnswer answer = ask_until_answered(context, "restore", request);
   finish_job(context, options, answer);
   if (options.no_wait) return print_message(context, answer);
-  const std::string& name = answer.job().resource();
-  const auto status = api_get<api::StatusView>(context, "/v1/status");
-  const api::ResourceRow* row = find_named(status.resources(), name);
-  if (row && row->ensure() == api::DesiredState::running) {
-    // With JSON output, only this command's own answer may go to standard output.
-    Context waiting{{context.in, context.messages(), context.err, context.interactive,
-                     context.live && context.output == Output::table, context.color, context.poll},
-                    context.subcommand,
-                    context.socket};
-    const WaitOptions limit = options.timeout.count() > 0 ? WaitOptions(options) : WaitOptions{};
-    if (finish_change(waiting, limit, {}, {{name, Ensure::running}}, true) != exit_done)
-      throw Refusal{exit_failed, answer.message() + ", but " + name + " is not healthy"};
-  }
+  await_health_after(context, options, answer.job().resource(), answer.message());
   return print_message(context, answer);
+}
+
+int run_backup_extract(Context& context, const BackupOptions& options) {
+  const std::size_t slash = options.source.find('/');
+  if (slash == std::string::npos || slash == 1 || (slash > 0 && options.source[slash - 1] != ':')) {
+    throw Refusal{exit_usage,
+                  "SOURCE must be /PATH or INSTANCE:/PATH, got '" + options.source + "'"};
+  }
+  if (options.destination.empty()) throw Refusal{exit_usage, "DESTINATION must not be empty"};
+  api::BackupRequest request = backup_request(options);
+  if (slash > 0) request.set_instance(options.source.substr(0, slash - 1));
+  request.set_path(options.source.substr(slash));
+  request.set_volume(options.volume);
+  request.set_partition(options.partition);
+  request.set_host(api_get<api::LocalHostView>(context, "/v1/host").name());
+  std::string name = options.resource;  // For the root directory.
+  for (const auto& part :
+       std::filesystem::path(request.path()).lexically_normal().relative_path()) {
+    if (!part.empty()) name = part.string();
+  }
+  FileReceiver receiver(options.destination, name);
+  JobFollower job(context, ask_until_answered(context, "extract", request).job());
+  while (const auto piece = job.download()) receiver.add(*piece);
+  const api::JobRow& ended = job.await_success();
+  receiver.commit();
+  api::ExtractionView view = receiver.view();
+  *view.mutable_job() = ended;
+  view.set_message(ended.message() + " to " + view.path());
+  return print_answer(context, view, view.message() + "\n");
 }
 
 int run_backup_prune(Context& context, const BackupOptions& options) {
@@ -322,11 +344,15 @@ int run_repo_unlock(Context& context, const BackupOptions& options) {
 
 // ---- Declarations
 
+Option repository_option(BackupOptions& options) {
+  return {"--repo NAME", &options.repository,
+          "Repository (default: the policy's, or the only one)"};
+}
+
 // Returns the options of a subcommand that creates a job, with `own` in their middle.
 std::vector<Option> job_options(BackupOptions& options, const std::vector<Option>& own) {
   std::vector<Option> all{resource_argument(options.resource).require(),
-                          Option("--repo NAME", &options.repository,
-                                 "Repository (default: the policy's, or the only one)")};
+                          repository_option(options)};
   all.insert(all.end(), own.begin(), own.end());
   all.push_back(Option("--no-wait", &options.no_wait, "Return once the job is created"));
   all.push_back(timeout_option(options).show_default("0"));
@@ -338,7 +364,8 @@ Option backup_id_option(BackupOptions& options) {
 }
 
 std::vector<Option> declare_backup_create(BackupOptions& options) {
-  return job_options(options, {});
+  return job_options(options,
+                     {Option("--full", &options.full, "Read all data, and not only the changes")});
 }
 
 std::vector<Option> declare_backup_list(BackupOptions& options) {
@@ -360,6 +387,19 @@ std::vector<Option> declare_backup_restore(BackupOptions& options) {
                       Option("--accept DIGEST", &options.accept,
                              "Let the backup use the host's files and devices that it has listed"),
                       yes_option(options.yes), dry_run_option(options.dry_run)});
+}
+
+std::vector<Option> declare_backup_extract(BackupOptions& options) {
+  return {resource_argument(options.resource).require(),
+          Option("SOURCE", &options.source, "/PATH or INSTANCE:/PATH in the guest").require(),
+          Option("DESTINATION", &options.destination, "New local file, or a directory")
+              .require()
+              .complete(Completion::file),
+          repository_option(options),
+          backup_id_option(options),
+          Option("--volume NAME", &options.volume, "Look in this volume, wherever it is mounted"),
+          Option("--partition N", &options.partition,
+                 "Partition to look in (default: the one with the path)")};
 }
 
 std::vector<Option> declare_backup_prune(BackupOptions& options) {
@@ -400,7 +440,8 @@ const Registration backup_create_subcommand({.name = "backup create",
                                              .summary = "Back up a resource now",
                                              .description = R"(
 Stores the disks of the stateful roles, or of the policy's `roles`, with the
-declaration, the type and the images. The VMs keep running. Only
+declaration, the type and the images. The VMs keep running. It reads only the
+blocks that have changed since the last backup, if they are known. Only
 `agentctl backup prune` removes a backup that was made by hand.
 )",
                                              .examples = {"agentctl backup create myweb"}},
@@ -436,6 +477,19 @@ as it was in the backup. Needs confirmation.
      .examples = {"agentctl backup restore myweb --id 3fa9c1d2",
                   "agentctl backup restore myweb --as copy --first-address 10.77.2.1"}},
     declare_backup_restore, run_backup_restore);
+
+const Registration backup_extract_subcommand(
+    {.name = "backup extract",
+     .summary = "Copy a file or a directory out of a backup",
+     .description = R"(
+Reads ext2, ext3 and ext4 on this host, without privileges and without starting
+a VM. INSTANCE is needed if the backup has several. A path below the mount point
+of a volume is found in that volume. Nothing is overwritten. Links, special
+files and owners are left out.
+)",
+     .examples = {"agentctl backup extract myweb /etc/mysql/my.cnf .",
+                  "agentctl backup extract lab lab-vm-ana:/home/ana ana --id 3fa9c1d2"}},
+    declare_backup_extract, run_backup_extract);
 
 const Registration backup_prune_subcommand(
     {.name = "backup prune",

@@ -10,6 +10,7 @@
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "resources/scheduler/placement.hpp"
+#include "resources/storage/promotion.hpp"
 
 namespace cierzo {
 namespace {
@@ -25,46 +26,6 @@ backup::Part part_on(HostId host) {
 
 std::set<RoleName> covered_roles(const DesiredResource& desired) {
   return desired.resource->backup.value_or(BackupPolicy{}).roles;
-}
-
-// Finds the host from which the instance's current disks can be read.
-Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
-                        const DesiredResource& desired, const Instance& instance) {
-  const std::string& name = instance.name.value;
-  const Copies copies = index.copies(instance);
-  const DiskRecords records(cluster, index);
-  const DiskRecord& record = records.of(instance);
-  if (!copies.unknown.empty()) return wait_for(name + ": " + copies.unknown);
-  if (const InFlight* command = index.in_flight(instance.name)) {
-    return wait_for(name + " is " +
-                    progress_of(command->action.work, index.host_name(command->action.on)));
-  }
-  if (const Observed* vm = copies.right()) {
-    const bool boots = !vm->guest_answers && vm->network_digest.empty() &&
-                       vm->guest_error.empty() && cluster.now - vm->since < usual_boot_time;
-    if (vm->run != RunState::running) return wait_for(name + " is not running");
-    if (boots && needs_guest(desired, instance)) return wait_for(name + " is booting");
-    const ReplicaLink::State link = vm->link.state;
-    if (record.replication.state == ReplicationState::syncing ||
-        (link != ReplicaLink::State::none && link != ReplicaLink::State::attached)) {
-      return wait_for("the replica of " + name + " is being synchronized");
-    }
-    backup::Part part = part_on(vm->host);
-    part.set_running(true);
-    return {{part}};
-  }
-  if (desired.resource->ensure == Ensure::running) return wait_for(name + " is not running");
-  if (storage_traits(instance.disk).survives_host_loss) {
-    return give_up(name +
-                   " is stopped, and a shared or RBD disk is backed up only while its VM "
-                   "runs; start it first: agentctl start " +
-                   instance.resource.value);
-  }
-  if (const auto awaited = find_awaited_disk(cluster, index, desired, instance, record, copies))
-    return give_up(name + ": " + awaited->where);
-  if (copies.disks.empty() || copies.disks.front()->disk_unused)
-    return give_up(name + " has never run, so it has no data");
-  return {{part_on(copies.disks.front()->host)}};
 }
 
 // Returns the images from which the resource's disks are made, now or after a scale-out.
@@ -264,6 +225,14 @@ Assignment assign_pruning(const ClusterState& cluster, const StateIndex& index,
   return {{part_on(hosts[job.number() % hosts.size()])}};
 }
 
+// The client gets the files from its own host, so the request has chosen it.
+Assignment assign_extraction(const StateIndex& index, const jobs::Job& job) {
+  const HostId id{job.parts(0).host()};
+  const HostView* host = index.host(id);
+  if (host && StateIndex::answers(*host)) return {{part_on(id)}};
+  return give_up(index.host_name(id) + " is not responding; run the command on another host");
+}
+
 }  // namespace
 
 const DesiredResource* find_declared(const ClusterState& cluster, const std::string& name) {
@@ -272,6 +241,43 @@ const DesiredResource* find_declared(const ClusterState& cluster, const std::str
       return &desired;
   }
   return nullptr;
+}
+
+Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
+                        const DesiredResource& desired, const Instance& instance) {
+  const std::string& name = instance.name.value;
+  const Copies copies = index.copies(instance);
+  const DiskRecords records(cluster, index);
+  const DiskRecord& record = records.of(instance);
+  if (!copies.unknown.empty()) return wait_for(name + ": " + copies.unknown);
+  if (const InFlight* command = index.in_flight(instance.name)) {
+    return wait_for(name + " is " +
+                    progress_of(command->action.work, index.host_name(command->action.on)));
+  }
+  if (const Observed* vm = copies.right()) {
+    const bool boots = !vm->guest_answers && vm->network_digest.empty() &&
+                       vm->guest_error.empty() && cluster.now - vm->since < usual_boot_time;
+    if (vm->run != RunState::running) return wait_for(name + " is not running");
+    if (boots && needs_guest(desired, instance)) return wait_for(name + " is booting");
+    if (syncing_replica(record.replication) || !vm->primary.is_settled()) {
+      return wait_for("the replica of " + name + " is being synchronized");
+    }
+    backup::Part part = part_on(vm->host);
+    part.set_running(true);
+    return {{part}};
+  }
+  if (desired.resource->ensure == Ensure::running) return wait_for(name + " is not running");
+  if (storage_traits(instance.disk).survives_host_loss) {
+    return give_up(name +
+                   " is stopped, and a shared or RBD disk is backed up only while its VM "
+                   "runs; start it first: agentctl start " +
+                   instance.resource.value);
+  }
+  if (const auto awaited = find_awaited_disk(cluster, index, desired, instance, record, copies))
+    return give_up(name + ": " + awaited->where);
+  if (copies.disks.empty() || copies.disks.front()->disk_unused)
+    return give_up(name + " has never run, so it has no data");
+  return {{part_on(copies.disks.front()->host)}};
 }
 
 std::vector<HostId> backup_hosts(const ClusterState& cluster) {
@@ -289,6 +295,7 @@ Assignment assign_job(const ClusterState& cluster, const jobs::Job& job) {
   const StateIndex index(cluster);
   const DesiredResource* desired = find_declared(cluster, job.resource());
   if (job.kind() == jobs::VERIFY) return assign_verification(cluster, index, desired);
+  if (job.kind() == jobs::EXTRACT) return assign_extraction(index, job);
   if (job.kind() == jobs::PRUNE && !job.backup().empty()) {
     return desired ? give_up(job.resource() + " was declared again")
                    : assign_pruning(cluster, index, nullptr, job);
@@ -364,6 +371,7 @@ bool jobs_conflict(const jobs::Job& one, const jobs::Job& other) {
   };
   // Pruning locks the repository. Two verifications would count on the same free memory.
   if (either_is(jobs::PRUNE)) return one.repository() == other.repository();
+  if (either_is(jobs::EXTRACT)) return false;
   if (either_is(jobs::VERIFY)) return one.kind() == other.kind();
   return one.resource() == other.resource();
 }

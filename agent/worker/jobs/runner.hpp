@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "agent/proto/peer_sender.hpp"
@@ -30,9 +31,13 @@ class TaskRunner {
 
   // Handles a start, a poll or a cancellation. The caller has checked that `from` leads.
   void received(HostId from, const JobMessage& message);
+  // Handles a signal for a task, which any host may send.
+  void receive_signal(HostId from, const JobMessage& message);
   // See RunningTask::feed(). `done` is called on the main loop.
   void feed(const std::string& id, std::uint64_t number, std::string piece,
             std::function<void(bool)> done);
+  // See RunningTask::take_result().
+  [[nodiscard]] std::optional<std::string> take_result(const std::string& id, std::uint64_t number);
 
  private:
   struct Entry;

@@ -11,6 +11,8 @@ namespace {
 
 constexpr Duration input_silence_limit = std::chrono::seconds(30);
 constexpr Duration input_poll_interval = std::chrono::milliseconds(100);
+constexpr std::size_t waiting_results_max = 4;
+constexpr std::size_t waiting_signals_max = 16, signal_bytes_max = 256;
 // These bound what the catalog stores of an error.
 constexpr std::size_t error_details_max = 30, error_detail_bytes_max = 512;
 constexpr std::size_t error_bytes_max = 2048;  // The error is stored in the catalog.
@@ -35,6 +37,7 @@ void RunningTask::perform(const std::function<void(RunningTask&)>& work) {
   ended_ = true;
   if (const auto done = std::exchange(piece_done_, nullptr)) done(false);
   piece_ = std::string();
+  results_.clear();
 }
 
 void RunningTask::print(const std::string& line) {
@@ -75,6 +78,51 @@ void RunningTask::read_input(const std::function<void(std::string_view)>& consum
     silence = {};
   }
   refuse("its upload stopped before it was complete; run the command again");
+}
+
+void RunningTask::send_result(std::string piece, bool is_last) {
+  std::unique_lock lock(mutex_);
+  results_.push_back(std::move(piece));
+  for (Duration silence{}; results_.size() > (is_last ? 0 : waiting_results_max);) {
+    control.check();
+    if (silence >= input_silence_limit)
+      refuse("its download stopped before it was complete; run the command again");
+    const std::uint64_t confirmed = results_confirmed_;
+    result_confirmed_.wait_for(lock, input_poll_interval);
+    silence = confirmed == results_confirmed_ ? silence + input_poll_interval : Duration{};
+  }
+}
+
+// A client that is ahead has its pieces from an earlier run of the task, and gets no more.
+std::optional<std::string> RunningTask::take_result(std::uint64_t number) {
+  const std::lock_guard lock(mutex_);
+  if (number == results_confirmed_ + 1 && is_result_taken_ && !results_.empty()) {
+    results_.pop_front();
+    ++results_confirmed_;
+    is_result_taken_ = false;
+    result_confirmed_.notify_one();
+  }
+  if (number != results_confirmed_ || results_.empty()) return std::nullopt;
+  is_result_taken_ = true;
+  return results_.front();
+}
+
+void RunningTask::add_signal(Signal signal) {
+  if (signal.second.size() > signal_bytes_max) return;
+  const std::lock_guard lock(mutex_);
+  if (signals_.size() == waiting_signals_max) signals_.pop_front();
+  signals_.push_back(std::move(signal));
+  signal_arrived_.notify_one();
+}
+
+std::optional<RunningTask::Signal> RunningTask::await_signal() {
+  control.check();
+  std::unique_lock lock(mutex_);
+  if (!signal_arrived_.wait_for(lock, input_poll_interval, [this] { return !signals_.empty(); }))
+    return std::nullopt;
+  Signal signal = std::move(signals_.front());
+  signals_.pop_front();
+  return signal;
 }
 
 jobs::Status RunningTask::status(std::uint64_t lines_known) const {

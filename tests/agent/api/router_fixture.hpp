@@ -76,6 +76,9 @@ class RouterTest : public ::testing::Test,
                  std::function<void(bool)> done) override {
     done(false);
   }
+  std::optional<std::string> take_task_result(const std::string&, std::uint64_t) override {
+    return std::nullopt;
+  }
   void hand_over(HostId) override {}
   Stamp stored_stamp() const override { return {}; }
   std::optional<election::RecoveryRefusal> check_recovery(const std::set<HostId>&) const override {

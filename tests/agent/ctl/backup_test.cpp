@@ -1,4 +1,7 @@
 // Tests `agentctl backup` against scripted responses.
+#include <filesystem>
+
+#include "resources/os/files.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
 namespace cierzo::ctl {
@@ -18,6 +21,44 @@ TEST_F(Ctl, BackupListNamesEachOtherCluster) {
              "backups { other_cluster: true cluster: '3fa9c1d2ffff' origin: 'stage1' }"));
   EXPECT_EQ(run({"backup", "list"}), exit_done);
   EXPECT_NE(out_.find("other cluster 3fa9c1d2 (host stage1)"), std::string::npos) << out_;
+}
+
+class BackupExtract : public Ctl {
+ protected:
+  // Extracts /etc into the test's directory, from a job that sends this one piece.
+  int extract(const std::string& piece, const std::string& end = "succeeded") {
+    script("GET /v1/host", message<api::LocalHostView>("name: 'node1'"));
+    script("POST /v1/backups/extract", message<api::BackupAnswer>("job {id: 'j' state: running}"));
+    script("GET /v1/jobs/j", message<api::JobRow>("id: 'j' state: " + end));
+    script("GET /v1/jobs/j/files?after=0", message<api::FilePiece>(piece));
+    script("GET /v1/jobs/j/files?after=1", message<api::FilePiece>("pending: true"));
+    return run({"backup", "extract", "db", "db-vm-1:/etc/", into_ + "/"});
+  }
+
+  const std::string into_ = directory_.path + "/into";
+  const std::string directory_part_ = "last: true parts {directory: true} ";
+};
+
+TEST_F(BackupExtract, WritesPlainFilesAndOverwritesNothing) {
+  const std::string piece = directory_part_ +
+                            "parts {path: 'su' mode: 04777 data: 'a' zeros: 2} "
+                            "parts {continued: true data: 'b' zeros: 1}";
+  EXPECT_EQ(extract(piece), exit_done) << err_;
+  EXPECT_EQ(file_text(into_ + "/etc/su"), std::string("a\0\0b\0", 5));
+  namespace fs = std::filesystem;
+  EXPECT_EQ(fs::status(into_ + "/etc/su").permissions() & ~fs::perms(0755), fs::perms::none);
+  EXPECT_EQ(extract(piece), exit_failed);
+  EXPECT_NE(err_.find("/into/etc already exists"), std::string::npos) << err_;
+}
+
+TEST_F(BackupExtract, LeavesNothingAfterAHostileNameOrAFailedJob) {
+  for (const std::string name : {"../../escaped", "/tmp/escaped", "a/../..", "..", "a\\0b"}) {
+    EXPECT_EQ(extract(directory_part_ + "parts {path: '" + name + "'}"), exit_failed) << name;
+    EXPECT_NE(err_.find("invalid name"), std::string::npos) << err_;
+  }
+  EXPECT_EQ(extract(directory_part_, "failed"), exit_failed);
+  EXPECT_EQ(extract("parts {directory: true}"), exit_failed) << "the last piece is missing";
+  EXPECT_TRUE(std::filesystem::is_empty(into_));
 }
 
 }  // namespace

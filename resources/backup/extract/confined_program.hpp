@@ -1,0 +1,54 @@
+// Runs the programs that parse a guest's disk. A guest can craft a partition table or a file system
+// that takes such a program over, so it runs as a user without privileges, cannot fork, has no
+// network, and sees only /usr and that disk. Its output is not trusted.
+//
+// It needs root. One thread uses it. Every call blocks, obeys the task's cancellation, and throws
+// Refused.
+#pragma once
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "resources/os/child.hpp"
+#include "resources/os/task_control.hpp"
+
+namespace cierzo {
+
+inline constexpr const char* confined_disk_path = "/disk";  // As the programs see it.
+
+// A raw disk that is private to the task. The programs may write to it, until the file system of
+// `root` has only the reserve of require_free_space() left.
+struct ConfinedDisk {
+  std::string file;
+  std::string root;                   // An empty directory, on which each program mounts its own.
+  std::vector<std::string> prefix{};  // A command that enters the mount namespace of the file.
+};
+
+class ConfinedProgram {
+ public:
+  ConfinedProgram(const ConfinedDisk& disk, const std::vector<std::string>& words,
+                  const std::string& input, const TaskControl& control);
+
+  // Returns the output up to the next `delimiter`, or none at its end. It drops all but the first
+  // 4 KiB.
+  [[nodiscard]] std::optional<std::string> read_until(char delimiter);
+  // Returns at most `count` bytes, and none only at the end. They are valid until the next call.
+  [[nodiscard]] std::string_view read_some(std::size_t count);
+  // Drops the remaining output, and returns the exit status.
+  [[nodiscard]] int finish();
+  [[nodiscard]] std::string errors() const { return child_.errors(); }
+
+ private:
+  [[nodiscard]] bool fill();  // Returns false at the end of the output.
+  void watch(Time since) const;
+
+  const std::string name_, root_;
+  const TaskControl& control_;
+  Child child_;
+  std::vector<char> buffer_;
+  std::string_view unread_;
+};
+
+}  // namespace cierzo
