@@ -214,6 +214,7 @@ void Agent::received(HostId from, PeerMessage message) {
     (replicated->audit ? audit_replication_ : event_replication_).receive(from, *replicated);
   } else if (const auto* job = std::get_if<JobMessage>(&message)) {
     if (leader != nullptr) leader->jobs().received(from, *job);
+    if (deps_.tasks != nullptr) deps_.tasks->receive_signal(from, *job);
     if (deps_.tasks != nullptr && node_.leader() && node_.leader()->owner == from)
       deps_.tasks->received(from, *job);
   } else if (const auto* failures = std::get_if<LinkReport>(&message)) {

@@ -20,7 +20,7 @@ cierzo_library(schema schema schema/backup schema/cloud schema/export schema/lab
 cierzo_library(recipe recipe DEPENDS schema storage)
 cierzo_library(scheduler scheduler HOT DEPENDS desired storage)
 cierzo_library(reconciler reconciler reconciler/steps reconciler/steps/migration
-  reconciler/steps/storage reconciler/cloud reconciler/replication
+  reconciler/steps/storage reconciler/cloud reconciler/replication reconciler/snapshots
   HOT DEPENDS cloud desired scheduler)
 
 if(CIERZO_PURE_ONLY)
@@ -29,19 +29,25 @@ endif()
 
 # Drivers: they use the operating system, the hypervisor or the guest.
 pkg_check_modules(LIBVIRT REQUIRED IMPORTED_TARGET libvirt libvirt-qemu)
+pkg_check_modules(LIBNBD REQUIRED IMPORTED_TARGET libnbd)
 pkg_check_modules(LIBSSH REQUIRED IMPORTED_TARGET libssh)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.75)
 cierzo_library(os os DEPENDS common)
 cierzo_library(ssh guest/ssh DEPENDS guest os LINKS PkgConfig::LIBSSH)
-cierzo_library(local_storage storage/local DEPENDS guest os storage)
+cierzo_library(nbd_client storage/nbd DEPENDS os LINKS PkgConfig::LIBNBD)
+cierzo_library(local_storage storage/local DEPENDS guest os storage LINKS nlohmann_json::nlohmann_json)
 cierzo_library(image_import storage/import DEPENDS local_storage LINKS nlohmann_json::nlohmann_json)
-cierzo_library(replica_storage storage/replica DEPENDS local_storage)
+cierzo_library(replica_storage storage/replica DEPENDS local_storage nbd_client
+  LINKS nlohmann_json::nlohmann_json Threads::Threads)
+cierzo_library(snapshot_storage storage/snapshot DEPENDS replica_storage)
 cierzo_library(rbd_storage storage/rbd DEPENDS local_storage LINKS nlohmann_json::nlohmann_json Threads::Threads)
 cierzo_library(restic backup/restic DEPENDS backup os LINKS nlohmann_json::nlohmann_json)
+cierzo_library(extract backup/extract DEPENDS restic)
 cierzo_library(bridge providers/bridge DEPENDS model os)
 cierzo_library(libvirt providers/libvirt providers/libvirt/backup providers/libvirt/replication
-  providers/libvirt/guest providers/libvirt/import providers/libvirt/network providers/libvirt/templates
-  DEPENDS bridge domain_xml rbd_storage replica_storage ssh
+  providers/libvirt/guest providers/libvirt/import providers/libvirt/network providers/libvirt/snapshots
+  providers/libvirt/templates
+  DEPENDS backup bridge domain_xml rbd_storage snapshot_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
 # agentctl links only the settings, and so does not load libcurl.
 cierzo_library(ec2 providers/ec2 DEPENDS cloud LINKS PkgConfig::CURL pugixml::pugixml

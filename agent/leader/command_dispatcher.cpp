@@ -55,6 +55,8 @@ void CommandDispatcher::issue(const Action& action) {
     start->incarnation = ledger_.next_incarnation();
   } else if (auto* restore = std::get_if<RestoreDisk>(&command.action.work)) {
     restore->incarnation = ledger_.next_incarnation();
+  } else if (auto* rollback = std::get_if<RollBackDisk>(&command.action.work)) {
+    rollback->incarnation = ledger_.next_incarnation();
   } else if (auto* remove = std::get_if<RemoveDisk>(&command.action.work)) {
     if (remove->pooled) remove->incarnation = ledger_.next_incarnation();
   } else if (is_promotion(action.work)) {

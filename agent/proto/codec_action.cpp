@@ -18,6 +18,7 @@ static_assert(has_same_order(Disposal::erase, wire::Disposal_MAX, 0));
 static_assert(has_same_order(ScriptKind::leave, wire::ScriptKind_MAX));
 static_assert(has_same_order(ImagePart::initrd, wire::ImagePart_MAX));
 static_assert(has_same_order(Replicate::Step::inspect, wire::ReplicateStep_MAX));
+static_assert(has_same_order(SyncMethod::comparison, wire::SyncMethod_MAX));
 
 void describe(Table<VmSpec>& table) {
   table.add("image", &VmSpec::image);
@@ -85,6 +86,7 @@ void describe(Table<ScriptInput>& table) {
 
 void describe(Table<DiskSample>& table) {
   table.add("clusters", &DiskSample::clusters);
+  table.add("zeroed", &DiskSample::zeroed);
   table.add("digest", &DiskSample::digest);
 }
 
@@ -118,6 +120,21 @@ void describe(Table<RemoveDisk>& table) {
   table.add("incarnation", &RemoveDisk::incarnation);
 }
 
+void describe(Table<DeleteSnapshot>& table) {
+  table.add("id", &DeleteSnapshot::id);
+  table.add("replica", &DeleteSnapshot::replica);
+  table.add("pooled", &DeleteSnapshot::pooled);
+}
+
+void describe(Table<RollBackDisk>& table) {
+  table.add("rollback", &RollBackDisk::rollback);
+  table.add("snapshot", &RollBackDisk::snapshot);
+  table.add("volumes", &RollBackDisk::volumes);
+  table.add("pooled", &RollBackDisk::pooled);
+  table.add("incarnation", &RollBackDisk::incarnation, required);
+  table.add("takes_over", &RollBackDisk::takes_over);
+}
+
 void describe(Table<RestoreDisk>& table) {
   table.add("id", &RestoreDisk::id);
   table.add("incarnation", &RestoreDisk::incarnation, required);
@@ -134,6 +151,7 @@ void describe(Table<Resume>& table) {
   table.add("paused", &Resume::paused, required);
   table.add("incarnation", &Resume::incarnation, required);
   table.add("generation", &Resume::generation);
+  table.add("replicas", &Resume::replicas);
 }
 
 void describe(Table<Configure>& table) {
@@ -210,6 +228,7 @@ void describe(Table<MigrateVm>& table) {
   table.add("incarnation", &MigrateVm::incarnation, required);
   table.add("to", &MigrateVm::to, required);
   table.add("to_name", &MigrateVm::to_name);
+  table.add("replica", &MigrateVm::replica);
 }
 
 void describe(Table<Replicate>& table) {
@@ -225,6 +244,12 @@ void describe(Table<Replicate>& table) {
   table.add("incarnation", &Replicate::incarnation, required);
   table.add("verify", &Replicate::verify);
   table.add("spare", &Replicate::spare);
+  table.add("generations", &Replicate::generations);
+  table.add("method", &Replicate::method);
+  table.add("base", &Replicate::base);
+  table.add("reuses", &Replicate::reuses);
+  table.add("reuses_disk", &Replicate::reuses_disk);
+  table.add("lacks_space", &Replicate::lacks_space);
 }
 
 void describe(Table<GatewayPeer>& table) {

@@ -7,6 +7,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/scripts.hpp"
+#include "resources/providers/snapshots.hpp"
 
 namespace cierzo {
 namespace {
@@ -16,6 +17,9 @@ using namespace std::chrono_literals;
 constexpr Duration create_deadline = 120s;  // For creating the overlay and starting QEMU.
 constexpr Duration call_deadline = 20s;     // For any other hypervisor call.
 constexpr Duration destroy_deadline = 60s;
+// The instance gets no other command meanwhile, and its VM may be waiting for one.
+constexpr Duration snapshot_deletion_deadline = 60s;
+constexpr Duration rollback_deadline = 24h;  // The drivers have lower limits for each disk.
 // How often to check whether a guest has shut down. Each check polls the whole host.
 constexpr Duration shutdown_poll = 250ms, slow_shutdown_poll = 1s, shutdown_is_slow_after = 10s;
 constexpr Duration press_every = 3s;        // A booting guest ignores the power button.
@@ -115,10 +119,26 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   }
   void unblock_if_paused(const Incarnation& incarnation, const std::weak_ptr<char>& pending);
 
+  // These calls can take minutes, so they leave the threads for hypervisor calls free.
+  template <class Method, class Work>
+  void change_snapshots(Duration deadline, Method method, const Work& work) {
+    if (context_.snapshots == nullptr)
+      return finish({FailureKind::other, "this host does not support snapshots"});
+    offload_call(*context_.executor, "snapshot " + action_.instance.value, deadline,
+                 "it timed out, and its outcome is unknown",
+                 std::bind_front(method, context_.snapshots, action_.instance, work), finisher());
+  }
+
   void begin(const StartVm& start);
   void begin(const StopVm& stop);
   void begin(const RemoveDisk& remove) { remove_disk(remove); }
   void begin(const RestoreDisk& restore);
+  void begin(const DeleteSnapshot& deletion) {
+    change_snapshots(snapshot_deletion_deadline, &SnapshotDriver::remove, deletion);
+  }
+  void begin(const RollBackDisk& rollback) {
+    change_snapshots(rollback_deadline, &SnapshotDriver::roll_back, rollback);
+  }
   void begin(const ResetVm& reset);
   void begin(const PauseVm& pause);
   void begin(const Resume& resume);

@@ -19,6 +19,8 @@
 
 namespace cierzo {
 
+class SnapshotDriver;
+
 struct ActionResult {
   bool refused = false;  // The term or the host lease ended, so the action was not performed.
   Outcome outcome;
@@ -30,6 +32,7 @@ struct ActionContext {
   Executor* executor = nullptr;
   ComputeDriver* compute = nullptr;
   HostStorage* storage = nullptr;
+  SnapshotDriver* snapshots = nullptr;  // It may be null.
   GuestChannel* guests = nullptr;
   Guard* guard = nullptr;
   std::vector<NetworkConfig> networks;
@@ -48,9 +51,9 @@ struct ActionContext {
   std::function<void(const Replicate&, std::function<void(Outcome)>)> replicate;
   // Opens, changes or closes the cloud gateway, and calls back when that is done.
   std::function<void(const SetGateway&, std::function<void(Outcome)>)> set_gateway;
-  GuestDisks disks;       // Those of the instance's VM on this host.
+  GuestDisks disks;            // Those of the instance's VM on this host.
   std::string pinned_address;  // The one that its packet filter allows; empty if it allows any.
-  bool in_cloud = false;  // The guest is a cloud instance behind this host's gateway.
+  bool in_cloud = false;       // The guest is a cloud instance behind this host's gateway.
 };
 
 // `done` is called exactly once, possibly before this function returns.

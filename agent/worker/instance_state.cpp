@@ -67,7 +67,8 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     note(script_failure(*this, *script));
     if (script->kind == ScriptKind::start) drains.erase(script->role);
   } else if (outcome.ok() &&
-             (std::holds_alternative<RestoreDisk>(action.work) || is_promotion(action.work))) {
+             (std::holds_alternative<RestoreDisk>(action.work) || is_promotion(action.work) ||
+              std::holds_alternative<RollBackDisk>(action.work))) {
     // Failures on the replaced disk must not count against the restored one.
     restarts.clear();
     resets = early_ends = 0;
@@ -137,16 +138,19 @@ void LocalInstance::settle_hangs(Time now) {
 }
 
 void LocalInstance::note_link(Time now) {
-  if (!vm || vm->link.state != ReplicaLink::State::attached) {
-    attached_since.reset();
-  } else if (!attached_since) {
-    attached_since = now;
-  } else if (now - *attached_since >= link_settled) {
-    replication = Failure{};
+  if (!vm || vm->primary.unknown) return links_since.reset();
+  std::set<std::uint64_t> now_attached;
+  for (const ReplicaLink& link : vm->primary.links) {
+    if (link.state == ReplicaLink::State::attached) now_attached.insert(link.generation);
+    if (link.state != ReplicaLink::State::failed) continue;
+    if (!failed_generations.insert(link.generation).second) continue;
+    replication = {replication.count + 1, now, link.error};
   }
-  if (!vm || vm->link.state != ReplicaLink::State::failed) return;
-  if (std::exchange(failed_generation, vm->link.generation) == vm->link.generation) return;
-  replication = {replication.count + 1, now, vm->link.error};
+  std::erase_if(failed_generations, [&](auto generation) { return !vm->primary.link(generation); });
+  if (std::exchange(attached, now_attached) != now_attached || !links_since) links_since = now;
+  // Only a link that was attached after the last failure shows that the cause is gone.
+  if (!attached.empty() && *links_since > replication.last && now - *links_since >= link_settled)
+    replication = Failure{};
 }
 
 bool LocalInstance::is_obsolete(const Leave* leave, Time now) const {
@@ -189,7 +193,9 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     seen.run = run;
     seen.arrival = vm->arrival;
     seen.resume = aged(resume);
-    seen.link = vm->link;
+    seen.primary = vm->primary;
+    if (storage_traits(metadata.disk).replicated)
+      seen.primary.since = now - links_since.value_or(now);
     seen.started_with_address = metadata.address;
     if (const Silence& silence = hang.silence(); silence.phase != Silence::Phase::none) {
       seen.silence = {silence.phase, silence.number, now - silence.since,

@@ -6,6 +6,7 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/model/restart_policy.hpp"
+#include "resources/providers/snapshots.hpp"
 
 namespace cierzo {
 namespace {
@@ -227,6 +228,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   action_context.executor = &deps_.executor;
   action_context.compute = &deps_.drivers.compute;
   action_context.storage = &deps_.drivers.storage;
+  action_context.snapshots = deps_.drivers.snapshots;
   action_context.guests = &deps_.drivers.guests;
   action_context.guard = &deps_.guard;
   action_context.networks = config_.networks;
@@ -372,6 +374,8 @@ void Worker::poll() {
         HostPoll poll = drivers.compute.poll();
         if (poll.outcome.ok() && register_with_guard(poll, guard)) guard.set_complete(mapping_id);
         if (poll.outcome.ok()) poll.host.originals = drivers.compute.hold_originals(originals);
+        if (poll.outcome.ok() && drivers.snapshots != nullptr)
+          poll.host.snapshot_holders = drivers.snapshots->list(poll);
         for (const std::string& path : asked) {
           if (poll.images.digests.contains(path)) continue;
           if (drivers.images.has_path(path)) {
@@ -405,6 +409,7 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
     last_poll_ = *poll;
     take_vms(*poll);
     migrator_.tidy(*poll);
+    replicator_.follow(poll->host.replicas);
     if (poll->images.needs_hashing) copier_.learn();
     end_commands_shown_by(number);
   } else if (config_.fresh_boot && !polled_ && poll && poll->disks_known) {
@@ -509,8 +514,9 @@ void Worker::note_run(const InstanceName& name, Local& local) {
   // The hypervisor paused the VM after a disk error and will do so again. Counting a failure makes
   // the resumes back off until the VM has run for a while.
   const Incarnation& current = local.vm->metadata.incarnation;
-  const ReplicaLink& link = local.vm->link;
-  if (link.state != ReplicaLink::State::none && !link.own_disk_fails) return;  // See note_link().
+  const PrimaryState& primary = local.vm->primary;
+  if ((primary.unknown || !primary.links.empty()) && !primary.own_disk_fails)
+    return;  // See note_link().
   if (!local.vm->disk_fails || std::exchange(local.stalled, current) == current) return;
   local.resume = {local.resume.count + 1, now,
                   "a disk write failed; check the free space on the host"};

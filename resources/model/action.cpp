@@ -20,6 +20,8 @@ struct ReplicationWords {
 
 ReplicationWords words_of(const Replicate& replicate) {
   switch (replicate.step) {
+    case Replicate::Step::hash:
+      return {"hash-disk", "hash the disk of", "starting to hash its disk on"};
     case Replicate::Step::copy:
       return {"sync-replica", "sync the replica of", "starting to sync its replica from"};
     case Replicate::Step::attach:
@@ -30,6 +32,8 @@ ReplicationWords words_of(const Replicate& replicate) {
       return {"create-replica", "create a replica of", "creating its replica on"};
     case Replicate::Step::confirm:
       return {"confirm-replica", "confirm the replica of", "confirming its replica on"};
+    case Replicate::Step::revert:
+      return {"revert-replica", "undo the unfinished sync of", "undoing an unfinished sync on"};
     case Replicate::Step::stop:
       return {"close-replica", "close the replica of", "closing its replica on"};
     case Replicate::Step::erase:
@@ -67,6 +71,15 @@ struct ActionWording {
   ActionTexts operator()(const RestoreDisk& restore) const {
     return {"restore-disk", "restoring its disk on " + host,
             "restore disk " + restore.id + " of " + vm_on_host};
+  }
+  ActionTexts operator()(const DeleteSnapshot& deletion) const {
+    return {"delete-snapshot", "deleting a snapshot on " + host,
+            "delete snapshot " + deletion.id + " of " +
+                (deletion.replica == 0 ? "" : "the replica of ") + vm_on_host};
+  }
+  ActionTexts operator()(const RollBackDisk&) const {
+    return {"roll-back-disk", "rolling back its disk on " + host,
+            "roll back the disk of " + vm_on_host};
   }
   ActionTexts operator()(const ResetVm&) const {
     return {"reset", "resetting the VM", "reset " + vm_on_host};
@@ -128,6 +141,8 @@ std::string key_detail(const ActionSpec& work) {
            run->member.name.value + " " + run->input.digest;
   }
   if (const auto* restore = std::get_if<RestoreDisk>(&work)) return restore->id;
+  if (const auto* deletion = std::get_if<DeleteSnapshot>(&work)) return deletion->id;
+  if (const auto* rollback = std::get_if<RollBackDisk>(&work)) return rollback->rollback;
   if (const auto* copy = std::get_if<CopyImage>(&work)) return copy->image;
   // The generation is omitted, so that a new attempt inherits the backoff of the last one.
   if (const auto* replicate = std::get_if<Replicate>(&work)) return words_of(*replicate).name;

@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -13,6 +14,7 @@
 #include "resources/model/image.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/model/storage/replication.hpp"
+#include "resources/model/storage/snapshot.hpp"
 
 namespace cierzo {
 
@@ -70,6 +72,9 @@ struct Resume {
   // The self-fencing pause to end, as the host reported it; 0 if the guard did not pause the VM.
   // The guard refuses to end a later pause, during which the VM may have been replaced. (rule 13)
   std::uint64_t generation = 0;
+  // For a VM that has migrated onto a replica: the generations of all replicas that were in sync
+  // when it left its source. Its disk is equal to each of them. (rule 25.13)
+  std::set<std::uint64_t> replicas{};
 };
 
 // Pauses the CPUs of a VM of the warm pool. Resume ends the pause.
@@ -151,12 +156,15 @@ struct MigrateVm {
   Incarnation incarnation;
   HostId to;
   std::string to_name;  // For messages.
+  // The generation of the replica on `to`, on which a VM with a replicated disk arrives. No disk
+  // is then copied. (rule 25.13)
+  std::uint64_t replica = 0;
 };
 
 // Each alternative has the constant `loads_host`, and its texts in action.cpp.
 using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
                                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk,
-                                Replicate, PauseVm, SetGateway>;
+                                Replicate, PauseVm, SetGateway, DeleteSnapshot, RollBackDisk>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the

@@ -12,6 +12,7 @@
 #include "resources/model/image.hpp"
 #include "resources/model/observed.hpp"
 #include "resources/model/storage/original_vm.hpp"
+#include "resources/model/storage/snapshot.hpp"
 
 namespace cierzo {
 
@@ -73,6 +74,7 @@ struct HostInventory {
   GatewayReport gateway{};
   std::vector<OriginalVm> originals{};  // Those that the leader has asked about, by UUID.
   FilterReport filter{};
+  std::vector<SnapshotHolder> snapshot_holders{};
 
   [[nodiscard]] bool supports(Capability capability) const {
     const auto found = capabilities.find(capability);

@@ -10,6 +10,7 @@
 #include "resources/reconciler/replication/comparison.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/replication/redundancy.hpp"
+#include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
@@ -82,11 +83,17 @@ Decision maintain_replica(Steps& steps, const Subject& s) {
   const Decision decision = steps.redundancy.maintain(s);
   if (decision && s.vm &&
       (!evacuation_reason(steps.ctx, s, *s.vm).empty() || has_lost_uplink(steps.ctx, s))) {
-    steps.migrations.hold_turn(s);
     steps.ctx.plan.leaving.push_back(
         {s.name, s.vm->host, Leaving::State::waiting, false, "preparing its disk", true});
   }
   return decision;
+}
+
+Decision remove_unneeded_disk(Steps& steps, const Subject& s) {
+  const auto& disks = s.copies.disks;
+  if (!disks.empty() && steps.redundancy.needs_disk_on(s, disks.back()->host))
+    return Decision::pass();
+  return remove_stale_disk(steps.ctx, s);
 }
 
 Decision await_command(Context& ctx, const Subject& s) {
@@ -122,6 +129,7 @@ constexpr Step step_table[] = {
     {When::always, stateless<reset_disk>},
     {When::always, [](Steps& x, auto& s) { return promote_replica(x.ctx, x.images, s); }},
     {When::always, stateless<restore_disk>},
+    {When::always, [](Steps& x, auto& s) { return roll_back_instance(x.ctx, x.shutdown, s); }},
     // The VM is stopped or made to run.
     {When::unwanted, [](Steps& x, auto& s) { return x.shutdown.stop(s); }},
     {When::unwanted, [](Steps& x, auto& s) { return await_termination(x.ctx, s.name); }},
@@ -161,7 +169,7 @@ constexpr Step step_table[] = {
     {When::answering, stateless<report_missing_outputs>},
     // Housekeeping follows once the instance serves.
     {When::running_on_host, [](Steps& x, auto& s) { return x.images.spread(s); }},
-    {When::running_on_host, stateless<remove_stale_disk>},
+    {When::running_on_host, remove_unneeded_disk},
     {When::running_on_host, stateless<report_original_autostart>},
     // An instance that needs nothing now reports the work that is still to come.
     {When::running_on_host, stateless<report_evacuation>},
@@ -194,8 +202,8 @@ void plan_resource(Steps& steps, std::size_t resource) {
 Plan make_plan(const ClusterState& cluster) {
   Context ctx(cluster);
   ImageDistribution images(ctx);
-  LiveMigration migrations(ctx, images);
   Redundancy redundancy(ctx, images);
+  LiveMigration migrations(ctx, images, redundancy);
   requeue_for_fencing(ctx);
   // An evacuation must not take the capacity of an instance that returns to its host.
   reserve_homes(ctx, std::nullopt);
@@ -219,6 +227,7 @@ Plan make_plan(const ClusterState& cluster) {
   collect_replicas(ctx);
   remove_pooled_disks(ctx);
   plan_warm_pools(ctx);
+  collect_snapshots(ctx);
   ctx.plan.move_over = is_move_over(ctx);
   ctx.plan.disk_records = ctx.ledger().records().changes();
   return std::move(ctx.plan);

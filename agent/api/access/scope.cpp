@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/leader/jobs/coordinator.hpp"
 #include "manifests/join.hpp"
 
 namespace cierzo::api {
@@ -18,6 +19,12 @@ bool has_instance_in_scope(const Call& call, const Leader& leader) {
   });
 }
 
+// A token can follow the jobs that it may begin.
+bool has_job_in_scope(const Call& call, const Leader& leader) {
+  const jobs::Job* job = find_value(leader.jobs().records(), call.target.name);
+  return job && is_snapshot_job(*job) && is_in_scope(call.request.identity, job->resource());
+}
+
 }  // namespace
 
 bool is_in_scope(const Identity& identity, const std::string& resource) {
@@ -29,6 +36,7 @@ std::optional<ApiResponse> refuse_outside_scope(const Call& call, const Leader* 
   const std::string_view path = call.target.route->path;
   if (identity.resources.empty() || std::ranges::count(routes_for_any_scope, path) > 0 ||
       (path.find("{resource}") != path.npos && is_in_scope(identity, call.target.name)) ||
+      (path == "/v1/jobs/{job}" && leader && has_job_in_scope(call, *leader)) ||
       (path.find("{instance}") != path.npos && leader && has_instance_in_scope(call, *leader))) {
     return std::nullopt;
   }

@@ -4,11 +4,14 @@
 
 #include "agent/api/views/status_view.hpp"
 #include "agent/proto/json.hpp"
+#include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
+#include "resources/reconciler/snapshots/copies.hpp"
 #include "resources/storage/promotion.hpp"
+#include "resources/storage/records.hpp"
 
 namespace cierzo {
 namespace {
@@ -66,6 +69,42 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
   return row;
 }
 
+// The disk of a stopped resource stays, and so do its snapshots.
+void add_snapshot_warnings(const ClusterState& cluster, HostId host, api::DrainView& view) {
+  if (!cluster.snapshots || cluster.snapshots->names.empty()) return;
+  const StateIndex index(cluster);
+  const DiskRecords records(cluster, index);
+  for (const DesiredResource& desired : cluster.desired) {
+    if (desired.resource->ensure != Ensure::running) continue;
+    for (const Instance& instance : desired.instances) {
+      const SnapshotsOnHost found = find_snapshots_on(
+          cluster, find_snapshot_copies(cluster, index, instance, records.of(instance)), host);
+      const std::string& name = instance.name.value;
+      if (!found.only_there.empty()) {
+        view.add_snapshots_left_behind(
+            name + " leaves these snapshots behind, and they are lost when the retained disk on " +
+            view.host() + " expires: " + manifests::join(found.only_there, ", "));
+      }
+      if (!found.elsewhere_too.empty()) {
+        view.add_snapshots_weakened(
+            name + " keeps these snapshots, but a replica that replaces its copy on " +
+            view.host() + " lacks them: " + manifests::join(found.elsewhere_too, ", "));
+      }
+    }
+  }
+}
+
+std::vector<std::string> find_snapshots_left_behind(const ClusterState& cluster, const Move& move) {
+  const DesiredResource* desired = resource_of(cluster, move.instance);
+  if (!cluster.snapshots || cluster.snapshots->names.empty() || desired == nullptr) return {};
+  const Instance& instance = *find_by(desired->instances, &Instance::name, move.instance);
+  const StateIndex index(cluster);
+  const DiskRecords records(cluster, index);
+  const SnapshotCopies copies =
+      find_snapshot_copies(cluster, index, instance, records.of(instance));
+  return find_snapshots_on(cluster, copies, move.from, move.to).only_there;
+}
+
 // Adds what a drain must know about the replicated disks. It has no memory of where they were, so
 // it waits for every sync of a disk that may be on the drained host.
 class DrainedDisks {
@@ -117,10 +156,8 @@ class DrainedDisks {
     if (!found || std::ranges::none_of(cluster_.desired, is_surplus)) return false;
     const DiskRecord& record = *found;
     const ReplicationState state = record.replication.state;
-    const HostedReplica* replica = find_current_replica(index_, record);
     return record.host == host_.id && record.incarnation == disk.last &&
-           state != ReplicationState::none &&
-           (state != ReplicationState::in_sync || !replica || !StateIndex::answers(*replica->host));
+           state != ReplicationState::none && find_replicas_in_sync(index_, record).empty();
   }
 
   // Returns "bring back node2, which has its replica, or " if that would help.
@@ -151,9 +188,16 @@ class DrainedDisks {
                           index_.host_name(disk.primary) + " is unavailable");
     }
     if (disk.primary == host_.id) return stopped ? describe_stopped(disk) : api::EvacuationRow{};
-    if (disk.replica == host_.id) {
-      return make_row(api::Evacuation::replica_only,
-                      stopped ? "its resource is stopped" : "no other host can take it");
+    if (disk.target == host_.id || std::ranges::count(disk.in_sync, host_.id) > 0) {
+      if (!stopped && !disk.blocked &&
+          (disk.target != HostId{} || !disk.reason.empty() ||
+           std::ssize(disk.in_sync) >= disk.copies)) {
+        return make_row(api::Evacuation::syncing,
+                        disk.reason.empty() ? "moving its replica" : disk.reason);
+      }
+      return make_row(api::Evacuation::replica_only, stopped        ? "its resource is stopped"
+                                                     : disk.blocked ? disk.reason
+                                                                    : "no other host can take it");
     }
     const Observed* vm = index_.may_run(disk.instance);
     const Instance& instance =
@@ -168,7 +212,7 @@ class DrainedDisks {
 
   [[nodiscard]] api::EvacuationRow describe_stopped(const DiskRedundancy& disk) const {
     const HostView* other = index_.host(disk.replica);
-    if (disk.state == ReplicationState::degraded || !other || !StateIndex::answers(*other)) {
+    if (disk.in_sync.empty() || !other || !StateIndex::answers(*other)) {
       return make_row(
           api::Evacuation::blocked,
           "this host has the only current copy of its disk, and its resource is stopped");
@@ -251,6 +295,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   const DrainedDisks disks(cluster, host);
   for (const DiskRedundancy& disk : plan.redundancy) disks.add(disk, view);
   disks.add_surplus(view);
+  add_snapshot_warnings(cluster, host, view);
   return view;
 }
 
@@ -269,6 +314,8 @@ api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
     row.set_reason(one.reason);
     row.set_loses_disk(one.loses_disk);
     row.set_live(one.live);
+    api::append(*row.mutable_snapshots_left_behind(),
+                find_snapshots_left_behind(cluster, one.move));
   }
   api::append(*view.mutable_pinned(), bound_by_storage(cluster));
   if (!cluster.move || plan.move_over) return view;

@@ -22,6 +22,10 @@ struct Assignment {
 // Returns the hosts that can run a task, in the order of preference.
 [[nodiscard]] std::vector<HostId> backup_hosts(const ClusterState& cluster);
 
+// Finds the host from which the instance's current disks can be read.
+[[nodiscard]] Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
+                                      const DesiredResource& desired, const Instance& instance);
+
 // A restore has its parts already, and gets their hosts and images.
 [[nodiscard]] Assignment assign_job(const ClusterState& cluster, const jobs::Job& job);
 

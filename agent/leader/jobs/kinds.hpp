@@ -1,5 +1,5 @@
-// The kinds of jobs besides those of backups. To add one, add its name to job.proto, write its
-// step in a file of this directory, and declare the step and add its row here.
+// The kinds of jobs that have no coordinator of their own. To add one, add its name to job.proto,
+// write its step in a file of this directory, and declare the step and add its row here.
 #pragma once
 #include "agent/leader/jobs/coordinator.hpp"
 

@@ -2,6 +2,7 @@
 
 #include <filesystem>
 
+#include "agent/worker/backup/snapshot.hpp"
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/os/files.hpp"
 
@@ -30,6 +31,12 @@ void BackupPerformer::begin_recovery() {
       } while (guarded([this] { recovery_control_.pause(recovery_interval); }).ok());
     });
   });
+}
+
+void BackupPerformer::take_snapshot(RunningTask& running, SnapshotDriver& snapshots) {
+  begin_recovery();
+  make_qemu_directory(directory_);
+  perform_snapshot_task(running, snapshots, driver_);
 }
 
 void BackupPerformer::perform(RunningTask& running) {

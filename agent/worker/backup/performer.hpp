@@ -9,6 +9,8 @@
 
 namespace cierzo {
 
+class SnapshotDriver;
+
 class BackupPerformer {
  public:
   // `driver` must outlive it, and it must outlive the tasks. `directory` is for its own files. A
@@ -18,6 +20,8 @@ class BackupPerformer {
 
   // Runs on the task's thread, blocks, and throws Refused.
   void perform(RunningTask& running);
+  // The same for the task of a snapshot, which freezes a guest as a backup does.
+  void take_snapshot(RunningTask& running, SnapshotDriver& snapshots);
 
  private:
   void begin_recovery();

@@ -12,6 +12,7 @@
 #include "resources/providers/libvirt/guest/activity.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/storage/image_format.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -372,8 +373,12 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
     StorageDriver& storage = storage_.of(found.metadata->disk);
     claim_disks(found, resume.incarnation,
                 storage.is_expected(name) ? Claim::arrived : Claim::paused);
+    const auto arrived =
+        storage.is_expected(name) ? std::optional(id_of_arrived_disk(found)) : std::nullopt;
+    if (arrived && storage_traits(found.metadata->disk).replicated)
+      replication_.replicas().hand_over(name, resume.replicas);
     storage.note_use(name, resume.incarnation);  // Before the guard resumes the VM.
-    if (storage.is_expected(name)) storage.arrived(name, id_of_arrived_disk(found));
+    if (arrived) storage.arrived(name, *arrived);
     if (renewed) return;
     if (is_occupied(found.handle)) {
       hypervisor_.pending.write(found.name, resume.incarnation);
@@ -457,6 +462,8 @@ Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incar
 }
 
 std::optional<GuestActivity> LibvirtCompute::read_activity(const InstanceName& name) {
+  // QEMU does nothing else while it changes snapshots, and must not be taken for hung.
+  if (is_changing_snapshots(storage_.of(Disk::local).copied_path(name))) return std::nullopt;
   return read_guest_activity(hypervisor_, name);
 }
 

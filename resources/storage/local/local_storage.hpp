@@ -9,6 +9,7 @@
 #include "resources/storage/local/disk_check.hpp"
 #include "resources/storage/local/identity.hpp"
 #include "resources/storage/local/qcow2.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
 
 namespace cierzo {
@@ -52,6 +53,7 @@ class LocalStorage : public StorageDriver {
   }
   void prepare(const StartVm& start, const Image& image) override {
     const StorageTraits traits = storage_traits(start.instance.disk);
+    if (traits.managed) repair_after_snapshot_change(disks_.files(start.instance.name));
     if (traits.replicated) check_disk(disks_, start);
     if (traits.managed) disks_.prepare(start, image);
     if (traits.replicated) stamp_disk(disks_, start);
@@ -78,6 +80,7 @@ class LocalStorage : public StorageDriver {
   }
   void note_use(const InstanceName& name, const Incarnation& incarnation) override {
     disks_.note_use(name, incarnation);
+    (void)guarded([&] { restamp_disk(disks_, name); });  // A file without a stamp is still usable.
   }
   void note_stop(const InstanceName& name) override {
     (void)guarded([&] { seal_disk(disks_, name); });  // An unsealed disk is only checked further.
@@ -92,7 +95,7 @@ class LocalStorage : public StorageDriver {
   }
 
   BackupSource backup_source(const Instance& instance) const override;
-  std::vector<DiskReader> open_for_reading(const Instance& instance) const override;
+  VolumePaths files_to_read(const Instance& instance) const override;
   void adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,
              const std::string& reason, const std::string& directory,
              TaskControl& control) override;
@@ -102,7 +105,8 @@ class LocalStorage : public StorageDriver {
     return disks_.overlay_path(name);
   }
   void expect(const Instance& instance, const Image& image, std::uint64_t bytes) override {
-    const bool copied = storage_traits(instance.disk).copied_on_migration;
+    const StorageTraits traits = storage_traits(instance.disk);
+    const bool copied = traits.copied_on_migration && !traits.replicated;
     disks_.expect(instance, image, copied ? std::optional(bytes) : std::nullopt);
   }
   bool is_expected(const InstanceName& name) const override { return disks_.is_expected(name); }

@@ -19,13 +19,15 @@ constexpr std::pair<std::string_view, bool DiskOwner::*> flag_lines[] = {
     {"in place of another one", &DiskOwner::fresh},
     {"switched", &DiskOwner::switched},
     {"spare", &DiskOwner::spare},
+    {"rolling back", &DiskOwner::is_rolling_back},
     {"outdated replica", &DiskOwner::outdated_replica},
     {"stateful", &DiskOwner::stateful},
     {"superseded by another image", &DiskOwner::image_changed}};
 constexpr std::string_view sample_key = "image ";  // The sample, a space, and the path.
 constexpr std::string_view id_key = "id ", declared_key = "declared image ", volume_key = "volume ",
                            used_key = "last used by ", made_key = "made for ",
-                           retained_key = "retained at ", reason_key = "reason ";
+                           retained_key = "retained at ", reason_key = "reason ",
+                           rolled_back_key = "rolled back by ";
 
 // "3 1 17": term, its owner, sequence.
 std::string print_incarnation(const Incarnation& incarnation) {
@@ -57,6 +59,7 @@ void read_line(const std::string& line, DiskOwner& owner) {
   if (has(made_key)) owner.unused = true;
   if (has(retained_key)) std::istringstream(value) >> owner.retained_at;
   if (has(reason_key)) owner.reason = value;
+  if (has(rolled_back_key)) owner.rolled_back = value;
   if (has(volume_key)) owner.volumes.insert(value);
   for (const auto& [flag, member] : flag_lines) {
     if (line == flag) owner.*member = true;
@@ -86,6 +89,7 @@ void write_owner(const std::string& path, const InstanceName& instance, const Di
     text << (owner.unused ? made_key : used_key) << print_incarnation(owner.last) << "\n";
   }
   for (const std::string& volume : owner.volumes) text << volume_key << volume << "\n";
+  if (!owner.rolled_back.empty()) text << rolled_back_key << owner.rolled_back << "\n";
   for (const auto& [flag, member] : flag_lines) {
     if (owner.*member) text << flag << "\n";
   }

@@ -32,6 +32,9 @@ struct DiskOwner {
   bool volumes_only = false;      // A retained directory that has volumes and no root disk.
   bool spare = false;             // RetainedDisk::spare
   bool outdated_replica = false;  // RetainedDisk::outdated_replica
+  // These two are as in SnapshotHolder.
+  std::string rolled_back{};
+  bool is_rolling_back = false;
   bool operator==(const DiskOwner&) const = default;
 };
 

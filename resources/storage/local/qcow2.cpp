@@ -17,6 +17,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
 #include "resources/storage/local/snapshots.hpp"
 #include "resources/storage/local/volume_files.hpp"
@@ -371,6 +372,18 @@ void Disks::note_use(const InstanceName& name, const Incarnation& incarnation) c
   });
 }
 
+void Disks::note_rollback(const InstanceName& name,
+                          const std::optional<std::string>& finished) const {
+  change_owner(name, [&](DiskOwner& owner) {
+    owner.is_rolling_back = !finished;
+    owner.rolled_back = finished.value_or("");
+  });
+}
+
+void Disks::require_complete(const InstanceName& name) const {
+  if (owner_of(name).is_rolling_back) refuse(describe_interrupted_rollback(name));
+}
+
 // Rebases the overlay after the image directory has moved, if the image has the same name and
 // content.
 void Disks::rebase_onto_moved_image(const InstanceName& name, const Image& image,
@@ -417,6 +430,8 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   }
   const std::string sample = sample_of(image.path);
   if (path_exists(path) && !start.new_disk) {
+    require_complete(name);
+    for (const auto& file : files(name)) remove_invalid_backup_bitmaps(file.second);
     commit_snapshots(path);
     rebase_onto_moved_image(name, image, sample);
   }
@@ -555,6 +570,9 @@ void Disks::bring_back(const InstanceName& name, const std::string& id,
   owner.retained_at = 0;
   change_owner(name, [&](DiskOwner& stored) { stored = owner; });
   remove_file(stamp_path(name));
+  // A bitmap is named after a replica or a backup of the disk that this one replaces.
+  remove_bitmaps(retention_.disk_path(name, id));
+  for (const auto& [volume, path] : retention_.volumes(name, id)) remove_bitmaps(path);
   retention_.take(name, id, files_of(name));
   retention_.drop_links(name, volumes(name));
 }
@@ -605,6 +623,7 @@ void Disks::restore_volumes(const InstanceName& name, const RestoreDisk& restore
   const VolumePaths restored = retention_.volumes(name, restore.id);
   retain_volumes(name, select_volumes(volumes(name), plan.displaced), plan.superseded.reason);
   remove_file(stamp_path(name));
+  for (const auto& [volume, path] : restored) remove_bitmaps(path);
   link_volumes(restored, volumes_path(name));
   note_use(name, std::max(restore.incarnation, owner_of(name).last));
   retention_.purge(name, restore.id);
@@ -631,6 +650,17 @@ void Disks::expect(const Instance& instance, const Image& image,
   });
   create_qcow2(path, &image, bytes, "the disk");
   provide_volumes(volumes_path(name), instance.volumes);
+}
+
+void Disks::link_expected(const Instance& instance, VolumePaths files, DiskOwner owner) const {
+  const InstanceName& name = instance.name;
+  note_sizes(instance, owner);
+  drop_snapshots(overlay_path(name));
+  change_owner(name, [&](DiskOwner& stored) { stored = owner; });
+  const std::string root = files.extract("").mapped();
+  link_volumes(files, volumes_path(name));
+  if (::link(root.c_str(), overlay_path(name).c_str()) != 0) refuse_errno(overlay_path(name));
+  sync_directory(disks_directory_);
 }
 
 std::uint64_t Disks::size(const InstanceName& name) const {
@@ -690,8 +720,12 @@ void Disks::remove_root_disk(const InstanceName& name) const {
   const std::string overlay = overlay_path(name);
   // A shared disk has a console and perhaps a seed, but no overlay and no owner. The owner goes
   // last, so that an interrupted removal is continued.
-  std::vector<std::string> paths = {console_path(name), seed_path(name), nvram_path(name),
-                                    stamp_path(name)};
+  std::vector<std::string> paths = {console_path(name),
+                                    seed_path(name),
+                                    nvram_path(name),
+                                    stamp_path(name),
+                                    overlay + snapshot_change_suffix,
+                                    overlay + flush_counts_suffix};
   // virtlogd rotates the log after 2 MiB, to NAME.log.0 and so on.
   for (int i = 0; path_exists(console_path(name) + "." + std::to_string(i)); ++i) {
     paths.push_back(console_path(name) + "." + std::to_string(i));

@@ -73,11 +73,18 @@ class Disks {
   // one is recorded, or if there is no overlay.
   void note_use(const InstanceName& name, const Incarnation& incarnation) const;
 
+  // Records durably that a rollback is about to change the files, or that the one with this ID has
+  // finished. In between, require_complete() and prepare() refuse.
+  void note_rollback(const InstanceName& name, const std::optional<std::string>& finished) const;
+  void require_complete(const InstanceName& name) const;
   // Prepares for an incoming live migration, with an empty disk of size `bytes` if the disk is
   // copied. Until arrived(), overlays() omits that disk and prepare() replaces it. Refuses if the
   // instance already has a regular disk here.
   void expect(const Instance& instance, const Image& image,
               std::optional<std::uint64_t> bytes) const;
+  // Gives the VM that is expected without a copied disk these files, as hard links. Removing its
+  // disk then leaves them as they are.
+  void link_expected(const Instance& instance, VolumePaths files, DiskOwner owner) const;
   [[nodiscard]] bool is_expected(const InstanceName& name) const;
   // Records durably that the migration is complete. The disk gets its ID from the source, also in
   // the cloud-init seed.

@@ -26,6 +26,7 @@ using Words = std::vector<std::string>;
 
 constexpr Duration call_limit = 10s;  // Without an OSD or a manager, the programs wait forever.
 constexpr Duration bulk_limit = 6h;   // For a call that touches every object of an image.
+constexpr Duration listing_limit = 30min;  // For one that only asks for the size of every object.
 constexpr int connect_seconds = 5;
 constexpr std::size_t tool_output_max = 64 << 20;
 // An old VM would write again when its entry expires, and a paused process can wait for months.
@@ -162,7 +163,57 @@ class CephTools final : public Pool {
     call("rbd", {"resize", "--no-progress", size_option(bytes), spec(image)});
   }
   void remove(const std::string& image) override {
+    call("rbd", {"snap", "purge", "--no-progress", spec(image)}, ENOENT, listing_limit);
     call("rbd", {"rm", "--no-progress", spec(image)}, ENOENT, bulk_limit);
+  }
+
+  std::set<std::string> snapshots(const std::string& image) override {
+    const auto ended = call("rbd", {"snap", "ls", "--format=json", spec(image)});
+    std::set<std::string> names;
+    for (const json& one : parse_output(ended.output))
+      names.insert(one.at("name").get<std::string>());
+    return names;
+  }
+
+  void create_snapshot(const std::string& image, const std::string& name) override {
+    call("rbd", {"snap", "create", spec(image) + "@" + name});
+  }
+
+  void remove_snapshot(const std::string& image, const std::string& name) override {
+    call("rbd", {"snap", "rm", "--no-progress", spec(image) + "@" + name}, ENOENT);
+  }
+
+  // A program that outlived the agent would go on beside the next attempt, and then under the VM.
+  void roll_back(const std::string& image, const std::string& name) override {
+    check("rbd snap rollback", run({"setpriv", "--pdeathsig=KILL", "rbd", "--conf", conf_path_,
+                                    "--id", config_.user, "--rbd-concurrent-management-ops=64",
+                                    "snap", "rollback", "--no-progress", spec(image) + "@" + name},
+                                   bulk_limit));
+  }
+
+  std::map<std::uint64_t, std::uint64_t> allocated(const std::string& image,
+                                                   const std::function<void()>& watch) override {
+    const auto until = std::chrono::steady_clock::now() + listing_limit;
+    std::string output;
+    const auto collect = [&](std::string_view piece) {
+      watch();
+      output += piece;
+      if (std::chrono::steady_clock::now() > until || output.size() > tool_output_max)
+        refuse("rbd diff of " + spec(image) + " does not end");
+    };
+    check("rbd diff", stream_program({"rbd", "--conf", conf_path_, "--id", config_.user, "diff",
+                                      "--format=json", spec(image)},
+                                     collect));
+    std::map<std::uint64_t, std::uint64_t> ranges;
+    // A large image has 100,000 entries, so none is kept as JSON.
+    const auto take = [&](int, json::parse_event_t event, json& value) {
+      if (event != json::parse_event_t::object_end) return true;
+      std::uint64_t& length = ranges[value.at("offset").get<std::uint64_t>()];
+      length = std::max(length, value.at("length").get<std::uint64_t>());
+      return false;
+    };
+    if (!json::parse(output, take).is_array()) refuse("rbd diff printed no list: " + brief(output));
+    return ranges;
   }
 
   Clients watchers(const std::string& image) override {
@@ -195,7 +246,6 @@ class CephTools final : public Pool {
   void remove_imported(const std::string& image) {
     if (!info(image)) return;
     (void)guarded([&] { call("rbd", {"snap", "unprotect", snapshot(image)}); });
-    call("rbd", {"snap", "purge", "--no-progress", spec(image)});
     remove(image);
   }
 

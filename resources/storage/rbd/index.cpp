@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <tuple>
 
+#include "resources/common/lookup.hpp"
 #include "resources/os/error.hpp"
 
 namespace cierzo {
@@ -75,6 +76,18 @@ void read_entry(const std::string& key, const std::string& value, Index& index) 
     index.retained[subject] = read_retained(json::parse(value));
   if (key.starts_with(writer_key)) index.writers[name] = read_writer(json::parse(value));
   if (key.starts_with(trash_key)) index.trash.insert(name);
+  if (key.starts_with(note_key(subject, "")))
+    index.notes[subject][name.substr(subject.size() + 1)] = value;
+}
+
+// Returns the rest of the name of each note on the image that begins with `prefix`.
+std::set<std::string> find_notes(const Index& index, const std::string& image,
+                                 std::string_view prefix) {
+  std::set<std::string> found;
+  for (const auto& [name, value] : value_or(index.notes, image)) {
+    if (name.starts_with(prefix)) found.insert(name.substr(prefix.size()));
+  }
+  return found;
 }
 
 // Whether a start may take a retained set is decided by the latest version of the instance's disks,
@@ -183,6 +196,37 @@ std::string encode(const Writer& writer) {
                {"owner", writer.incarnation.term.owner.value},
                {"sequence", writer.incarnation.sequence},
                {"clients", writer.clients}});
+}
+
+std::map<std::string, Device> devices_of(const ImageSet& disks) {
+  std::map<std::string, Device> devices = disks.volumes;
+  if (!disks.root.name.empty()) devices[""] = disks.root;
+  return devices;
+}
+
+std::set<std::string> hosts_rolling_back(const Index& index, const ImageSet& disks) {
+  return find_notes(index, disks.root.name, rollback_note);
+}
+
+std::vector<SnapshotHolder> find_snapshot_holders(const Index& index) {
+  std::vector<SnapshotHolder> holders;
+  if (index.notes.empty()) return holders;
+  const auto add = [&](const InstanceName& name, const std::string& retained,
+                       const ImageSet& disks) {
+    SnapshotHolder holder{name, 0, retained, true, disks.image};
+    for (const auto& [volume, device] : devices_of(disks)) {
+      for (const std::string& id : find_notes(index, device.name, snapshot_note)) {
+        if (is_snapshot_id(id)) holder.snapshots[id].volumes.insert(volume);
+      }
+    }
+    holder.is_rolling_back = !hosts_rolling_back(index, disks).empty();
+    if (!holder.is_rolling_back)
+      holder.rolled_back = value_or(value_or(index.notes, disks.root.name), rolled_back_note);
+    if (!holder.snapshots.empty()) holders.push_back(std::move(holder));
+  };
+  for (const auto& [name, disks] : index.disks) add(name, "", disks);
+  for (const auto& [id, retained] : index.retained) add(retained.instance, id, retained.disks);
+  return holders;
 }
 
 std::set<std::string> images_of(const ImageSet& disks) {

@@ -6,6 +6,7 @@
 //   retained/ID/V     a Retained disk set
 //   writer/ID         the Writer of a VM that may exist
 //   trash/IMAGE       an image that is deleted once no disk set has it
+//   note/IMAGE/NAME   what is known of the snapshots of an image; see the constants below
 //
 // Ceph's tools have no compare-and-swap, and a host that was lost during a command can write long
 // after its successor. Each write therefore has the version V of its command in the key, the
@@ -69,6 +70,16 @@ inline constexpr const char* retained_key = "retained/";
 inline constexpr const char* writer_key = "writer/";
 inline constexpr const char* trash_key = "trash/";
 
+[[nodiscard]] inline std::string note_key(const std::string& image, const std::string& name) {
+  return "note/" + image + "/" + name;
+}
+// The names of notes. The first is followed by an ID, and is written before that snapshot is taken.
+inline constexpr std::string_view snapshot_note = "snapshot.";
+// These are on a root disk, and their value is a Rollback::id. The first is followed by the state
+// ID of a host that may be rolling it back.
+inline constexpr std::string_view rollback_note = "rollback.";
+inline constexpr const char* rolled_back_note = "rolled-back";
+
 // The maps are ordered by the part of the key after the slash.
 struct Index {
   std::map<std::string, std::string> clusters;
@@ -80,7 +91,8 @@ struct Index {
   // The entries of `retained/` that have only volumes, all of which are current again.
   std::map<std::string, InstanceName> restored_volumes;
   std::map<std::string, Writer> writers;
-  std::set<std::string> trash;  // Without the images of any disk set.
+  std::set<std::string> trash;              // Without the images of any disk set.
+  std::map<std::string, Metadata> notes{};  // By image, and then by name.
 };
 
 // Throws Refused for an entry that cannot be read, because an omitted disk would be replaced.
@@ -111,5 +123,11 @@ struct Author {
 [[nodiscard]] std::string encode(const Writer& writer);
 
 [[nodiscard]] std::set<std::string> images_of(const ImageSet& disks);
+// Returns the images by volume. The root disk has the empty name.
+[[nodiscard]] std::map<std::string, Device> devices_of(const ImageSet& disks);
+
+// Returns the hosts that have begun a rollback of these disks and not finished it.
+[[nodiscard]] std::set<std::string> hosts_rolling_back(const Index& index, const ImageSet& disks);
+[[nodiscard]] std::vector<SnapshotHolder> find_snapshot_holders(const Index& index);
 
 }  // namespace cierzo::rbd

@@ -58,6 +58,19 @@ class Pool {
   virtual void grow(const std::string& image, std::uint64_t bytes) = 0;  // It never shrinks.
   virtual void remove(const std::string& image) = 0;                     // Idempotent.
 
+  // Returns the length of each part that may have data, by its offset. It includes the parent's.
+  // `watch` is called ten times a second, and may throw.
+  [[nodiscard]] virtual std::map<std::uint64_t, std::uint64_t> allocated(
+      const std::string& image, const std::function<void()>& watch) = 0;
+
+  // The snapshots of an image. A rollback also gives it the snapshot's size, visits every object,
+  // and ends with this process.
+  [[nodiscard]] virtual std::set<std::string> snapshots(const std::string& image) = 0;
+  virtual void create_snapshot(const std::string& image, const std::string& name) = 0;
+  virtual void remove_snapshot(const std::string& image,
+                               const std::string& name) = 0;  // Idempotent.
+  virtual void roll_back(const std::string& image, const std::string& name) = 0;
+
   // The clients that have the image open. A client that is silent for 30 s is no longer listed.
   [[nodiscard]] virtual Clients watchers(const std::string& image) = 0;
   // Makes Ceph reject all I/O of the client for ten years.

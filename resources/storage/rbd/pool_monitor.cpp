@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/common/lookup.hpp"
 #include "resources/os/error.hpp"
 
 namespace cierzo::rbd {
@@ -101,6 +102,11 @@ void PoolMonitor::list(DiskInventory& disks) {
     disks.retained.push_back(describe(id, retained));
 }
 
+std::vector<SnapshotHolder> PoolMonitor::snapshot_holders() const {
+  const std::lock_guard lock(mutex_);
+  return health_.ok() ? find_snapshot_holders(index_) : std::vector<SnapshotHolder>{};
+}
+
 std::optional<std::uint64_t> PoolMonitor::free_bytes() const {
   const std::lock_guard lock(mutex_);
   return free_bytes_;
@@ -176,10 +182,12 @@ void PoolMonitor::check(bool mark) {
   // Deleting a large image takes minutes. The next check retries after a failure.
   const bool is_idle = !emptying_.valid() || emptying_.wait_for(0s) == std::future_status::ready;
   if (is_idle && !index.trash.empty()) {
-    emptying_ = std::async(launch_, [this, trash = index.trash] {
+    emptying_ = std::async(launch_, [this, trash = index.trash, notes = index.notes] {
       for (const std::string& image : trash) {
         (void)guarded([&] {
           pool_.remove(image);
+          for (const auto& note : value_or(notes, image))
+            pool_.unset(index_image_, note_key(image, note.first));
           pool_.unset(index_image_, trash_key + image);
         });
       }

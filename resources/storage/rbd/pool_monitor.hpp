@@ -31,8 +31,9 @@ class PoolMonitor {
 
   // See HostStorage::identify(). With `mark`, the index is created. It waits at most 3 s.
   [[nodiscard]] std::string identify(bool mark);
-  // These two return the last known state at once.
+  // These three return the last known state at once.
   void list(DiskInventory& disks);
+  [[nodiscard]] std::vector<SnapshotHolder> snapshot_holders() const;
   [[nodiscard]] std::optional<std::uint64_t> free_bytes() const;
 
   // Reads the index now, which also updates list(). Refuses unless this cluster owns it. While the

@@ -11,6 +11,7 @@
 
 #include "resources/common/units.hpp"
 #include "resources/os/error.hpp"
+#include "resources/os/task_control.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
 
@@ -213,6 +214,8 @@ bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation,
   }
   const auto current = index.disks.find(name);
   if (claim == Claim::paused || current == index.disks.end()) return false;
+  // A late rollback has either seen the version that prepare() wrote, or is noted by now.
+  if (!hosts_rolling_back(index, current->second).empty()) return false;
   // The agent may have restarted since expect().
   const Prepared disks = prepared(name).value_or(
       Prepared{current->second, images_of(current->second), recorded_clients(index, name)});
@@ -294,6 +297,8 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
   ImageSet old;
   if (current != index.disks.end()) old = current->second;
   if (!plan.resumed.empty()) old = index.retained.at(plan.resumed).disks;
+  if (!start.new_disk && !hosts_rolling_back(index, old).empty())
+    refuse(describe_interrupted_rollback(instance.name));
   // The fencing waits for the monitors, so this adds no time to a failover.
   auto written = std::async(environment_.launch,
                             [&] { write_fallback(index, instance.name, start.incarnation, old); });
@@ -477,6 +482,14 @@ void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
   require_newest(read_index(), name,
                  restore.incarnation);  // If it has lost, the disk is not in use.
   monitor_->changed();
+}
+
+// QEMU finds holes only with an object map, which needs the exclusive lock that our images lack.
+std::optional<AllocatedRanges> RbdStorage::find_allocated(const std::string& path,
+                                                          const TaskControl& control) const {
+  const std::string prefix = config_.pool + "/";
+  if (!pool_ || !path.starts_with(prefix)) return std::nullopt;
+  return pool_->allocated(path.substr(prefix.size()), [&] { control.check(); });
 }
 
 void RbdStorage::adopt(const Instance& instance, const std::string& id, const FetchedDisks& fetched,

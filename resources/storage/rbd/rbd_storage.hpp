@@ -57,6 +57,8 @@ class RbdStorage : public StorageDriver {
   BackupSource backup_source(const Instance& instance) const override {
     return {{}, {}, {}, files_.backup_source(instance).nvram_path};
   }
+  std::optional<AllocatedRanges> find_allocated(const std::string& path,
+                                                const TaskControl& control) const override;
   void adopt(const Instance& instance, const std::string& id, const FetchedDisks& fetched,
              const std::string& reason, const std::string& directory,
              TaskControl& control) override;
@@ -69,6 +71,8 @@ class RbdStorage : public StorageDriver {
   void arrived(const InstanceName& name, const std::string& disk_id) override;
 
  private:
+  friend class RbdSnapshots;
+
   // The disks that a VM is about to open, and the clients that cannot be that VM's.
   struct Prepared {
     ImageSet disks;

@@ -44,7 +44,8 @@ TEST(RouteTable, SuggestsValidPathsAndMethods) {
   };
   EXPECT_EQ(refusal("POST", "/v1/resources/a/b"),
             "/v1/resources/a/b: no such path|valid endings: stop, start, scale, retry, outputs, "
-            "history, seats, reset");
+            "history, seats, reset, snapshots, snapshots/create, snapshots/rollback, "
+            "snapshots/delete");
   EXPECT_EQ(refusal("POST", "/v1/instances/a"),
             "/v1/instances/a: no such path|valid endings: exec, logs, console");
   EXPECT_EQ(refusal("GET", "/v1/resources/a/stop"),

@@ -78,7 +78,9 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(MigrateVm{});
   add_work(RestoreDisk{});
   add_work(Replicate{});
-  static_assert(std::variant_size_v<ActionSpec> == 15, "a new kind of action: add it above");
+  add_work(DeleteSnapshot{});
+  add_work(RollBackDisk{});
+  static_assert(std::variant_size_v<ActionSpec> == 17, "a new kind of action: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});

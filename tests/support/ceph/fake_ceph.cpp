@@ -98,6 +98,31 @@ void FakePool::remove(const std::string& image) {
   change([=](FakeCeph& ceph) {
     ceph.images.erase(image);
     ceph.data.erase(image);
+    ceph.snapshots.erase(image);
+  });
+}
+
+std::set<std::string> FakePool::snapshots(const std::string& image) {
+  const auto lock = lock_to_read();
+  std::set<std::string> names;
+  for (const auto& entry : ceph_.snapshots[image]) names.insert(entry.first);
+  return names;
+}
+
+void FakePool::create_snapshot(const std::string& image, const std::string& name) {
+  change([=](FakeCeph& ceph) {
+    ceph.snapshots[image][name] = {ceph.images.at(image), ceph.data[image]};
+  });
+}
+
+void FakePool::remove_snapshot(const std::string& image, const std::string& name) {
+  change([=](FakeCeph& ceph) { ceph.snapshots[image].erase(name); });
+}
+
+void FakePool::roll_back(const std::string& image, const std::string& name) {
+  change([=](FakeCeph& ceph) {
+    ceph.images[image] = ceph.snapshots.at(image).at(name).bytes;
+    ceph.data[image] = ceph.snapshots.at(image).at(name).data;
   });
 }
 

@@ -27,6 +27,11 @@ struct FakeCeph {
   std::recursive_mutex mutex;
   std::map<std::string, std::uint64_t> images;             // Their sizes.
   std::map<std::string, std::vector<std::uint64_t>> data;  // The writes to each image.
+  struct Snapshot {
+    std::uint64_t bytes = 0;
+    std::vector<std::uint64_t> data{};
+  };
+  std::map<std::string, std::map<std::string, Snapshot>> snapshots;  // By image and name.
   std::map<std::string, rbd::Metadata> metadata;
   std::map<std::string, rbd::Clients> watchers;  // In addition to `clients`.
   std::vector<std::weak_ptr<Client>> clients;
@@ -70,6 +75,14 @@ class FakePool final : public rbd::Pool {
   void clone(const std::string& base, const std::string& image) override;
   void grow(const std::string& image, std::uint64_t bytes) override;
   void remove(const std::string& image) override;
+  std::map<std::uint64_t, std::uint64_t> allocated(const std::string& image,
+                                                   const std::function<void()>&) override {
+    return {{0, info(image).value().bytes}};
+  }
+  std::set<std::string> snapshots(const std::string& image) override;
+  void create_snapshot(const std::string& image, const std::string& name) override;
+  void remove_snapshot(const std::string& image, const std::string& name) override;
+  void roll_back(const std::string& image, const std::string& name) override;
   rbd::Clients watchers(const std::string& image) override;
   void blocklist(const std::string& client) override;
   rbd::Clients blocklisted() override;

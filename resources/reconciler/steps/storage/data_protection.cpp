@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "resources/common/lookup.hpp"
+#include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/reasons.hpp"
@@ -159,6 +160,11 @@ Decision remove_stale_disk(Context& ctx, const Subject& s) {
   // A live migration has taken every block along, so nothing is given up.
   const bool migrated =
       stale.leave.state == Leave::State::left && stale.leave.to == vm.host && !vm.new_disk;
+  if (migrated && is_needed_for_snapshots(ctx, s, stale.host)) {
+    return ctx.emit(
+        s.name, stale.host, RemoveDisk{retention_of(s.instance), true},
+        "the VM was migrated to " + ctx.index.host_name(vm.host) + " without its snapshots");
+  }
   const std::string what = migrated ? "the VM was migrated to "
                            : storage_traits(vm.disk).replicated && !vm.new_disk
                                ? "the VM continued on "

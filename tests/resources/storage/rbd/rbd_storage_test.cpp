@@ -11,6 +11,7 @@
 #include "resources/storage/local/local_storage.hpp"
 #include "resources/storage/local/owner_file.hpp"
 #include "resources/storage/rbd/ceph_tools.hpp"
+#include "resources/storage/rbd/rbd_snapshots.hpp"
 #include "tests/support/ceph/fake_ceph.hpp"
 
 namespace cierzo::rbd {
@@ -527,6 +528,86 @@ TEST(CephTools, FindsOnlyTheUsersKey) {
   const std::string keyring = "[client.admin]\n\tkey = YQ==\n[client.cierzo]\n\tkey = Yg==\n";
   EXPECT_EQ(find_key(keyring, "cierzo"), "b");
   EXPECT_EQ(find_key(keyring, "other"), std::nullopt);
+}
+
+class RbdWithSnapshot : public Rbd {
+ protected:
+  RbdWithSnapshot() {
+    write(1);
+    RbdSnapshots(a.driver).create(db.name, id);
+    write(2);
+  }
+  void write(std::uint64_t value) {
+    const std::lock_guard lock(ceph.mutex);
+    for (const std::string& image : images) ceph.data[image] = {value};
+  }
+  bool all_have(std::uint64_t value) {
+    const std::lock_guard lock(ceph.mutex);
+    return std::ranges::all_of(images, [&](auto& one) { return ceph.data[one].at(0) == value; });
+  }
+  RollBackDisk rollback(bool takes_over = false) {
+    return {"00000001", id, {"data"}, true, next(), takes_over};
+  }
+  Outcome perform(RbdHost& host, const RollBackDisk& work) {
+    return guarded([&] { RbdSnapshots(host.driver).roll_back(db.name, work); });
+  }
+  Outcome prepare(RbdHost& host) {
+    return guarded([&] { host.driver.prepare({db, next()}, host.driver.find_image(db.image)); });
+  }
+
+  const std::string id = "0000000a";
+  const std::vector<std::string> images = start(a);
+};
+
+TEST_F(RbdWithSnapshot, ARollbackFencesTheLastVmAndKeepsTheSizes) {
+  db.volumes["data"].bytes = 2 * one_gib;
+  start(a);
+  ASSERT_EQ(perform(b, rollback()).text, "");
+  EXPECT_TRUE(all_have(1));
+  EXPECT_EQ(ceph.blocklist, last_clients);
+  EXPECT_EQ(ceph.images.at(images.at(1)), 2 * one_gib);
+  EXPECT_EQ(RbdSnapshots(b.driver).list().at(0).rolled_back, "00000001");
+}
+
+TEST_F(RbdWithSnapshot, NoVmStartsOnAHalfRolledBackDiskWhereverItIsInterrupted) {
+  for (int writes = 0;; ++writes) {
+    write(2);
+    RollBackDisk work = rollback();
+    work.rollback = "1000000" + std::string(1, "0123456789abcdef"[writes]);
+    ceph.writes_left = writes;
+    const bool has_finished = perform(a, work).ok();
+    ceph.writes_left = -1;
+    if (has_finished) break;
+    EXPECT_TRUE(!prepare(b).ok() || all_have(2) || all_have(1)) << writes;
+    work.incarnation = next();
+    ASSERT_EQ(perform(a, work).text, "");
+    EXPECT_TRUE(all_have(1));
+    EXPECT_EQ(prepare(b).text, "");
+  }
+}
+
+TEST_F(RbdWithSnapshot, AnotherHostContinuesARollbackOnlyOnceTheFirstIsKnownToBeOff) {
+  ceph.writes_left = 1;
+  ASSERT_FALSE(perform(a, rollback()).ok());
+  EXPECT_NE(perform(b, rollback()).text.find("confirm-lost"), std::string::npos);
+  EXPECT_EQ(prepare(b).text, describe_interrupted_rollback(db.name));
+  ASSERT_EQ(perform(b, rollback(true)).text, "");
+  EXPECT_EQ(prepare(b).text, "");
+}
+
+TEST_F(RbdWithSnapshot, ALateRollbackLeavesTheDiskOfALaterVmAlone) {
+  const RollBackDisk late = rollback();
+  ceph.before_set = [&] { start(b); };
+  EXPECT_FALSE(perform(a, late).ok());
+  EXPECT_TRUE(all_have(2));
+  EXPECT_EQ(prepare(b).text, "");
+}
+
+TEST_F(RbdWithSnapshot, ADeletionLeavesNothingInThePool) {
+  EXPECT_EQ(RbdSnapshots(a.driver).list().at(0).snapshots.at(id).volumes.size(), 2U);
+  RbdSnapshots(b.driver).remove(db.name, id);
+  EXPECT_TRUE(RbdSnapshots(b.driver).list().empty());
+  EXPECT_EQ(perform(b, rollback()).kind, FailureKind::not_found);
 }
 
 TEST(CephTools, FreeSpaceIsLimitedByThePoolAndItsQuota) {

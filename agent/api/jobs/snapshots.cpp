@@ -1,0 +1,225 @@
+// Lists snapshots, and creates the jobs that take them, roll back to them and delete them.
+#include <algorithm>
+
+#include "agent/api/jobs/submit.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/leader/snapshots/coordinator.hpp"
+#include "agent/worker/storage_monitor.hpp"
+#include "manifests/ascii.hpp"
+#include "manifests/nearest.hpp"
+#include "resources/common/text.hpp"
+#include "resources/storage/records.hpp"
+
+namespace cierzo::api {
+namespace {
+
+constexpr std::size_t snapshot_name_bytes_max = 40, snapshot_description_bytes_max = 200;
+
+constexpr SnapshotPlace::Value place_in_api(SnapshotCopy::Place place) {
+  return in_same_order(place, SnapshotPlace::disk);
+}
+static_assert(place_in_api(SnapshotCopy::Place::outdated_replica) ==
+              SnapshotPlace::outdated_replica);
+
+// Describes the snapshots of one state of the cluster.
+class SnapshotRows {
+ public:
+  explicit SnapshotRows(const Leader& leader) : cluster(leader.cluster()) {}
+
+  [[nodiscard]] RollbackPlan plan(const jobs::Snapshot& snapshot) const {
+    const DesiredResource* desired = find_declared(cluster, snapshot.resource());
+    if (desired == nullptr) return {.problem = snapshot.resource() + " is being deleted"};
+    return plan_rollback_to(cluster, index_, *desired, snapshot);
+  }
+
+  [[nodiscard]] SnapshotRow describe(const jobs::Snapshot& snapshot) const {
+    SnapshotRow row;
+    row.set_name(snapshot.name());
+    row.set_id(snapshot.id());
+    row.set_resource(snapshot.resource());
+    row.set_created_at(format_wall_time(snapshot.created_at()));
+    row.set_user(snapshot.user());
+    row.set_description(snapshot.description());
+    row.set_revision(snapshot.revision());
+    row.set_frozen(!snapshot.unfrozen());
+    *row.mutable_instances() = snapshot.instances();
+    const RollbackPlan rollback = plan(snapshot);
+    row.set_available(rollback.problem.empty());
+    if (!row.available()) {
+      row.add_notes("no rollback is possible: " + rollback.problem +
+                    (rollback.hint.empty() ? "" : "; " + rollback.hint));
+    }
+    std::vector<std::string> risks;
+    const DesiredResource* desired = find_declared(cluster, snapshot.resource());
+    for (const std::string& name : snapshot.instances()) {
+      const Instance* instance = desired ? find_instance(*desired, name) : nullptr;
+      if (instance == nullptr) continue;
+      const DiskRecord& record = records_.of(*instance);
+      const SnapshotCopies copies = find_snapshot_copies(cluster, index_, *instance, record);
+      add_copies(copies, row);
+      const std::string risk =
+          describe_snapshot_risk(index_, *instance, record, copies, snapshot.id());
+      if (!risk.empty()) risks.push_back(name + ": " + risk);
+    }
+    row.set_survives_failover(risks.empty());
+    for (const std::string& risk : abridge_warnings(risks)) row.add_notes(risk);
+    return row;
+  }
+
+  const ClusterState cluster;
+
+ private:
+  static void add_copies(const SnapshotCopies& copies, SnapshotRow& row) {
+    std::set<std::string> in_pool;  // Every host with Ceph reports the same.
+    for (const SnapshotCopy& copy : copies) {
+      const SnapshotHolder& holder = *copy.holder;
+      if (!holder.snapshots.contains(row.id())) continue;
+      if (holder.pooled && !in_pool.insert(holder.retained).second) continue;
+      SnapshotCopyRow& one = *row.add_copies();
+      one.set_instance(holder.instance.value);
+      one.set_place(place_in_api(copy.place));
+      if (!holder.pooled) one.set_host(copy.host->name);
+      one.set_disk_id(holder.retained);
+    }
+  }
+
+  const StateIndex index_{cluster};
+  const DiskRecords records_{cluster, index_};
+};
+
+// The next two answer the call if there is none.
+bool is_snapshot_resource(const Call& call, const Leader& leader) {
+  const DesiredResource* found = leader.desired().find({call.target.name});
+  if (found && found->resource->ensure != Ensure::absent) return true;
+  call.answer(
+      not_found("there is no resource " + call.target.name, "list the resources: agentctl status"));
+  return false;
+}
+
+const jobs::Snapshot* find_target_snapshot(const Call& call, const Leader& leader,
+                                           const SnapshotRequest& request) {
+  const std::string& resource = call.target.name;
+  const SnapshotCoordinator& snapshots = leader.jobs().snapshots();
+  const jobs::Snapshot* found = snapshots.find(resource, request.name());
+  const std::string see = "see: agentctl snapshot list " + resource;
+  if (found == nullptr) {
+    std::vector<std::string> names;
+    for (const jobs::Snapshot* one : snapshots.list(resource)) names.push_back(one->name());
+    call.answer(not_found(resource + " has no snapshot " + request.name(),
+                          manifests::did_you_mean(request.name(), names, see)));
+  } else if (!request.id().empty() && request.id() != found->id()) {
+    call.answer(refused("snapshot " + request.name() + " has been replaced by another", {}, see));
+    return nullptr;
+  }
+  return found;
+}
+
+void submit_snapshot_job(const Call& call, const Leader& leader, const jobs::Job& job,
+                         SnapshotAnswer answer = {}) {
+  submit_job(call, leader, job, [&](const JobRow& row) {
+    *answer.mutable_job() = row;
+    return to_json(answer);
+  });
+}
+
+// The job's ID becomes that of its snapshot, so it is random: a disk may still have any earlier
+// one. Answers the call and returns none if there is no such resource.
+std::optional<jobs::Job> make_snapshot_job(const Call& call, const Leader& leader,
+                                           jobs::Kind kind) {
+  if (!is_snapshot_resource(call, leader)) return std::nullopt;
+  jobs::Job job = make_user_job(call, leader, kind);
+  job.set_resource(call.target.name);
+  job.set_cluster(leader.jobs().snapshots().cluster_id());
+  return job;
+}
+
+SnapshotAnswer aim_at(const SnapshotRows& rows, const jobs::Snapshot& target, jobs::Job& job) {
+  job.mutable_target()->set_id(target.id());
+  job.mutable_target()->set_name(target.name());
+  SnapshotAnswer answer;
+  *answer.mutable_snapshot() = rows.describe(target);
+  return answer;
+}
+
+}  // namespace
+
+void list_snapshots(const Call& call, Leader& leader) {
+  if (!call.target.name.empty() && !is_snapshot_resource(call, leader)) return;
+  const SnapshotRows rows(leader);
+  SnapshotsView view;
+  for (const jobs::Snapshot* snapshot : leader.jobs().snapshots().list(call.target.name))
+    *view.add_snapshots() = rows.describe(*snapshot);
+  call.reply(view);
+}
+
+void create_snapshot(const Call& call, Leader& leader, const SnapshotRequest& request) {
+  const std::string& name = request.name();
+  if (request.dry_run()) return call.answer(usage("this request does not support `dry_run`"));
+  if (!name.empty() &&
+      (name.size() > snapshot_name_bytes_max || !manifests::is_alnum(name.front()) ||
+       !manifests::is_alnum_or(name, "._-"))) {
+    return call.answer(
+        usage("the name of a snapshot must begin with a letter or digit, and have at most " +
+              std::to_string(snapshot_name_bytes_max) +
+              " letters, digits, dots, hyphens and underscores"));
+  }
+  const std::string& description = request.description();
+  if (description.size() > snapshot_description_bytes_max ||
+      description.find('\n') != description.npos ||
+      strip_control_characters(description) != description) {
+    return call.answer(usage("the description must be one line of at most " +
+                             std::to_string(snapshot_description_bytes_max) + " bytes"));
+  }
+  auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT);
+  if (!job) return;
+  if (const std::string problem = leader.jobs().snapshots().check_new(job->resource(), name);
+      !problem.empty()) {
+    return call.answer(refused(problem, {},
+                               "delete one first: agentctl snapshot delete " + job->resource() +
+                                   " NAME; see: agentctl snapshot list " + job->resource()));
+  }
+  job->mutable_snapshot()->set_name(name);
+  job->mutable_snapshot()->set_description(description);
+  submit_snapshot_job(call, leader, *job);
+}
+
+void roll_back_snapshot(const Call& call, Leader& leader, const SnapshotRequest& request) {
+  auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT_ROLLBACK);
+  const jobs::Snapshot* target = job ? find_target_snapshot(call, leader, request) : nullptr;
+  if (target == nullptr) return;
+  const SnapshotRows rows(leader);
+  const RollbackPlan planned = rows.plan(*target);
+  const std::string& resource = target->resource();
+  if (!planned.problem.empty()) {
+    return call.answer(refused(
+        "cannot roll " + resource + " back to snapshot " + target->name() + ": " + planned.problem,
+        {}, planned.hint));
+  }
+  SnapshotAnswer answer = aim_at(rows, *target, *job);
+  if (!request.no_undo())
+    job->mutable_snapshot()->set_description("before the rollback to " + target->name());
+  if (!request.dry_run()) return submit_snapshot_job(call, leader, *job, answer);
+  const bool runs = find_declared(rows.cluster, resource)->resource->ensure == Ensure::running;
+  answer.set_message("the disks of " + counted(planned.instances.size(), "instance") + " of " +
+                     resource + " return to snapshot " + target->name() + " of " +
+                     answer.snapshot().created_at() +
+                     (runs ? ", and all of its VMs restart. " : ". ") +
+                     (request.no_undo() ? "Everything that was written since is lost."
+                                        : "A new snapshot keeps their present content."));
+  for (const std::string& warning : abridge_warnings(planned.warnings))
+    answer.add_warnings(warning);
+  call.reply(answer);
+}
+
+void delete_snapshot(const Call& call, Leader& leader, const SnapshotRequest& request) {
+  auto job = make_snapshot_job(call, leader, jobs::SNAPSHOT_DELETE);
+  const jobs::Snapshot* target = job ? find_target_snapshot(call, leader, request) : nullptr;
+  if (target == nullptr) return;
+  SnapshotAnswer answer = aim_at(SnapshotRows(leader), *target, *job);
+  if (!request.dry_run()) return submit_snapshot_job(call, leader, *job, answer);
+  answer.set_message("snapshot " + target->name() + " of " + target->resource() + " from " +
+                     answer.snapshot().created_at() + " will be deleted permanently");
+  call.reply(answer);
+}
+
+}  // namespace cierzo::api

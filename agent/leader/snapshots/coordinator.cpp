@@ -1,0 +1,449 @@
+#include "agent/leader/snapshots/coordinator.hpp"
+
+#include <algorithm>
+
+#include "agent/cluster/revisions.hpp"
+#include "agent/leader/snapshots/assignment.hpp"
+#include "agent/runtime/clock.hpp"
+#include "manifests/join.hpp"
+#include "resources/common/text.hpp"
+#include "resources/storage/records.hpp"
+
+namespace cierzo {
+namespace {
+
+// How long a job waits for VMs to run or to stop, for reports, and for a deletion. Waiting for
+// other jobs has no limit, and neither has a rollback that has begun to change disks.
+constexpr Duration snapshot_begin_limit = std::chrono::minutes(5);
+constexpr Duration rollback_stop_limit = std::chrono::minutes(30);
+constexpr Duration snapshot_report_limit = std::chrono::seconds(30);
+constexpr Duration snapshot_deletion_limit = std::chrono::minutes(1);
+constexpr std::size_t snapshot_instances_max = 16;  // At a time. Each task has a thread.
+constexpr std::size_t snapshot_warnings_max = 8;
+
+bool has_begun(const jobs::Job& job) {
+  return job.state() == jobs::RUNNING || job.state() == jobs::SWITCHING;
+}
+
+bool works_on_disks(const jobs::Job& job) {
+  return is_snapshot_job(job) || job.kind() == jobs::BACKUP || job.kind() == jobs::RESTORE;
+}
+
+// "snapshot a of shop", "rollback of shop to snapshot a"
+std::string describe_snapshot_job(const jobs::Job& job) {
+  const std::string& name = job.snapshot().name();
+  if (job.kind() == jobs::SNAPSHOT)
+    return "snapshot " + (name.empty() ? "" : name + " ") + "of " + job.resource();
+  if (job.kind() == jobs::SNAPSHOT_DELETE)
+    return "deletion of snapshot " + job.target().name() + " of " + job.resource();
+  return "rollback of " + job.resource() + " to snapshot " + job.target().name();
+}
+
+std::string rollback_command(const jobs::Job& job, const jobs::Snapshot& to) {
+  return "agentctl snapshot rollback " + job.resource() + " " + to.name();
+}
+
+void add_job_warnings(jobs::Job& job, const std::vector<std::string>& warnings) {
+  for (const std::string& warning : abridge_warnings(warnings)) job.add_warnings(warning);
+}
+
+std::set<InstanceName> instances_of_parts(const jobs::Job& job) {
+  std::set<InstanceName> names;
+  for (const backup::Part& part : job.parts()) names.insert({part.instance()});
+  return names;
+}
+
+Rollback rollback_of(const jobs::Job& job) {
+  Rollback rollback{job.id(), job.target().id(), job.target().name()};
+  if (job.state() == jobs::SWITCHING) rollback.instances = instances_of_parts(job);
+  return rollback;
+}
+
+// Returns an instance that has or may have a VM, or null.
+const Instance* find_unstopped(const ClusterState& cluster, const DesiredResource& desired) {
+  const StateIndex index(cluster);
+  for (const Instance& instance : desired.instances) {
+    const Copies copies = index.copies(instance);
+    if (!copies.live.empty() || !copies.arrivals.empty() || !copies.unknown.empty() ||
+        index.in_flight(instance.name)) {
+      return &instance;
+    }
+  }
+  return nullptr;
+}
+
+void finish_snapshot_job(JobRound& round, jobs::Job job, jobs::State end, const std::string& text) {
+  job.clear_parts();
+  round.finish(std::move(job), end, text);
+}
+
+}  // namespace
+
+bool excludes_each_other(const jobs::Job& one, const jobs::Job& other) {
+  return (is_snapshot_job(one) || is_snapshot_job(other)) && works_on_disks(one) &&
+         works_on_disks(other) && one.resource() == other.resource();
+}
+
+RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& index,
+                              const DesiredResource& desired, const jobs::Snapshot& snapshot) {
+  std::set<InstanceName> covered;
+  for (const std::string& name : snapshot.instances()) covered.insert({name});
+  RollbackPlan planned = plan_rollback(cluster, index, desired, snapshot.id(), covered);
+  if (planned.needs_earlier_manifest) {
+    planned.hint = "return to the image and the volumes of that time first: agentctl rollback " +
+                   snapshot.resource() + " --to " + std::to_string(snapshot.revision());
+  }
+  return planned;
+}
+
+std::vector<std::string> abridge_warnings(std::vector<std::string> warnings) {
+  if (warnings.size() <= snapshot_warnings_max) return warnings;
+  const std::size_t omitted = warnings.size() - snapshot_warnings_max;
+  warnings.resize(snapshot_warnings_max);
+  warnings.push_back("and " + std::to_string(omitted) + " more like these");
+  return warnings;
+}
+
+// ---- Records
+
+void SnapshotCoordinator::catalog_changed(const election::Catalog& catalog) {
+  records_ = records_under<jobs::Snapshot>(catalog, snapshot_key(""));
+  SnapshotCatalog known;
+  // A record that cannot be read keeps its snapshot too.
+  for (const CatalogEntry& entry : entries_under(catalog, snapshot_key(""))) {
+    const jobs::Snapshot* record = find_value(records_, entry.name);
+    known.names[entry.name] = record ? record->name() : entry.name;
+  }
+  for (const auto& [id, job] : jobs_.records()) {
+    if (!has_begun(job) || !works_on_disks(job) || job.kind() == jobs::SNAPSHOT_DELETE) continue;
+    known.busy.insert({job.resource()});
+    if (job.has_snapshot()) known.names[id] = job.snapshot().name();
+    if (job.kind() == jobs::SNAPSHOT_ROLLBACK && job.cluster() == deps_.cluster_id)
+      known.rollbacks[{job.resource()}] = rollback_of(job);
+  }
+  catalog_ = known.rollbacks.empty() ? election::Catalog{} : catalog;
+  for_planner_ = std::make_shared<const SnapshotCatalog>(std::move(known));
+}
+
+std::vector<const jobs::Snapshot*> SnapshotCoordinator::list(const std::string& resource) const {
+  std::vector<const jobs::Snapshot*> found;
+  for (const auto& [id, record] : records_) {
+    if (resource.empty() || record.resource() == resource) found.push_back(&record);
+  }
+  std::ranges::stable_sort(found, {}, &jobs::Snapshot::number);
+  return found;
+}
+
+const jobs::Snapshot* SnapshotCoordinator::find(const std::string& resource,
+                                                const std::string& name) const {
+  for (const auto& [id, record] : records_) {
+    if (record.resource() == resource && record.name() == name) return &record;
+  }
+  return nullptr;
+}
+
+std::string SnapshotCoordinator::check_new(const std::string& resource,
+                                           const std::string& name) const {
+  if (find(resource, name) != nullptr) return resource + " already has a snapshot " + name;
+  if (list(resource).size() < snapshots_max) return {};
+  return resource + " already has " + counted(list(resource).size(), "snapshot") +
+         ", and the limit is " + std::to_string(snapshots_max);
+}
+
+std::string SnapshotCoordinator::unused_name(const std::string& resource, const std::string& stem,
+                                             bool is_numbered) const {
+  for (int number = 1;; ++number) {
+    const std::string name =
+        number == 1 && !is_numbered ? stem : stem + "-" + std::to_string(number);
+    if (find(resource, name) == nullptr) return name;
+  }
+}
+
+// ---- Jobs
+
+void SnapshotCoordinator::advance(JobRound& round) {
+  for (const std::string& id : jobs_.ordered_ids()) {
+    const jobs::Job& job = jobs_.records().at(id);
+    if (is_snapshot_job(job) && !has_ended(job.state())) advance_job(round, job);
+  }
+  for (const auto& [id, record] : records_) {
+    const DesiredResource* desired = deps_.desired.find({record.resource()});
+    const bool is_deleted = desired ? desired->resource->ensure == Ensure::absent
+                                    : !deps_.desired.unreadable().contains({record.resource()});
+    if (is_deleted) round.changes[snapshot_key(id)] = std::nullopt;
+  }
+}
+
+void SnapshotCoordinator::advance_job(JobRound& round, jobs::Job job) {
+  const DesiredResource* desired = find_declared(round.cluster(), job.resource());
+  if (desired == nullptr) return fail(round, job, job.resource() + " was deleted");
+  // The catalog of a recovered cluster may be old, and the disks may have been used since.
+  if (job.cluster() != deps_.cluster_id) return fail(round, job, "the cluster was recovered");
+  const std::string canceled = jobs_.cancel_reason(job);
+  const bool is_deleting = job.kind() == jobs::SNAPSHOT_DELETE && job.state() == jobs::RUNNING;
+  if (!canceled.empty() && !is_deleting) {
+    if (job.state() == jobs::SWITCHING) return stop_and_fail(round, job, canceled);
+    return fail(round, job, canceled);
+  }
+  Step step{round, std::move(job), *desired};
+  if (step.job.state() == jobs::WAITING) return begin_job(step);
+  if (step.job.state() == jobs::SWITCHING) return await_rollback(step);
+  if (step.job.kind() == jobs::SNAPSHOT_ROLLBACK) return prepare_rollback(step);
+  if (is_deleting) {
+    const Assignment left = check_deletion(round.cluster(), *desired, step.job.target().id());
+    if (!left.wait_reason.empty() && canceled.empty() &&
+        !jobs_.record_wait(step.job, left.wait_reason, snapshot_deletion_limit)) {
+      return;
+    }
+    add_job_warnings(step.job, left.warnings);
+  } else if (follow_tasks(step)) {
+    store_snapshot(step);
+  } else {
+    return;
+  }
+  finish_snapshot_job(round, step.job, jobs::SUCCEEDED,
+                      describe_snapshot_job(step.job) + " is complete");
+}
+
+// A job of this round may have changed a record that the next one must see.
+bool SnapshotCoordinator::awaits_turn(const Step& step) {
+  for (const auto& [id, other] : step.round.jobs) {
+    if (id == step.job.id() || !excludes_each_other(step.job, other)) continue;
+    const bool is_earlier = other.state() == jobs::WAITING && is_snapshot_job(other) &&
+                            other.number() < step.job.number();
+    if (!has_begun(other) && !is_earlier && !step.round.changes.contains(job_key(id))) continue;
+    jobs_.live(step.job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
+    return true;
+  }
+  return false;
+}
+
+// Returns true if the job cannot go on. It fails if that is permanent, or has lasted too long.
+bool SnapshotCoordinator::waits(Step& step, const Assignment& state, Duration limit) {
+  if (state.wait_reason.empty()) return false;
+  if (state.permanent || jobs_.record_wait(step.job, state.wait_reason, limit))
+    fail(step.round, step.job, state.wait_reason);
+  return true;
+}
+
+void SnapshotCoordinator::begin_job(Step& step) {
+  if (awaits_turn(step)) return;
+  jobs::Job& job = step.job;
+  const ClusterState& cluster = step.round.cluster();
+  if (job.kind() == jobs::SNAPSHOT) {
+    const std::string problem = check_new(job.resource(), job.snapshot().name());
+    if (!problem.empty()) return fail(step.round, job, problem);
+    std::set<InstanceName> all;
+    for (const Instance& instance : step.desired.instances) all.insert(instance.name);
+    const bool stopped = step.desired.resource->ensure == Ensure::stopped;
+    const Assignment assignment = assign_snapshot(cluster, step.desired, all, stopped);
+    job.set_hint("see: agentctl status. A stopped resource can get a snapshot too");
+    if (waits(step, assignment, snapshot_begin_limit)) return;
+    job.clear_hint();
+    begin_tasks(step, assignment);
+    if (job.parts().empty()) return fail(step.round, job, "no instance has a disk for it");
+  } else if (!records_.contains(job.target().id())) {
+    return fail(step.round, job, "the snapshot was deleted");
+  } else if (job.kind() == jobs::SNAPSHOT_DELETE) {
+    step.round.changes[snapshot_key(job.target().id())] = std::nullopt;
+  } else if (const RollbackPlan planned = plan_rollback_to(
+                 cluster, StateIndex(cluster), step.desired, records_.at(job.target().id()));
+             !planned.problem.empty()) {
+    job.set_hint(planned.hint);
+    return fail(step.round, job, planned.problem);
+  }
+  jobs_.live(job) = {};
+  job.set_state(jobs::RUNNING);
+  job.set_started_at(deps_.wall_seconds());
+  step.round.put(job);
+}
+
+void SnapshotCoordinator::begin_tasks(Step& step, const Assignment& assignment) {
+  jobs::Job& job = step.job;
+  job.mutable_parts()->Assign(assignment.parts.begin(), assignment.parts.end());
+  add_job_warnings(job, assignment.warnings);
+  jobs::Snapshot& snapshot = *job.mutable_snapshot();
+  snapshot.set_created_at(deps_.wall_seconds());
+  snapshot.set_revision(step.desired.resource->revision);
+  if (!snapshot.name().empty()) return;
+  snapshot.set_name(
+      job.kind() == jobs::SNAPSHOT_ROLLBACK
+          ? unused_name(job.resource(), "undo", true)
+          : unused_name(job.resource(), "revision-" + std::to_string(snapshot.revision()), false));
+}
+
+jobs::Task SnapshotCoordinator::make_task(const Step& step, int index) const {
+  const jobs::Job& job = step.job;
+  jobs::Task task;
+  task.set_id(task_id(job, index));
+  task.set_kind(jobs::SNAPSHOT);
+  task.set_snapshot(job.id());
+  *task.mutable_part() = job.parts(index);
+  if (task.part().replica() == 0) *task.mutable_declaration() = to_declaration(step.desired);
+  for (int other = 0; other < job.parts_size(); ++other) {
+    if (other != index && job.parts(other).instance() == task.part().instance())
+      (*task.mutable_partners())[static_cast<std::uint32_t>(other)] = job.parts(other);
+  }
+  return task;
+}
+
+// Returns true once all tasks have succeeded, and their hosts report the snapshot. The job then has
+// their results. If one task fails, so does the job, and the planner deletes what the others took.
+bool SnapshotCoordinator::follow_tasks(Step& step) {
+  jobs::Job& job = step.job;
+  const ClusterState& cluster = step.round.cluster();
+  std::set<std::string> running;
+  std::vector<std::string> warnings;
+  bool all_done = true, unfrozen = false;
+  for (int i = 0; i < job.parts_size(); ++i) {
+    const backup::Part& part = job.parts(i);
+    const bool may_start =
+        running.contains(part.instance()) || running.size() < snapshot_instances_max;
+    std::function<jobs::Task()> make;
+    if (may_start) make = [&] { return make_task(step, i); };
+    const jobs::Status& result = jobs_.track(task_id(job, i), {part.host()}, make);
+    if (result.state() == jobs::FAILED) {
+      fail(step.round, job,
+           "on " + StateIndex(cluster).host_name({part.host()}) + ": " + result.message());
+      return false;
+    }
+    if (may_start && result.state() != jobs::SUCCEEDED) running.insert(part.instance());
+    all_done = all_done && result.state() == jobs::SUCCEEDED;
+    unfrozen = unfrozen || result.unfrozen();
+    warnings.insert(warnings.end(), result.warnings().begin(), result.warnings().end());
+  }
+  const Assignment checked = check_snapshot(cluster, step.desired, job);
+  if (!all_done && !checked.permanent) return false;
+  if (waits(step, checked, snapshot_report_limit)) return false;
+  add_job_warnings(job, warnings);
+  if (job.kind() == jobs::SNAPSHOT) add_job_warnings(job, checked.warnings);
+  job.mutable_snapshot()->set_unfrozen(unfrozen);
+  return true;
+}
+
+void SnapshotCoordinator::store_snapshot(Step& step) const {
+  const jobs::Job& job = step.job;
+  jobs::Snapshot snapshot = job.snapshot();
+  snapshot.set_id(job.id());
+  snapshot.set_resource(job.resource());
+  snapshot.set_user(job.user());
+  for (const InstanceName& name : instances_of_parts(job)) snapshot.add_instances(name.value);
+  for (const auto& [id, other] : records_)
+    snapshot.set_number(std::max(snapshot.number(), other.number() + 1));
+  step.round.changes[snapshot_key(job.id())] = snapshot.SerializeAsString();
+}
+
+// The planner stops the VMs because this job is running. No disk changes before the last write
+// here.
+void SnapshotCoordinator::prepare_rollback(Step& step) {
+  jobs::Job& job = step.job;
+  const ClusterState& cluster = step.round.cluster();
+  if (!job.parts().empty() && !follow_tasks(step)) return;
+  if (const Instance* unstopped = find_unstopped(cluster, step.desired)) {
+    (void)waits(step, {.wait_reason = unstopped->name.value + " has not stopped"},
+                rollback_stop_limit);
+    return;
+  }
+  if (!records_.contains(job.target().id())) return fail(step.round, job, "the snapshot is gone");
+  const RollbackPlan planned =
+      plan_rollback_to(cluster, StateIndex(cluster), step.desired, records_.at(job.target().id()));
+  if (!planned.problem.empty()) {
+    job.set_hint(planned.hint);
+    return fail(step.round, job, planned.problem);
+  }
+  if (waits(step, {.wait_reason = planned.wait_reason}, rollback_stop_limit)) return;
+  if (job.has_snapshot() && job.parts().empty()) {
+    const Assignment undo = assign_snapshot(cluster, step.desired, planned.instances, true);
+    job.set_hint(
+        "repeat the command; if the present disks cannot get a snapshot, --no-undo gives them up");
+    if (waits(step, undo, rollback_stop_limit)) return;
+    begin_tasks(step, undo);
+    jobs_.live(job) = {};
+    if (!job.parts().empty()) return step.round.put(job);
+    job.clear_snapshot();
+  }
+  if (job.has_snapshot()) store_snapshot(step);
+  for (const DiskRecord& record : planned.records) {
+    const election::CatalogChange change = store_disk_record(record);
+    step.round.changes[change.key] = change.value;
+  }
+  job.clear_parts();
+  for (const InstanceName& name : planned.instances) job.add_parts()->set_instance(name.value);
+  add_job_warnings(job, planned.warnings);
+  job.clear_hint();
+  job.set_state(jobs::SWITCHING);
+  step.round.put(job);
+}
+
+void SnapshotCoordinator::await_rollback(Step& step) {
+  using State = RollbackProgress::State;
+  jobs::Job& job = step.job;
+  const ClusterState& cluster = step.round.cluster();
+  const StateIndex index(cluster);
+  const DiskRecords records(cluster, index);
+  const Rollback rollback = rollback_of(job);
+  std::vector<std::string> failures;
+  std::string note;
+  bool has_failed = false;
+  for (const InstanceName& name : rollback.instances) {
+    const Instance* instance = find_instance(step.desired, name.value);
+    RollbackProgress progress{State::failed, "it was scaled in or removed"};
+    if (instance != nullptr)
+      progress =
+          check_rollback(cluster, index, step.desired, *instance, records.of(*instance), rollback);
+    if (progress.state == State::failed) {
+      failures.push_back(name.value + " was not rolled back: " + progress.text);
+      if (instance == nullptr) continue;
+      // A stateless instance can do with its present data, but not with a disk that cannot start.
+      has_failed = has_failed || instance->stateful ||
+                   has_interrupted_rollback(cluster, index, *instance, records.of(*instance));
+    } else if (progress.state != State::finished) {
+      note = name.value + ": " + progress.text;
+    }
+  }
+  jobs_.live(job).note = note;
+  if (!note.empty()) return;
+  if (has_failed || failures.size() == rollback.instances.size())
+    return stop_and_fail(step.round, job, manifests::join(abridge_warnings(failures), "; "));
+  add_job_warnings(job, failures);
+  const std::string undo =
+      job.has_snapshot() ? "; to undo it, run: " + rollback_command(job, job.snapshot()) : "";
+  finish_snapshot_job(step.round, job, jobs::SUCCEEDED,
+                      describe_snapshot_job(job) + " is complete" + undo);
+}
+
+void SnapshotCoordinator::fail(JobRound& round, jobs::Job job, const std::string& error) {
+  if (job.state() == jobs::RUNNING) jobs_.cancel_tasks(job);
+  const bool is_harmless = job.kind() == jobs::SNAPSHOT_ROLLBACK && job.state() != jobs::SWITCHING;
+  finish_snapshot_job(round, job, jobs::FAILED,
+                      describe_snapshot_job(job) + " failed: " + error +
+                          (is_harmless ? ". No disk was rolled back" : ""));
+}
+
+// VMs with data from different times must not start by themselves.
+void SnapshotCoordinator::stop_and_fail(JobRound& round, jobs::Job job, const std::string& error) {
+  // revise() can run only once on the committed catalog, so the next round does it.
+  const auto is_revision = [](const auto& change) {
+    return change.first.starts_with(history_prefix);
+  };
+  if (std::ranges::any_of(round.changes, is_revision)) return;
+  Resource resource = *find_declared(round.cluster(), job.resource())->resource;
+  if (std::exchange(resource.ensure, Ensure::stopped) != Ensure::stopped) {
+    const Revision revision{0,
+                            wall_clock(),
+                            job.user(),
+                            "stopped",
+                            {"because the " + describe_snapshot_job(job) + " failed"},
+                            std::move(resource)};
+    for (const auto& change : revise(catalog_, {revision}))
+      round.changes[change.key] = change.value;
+  }
+  job.set_hint(
+      "repeat the rollback" +
+      (job.has_snapshot() ? ", or undo it: " + rollback_command(job, job.snapshot()) : "") +
+      "; then run: agentctl start " + job.resource());
+  fail(round, job,
+       error + ". " + job.resource() + " is stopped, because its disks may be partly rolled back");
+}
+
+}  // namespace cierzo

@@ -1,0 +1,80 @@
+// The leader's part of snapshots: their records, and the jobs that take them, roll back to them and
+// delete them. docs/design/SNAPSHOTS.md has the rules. The JobCoordinator owns it and calls it.
+// Main loop only.
+#pragma once
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "agent/leader/backup/assignment.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
+#include "resources/reconciler/snapshots/rollback.hpp"
+
+namespace cierzo {
+
+// For each resource. The snapshots that undo a rollback count, but are never refused.
+inline constexpr std::size_t snapshots_max = 32;
+
+// True when one job is for a snapshot, and both work on the disks of the same resource.
+[[nodiscard]] bool excludes_each_other(const jobs::Job& one, const jobs::Job& other);
+
+// plan_rollback(), with the hint that a change of the manifest calls for.
+[[nodiscard]] RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& index,
+                                            const DesiredResource& desired,
+                                            const jobs::Snapshot& snapshot);
+
+// Returns the first few warnings, and counts the rest. A lab has one for each seat.
+[[nodiscard]] std::vector<std::string> abridge_warnings(std::vector<std::string> warnings);
+
+class SnapshotCoordinator {
+ public:
+  SnapshotCoordinator(JobCoordinator& coordinator, const JobDependencies& dependencies)
+      : jobs_(coordinator), deps_(dependencies) {}
+
+  // The JobCoordinator must have read its records.
+  void catalog_changed(const election::Catalog& catalog);
+  // Takes the next step of each job, and deletes the records of deleted resources.
+  void advance(JobRound& round);
+
+  [[nodiscard]] std::shared_ptr<const SnapshotCatalog> for_planner() const { return for_planner_; }
+  [[nodiscard]] const std::string& cluster_id() const { return deps_.cluster_id; }
+  // Returns the snapshots of a resource, or all for an empty name. The oldest is first.
+  [[nodiscard]] std::vector<const jobs::Snapshot*> list(const std::string& resource) const;
+  // Returns null if there is no such snapshot.
+  [[nodiscard]] const jobs::Snapshot* find(const std::string& resource,
+                                           const std::string& name) const;
+  // Returns why the resource cannot get a snapshot of that name; empty if it can.
+  [[nodiscard]] std::string check_new(const std::string& resource, const std::string& name) const;
+
+ private:
+  // One step of an open job whose resource is declared.
+  struct Step {
+    JobRound& round;
+    jobs::Job job;
+    const DesiredResource& desired;
+  };
+
+  void advance_job(JobRound& round, jobs::Job job);
+  [[nodiscard]] bool awaits_turn(const Step& step);
+  [[nodiscard]] bool waits(Step& step, const Assignment& state, Duration limit);
+  void begin_job(Step& step);
+  void begin_tasks(Step& step, const Assignment& assignment);
+  [[nodiscard]] jobs::Task make_task(const Step& step, int index) const;
+  [[nodiscard]] bool follow_tasks(Step& step);
+  void store_snapshot(Step& step) const;
+  void prepare_rollback(Step& step);
+  void await_rollback(Step& step);
+  void fail(JobRound& round, jobs::Job job, const std::string& error);
+  void stop_and_fail(JobRound& round, jobs::Job job, const std::string& error);
+  [[nodiscard]] std::string unused_name(const std::string& resource, const std::string& stem,
+                                        bool is_numbered) const;
+
+  JobCoordinator& jobs_;
+  const JobDependencies& deps_;
+  std::map<std::string, jobs::Snapshot> records_;  // By ID.
+  std::shared_ptr<const SnapshotCatalog> for_planner_;
+  election::Catalog catalog_;  // For the revision of a failed rollback. It is empty without one.
+};
+
+}  // namespace cierzo

@@ -1,0 +1,57 @@
+// Finds the copies of snapshots in the hosts' reports, and says what a snapshot survives. Pure.
+// (docs/design/SNAPSHOTS.md)
+#pragma once
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "resources/model/state_index.hpp"
+
+namespace cierzo {
+
+// One of an instance's disks or replicas that has snapshots. It points into the cluster state.
+struct SnapshotCopy {
+  // In the order in which a rollback prefers them. A `replica` is in sync.
+  enum class Place { disk, replica, older_disk, retained_disk, outdated_replica };
+  Place place = Place::disk;
+  const HostView* host = nullptr;  // It may have gone offline since its report.
+  const SnapshotHolder* holder = nullptr;
+
+  [[nodiscard]] bool is_current() const { return place <= Place::replica; }
+  // True when its root disk has the snapshot.
+  [[nodiscard]] bool has(const std::string& id) const {
+    const SnapshotFiles* files = find_value(holder->snapshots, id);
+    return files != nullptr && files->volumes.contains("");
+  }
+};
+// By place. Each host with Ceph adds a copy for a disk in the pool.
+using SnapshotCopies = std::vector<SnapshotCopy>;
+
+// `record` is the instance's, as DiskRecords derives it.
+[[nodiscard]] SnapshotCopies find_snapshot_copies(const ClusterState& cluster,
+                                                  const StateIndex& index, const Instance& instance,
+                                                  const DiskRecord& record);
+
+// True when that disk (with `replica` 0) or replica has a snapshot that no current copy has, so
+// that it must be retained and not erased.
+[[nodiscard]] bool has_last_snapshot_copy(const ClusterState& cluster, const SnapshotCopies& copies,
+                                          HostId host, std::uint64_t replica);
+
+// Says which failover or live migration of the instance the snapshot does not survive, or where it
+// was left behind. It is empty if it survives those that are possible now.
+[[nodiscard]] std::string describe_snapshot_risk(const StateIndex& index, const Instance& instance,
+                                                 const DiskRecord& record,
+                                                 const SnapshotCopies& copies,
+                                                 const std::string& id);
+
+// The names of the snapshots that an instance has in a current copy on one host. No migration and
+// no new replica takes them along.
+struct SnapshotsOnHost {
+  std::vector<std::string> only_there, elsewhere_too;
+};
+// With `destination`, only a copy on that host counts as one elsewhere.
+[[nodiscard]] SnapshotsOnHost find_snapshots_on(const ClusterState& cluster,
+                                                const SnapshotCopies& copies, HostId host,
+                                                std::optional<HostId> destination = {});
+
+}  // namespace cierzo

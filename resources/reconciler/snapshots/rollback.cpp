@@ -1,0 +1,208 @@
+#include "resources/reconciler/snapshots/rollback.hpp"
+
+#include <algorithm>
+
+#include "resources/common/text.hpp"
+#include "resources/reconciler/disk_decisions.hpp"
+#include "resources/storage/promotion.hpp"
+#include "resources/storage/records.hpp"
+
+namespace cierzo {
+namespace {
+
+using SourcePlace = SnapshotCopy::Place;
+
+constexpr int rollback_attempts_max = 3;
+
+RollbackPlan impossible(std::string problem, std::string hint = {}) {
+  return {.problem = std::move(problem), .hint = std::move(hint)};
+}
+
+RollbackPlan outgrown(std::string problem) {
+  return {.problem = std::move(problem), .needs_earlier_manifest = true};
+}
+
+// Plans the rollback of one instance.
+class InstanceRollback {
+ public:
+  InstanceRollback(const ClusterState& cluster, const StateIndex& index, const Instance& instance,
+                   const DiskRecord& record, const std::string& id)
+      : cluster_(cluster),
+        index_(index),
+        instance_(instance),
+        record_(record),
+        id_(id),
+        copies_(find_snapshot_copies(cluster, index, instance, record)) {}
+
+  // The best copy decides on the problem, if no copy can be used.
+  [[nodiscard]] RollbackPlan plan() const {
+    std::optional<RollbackPlan> refusal;
+    for (const SnapshotCopy& copy : copies_) {
+      const SnapshotCopy* rest = find_rest(copy);
+      if (!copy.holder->snapshots.contains(id_) || !(copy.has(id_) || (rest && rest->has(id_))))
+        continue;
+      RollbackPlan from = check_content(copy, rest);
+      if (from.problem.empty()) from = check_host(copy);
+      if (from.problem.empty()) from = put_into_use(copy);
+      if (from.problem.empty()) return from;
+      // A retained volume may supply what the disk lacks, and then its problem is the real one.
+      if (!refusal || (refusal->needs_earlier_manifest && !from.needs_earlier_manifest))
+        refusal = std::move(from);
+    }
+    if (refusal) return *refusal;
+    if (std::ranges::all_of(cluster_.hosts, StateIndex::answers))
+      return impossible("no disk has the snapshot any more");
+    return impossible("no online host has the snapshot", "see: agentctl hosts");
+  }
+
+ private:
+  // A retained disk may be only a root disk or only volumes. The disk beside it has the rest.
+  [[nodiscard]] const SnapshotCopy* find_rest(const SnapshotCopy& copy) const {
+    const auto rest = std::ranges::find_if(copies_, [&](const SnapshotCopy& other) {
+      return other.place == SourcePlace::disk && other.host == copy.host &&
+             other.holder->snapshots.contains(id_);
+    });
+    return copy.place == SourcePlace::retained_disk && rest != copies_.end() ? &*rest : nullptr;
+  }
+
+  // The next start would replace a root disk of another image. A volume without the snapshot would
+  // hide the files that the root disk had at its mount point.
+  [[nodiscard]] RollbackPlan check_content(const SnapshotCopy& copy,
+                                           const SnapshotCopy* rest) const {
+    const std::string& image = (copy.has(id_) ? copy : *rest).holder->image;
+    if (!image.empty() && image != instance_.image)
+      return outgrown("the snapshot has the image " + image + ", and not " + instance_.image);
+    std::set<std::string> volumes = copy.holder->snapshots.at(id_).volumes;
+    if (rest != nullptr) volumes.merge(std::set(rest->holder->snapshots.at(id_).volumes));
+    for (const auto& [volume, declared] : instance_.volumes) {
+      if (!volumes.contains(volume))
+        return outgrown("the volume " + volume + " was added or replaced after the snapshot");
+    }
+    return {};
+  }
+
+  [[nodiscard]] RollbackPlan check_host(const SnapshotCopy& copy) const {
+    const HostView& host = *copy.host;
+    const std::string on_host = "the snapshot is on " + host.name + ", which ";
+    if (!StateIndex::answers(host)) return impossible(on_host + "is offline", "bring it back");
+    if (cluster_.maintenance || host.maintenance) {
+      return impossible(on_host + "is in maintenance",
+                        "end the maintenance first: agentctl maintenance off");
+    }
+    if (copy.place == SourcePlace::disk || copy.holder->pooled) return {};
+    if (host.drain != HostDrain::no)
+      return impossible(on_host + "is drained", "undrain it first: agentctl undrain " + host.name);
+    if (pool_rank(instance_, host)) return {};
+    return impossible(on_host + "is not in the instance's pool",
+                      "add the host to `pool` in the manifest first");
+  }
+
+  [[nodiscard]] RollbackPlan put_into_use(const SnapshotCopy& copy) const {
+    const std::string& name = instance_.name.value;
+    RollbackPlan from;
+    if (copy.place == SourcePlace::disk) return from;
+    if (copy.place == SourcePlace::older_disk) {
+      from.wait_reason = "retaining the older disk of " + name + " on " + copy.host->name;
+    } else if (copy.place == SourcePlace::retained_disk) {
+      const DiskDecision restore = request_restore(cluster_, instance_.name, copy.holder->retained);
+      if (restore.outcome != DiskDecision::Outcome::changed)
+        return impossible(restore.text, restore.next);
+      from.records.push_back(restore.record);
+    } else {
+      const HostedReplica* replica =
+          find_replica(index_, instance_.name, {copy.host->id, copy.holder->replica});
+      if (!replica || copy.place != SourcePlace::replica ||
+          record_.replication.state != ReplicationState::in_sync) {
+        return impossible(
+            "the snapshot is only on the replica on " + copy.host->name + ", which is not in sync",
+            "try again when the disk is in sync; see: agentctl describe " + name);
+      }
+      begin_promotion(cluster_, index_, from.records.emplace_back(record_), *replica, true);
+    }
+    if (!copy.holder->pooled)
+      from.warnings.push_back(name + " continues on " + copy.host->name +
+                              ", which has the snapshot");
+    return from;
+  }
+
+  const ClusterState& cluster_;
+  const StateIndex& index_;
+  const Instance& instance_;
+  const DiskRecord& record_;
+  const std::string& id_;
+  const SnapshotCopies copies_;
+};
+
+}  // namespace
+
+RollbackPlan plan_rollback(const ClusterState& cluster, const StateIndex& index,
+                           const DesiredResource& desired, const std::string& id,
+                           const std::set<InstanceName>& covered) {
+  const DiskRecords records(cluster, index);
+  RollbackPlan all;
+  std::optional<RollbackPlan> first_refusal;
+  for (const Instance& instance : desired.instances) {
+    const std::string& name = instance.name.value;
+    if (!covered.contains(instance.name)) {
+      all.warnings.push_back(name + " keeps its data: it is not in the snapshot");
+      continue;
+    }
+    RollbackPlan one = InstanceRollback(cluster, index, instance, records.of(instance), id).plan();
+    if (!one.problem.empty()) {
+      all.warnings.push_back(name + " keeps its data: " + one.problem);
+      one.problem = name + ": " + one.problem;
+      if (instance.stateful) return one;
+      if (!first_refusal) first_refusal = std::move(one);
+      continue;
+    }
+    all.instances.insert(instance.name);
+    all.records.insert(all.records.end(), one.records.begin(), one.records.end());
+    all.warnings.insert(all.warnings.end(), one.warnings.begin(), one.warnings.end());
+    if (all.wait_reason.empty()) all.wait_reason = one.wait_reason;
+  }
+  for (const InstanceName& name : covered) {
+    if (!find_by(desired.instances, &Instance::name, name))
+      all.warnings.push_back(name.value + " is not rolled back: it is scaled in or was removed");
+  }
+  if (!all.instances.empty()) return all;
+  return first_refusal.value_or(
+      impossible("none of the snapshot's instances is declared any more"));
+}
+
+RollbackProgress check_rollback(const ClusterState& cluster, const StateIndex& index,
+                                const DesiredResource& desired, const Instance& instance,
+                                const DiskRecord& record, const Rollback& rollback) {
+  using State = RollbackProgress::State;
+  if (!record.restore.empty() || record.replication.state == ReplicationState::promoting)
+    return {State::waiting, "switching to the disk that has the snapshot"};
+  const SnapshotCopy* source = nullptr;
+  const SnapshotCopies holders = find_snapshot_copies(cluster, index, instance, record);
+  for (const SnapshotCopy& copy : holders) {
+    if (copy.place != SourcePlace::disk) continue;
+    if (copy.holder->rolled_back == rollback.id) return {State::finished};
+    const bool is_better = !source || (source->host->maintenance && !copy.host->maintenance);
+    if (is_better && copy.has(rollback.snapshot) && StateIndex::answers(*copy.host)) source = &copy;
+  }
+  if (const InFlight* command = index.in_flight(instance.name))
+    return {State::waiting, progress_of(command->action.work, index.host_name(command->action.on))};
+  const Copies copies = index.copies(instance);
+  if (!copies.unknown.empty()) return {State::waiting, copies.unknown};
+  if (!copies.live.empty() || !copies.arrivals.empty()) return {State::waiting, "stopping its VM"};
+  if (const auto awaited = find_awaited_disk(cluster, index, desired, instance, record, copies))
+    return {State::waiting, awaited->where};
+  if (source == nullptr) {
+    const auto has_pool = [](const HostView& host) {
+      return StateIndex::answers(host) && host.pool.access == PoolAccess::usable;
+    };
+    if (storage_traits(instance.disk).pooled && std::ranges::none_of(cluster.hosts, has_pool))
+      return {State::waiting, "no host can use Ceph"};
+    return {State::failed, "its disk does not have the snapshot"};
+  }
+  const HostView& host = *source->host;
+  const Failure* failure = cluster.failure_of(instance.name, host.id, RollBackDisk{rollback.id});
+  if (failure && failure->count >= rollback_attempts_max)
+    return {State::failed, "on " + host.name + ": " + brief(failure->error)};
+  return {State::due, "rolling back its disk on " + host.name, host.id};
+}
+
+}  // namespace cierzo

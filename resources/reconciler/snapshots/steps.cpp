@@ -1,0 +1,131 @@
+#include "resources/reconciler/snapshots/steps.hpp"
+
+#include <algorithm>
+
+#include "resources/reconciler/snapshots/rollback.hpp"
+#include "resources/storage/promotion.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+SnapshotCopies snapshot_copies_of(const Context& ctx, const Subject& s) {
+  return find_snapshot_copies(ctx.cluster, ctx.index, s.instance, ctx.record(s));
+}
+
+// A rollback can use an older disk once it is retained. No VM may become healthy to bring that
+// about.
+Decision retain_older_disk(Context& ctx, const Subject& s) {
+  if (!s.copies.unknown.empty()) return Decision::pass();
+  const SnapshotCopies copies = snapshot_copies_of(ctx, s);
+  for (const Observed* disk : s.copies.disks) {
+    if (disk->incarnation >= s.copies.disks.front()->incarnation ||
+        !has_last_snapshot_copy(ctx.cluster, copies, disk->host, 0)) {
+      continue;
+    }
+    return ctx.emit(s.name, disk->host, RemoveDisk{retention_of(s.instance), true},
+                    "it has snapshots that the newer disk lacks");
+  }
+  return Decision::pass();
+}
+
+Decision roll_back_disk_on(Context& ctx, const Subject& s, HostId host, const Rollback& rollback,
+                           const std::string& why) {
+  // The record is stored before the command is sent, and no replica is current then. (rule 25.9)
+  DiskRecord& record = ctx.ledger().records().edit(s.instance);
+  if (has_replica(record.replication) || record.replication.promoted != 0)
+    degrade(ctx.cluster, ctx.index, record);
+  record.volumes.clear();  // The snapshot may be from before they were mounted.
+  RollBackDisk work{rollback.id, rollback.snapshot};
+  for (const auto& [volume, declared] : s.instance.volumes) work.volumes.insert(volume);
+  work.pooled = storage_traits(s.instance.disk).pooled;
+  work.takes_over = std::ranges::all_of(ctx.cluster.hosts, [](const HostView& other) {
+    return StateIndex::answers(other) || other.state == HostState::stopped ||
+           (other.state == HostState::lost && other.fencing_status == FencingStatus::proven);
+  });
+  return ctx.emit(s.name, host, std::move(work), why);
+}
+
+// True when nothing else is about to happen to the instance's disk and replicas.
+bool is_disk_at_ease(const Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.record(s);
+  if (ctx.index.in_flight(s.name) || !s.copies.unknown.empty() || !s.copies.arrivals.empty() ||
+      !record.restore.empty() || record.replication.state == ReplicationState::promoting ||
+      syncing_replica(record.replication)) {
+    return false;
+  }
+  if (!s.vm) return s.desired.resource->ensure == Ensure::stopped;
+  return s.vm->run == RunState::running && s.vm->primary.is_settled();
+}
+
+void delete_one_snapshot(Context& ctx, const Subject& s) {
+  for (const SnapshotCopy& copy : snapshot_copies_of(ctx, s)) {
+    if (!copy.is_current() || ctx.index.replicating(s.name, copy.host->id)) continue;
+    for (const auto& [id, files] : copy.holder->snapshots) {
+      const DeleteSnapshot work{id, copy.holder->replica, copy.holder->pooled};
+      if (ctx.cluster.snapshots->names.contains(id) ||
+          !ctx.obstacle(s.name, copy.host->id, work).empty()) {
+        continue;
+      }
+      (void)ctx.emit(s.name, copy.host->id, work, "it was deleted, or never completed");
+      return;
+    }
+  }
+}
+
+}  // namespace
+
+Decision roll_back_instance(Context& ctx, Shutdown& shutdown, const Subject& s) {
+  const Resource& resource = *s.desired.resource;
+  const Rollback* rollback =
+      ctx.cluster.snapshots ? find_value(ctx.cluster.snapshots->rollbacks, resource.name) : nullptr;
+  if (rollback == nullptr || resource.ensure == Ensure::absent) return Decision::pass();
+  const std::string why = "its resource is being rolled back to snapshot " + rollback->name;
+  if (const Decision decision = shutdown.stop(s, why)) return decision;
+  if (const Decision decision = retain_older_disk(ctx, s)) return decision;
+  if (rollback->instances.contains(s.name)) {
+    const RollbackProgress progress =
+        check_rollback(ctx.cluster, ctx.index, s.desired, s.instance, ctx.record(s), *rollback);
+    if (progress.state == RollbackProgress::State::due)
+      return roll_back_disk_on(ctx, s, progress.host, *rollback, why);
+    if (!progress.text.empty())
+      return ctx.wait(s.name, ReasonCode::action_in_progress, why + "; " + progress.text);
+  }
+  return ctx.wait(s.name, ReasonCode::action_in_progress, why);
+}
+
+bool is_needed_for_snapshots(const Context& ctx, const Subject& s, HostId host,
+                             std::uint64_t replica) {
+  return has_last_snapshot_copy(ctx.cluster, snapshot_copies_of(ctx, s), host, replica);
+}
+
+void collect_snapshots(Context& ctx) {
+  const ClusterState& cluster = ctx.cluster;
+  if (!cluster.snapshots) return;
+  std::set<InstanceName> littered;
+  for (const HostView& host : cluster.hosts) {
+    for (const SnapshotHolder& holder : host.snapshot_holders) {
+      for (const auto& [id, files] : holder.snapshots) {
+        if (holder.retained.empty() && !cluster.snapshots->names.contains(id))
+          littered.insert(holder.instance);
+      }
+    }
+  }
+  if (littered.empty()) return;
+  for (const Action& action : ctx.plan.actions) littered.erase(action.instance);
+  for (std::size_t resource = 0; resource < cluster.desired.size(); ++resource) {
+    const DesiredResource& desired = cluster.desired[resource];
+    const ResourceName& name = desired.resource->name;
+    // A recovered catalog may lack snapshots that are wanted. (rule 22)
+    if (cluster.snapshots->busy.contains(name) || cluster.may_be_newer_than_catalog(name) ||
+        desired.resource->ensure == Ensure::absent) {
+      continue;
+    }
+    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+      if (!littered.contains(desired.instances[which].name)) continue;
+      const Subject s = ctx.subject(resource, which);
+      if (is_disk_at_ease(ctx, s)) delete_one_snapshot(ctx, s);
+    }
+  }
+}
+
+}  // namespace cierzo::reconciler

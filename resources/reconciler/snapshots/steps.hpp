@@ -1,0 +1,21 @@
+// The planner's part of snapshots: it rolls disks back, and deletes the snapshots that the catalog
+// does not have. (docs/design/SNAPSHOTS.md)
+#pragma once
+#include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/stop.hpp"
+
+namespace cierzo::reconciler {
+
+// Stops the instance while its resource is rolled back, and rolls its disk back once the catalog
+// says so. It passes only if there is no such rollback.
+Decision roll_back_instance(Context& ctx, Shutdown& shutdown, const Subject& s);
+
+// True when that disk (with `replica` 0) or replica of the instance must be retained and not
+// erased, because of its snapshots.
+[[nodiscard]] bool is_needed_for_snapshots(const Context& ctx, const Subject& s, HostId host,
+                                           std::uint64_t replica = 0);
+
+// Call it after the steps of all instances. It never makes an instance wait.
+void collect_snapshots(Context& ctx);
+
+}  // namespace cierzo::reconciler

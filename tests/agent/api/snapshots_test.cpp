@@ -1,0 +1,95 @@
+// The leader's handling of requests that concern snapshots.
+#include <gtest/gtest.h>
+
+#include "agent/api/route_table.hpp"
+#include "agent/leader/snapshots/coordinator.hpp"
+#include "resources/common/digest.hpp"
+#include "tests/agent/api/router_fixture.hpp"
+
+namespace cierzo {
+namespace {
+
+class SnapshotRequests : public test::RouterTest {
+ protected:
+  SnapshotRequests() {
+    jobs::Snapshot snapshot;
+    snapshot.set_id("0000000a");
+    snapshot.set_name("nightly");
+    snapshot.set_resource("shop");
+    snapshot.add_instances("shop-app-1");
+    store(plain("shop", "10.0.0.11"));
+    catalog_.entries[snapshot_key(snapshot.id())] = snapshot.SerializeAsString();
+    store(plain("bank", "10.0.0.12"));
+  }
+
+  // Sends a request as `client_`, and commits its writes to the catalog.
+  api::ApiResponse request(const std::string& method, const std::string& target,
+                           const std::string& body = "") {
+    std::optional<api::ApiResponse> answer;
+    router_.handle({method, target, body, {}, client_},
+                   [&answer](const api::ApiResponse& response) { answer = response; });
+    executor_.run_until([&answer] { return answer.has_value(); }, std::chrono::seconds(20));
+    for (const auto& changes : std::exchange(written_, {}))
+      apply(catalog_, {false, {}, {}, changes});
+    leader_->catalog_changed(catalog_);
+    return answer.value();
+  }
+  api::ApiResponse post(const std::string& verb, const std::string& body,
+                        const std::string& resource = "shop") {
+    return request("POST", "/v1/resources/" + resource + "/snapshots/" + verb, body);
+  }
+  static std::string job_path(const api::ApiResponse& answer) {
+    const auto parsed = api::from_json<api::SnapshotAnswer>(answer.body);
+    return "/v1/jobs/" + std::get<api::SnapshotAnswer>(parsed).job().id();
+  }
+
+  api::Identity client_{api::Role::admin, "root", "socket"};
+};
+
+TEST_F(SnapshotRequests, AReaderMayOnlyList) {
+  const auto role = [](const std::string& method, const std::string& path) {
+    return std::get<api::Target>(api::parse_target(method, path)).route->role;
+  };
+  EXPECT_EQ(role("GET", "/v1/snapshots"), api::Role::reader);
+  EXPECT_EQ(role("GET", "/v1/resources/shop/snapshots"), api::Role::reader);
+  for (const std::string verb : {"create", "rollback", "delete"})
+    EXPECT_EQ(role("POST", "/v1/resources/shop/snapshots/" + verb), api::Role::operating);
+}
+
+TEST_F(SnapshotRequests, ATokenReachesOnlyTheSnapshotsAndJobsOfItsResources) {
+  const std::string foreign_job = job_path(post("create", "{}"));
+  const auto created =
+      request("POST", "/v1/tokens", R"({"name": "ci", "role": "operator", "resources": ["bank"]})");
+  const auto token = std::get<api::ApiTokenRow>(api::from_json<api::ApiTokenRow>(created.body));
+  client_ = {api::Role::operating, "token ci", "10.0.0.1", sha256(token.secret())};
+  EXPECT_EQ(request("GET", job_path(post("create", "{}", "bank"))).status, 200);
+  EXPECT_EQ(request("GET", foreign_job).status, 403);
+  EXPECT_EQ(request("GET", "/v1/snapshots").status, 403);
+  EXPECT_EQ(request("GET", "/v1/resources/shop/snapshots").status, 403);
+  EXPECT_EQ(request("GET", "/v1/resources/bank/snapshots").body.find("nightly"), std::string::npos);
+  for (const char* verb : {"create", "rollback", "delete"})
+    EXPECT_EQ(post(verb, R"({"name": "nightly"})").status, 403) << verb;
+  EXPECT_EQ(post("delete", R"({"name": "nightly", "id": "0000000a"})", "bank").status, 404);
+}
+
+TEST_F(SnapshotRequests, BadInputAndADryRunBeginNoJob) {
+  for (const char* body : {R"({"name": "-a"})", R"({"name": "a/b"})", R"({"dry_run": true})",
+                           R"({"name": "a2345678901234567890123456789012345678901"})",
+                           R"({"description": "a\nb"})", R"({"description": "\u001b[2J"})"}) {
+    EXPECT_EQ(post("create", body).status, 400) << body;
+  }
+  EXPECT_EQ(post("create", "{}", "nothing").status, 404);
+  EXPECT_EQ(post("create", R"({"name": "nightly"})").status, 409);
+  EXPECT_EQ(post("delete", R"({"name": "nightly", "id": "0000000b"})").status, 409);
+  EXPECT_EQ(post("rollback", R"({"name": "nightly"})").status, 409) << "no host has it";
+  const api::ApiResponse misspelled = post("rollback", R"({"name": "nigthly"})");
+  EXPECT_EQ(misspelled.status, 404);
+  EXPECT_NE(misspelled.body.find("nightly"), std::string::npos) << misspelled.body;
+  EXPECT_EQ(post("delete", R"({"name": "nightly", "dry_run": true})").status, 200);
+  EXPECT_TRUE(leader_->jobs().records().empty());
+  EXPECT_EQ(post("delete", R"({"name": "nightly"})").status, 200);
+  EXPECT_EQ(leader_->jobs().records().size(), 1U);
+}
+
+}  // namespace
+}  // namespace cierzo
