@@ -10,6 +10,7 @@
 #include <ostream>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/backup/snapshots.hpp"
 #include "agent/ctl/images/originals.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "resources/os/unique_fd.hpp"
@@ -43,11 +44,12 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
   bool shown = false;
   if (!options.yes && !command.empty()) require_terminal(context, "", command);
   PendingImports imports(context, request);
-  if (context.interactive && !options.yes) {
+  const bool asks = context.interactive && !options.yes;
+  if (asks || options.snapshot) {
     const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
     // The agent refuses the request if another user changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
-    if (!changes_nothing(view.changes())) {
+    if (asks && !changes_nothing(view.changes())) {
       context.messages() << show_plan(view) << std::flush;
       shown = true;
       const bool removes =
@@ -56,6 +58,7 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
                                         ? "Disks will be deleted permanently. Apply these changes?"
                                         : "Apply these changes?");
     }
+    if (options.snapshot) snapshot_before_changes(context, view);
   }
   imports.copy_disks();
   auto accepted = api_post(context, "/v1/apply", to_request(request));

@@ -14,6 +14,7 @@ namespace cierzo::ctl {
 
 struct ChangeOptions : WaitOptions {
   bool yes = false;        // Skips the confirmation.
+  bool snapshot = false;   // Each changed resource gets a snapshot first.
   bool new_disks = false;  // The caller passes this on as ApplyRequest's `new_disks`.
 };
 

@@ -107,7 +107,7 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
                             ? "already stored; to see the progress, run: agentctl status\n"
                             : "stored; to see the progress, run: agentctl status\n");
   }
-  Progress progress(goals);
+  Progress progress(goals, options.needs_replicas);
   const auto begin = std::chrono::steady_clock::now();
   answer.set_outcome(wait_for(context, options, progress));
   const Duration waited = std::chrono::steady_clock::now() - begin;

@@ -18,6 +18,7 @@ namespace cierzo::ctl {
 struct WaitOptions {
   bool no_wait = false;
   std::chrono::seconds timeout{600};  // Zero waits forever.
+  bool needs_replicas = true;         // See Progress.
 };
 
 [[nodiscard]] Option no_wait_option(WaitOptions& options);

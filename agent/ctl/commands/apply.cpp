@@ -76,6 +76,7 @@ std::vector<Option> declare_apply(ApplyOptions& options) {
           yes_option(options.yes),
           new_disks_option(options.new_disks),
           keep_disks_option(options.keep_disks),
+          Option("--snapshot", &options.snapshot, "Take a snapshot of each changed resource first"),
           no_wait_option(options),
           timeout_option(options)};
 }

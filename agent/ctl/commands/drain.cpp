@@ -139,6 +139,8 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
 int run_drain(Context& context, const DrainOptions& given) {
   DrainOptions options = given;
   const api::DrainView preview = request_drain(context, options, true);
+  print_warnings(context, preview.snapshots_weakened());
+  print_warnings(context, preview.snapshots_left_behind());
   if (options.dry_run) {
     return print_answer(context, preview, "dry run, nothing was changed\n" + show_drain(preview));
   }
@@ -152,6 +154,12 @@ int run_drain(Context& context, const DrainOptions& given) {
   } else if (!options.yes &&
              (preview.unreported() || std::ranges::any_of(rows, &api::EvacuationRow::live))) {
     options.keep_disks = true;
+  }
+  if (!options.yes && !preview.snapshots_left_behind().empty()) {
+    require_terminal(context, " because snapshots would be left behind",
+                     "drain " + quote_argument(options.host) +
+                         (options.keep_disks ? " --keep-disks --yes" : " --yes"));
+    require_confirmation(context, "Leave these snapshots behind?");
   }
   api::DrainView view = request_drain(context, options, false);
   if (!options.no_wait) return wait_until_empty(context, options, std::move(view));
@@ -185,6 +193,7 @@ until `agentctl undrain`.
 A VM that cannot be live-migrated is restarted on another host. A stateless VM
 with a local disk then gets an empty disk, and its old disk is retained; this
 needs confirmation. A stateful VM with a local disk stays, and the drain fails.
+Snapshots that only this host has are left behind, which needs confirmation too.
 
 Replicas move to other hosts too, and the drain waits until the disks are in
 sync. It fails while the host has the only current copy of a replicated disk,

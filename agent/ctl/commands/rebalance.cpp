@@ -33,6 +33,11 @@ std::string describe_remaining_moves(const api::RebalanceView& view) {
 
 int run_rebalance(Context& context, const RebalanceOptions& options) {
   api::RebalanceView view = ask_rebalance(context);
+  for (const api::MoveRow& row : view.moves()) {
+    if (row.snapshots_left_behind().empty()) continue;
+    context.err << "warning: " << row.instance() << " leaves these snapshots behind on "
+                << row.from() << ": " << join(row.snapshots_left_behind(), ", ") << "\n";
+  }
   if (options.dry_run || (view.moves().empty() && view.current().empty() && !view.has_job()))
     return print_answer(context, view, show_rebalance);
   if (!view.has_job()) {

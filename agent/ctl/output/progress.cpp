@@ -38,7 +38,7 @@ std::string replication_step(const api::ReplicationRow& disk) {
   if (disk.state() != api::SyncState::syncing) return api::word(disk.state());
   const int quarter =
       disk.bytes() == 0 ? 0 : static_cast<int>(4 * disk.done_bytes() / disk.bytes());
-  return disk.replica() + " " + std::to_string(std::min(quarter, 3));
+  return disk.syncing_to() + " " + std::to_string(std::min(quarter, 3));
 }
 
 bool is_at_goal(const api::InstanceRow& instance, Ensure goal) {
@@ -67,7 +67,7 @@ void Progress::update_disk(const api::InstanceRow& instance, std::vector<std::st
   const auto [last, first] = disk_steps_.try_emplace(instance.name());
   // A sync that has no size has not begun, or has just caught up.
   const bool repeats = disk.bytes() == 0 && disk.state() == api::SyncState::syncing &&
-                       last->second.starts_with(disk.replica() + " ");
+                       last->second.starts_with(disk.syncing_to() + " ");
   if (step.empty() || step == last->second || repeats) return;
   last->second = step;
   if (first && disk.state() == api::SyncState::in_sync) return;
@@ -96,7 +96,7 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     done_ += is_at_goal(instance, goal) ? 1 : 0;
   }
   // The resource's state decides, because it also covers health checks, drains and stray VMs.
-  if (has_reached(resource, goal)) return;
+  if (has_reached(resource, goal) || (!needs_replicas_ && lacks_only_replicas(resource))) return;
   open_[resource.name()] = {api::word(resource.state()), resource.instances()};
   const bool has_failed = resource.state() == api::ResourceState::failed;
   if (!has_failed && !lacks_only_replicas(resource)) {

@@ -21,7 +21,9 @@ inline constexpr Duration failure_timeout = std::chrono::seconds(60);
 
 class Progress {
  public:
-  explicit Progress(Goals goals) : goals_(std::move(goals)) {}
+  // Without `needs_replicas`, a resource whose replicas cannot be made counts as running too.
+  explicit Progress(Goals goals, bool needs_replicas = true)
+      : goals_(std::move(goals)), needs_replicas_(needs_replicas) {}
 
   // Returns one line for each instance whose state has changed since the last call:
   // "myweb-server-1: running on node2". `elapsed` is the time since waiting began.
@@ -49,11 +51,12 @@ class Progress {
                        std::vector<std::string>& lines);
 
   Goals goals_;
+  bool needs_replicas_;
   std::map<std::string, std::string> states_;  // The last state of each instance.
   std::map<std::string, Pending> open_;        // The resources that have not reached their goal.
   std::map<std::string, std::string> disk_steps_;  // The last step of each replicated disk.
   std::map<std::string, Duration> failed_since_;
-  std::size_t done_ = 0, total_ = 0;  // Counts of instances.
+  std::size_t done_ = 0, total_ = 0;      // Counts of instances.
   std::set<std::string> goal_was_shown_;  // An earlier status may be older than the change.
   std::string failure_, superseded_;
 };

@@ -1,0 +1,52 @@
+#include "agent/ctl/backup/snapshots.hpp"
+
+#include <ostream>
+
+#include "agent/ctl/api_client.hpp"
+#include "agent/ctl/job_follower.hpp"
+
+namespace cierzo::ctl {
+
+std::string snapshots_path(const std::string& resource) {
+  return resource_path(resource) + "/snapshots";
+}
+
+api::SnapshotAnswer run_snapshot_job(Context& context, const WaitOptions& options,
+                                     const std::string& path, const api::SnapshotRequest& request) {
+  auto answer = api_post<api::SnapshotAnswer>(context, path, request);
+  api::JobRow& job = *answer.mutable_job();
+  if (options.no_wait) {
+    answer.set_message("job " + job.id() + " was created; see: agentctl job wait " + job.id());
+    return answer;
+  }
+  job = JobFollower(context, job, options.timeout).await_success();
+  answer.set_message(job.message());
+  *answer.mutable_warnings() = job.warnings();
+  return answer;
+}
+
+void snapshot_before_changes(Context& context, const api::PlanView& plan) {
+  std::vector<std::string> changed;
+  for (const api::ChangeRow& row : plan.changes()) {
+    if (row.before().empty() || row.change() == api::ChangeKind::unchanged) continue;
+    if (row.ensure() == api::DesiredState::absent) {
+      throw Refusal{exit_failed,
+                    row.name() + " would be deleted with all of its snapshots; nothing was changed",
+                    "make a backup instead, and apply without --snapshot"};
+    }
+    changed.push_back(row.name());
+  }
+  api::SnapshotRequest request;
+  request.set_description("before an apply");
+  for (const std::string& name : changed) {
+    try {
+      const auto answer = run_snapshot_job(context, {}, snapshots_path(name) + "/create", request);
+      context.messages() << answer.message() << "\n" << std::flush;
+    } catch (const Refusal&) {
+      context.err << "nothing was applied, because " << name << " got no snapshot\n";
+      throw;
+    }
+  }
+}
+
+}  // namespace cierzo::ctl
