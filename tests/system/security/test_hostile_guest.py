@@ -44,6 +44,10 @@ def guests(cluster):
                          allowed_addresses=[VIRTUAL])
         + samples.manifest("box", "router", {"box": "10.77.9.2"}, pool=["node2"], image=str(disk),
                            disk="shared", allowed_addresses="any"))
+    # The guest agent takes commands before Cierzo has brought the interface up.
+    for instance in EVIL, ROUTER:
+        in_guest(cluster, instance,
+                 f"until ping -q -c 1 -W 1 {cluster.network.control}; do sleep 0.1; done")
     return disk
 
 
