@@ -18,12 +18,12 @@ constexpr Duration answer_deadline = expect_deadline + 10s;
 constexpr Duration ask_every = 1s;
 // Short, because the VM stays paused until the end is noticed.
 constexpr Duration progress_interval = 100ms;
-constexpr Duration stall_timeout = 2min;  // A migration without progress for this long is aborted.
 // How long a migration may hold up the VM. Each failure adds as much, because the switchover waits
 // for a flush on both hosts, and slow disks must not make every attempt fail.
 constexpr Duration hold_timeout = 10s, hold_timeout_max = 30s;
-// How long the destination may take to start its QEMU. It grows in the same way, for large VMs.
-constexpr Duration begin_timeout = 30s;
+// How long a migration may make no progress, such as while the destination starts its QEMU. It
+// grows in the same way, for large VMs.
+constexpr Duration stall_timeout = 30s, stall_timeout_max = 2min;
 constexpr Duration supervise_interval = 1s;
 
 // Migration calls have their own strand. libvirt blocks indefinitely on a process that the guard
@@ -146,11 +146,9 @@ void Migrator::migrate(const InstanceName& name, const MigrationSockets& sockets
 void Migrator::supervise(const InstanceName& name) {
   Outgoing& move = outgoing_.at(name);
   const Time now = executor_.now();
-  const Leave& leave = leaves_[name];
-  const int attempt = 1 + leave.failure.count;
+  const int attempt = 1 + leaves_[name].failure.count;
   const Duration hold_limit = std::min<Duration>(hold_timeout * attempt, hold_timeout_max);
-  const Duration stall_limit =
-      leave.bytes == 0 ? std::min<Duration>(begin_timeout * attempt, stall_timeout) : stall_timeout;
+  const Duration stall_limit = std::min<Duration>(stall_timeout * attempt, stall_timeout_max);
   if (now - move.vm_worked_at >= hold_limit) {
     move.given_up = "the VM waited " + format_duration(hold_limit) + " for " + move.order.to_name;
   } else if (now - move.progressed_at >= stall_limit) {
