@@ -1,7 +1,8 @@
 """A failed live migration never harms the VM, and the move is tried again.
 
-All tests use one cluster of three hosts, and one VM with a replicated disk. A client outside the
-cluster writes numbered records all the time.
+All tests use one cluster of three hosts. A VM with a replicated disk moves onto its replica, and
+one with a local disk takes the disk along. A client outside the cluster writes numbered records all
+the time.
 """
 
 import os
@@ -17,7 +18,7 @@ from harness.replication import Instance
 from harness.vms import qemu_pids_on
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
 
-ADDRESS = "10.77.9.1"
+ADDRESSES = {"replicated": "10.77.9.1", "local": "10.77.9.2"}
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 STALL_SECONDS = 20
 
@@ -31,29 +32,32 @@ def cluster():
         yield created
 
 
-def declare(cluster, **role):
-    """Applies the resource."""
-    samples.apply(cluster, cluster.leader(), recorder_manifest("db", ADDRESS, stateful=True, **role))
+def declare(cluster, disk, **role):
+    """Applies the resource that is named after its kind of disk."""
+    samples.apply(cluster, cluster.leader(),
+                  recorder_manifest(disk, ADDRESSES[disk], stateful=True, disk=disk, **role))
 
 
 @pytest.fixture(scope="module")
-def db(cluster):
+def db(cluster, disk):
     """The instance."""
-    declare(cluster)
-    return Instance(cluster, "db-vm-1")
+    declare(cluster, disk)
+    yield Instance(cluster, f"{disk}-vm-1")
+    cluster.agentctl(cluster.leader(), "delete", "--yes", disk)
 
 
 @pytest.fixture(scope="module")
-def writer(cluster, db):
+def writer(cluster, db, disk):
     """Its client."""
-    with RecordWriter(cluster, ADDRESS) as created:
+    with RecordWriter(cluster, ADDRESSES[disk]) as created:
         yield created
 
 
 @pytest.fixture(autouse=True)
-def unharmed(db, writer):
+def unharmed(db, disk, writer):
     """Checks that the guest has kept running, with every write and without a long stall."""
-    db.wait_until_in_sync()
+    if disk == "replicated":
+        db.wait_until_in_sync()
     writer.wait_for_writes()
     boot, since = db.shell(BOOT_ID), time.monotonic()
     yield
@@ -63,10 +67,11 @@ def unharmed(db, writer):
     assert writer.longest_stall(since) < STALL_SECONDS
 
 
+@pytest.mark.parametrize("disk", ["replicated"], scope="module")
 def test_rebalance_moves_a_vm_with_a_replicated_disk(cluster, db):
     source, target = db.primary(), db.wait_until_in_sync().host
     third, = (host for host in cluster.hosts if host not in (source, target))
-    declare(cluster, pool=[target.name, source.name, third.name])
+    declare(cluster, "replicated", pool=[target.name, source.name, third.name])
     output = cluster.agentctl(cluster.leader(), "rebalance", "--yes", seconds=120)
     assert "moved 1 VM" in output and db.hosts() == [target]
 
@@ -127,13 +132,15 @@ def kill_agent(cluster, db, source, target):
 @pytest.mark.parametrize(
     "fault", [lose_network, freeze_qemu, freeze_prepared_qemu, kill_libvirtd, kill_source_libvirtd,
               kill_agent])
-def test_a_drain_survives_a_fault_of_its_migration(cluster, db, writer, fault):
+@pytest.mark.parametrize("disk", ADDRESSES, scope="module")
+def test_a_drain_survives_a_fault_of_its_migration(cluster, db, disk, fault):
     source = db.primary()
     cluster.make_leader(source)
     cluster.agentctl(source, "drain", source.name, "--yes", "--no-wait")
     try:
         others = [host for host in cluster.hosts if host is not source]
-        fault(cluster, db, source, await_listener(cluster, db, others, "d"))
+        target = await_listener(cluster, db, others, "d" if disk == "local" else "m")
+        fault(cluster, db, source, target)
         cluster.wait_until(lambda: len(hosts := db.hosts()) == 1 and hosts != [source], 75,
                            "the VM has left the drained host")
     finally:
