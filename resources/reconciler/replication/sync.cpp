@@ -129,7 +129,7 @@ Decision ReplicaSync::advance(const Subject& s) {
     return Decision::pass();
   if (replica->method == SyncMethod::comparison && !link) {
     step.step = Replicate::Step::hash;
-    return take_turn(s, step, "it is compared with the copy on " + host.name);
+    return take_turn(s, step, host.name + " needs only the blocks that it lacks");
   }
   if (replica->preparing) return Decision::pass();
   step.step = Replicate::Step::copy;
