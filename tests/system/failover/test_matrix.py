@@ -6,6 +6,7 @@ The first tests check the schedule, and that the judge detects violations.
 import contextlib
 import itertools
 import time
+import types
 
 import pytest
 
@@ -55,7 +56,7 @@ def test_only_the_loss_of_the_only_copy_during_a_short_resync_excuses_a_wait():
     assert not judge.may_wait_for_host(10, 1, [syncing], {**waits, "reason_code": "backoff"}, "node2")
 
 
-def test_a_restore_excuses_only_the_writes_from_its_backup_to_its_first_boot(monkeypatch):
+def test_a_restore_excuses_only_the_writes_from_its_backup_to_its_first_boot(monkeypatch, tmp_path):
     disk = set()
 
     class FakeConnection(contextlib.nullcontext):
@@ -72,7 +73,7 @@ def test_a_restore_excuses_only_the_writes_from_its_backup_to_its_first_boot(mon
         client.acknowledged[number] = time.monotonic()
     for module in (writers, workload):
         monkeypatch.setattr(module, "RecorderConnection", FakeConnection)
-    client = workload.Client(None, "replicated", "10.77.9.1")
+    client = workload.Client(types.SimpleNamespace(directory=tmp_path), "replicated", "10.77.9.1")
     monkeypatch.setattr(client, "wait_for_writes", lambda: None)
     write(1)
     began, backup = time.monotonic(), set(disk)

@@ -286,16 +286,17 @@ TEMPLATE = """\
 """
 
 
-@pytest.mark.parametrize("bus", ["sata", "scsi"])
-def test_a_template_with_another_bus_is_replicated(cluster, bus):
+@pytest.mark.parametrize("bus, device", [("sata", "sata0-0-0"), ("scsi", "ua-cierzo-sda")])
+def test_a_template_with_another_bus_is_replicated(cluster, bus, device):
     """The mini image has no driver for these buses, so QEMU's monitor writes through the device."""
     template = samples.write(cluster, f"{bus}.xml", TEMPLATE.format(bus=bus))
     other = deploy(cluster, bus, "10.77.9.3", vm_domain=str(template))
     for pattern in (1, 2):  # The second write follows a detach and a new sync.
         current = other.wait_until_in_sync()
         for command in (f"write -P {pattern} 32M 4k", "flush"):
-            other.primary().virsh("qemu-monitor-command", "--hmp", other.name,
-                                  f'qemu-io -d {bus}0-0-0{"-0" * (bus == "scsi")} "{command}"')
+            error = other.primary().virsh("qemu-monitor-command", "--hmp", other.name,
+                                          f'qemu-io -d {device} "{command}"')
+            assert not error.strip()
         run("qemu-io", "-r", "-U", "-c", f"read -P {pattern} 32M 4k",
             str(current.directory / "disk.qcow2"))
         os.kill(current.server, signal.SIGKILL)

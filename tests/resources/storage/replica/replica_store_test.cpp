@@ -81,8 +81,15 @@ class ReplicaStoreTest : public testing::Test {
     step.generations = {old};
     return step;
   }
+  static void wait_while(const std::function<bool()>& holds) {
+    const auto until = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+    while (holds()) {
+      ASSERT_LT(std::chrono::steady_clock::now(), until) << "the replica's server takes too long";
+      std::this_thread::sleep_for(std::chrono::milliseconds(5));  // The store has no events.
+    }
+  }
   Replica await_server() {
-    while (list().back().preparing) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    wait_while([&] { return list().back().preparing; });
     return list().back();
   }
   std::string volume_of(std::uint64_t generation) const {
@@ -384,7 +391,7 @@ TEST_F(ReplicaStoreTest, AReplicaWhoseServerDiedIsUnverifiedUntilAScrub) {
 
   const std::string replica = store_->directory_of(name_, 3).path;
   ::kill(std::stoi(file_text(replica + "/server.pid")), SIGKILL);
-  while (is_nbd_server_running(replica)) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  wait_while([&] { return is_nbd_server_running(replica); });
   store_->serve(name_, reusing(3, 4));
   EXPECT_THROW(store_->mark_verified(name_, 4), Refused);
   store_->confirm(name_, 4);
