@@ -19,7 +19,8 @@ def pytest_runtest_makereport(item, call):
     """Saves the logs of the module's cluster in build/logs when a test fails."""
     report = (yield).get_result()
     cluster = item.funcargs.get("cluster") if hasattr(item, "funcargs") else None
-    if call.when == "call" and report.failed and cluster is not None:
+    # A fixture of a test can fail its checks too. The last teardown has removed the cluster.
+    if report.failed and cluster is not None and cluster.directory.exists():
         directory = LOGS / item.name
         cluster.save_logs(directory)
         if hasattr(cluster, "ceph"):
