@@ -119,6 +119,18 @@ def kill_libvirtd(cluster, db, source, target):
     target.start_libvirtd()
 
 
+def kill_libvirtd_at_the_switchover(cluster, db, source, target):
+    """The source's QEMU has sent everything and has given up its disks, and must take them back."""
+    await_listener(cluster, db, [target], "m")
+    cluster.wait_until(lambda: "Memory processed" in source.virsh("domjobinfo", db.name), 30,
+                       "the memory is being sent")
+    target.daemons["libvirtd"].signal(signal.SIGSTOP)
+    cluster.wait_until(
+        lambda: "postmigrate" in source.virsh("qemu-monitor-command", db.name, "query-status"), 30,
+        "the source waits for the destination's confirmation")
+    kill_libvirtd(cluster, db, source, target)
+
+
 def kill_source_libvirtd(cluster, db, source, target):
     """The new daemon finds a migration that nobody waits for."""
     kill_libvirtd(cluster, db, target, source)
@@ -130,8 +142,8 @@ def kill_agent(cluster, db, source, target):
 
 
 @pytest.mark.parametrize(
-    "fault", [lose_network, freeze_qemu, freeze_prepared_qemu, kill_libvirtd, kill_source_libvirtd,
-              kill_agent])
+    "fault", [lose_network, freeze_qemu, freeze_prepared_qemu, kill_libvirtd,
+              kill_libvirtd_at_the_switchover, kill_source_libvirtd, kill_agent])
 @pytest.mark.parametrize("disk", ADDRESSES, scope="module")
 def test_a_drain_survives_a_fault_of_its_migration(cluster, db, disk, fault):
     source = db.primary()
