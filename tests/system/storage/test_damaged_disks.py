@@ -46,6 +46,17 @@ def truncate(file):
     os.truncate(file, file.stat().st_size - (1 << 20))
 
 
+def change_without_bitmaps(file):
+    """Writes to a disk as a program does that knows no bitmaps: it clears the autoclear features.
+
+    QEMU would mark the block, and the replica would catch up in place, as after a guest's write.
+    """
+    run("qemu-io", "-c", "write 63M 4k", str(file))
+    with open(file, "r+b") as header:
+        header.seek(88)
+        header.write(bytes(8))
+
+
 def power_cycle(cluster, harm):
     """Cuts the power of all hosts, calls `harm`, and boots them."""
     for host in cluster.hosts:
@@ -82,7 +93,7 @@ def test_a_good_disk_is_used_and_a_replica_that_is_overwritten_is_retained(clust
     if harmed == "replica":
         truncate(replica.directory / "disk.qcow2")
     else:  # No check can tell whether this change has damaged the guest's data.
-        run("qemu-io", "-c", "write 63M 4k", str(disk_file(primary, db)))
+        change_without_bitmaps(disk_file(primary, db))
     agentctl(cluster, "start", "db")
     db.wait_until_in_sync()
     assert (db.shell(CHECKSUM), db.primary()) == (checksum, primary)
