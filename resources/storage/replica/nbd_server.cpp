@@ -53,7 +53,7 @@ bool signal_and_wait(int process, int signal, int milliseconds) {
 
 // Returns no socket if the port is in use. The connections inherit TCP_NODELAY, which the server of
 // QEMU 7.2 does not set. Without it, small writes in parallel wait for delayed ACKs.
-UniqueFd listen_on(const std::string& address, std::uint16_t port) {
+UniqueFd bind_to(const std::string& address, std::uint16_t port) {
   addrinfo hints{}, *found = nullptr;
   hints.ai_socktype = SOCK_STREAM;
   const bool has_ipv6 =
@@ -67,10 +67,7 @@ UniqueFd listen_on(const std::string& address, std::uint16_t port) {
   ::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   if (found->ai_family == AF_INET6)
     ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-  if (::bind(socket.get(), found->ai_addr, found->ai_addrlen) == 0 &&
-      ::listen(socket.get(), SOMAXCONN) == 0) {
-    return socket;
-  }
+  if (::bind(socket.get(), found->ai_addr, found->ai_addrlen) == 0) return socket;
   if (errno != EADDRINUSE) refuse_errno(std::string("cannot listen on ") + host);
   return {};
 }
@@ -153,9 +150,12 @@ std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths&
   for (unsigned tried = 0; tried < ports; ++tried) {
     // The ports are used in turn, because the client of an earlier server may still be retrying.
     const auto port = static_cast<std::uint16_t>(listener_.first_port + next_++ % ports);
-    const UniqueFd socket = listen_on(listener_.address, port);
+    const UniqueFd socket = bind_to(listener_.address, port);
     if (!socket) continue;
+    // The filter comes first, or a stranger could take the server's few connections.
     if (listener_.admit) listener_.admit(port, client);
+    if (::listen(socket.get(), SOMAXCONN) != 0)
+      refuse_errno("cannot listen on port " + std::to_string(port));
     const ProgramResult started = run_program(server_command(directory, files), server_start_limit,
                                               {}, {.descriptors = {socket.get(), monitor.get()}});
     if (!started.ok) refuse("cannot start the replica's server: " + started.output);
