@@ -17,9 +17,10 @@ from harness.waiting import wait_until
 from harness.writers import RecorderConnection
 
 from ..history import Freeze
-from .workload import REPLICATED_VM
+from .workload import REPLICATED_VM, SHARED
 
 RESTART_SECONDS = 0.1  # RestartSec of agentd.service and libvirtd.service.
+LOCK_LEASE_SECONDS = 20
 TARGET_SECONDS = 60  # The operation may have to start a process before it can be killed.
 
 
@@ -54,7 +55,13 @@ def network_cut(scene):
 
 
 def freeze(scene):
-    """All processes of the victim are stopped for the duration."""
+    """All processes of the victim are stopped for the duration.
+
+    A file server takes a frozen client's locks away, but the kernel that these hosts share does
+    not. The host of the shared disk therefore continues at the latest when that would happen.
+    """
+    if not scene.duration and f"{SHARED}-vm-1" in qemu_pids_on(scene.victim):
+        scene.duration = LOCK_LEASE_SECONDS
     record = Freeze(scene.victim.name, time.monotonic())
     scene.workload.freezes.append(record)
     scene.victim.freeze()
