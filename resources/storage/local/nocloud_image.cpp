@@ -20,10 +20,10 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr off_t floppy_bytes = 1440 * 1024;  // mtools knows the geometry of a floppy disk.
-constexpr auto limit = 10s;                  // Each call takes about 5 ms.
+constexpr auto seed_tool_limit = 10s;        // Each call takes about 5 ms.
 
 void run(const std::vector<std::string>& words, const std::string& input = {}) {
-  run_checked(words, limit,
+  run_checked(words, seed_tool_limit,
               words.front() + " (package mtools) failed to create the cloud-init seed", input);
 }
 
