@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "agent/cluster/revisions.hpp"
+#include "agent/proto/api.pb.h"
 #include "manifests/number.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/schema/type_parser.hpp"
@@ -14,9 +15,8 @@ namespace {
 constexpr const char* resource_prefix = "resource/";
 constexpr const char* type_prefix = "type/";
 constexpr const char* breaker_prefix = "breaker/";
-constexpr const char* outputs_prefix = "outputs/";
-constexpr const char* disk_prefix = "disk/";
 constexpr const char* instances_at_stop_prefix = "stopped-instances/";
+constexpr const char* instance_stop_prefix = "instance-stopped/";
 constexpr const char* drain_prefix = "drained/";
 constexpr const char* maintenance_prefix = "maintenance/";
 constexpr const char* shutdown_prefix = "shutdown/";
@@ -64,6 +64,10 @@ std::string instances_at_stop_key(HostId host) {
   return instances_at_stop_prefix + std::to_string(host.value);
 }
 
+std::string instance_stop_key(const InstanceName& name) {
+  return instance_stop_prefix + name.value;
+}
+
 std::string drain_key(HostId host) { return drain_prefix + std::to_string(host.value); }
 
 std::string maintenance_key(HostId host) { return maintenance_prefix + std::to_string(host.value); }
@@ -98,6 +102,9 @@ void Desired::update(const election::Catalog& catalog) {
   update_types(catalog);
   update_breakers(catalog);
   update_disk_records(catalog);
+  stopped_instances_.clear();
+  for (const CatalogEntry& entry : entries_under(catalog, instance_stop_prefix))
+    stopped_instances_[{entry.name}] = entry.value;
   update_recovered(catalog);
   update_outputs(catalog);
   update_history(catalog);
@@ -184,6 +191,10 @@ void Desired::update_resource(const CatalogEntry& entry) {
   const auto skip = [&](const std::string& why) {
     errors_.push_back(name.value + ": " + why + "; its VMs are left untouched");
     unreadable_.insert(name);
+    // Its VMs have the name under which they were started.
+    if (wire::ResourceRecord record; record.ParseFromString(entry.value)) {
+      for (const std::string& former : record.former_names()) unreadable_.insert({former});
+    }
   };
   std::string error;
   auto resource = decode_record<Resource>(entry.value, error);
@@ -245,6 +256,12 @@ void Desired::update_recovered(const election::Catalog& catalog) {
   recovered_ = Recovered{*since, {}};
   for (const CatalogEntry& entry : entries_under(catalog, election::settled_prefix))
     recovered_->settled.insert(ResourceName{entry.name});
+}
+
+void Desired::assume_renamed(const ResourceName& from, DesiredResource renamed) {
+  resources_.erase(from);
+  const ResourceName to = renamed.resource->name;
+  resources_.insert_or_assign(to, std::move(renamed));
 }
 
 std::vector<DesiredResource> Desired::list() const {

@@ -11,6 +11,7 @@
 //   shutdown/ID            HostShutdownRecord (rule 28)
 //   cluster-shutdown       ClusterShutdownRecord
 //   disk/INSTANCE          DiskRecord
+//   instance-stopped/NAME  the user who has stopped that instance
 //   move                   Move, from `agentctl rebalance`
 //   boots                  BootRecord (agent/leader/controllers/outage.cpp)
 //   settled/NAME           the resource was applied or deleted after a recovery (rule 22)
@@ -50,6 +51,8 @@ template <class Record>
   return records;
 }
 
+inline constexpr const char* outputs_prefix = "outputs/";
+inline constexpr const char* disk_prefix = "disk/";
 [[nodiscard]] std::string resource_key(const ResourceName& name);
 [[nodiscard]] std::string type_key(const std::string& digest);
 [[nodiscard]] std::string breaker_key(const CircuitBreakerKey& key);
@@ -58,6 +61,7 @@ template <class Record>
 [[nodiscard]] election::CatalogChange store_disk_record(const DiskRecord& record);
 [[nodiscard]] std::string instances_at_stop_key(HostId host);
 [[nodiscard]] std::string drain_key(HostId host);
+[[nodiscard]] std::string instance_stop_key(const InstanceName& name);
 inline constexpr const char* move_key = "move";
 [[nodiscard]] std::string maintenance_key(HostId host);  // HostId{} is the whole cluster.
 [[nodiscard]] std::string shutdown_key(HostId host);
@@ -110,6 +114,10 @@ class Desired {
   [[nodiscard]] const std::map<InstanceName, DiskRecord>& disk_records() const {
     return disk_records_;
   }
+  // See ClusterState::stopped.
+  [[nodiscard]] const std::map<InstanceName, std::string>& stopped_instances() const {
+    return stopped_instances_;
+  }
   // Returns the state of a cluster recovery, if there was one. (rule 22)
   [[nodiscard]] const std::optional<Recovered>& recovered() const { return recovered_; }
   // Returns the changes that mark the resource as applied or deleted after a recovery, so that its
@@ -122,6 +130,9 @@ class Desired {
   [[nodiscard]] std::vector<ResourceName> stopped_by_shutdown() const;
   // Returns the changes that end a cluster shutdown, and start those resources again.
   [[nodiscard]] std::vector<election::CatalogChange> cluster_startup_changes() const;
+
+  // Replaces a resource, in a copy that a request is compared with. update() must not follow.
+  void assume_renamed(const ResourceName& from, DesiredResource renamed);
 
   // Returns the resources sorted by name, as plan() requires.
   [[nodiscard]] std::vector<DesiredResource> list() const;
@@ -148,6 +159,7 @@ class Desired {
   std::map<std::string, std::shared_ptr<const Type>> types_;  // By digest.
   std::map<CircuitBreakerKey, CircuitBreaker> breakers_;
   std::map<InstanceName, DiskRecord> disk_records_;
+  std::map<InstanceName, std::string> stopped_instances_;
   std::map<ResourceName, std::map<RoleKey, Outputs>> outputs_;
   std::set<std::string> history_types_;
   std::vector<std::string> errors_;

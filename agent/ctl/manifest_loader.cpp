@@ -194,6 +194,14 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
   return out;
 }
 
+std::string stored_name(const api::StatusView& status, const Resource& declared) {
+  if (find_named(status.resources(), declared.name.value)) return declared.name.value;
+  const api::ResourceRow* old = find_named(status.resources(), declared.renamed_from.value);
+  const bool is_renamed =
+      old && old->ensure() != api::DesiredState::absent && declared.ensure != Ensure::absent;
+  return is_renamed ? declared.renamed_from.value : "";
+}
+
 void require_valid(Context& context, const LoadedManifests& declared) {
   for (const std::string& warning : declared.warnings) context.err << warning << "\n";
   if (declared.errors.empty()) return;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "agent/ctl/subcommand.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/declarations.hpp"
 #include "manifests/diagnostic.hpp"
 #include "manifests/value.hpp"
@@ -47,5 +48,9 @@ void require_valid(Context& context, const LoadedManifests& declared);
 // The same, but throws Refusal: "FILE: ", `preface` and the error.
 [[nodiscard]] std::string read_input(const Context& context, const std::string& file,
                                      std::size_t max_bytes, const std::string& preface = {});
+
+// Returns the name of the stored resource that the declaration replaces, which a rename changes. It
+// is empty for a new resource.
+[[nodiscard]] std::string stored_name(const api::StatusView& status, const Resource& declared);
 
 }  // namespace cierzo::ctl

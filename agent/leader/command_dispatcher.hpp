@@ -41,6 +41,7 @@ class CommandDispatcher {
   void host_rebooted(HostId host);
 
   [[nodiscard]] Incarnation next_incarnation() { return ledger_.next_incarnation(); }
+  [[nodiscard]] Incarnation upcoming_incarnation() const { return ledger_.upcoming_incarnation(); }
   [[nodiscard]] bool is_lost(HostId host) const { return lost_.contains(host); }
   // Returns whether the last plan had actions for a host that has no lease of this term yet.
   [[nodiscard]] bool awaits_lease(HostId host) const { return awaiting_lease_.contains(host); }

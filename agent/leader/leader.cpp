@@ -10,6 +10,7 @@
 #include "agent/leader/event_recorder.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/runtime/clock.hpp"
+#include "resources/desired/renaming.hpp"
 
 namespace cierzo {
 namespace {
@@ -223,6 +224,9 @@ ClusterState Leader::cluster(const std::vector<DesiredResource>& changed) const 
   cluster.disk_records = desired_.disk_records();
   for (const DesiredResource& resource : changed) {
     const auto name_of = [](const DesiredResource& one) { return one.resource->name; };
+    std::erase_if(cluster.desired, [&](const DesiredResource& one) {
+      return one.resource->name == resource.resource->renamed_from;
+    });
     const auto at = std::ranges::lower_bound(cluster.desired, name_of(resource), {}, name_of);
     if (at != cluster.desired.end() && name_of(*at) == name_of(resource)) {
       *at = resource;
@@ -239,6 +243,7 @@ void Leader::observe(ClusterState& cluster) const {
   cluster.now = now();
   cluster.unreadable = desired_.unreadable();
   cluster.breakers = desired_.breakers();
+  cluster.stopped = desired_.stopped_instances();
   cluster.recovered = desired_.recovered();
   cluster.images_awaited = images_awaited_;
   cluster.mass_failure_share = config_.mass_failure_share;
@@ -250,6 +255,7 @@ void Leader::observe(ClusterState& cluster) const {
   cluster.observed = inventory_.observed(hosts, std::move(cluster.observed));
   dispatcher_.observe(cluster);
   for (const auto& controller : controllers_) controller->observe(cluster);
+  attribute_to_present_names(cluster);
 }
 
 std::vector<ResourceStatus> Leader::status() const {

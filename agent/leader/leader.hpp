@@ -71,6 +71,10 @@ class Leader {
   void converge_soon();
   // Returns an incarnation for a VM that no command starts. (rule 16)
   [[nodiscard]] Incarnation next_incarnation() { return dispatcher_.next_incarnation(); }
+  // Returns an incarnation that is above all earlier ones, and below no later one.
+  [[nodiscard]] Incarnation upcoming_incarnation() const {
+    return dispatcher_.upcoming_incarnation();
+  }
 
   void catalog_changed(const election::Catalog& catalog);
   // Takes a host's report. A report of another term or one that a newer report has overtaken is
@@ -155,8 +159,8 @@ class Leader {
   std::map<std::string, Time> images_awaited_;  // ClusterState::images_awaited
   std::vector<std::string> originals_wanted_;   // UUIDs, sorted.
   SharedState shared_;
-  std::string shared_text_, shared_digest_;     // Of shared_.
-  ClusterState cluster_;                        // The input of the last plan.
+  std::string shared_text_, shared_digest_;  // Of shared_.
+  ClusterState cluster_;                     // The input of the last plan.
   CommandDispatcher dispatcher_;
   AutoscaleStatuses autoscaling_;
   std::vector<std::unique_ptr<Controller>> controllers_;

@@ -5,10 +5,12 @@ namespace cierzo::codec {
 
 static_assert(has_same_order(OnIsolation::ignore, wire::OnIsolation_MAX));
 static_assert(has_same_order(Disk::rbd, wire::Disk_MAX));
+static_assert(has_same_order(Addressing::unmanaged, wire::Addressing_MAX));
 static_assert(has_same_order(NetworkBy::image, wire::NetworkBy_MAX));
 static_assert(has_same_order(ScsiDisks::all, wire::ScsiDisks_MAX));
 static_assert(has_same_order(Ensure::absent, wire::Ensure_MAX));
 static_assert(has_same_order(Update::manual, wire::Update_MAX));
+static_assert(has_same_order(GuestAccess::none, wire::GuestAccess_MAX, 0));
 static_assert(has_same_order(PolicyKind::program, wire::PolicyKind_MAX));
 
 void describe(Table<CloudInit>& table) {
@@ -56,6 +58,22 @@ void describe(Table<VmSettings>& table) {
   table.add("allowed_addresses", &VmSettings::allowed_addresses);
   table.add("replication", &VmSettings::replication);
   table.add("scsi_disks", &VmSettings::scsi_disks);
+  table.add("memory_max_kib", &VmSettings::memory_max_kib);
+  table.add("vcpus_max", &VmSettings::vcpus_max, not_negative);
+  table.add("access", &VmSettings::access);
+}
+
+void describe(Table<Interface>& table) {
+  table.add("network", &Interface::network);
+  table.add("addressing", &Interface::addressing);
+  table.add("addresses", &Interface::addresses);
+  table.add("mac", &Interface::mac);
+  table.add("vlan", &Interface::vlan, not_negative);
+}
+
+void describe(Table<Lease>& table) {
+  table.add("address", &Lease::address);
+  table.add("seconds", &Lease::seconds);
 }
 
 void describe(Table<Slot>& table) {
@@ -63,6 +81,10 @@ void describe(Table<Slot>& table) {
   table.add("image", &Slot::image);
   table.add("position", &Slot::position, at_least(1));
   table.add("seat", &Slot::seat);
+  table.add("vm", &Slot::vm);
+  table.add("mac", &Slot::mac);
+  table.add("since", &Slot::since);
+  table.add("interfaces", &Slot::interfaces);
 }
 
 void describe(Table<LeavingSlot>& table) {
@@ -134,6 +156,7 @@ void describe(Table<RoleSpec>& table) {
   table.add("overrides", &RoleSpec::overrides);
   table.add("autoscale", &RoleSpec::autoscale);
   table.add("overflow", &RoleSpec::overflow);
+  table.add("renamed_from", &RoleSpec::renamed_from);
 }
 
 void describe(Table<BackupPolicy>& table) {
@@ -165,6 +188,10 @@ void describe(Table<Resource>& table) {
   table.add("backup", &Resource::backup);
   table.add("temporary", &Resource::temporary);
   table.add("imported_from", &Resource::imported_from);
+  table.add("removed", &Resource::removed);
+  table.add("renamed_from", &Resource::renamed_from);
+  table.add("former_names", &Resource::former_names);
+  table.add("leases", &Resource::leases);
 }
 
 }  // namespace cierzo::codec

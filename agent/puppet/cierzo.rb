@@ -229,10 +229,18 @@ module PuppetX
         is_text ? "#{key}: changed" : detail
       end
 
-      # Selects the rows of this resource's instances, and not those of "NAME-test".
+      # Selects the rows of this resource's instances, and not those of "NAME-test". A VM that exists
+      # can have any name, and a new one usually has that of its resource.
       def own(rows)
+        owners = @rows.flat_map { |name, row| row.fetch('instances', []).map { |one| [one['name'], name] } }.to_h
+        names = @row ? [@name] : [@name, @declaration.attributes['renamed_from']]
         longer = @rows.keys.select { |name| name.start_with?("#{@name}-") }.map { |name| "#{name}-" }
-        rows.select { |row| row['instance'].start_with?("#{@name}-") && !row['instance'].start_with?(*longer) }
+        rows.select do |row|
+          instance = row['instance']
+          next names.include?(owners[instance]) if owners.key?(instance)
+
+          instance.start_with?("#{@name}-") && !instance.start_with?(*longer)
+        end
       end
 
       def redact_all(lines)

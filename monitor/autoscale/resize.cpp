@@ -39,7 +39,7 @@ int count_busy(const DesiredResource& desired, const RoleName& role, const Loads
   int busy = 0, unknown = 0;  // An instance without a load may be busy too.
   for (const Instance& instance : desired.instances) {
     if (position_in(instance, role) == 0) continue;
-    const auto load = known->second.find(instance.address);
+    const auto load = known->second.find(instance.name);
     if (load == known->second.end()) ++unknown;
     if (load != known->second.end() && load->second > 0) ++busy;
   }
@@ -62,7 +62,7 @@ void rank_unready_last(const ClusterState& cluster, std::size_t resource, const 
     const bool serves_now =
         vm && is_serving(type, *vm) &&
         reconciler::describe_network_fault(cluster, index, instance, *vm).empty();
-    if (!serves_now) loads[role][instance.address] = load_of_absent;
+    if (!serves_now) loads[role][instance.name] = load_of_absent;
   }
 }
 
@@ -75,9 +75,10 @@ Loads prefer_slot_for_cloud(const StateIndex& index, const Resource& resource,
   Loads preferred;
   for (const Slot& slot : resource.role(role).slots) {
     if (used.contains(slot.position)) continue;
-    const Observed* vm = index.may_run(instance_name(resource.name, role, slot));
-    if (vm && vm->host == HostId{}) return {{role, {{slot.address, 0}}}};
-    if (!vm) preferred[role][slot.address] = 0;
+    const InstanceName name = instance_name(resource.name, role, slot);
+    const Observed* vm = index.may_run(name);
+    if (vm && vm->host == HostId{}) return {{role, {{name, 0}}}};
+    if (!vm) preferred[role][name] = 0;
   }
   return preferred;
 }
@@ -95,7 +96,7 @@ void grow_in_cloud(const ClusterState& cluster, std::size_t index, const RoleNam
     const std::set<int> now = wanted_positions(grown, role);
     for (const Slot& slot : grown.role(role).slots) {
       if (now.contains(slot.position) && !old.contains(slot.position)) {
-        grown.in_cloud.insert(slot.address);
+        grown.in_cloud.insert(instance_name(grown.name, role, slot));
       }
     }
     best.limit = growth_obstacle(cluster, index, grown, before);
@@ -119,7 +120,7 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
   }
   Loads loads = loads_of(cluster, resource);
   if (recommended < current) rank_unready_last(cluster, index, role, loads);
-  const std::set<std::string> borrowed = cloud_addresses(cluster, resource);
+  const std::set<InstanceName> borrowed = cloud_instances(cluster, resource);
   const auto scaled_to = [&](int count) {
     Resized made{*desired->resource, count};
     const auto errors =
@@ -154,17 +155,16 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
   return best;
 }
 
-std::vector<std::string> find_unlaunched(const ClusterState& cluster, const Resource& resource,
-                                         const RoleName& role) {
-  std::vector<std::string> addresses;
-  if (resource.in_cloud.empty()) return addresses;
-  const std::set<std::string> launched = cloud_addresses(cluster, resource.name);
+std::vector<InstanceName> find_unlaunched(const ClusterState& cluster, const Resource& resource,
+                                          const RoleName& role) {
+  std::vector<InstanceName> names;
+  if (resource.in_cloud.empty()) return names;
+  const std::set<InstanceName> launched = cloud_instances(cluster, resource.name);
   for (const Slot& slot : resource.role(role).slots) {
-    if (resource.in_cloud.contains(slot.address) && !launched.contains(slot.address)) {
-      addresses.push_back(slot.address);
-    }
+    const InstanceName name = instance_name(resource.name, role, slot);
+    if (resource.in_cloud.contains(name) && !launched.contains(name)) names.push_back(name);
   }
-  return addresses;
+  return names;
 }
 
 std::optional<Resource> return_to_hosts(ClusterState cluster, const ResourceName& resource,
@@ -181,8 +181,8 @@ std::optional<Resource> return_to_hosts(ClusterState cluster, const ResourceName
   const CapacityShortage before = capacity_shortage(cluster);
   std::optional<Resource> best;
   Resource tried = *desired->resource;
-  for (const std::string& address : find_unlaunched(cluster, *desired->resource, role)) {
-    tried.in_cloud.erase(address);
+  for (const InstanceName& name : find_unlaunched(cluster, *desired->resource, role)) {
+    tried.in_cloud.erase(name);
     if (!growth_obstacle(cluster, index, tried, before).empty()) break;
     best = tried;
   }

@@ -21,13 +21,13 @@ struct Resized {
 [[nodiscard]] Resized resize_role(const ClusterState& cluster, const ResourceName& resource,
                                   const RoleName& role, int recommended);
 
-// Returns the role's addresses that autoscaling has sent to the cloud, and whose launch is missing
+// Returns the role's instances that autoscaling has sent to the cloud, and whose launch is missing
 // or ending.
-[[nodiscard]] std::vector<std::string> find_unlaunched(const ClusterState& cluster,
-                                                       const Resource& resource,
-                                                       const RoleName& role);
+[[nodiscard]] std::vector<InstanceName> find_unlaunched(const ClusterState& cluster,
+                                                        const Resource& resource,
+                                                        const RoleName& role);
 
-// Lets those addresses use the hosts again, as far as a scale-out would. Returns the resource to
+// Lets those instances use the hosts again, as far as a scale-out would. Returns the resource to
 // store, or none if nothing changes. It simulates host losses like resize_role().
 [[nodiscard]] std::optional<Resource> return_to_hosts(ClusterState cluster,
                                                       const ResourceName& resource,

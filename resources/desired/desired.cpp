@@ -109,21 +109,16 @@ std::vector<InstanceName> warm_instances(const Resource& resource) {
     int left = std::min(spec.autoscale->warm, spec.autoscale->max - static_cast<int>(used.size()));
     for (const Slot& slot : spec.slots) {
       if (used.contains(slot.position) || left-- <= 0) continue;
-      names.push_back(instance_name(resource.name, role, slot.position));
+      names.push_back(instance_name(resource.name, role, slot));
     }
   }
   return names;
 }
 
-// True when a policy uses the CPU use of the role's VMs. A program gets that of its own role.
-bool reports_cpu(const Resource& resource, const RoleName& role) {
-  return std::ranges::any_of(resource.roles, [&](const auto& entry) {
-    if (!entry.second.autoscale) return false;
-    const AutoscalePolicy& policy = *entry.second.autoscale;
-    if (policy.kind == PolicyKind::program) return entry.first == role;
-    const MetricRef cpu{role, cpu_metric};
-    return policy.metric == cpu || policy.running == cpu;
-  });
+std::string print_host_check(const HostCheck& check, const GuestTimeouts& timeouts) {
+  return "from host " + std::to_string(static_cast<int>(check.kind)) + " " +
+         std::to_string(check.port) + " " + check.path + " " +
+         std::to_string(timeouts.boot.count()) + " " + std::to_string(timeouts.shutdown.count());
 }
 
 std::string checks_digest(const Resource& resource, const Type& type, const Instance& instance,
@@ -136,7 +131,8 @@ std::string checks_digest(const Resource& resource, const Type& type, const Inst
     append_part(bytes, role->name.value);
     if (cpu) append_part(bytes, cpu_metric);
     if (const auto& check = role->check) {
-      append_part(bytes, type.scripts.at(check->script));
+      append_part(bytes, check->from_host ? print_host_check(*check->from_host, instance.timeouts)
+                                          : type.scripts.at(check->script));
       append_part(bytes, std::to_string(check->every.count()));
       append_part(bytes, std::to_string(check->timeout.count()));
       append_part(bytes, std::to_string(check->failures));
@@ -170,6 +166,16 @@ SharedDigests shared_digests(const DesiredResource& desired, const Resource& res
 }
 
 }  // namespace
+
+bool reports_cpu(const Resource& resource, const RoleName& role) {
+  return std::ranges::any_of(resource.roles, [&](const auto& entry) {
+    if (!entry.second.autoscale) return false;
+    const AutoscalePolicy& policy = *entry.second.autoscale;
+    if (policy.kind == PolicyKind::program) return entry.first == role;
+    const MetricRef cpu{role, cpu_metric};
+    return policy.metric == cpu || policy.running == cpu;
+  });
+}
 
 ScriptInput script_input(const DesiredResource& desired, const Instance& instance,
                          const RoleName& role) {
@@ -218,10 +224,14 @@ Configure make_configure(const DesiredResource& desired, const Instance& instanc
                          const Incarnation& incarnation) {
   const std::string hosts =
       instance.seat.empty() ? desired.hosts_file : scope_of(desired, instance).hosts();
-  return {incarnation,     instance.address,
-          instance.mac,    instance.name.value,
-          hosts,           network_digest(instance, sha256(hosts)),
-          instance.network};
+  return {incarnation,
+          instance.address,
+          instance.mac,
+          instance.name.value,
+          hosts,
+          network_digest(instance, sha256(hosts)),
+          instance.network,
+          instance.interfaces};
 }
 
 SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size_t which,
@@ -235,8 +245,14 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
     const ScriptInput input = script_input(desired, instance, name);
     const auto& scripts = desired.type->scripts;
     if (const auto& check = role->check) {
-      action.checks.push_back({name, scripts.at(check->script), input, check->every, check->timeout,
-                               check->failures, !role->start});
+      RoleCheck& made = action.checks.emplace_back(
+          RoleCheck{name, {}, input, check->every, check->timeout, check->failures, !role->start});
+      if (check->from_host) {
+        made.from_host = check->from_host;
+        made.timeouts = instance.timeouts;
+      } else {
+        made.text = scripts.at(check->script);
+      }
     }
     if (role->metrics || cpu) {
       const Metrics metrics = role->metrics.value_or(Metrics{});

@@ -34,6 +34,9 @@ namespace cierzo {
                                          const RoleName& on, ScriptKind kind, const Member& member,
                                          const Incarnation& incarnation, std::string digest);
 
+// True when a policy uses the CPU use of the role's VMs. A program gets that of its own role.
+[[nodiscard]] bool reports_cpu(const Resource& resource, const RoleName& role);
+
 // Returns the instances of a role, ordered by position.
 [[nodiscard]] std::vector<const Instance*> members(const std::vector<Instance>& all,
                                                    const RoleName& role);

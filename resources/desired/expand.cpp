@@ -4,39 +4,47 @@
 #include <set>
 
 #include "resources/common/ipv4.hpp"
+#include "resources/desired/interfaces.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/domain_xml/disks.hpp"
 #include "resources/domain_xml/requirements.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/instance.hpp"
+#include "resources/model/network/interface.hpp"
 #include "resources/model/spec.hpp"
 
 namespace cierzo {
 namespace {
 
-// Everything that is declared for one address.
+// Everything that is declared for one VM.
 struct DeclaredVm {
+  const Slot* first = nullptr;      // Its slot in the first of its roles, which has its identity.
+  const Slot* connected = nullptr;  // A slot that lists its interfaces, or else the first.
+  InstanceName name;
   std::string image;
   std::map<RoleName, int> positions;  // Only the roles that currently want this VM.
-  int slot = 0;                       // Index among all declared addresses.
+  int slot = 0;                       // Index among all declared VMs.
   std::vector<RoleName> roles;        // Also the roles for which it is surplus.
   std::string seat;
 };
 
-// Groups the declared slots by address. `order` receives the addresses in the order of the type's
-// roles. Surplus slots keep their index, so that scaling does not change any MAC address.
+// Groups the declared slots by vm_key(). `order` receives the keys in the order of the type's
+// roles.
 std::map<std::string, DeclaredVm> vms_of(const Resource& resource, const Type& type,
                                          std::vector<std::string>& order) {
   std::map<std::string, DeclaredVm> vms;
   for (const RoleType& role : type.roles) {
     const std::set<int> wanted = wanted_positions(resource, role.name);
     for (const Slot& slot : resource.role(role.name).slots) {
-      const auto [found, added] = vms.try_emplace(slot.address);
+      const auto [found, added] = vms.try_emplace(vm_key(resource.name, role.name, slot));
       DeclaredVm& vm = found->second;
       if (added) {
         vm.slot = static_cast<int>(order.size());
-        order.push_back(slot.address);
+        vm.first = &slot;
+        order.push_back(found->first);
       }
+      if (added || !slot.vm.value.empty()) vm.name = instance_name(resource.name, role.name, slot);
+      if (added || !slot.interfaces.empty()) vm.connected = &slot;
       vm.image = slot.image;  // The last role's image wins.
       vm.roles.push_back(role.name);
       vm.seat = slot.seat;
@@ -70,13 +78,16 @@ std::set<RoleName> with_implied_roles(const auto& declared, const Type& type,
 
 }  // namespace
 
-std::string mac_of(const Resource& resource, const std::string& address, int slot) {
+std::string mac_of(const Resource& resource, const Slot& slot, const InstanceName& name,
+                   int index) {
+  if (!slot.mac.empty()) return slot.mac;
   constexpr std::uint64_t all = 0xffffffffffffULL;
   if (const auto first = parse_mac(resource.first_mac)) {
-    return print_mac((*first + static_cast<std::uint64_t>(slot)) & all);
+    return print_mac((*first + static_cast<std::uint64_t>(index)) & all);
   }
   constexpr std::uint64_t qemu = 0x525400000000ULL;  // QEMU's MAC prefix.
-  return print_mac(qemu | (parse_ipv4(address).value_or(0) & 0xffffffU));
+  const auto address = parse_ipv4(slot.address);
+  return address ? print_mac(qemu | (*address & 0xffffffU)) : derive_mac(name.value);
 }
 
 std::string host_part(const RoleName& role) {
@@ -90,8 +101,24 @@ InstanceName instance_name(const ResourceName& resource, const RoleName& role, i
 }
 
 InstanceName instance_name(const ResourceName& resource, const RoleName& role, const Slot& slot) {
+  if (!slot.vm.value.empty()) return slot.vm;
   if (slot.seat.empty()) return instance_name(resource, role, slot.position);
   return {resource.value + "-" + host_part(role) + "-" + slot.seat};
+}
+
+std::string vm_key(const ResourceName& resource, const RoleName& role, const Slot& slot) {
+  return slot.address.empty() ? instance_name(resource, role, slot).value : slot.address;
+}
+
+std::vector<const Instance*> vms_of_role(const Resource& resource, const RoleName& role,
+                                         const std::vector<Instance>& all) {
+  std::set<std::string> keys;
+  for (const Slot& slot : resource.role(role).slots) keys.insert(vm_key(resource.name, role, slot));
+  std::vector<const Instance*> vms;
+  for (const Instance& one : all) {
+    if (keys.contains(one.address) || keys.contains(one.name.value)) vms.push_back(&one);
+  }
+  return vms;
 }
 
 std::vector<Instance> expand(const Resource& resource, const Type& type) {
@@ -99,47 +126,46 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
   const std::map<std::string, DeclaredVm> vms = vms_of(resource, type, order);
   const std::set<RoleName> present = with_implied_roles(resource.roles, type, nullptr);
   std::map<RoleName, int> last_position;  // Implied roles are numbered after these.
-  for (const auto& [address, vm] : vms) {
+  for (const auto& [key, vm] : vms) {
     for (const auto& [role, position] : vm.positions) {
       last_position[role] = std::max(last_position[role], position);
     }
   }
   // A lab is planned seat by seat, so that a lack of capacity leaves whole seats running.
   if (is_lab(resource)) {
-    std::ranges::stable_sort(order, {}, [&](const std::string& address) {
-      const auto& positions = vms.at(address).positions;
+    std::ranges::stable_sort(order, {}, [&](const std::string& key) {
+      const auto& positions = vms.at(key).positions;
       return positions.empty() ? 0 : positions.begin()->second;
     });
   }
   const std::vector<std::string> blocked = isolated_ranges(resource);
   std::map<std::string, std::vector<std::string>> seat_addresses;
-  for (const auto& [address, vm] : vms) {
-    if (!blocked.empty()) seat_addresses[vm.seat].push_back(address);
+  for (const auto& [key, vm] : vms) {
+    if (!blocked.empty()) seat_addresses[vm.seat].push_back(vm.first->address);
   }
   std::vector<Instance> instances;
-  for (const std::string& address : order) {
-    const DeclaredVm& vm = vms.at(address);
+  for (const std::string& key : order) {
+    const DeclaredVm& vm = vms.at(key);
     if (vm.positions.empty()) continue;
     Instance instance;
     const std::set<RoleName> roles = with_implied_roles(vm.positions, type, &present);
-    const RoleName* first = nullptr;  // The first declared role names the instance.
     for (const RoleType& role : type.roles) {
       if (roles.count(role.name) == 0) continue;
       const auto declared = vm.positions.find(role.name);
       const bool is_declared = declared != vm.positions.end();
-      if (is_declared && !first) first = &role.name;
       instance.roles.push_back(role.name);
       instance.positions.push_back(is_declared ? declared->second : ++last_position[role.name]);
     }
     instance.resource = resource.name;
-    instance.name =
-        instance_name(resource.name, *first, Slot{{}, {}, vm.positions.at(*first), vm.seat});
+    instance.name = vm.name;
+    instance.since = vm.first->since;
     instance.seat = vm.seat;
     // Each seat has one VM of the role, whatever its place in the roster is.
     if (!vm.seat.empty()) instance.positions.assign(instance.roles.size(), 1);
     if (!blocked.empty()) instance.isolation = {seat_addresses.at(vm.seat), blocked};
-    instance.address = address;
-    instance.mac = mac_of(resource, address, vm.slot);
+    instance.address = vm.first->address;
+    instance.mac = mac_of(resource, *vm.first, vm.name, vm.slot);
+    assign_interfaces(instance, vm.connected->interfaces, resource.leases);
     instance.image = vm.image;
     static_cast<VmSettings&>(instance) = vm_settings_of(vm.roles, resource);
     instance.spec = spec_of(instance);

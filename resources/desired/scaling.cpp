@@ -11,6 +11,7 @@
 #include "manifests/nearest.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/expand.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/state_index.hpp"
 
@@ -67,15 +68,16 @@ bool follows_queue(const Resource& resource, const RoleName& role) {
 // Chooses the `number` slots that stay in use. `before` has the positions that were in use. A
 // scale-in removes the least loaded ones.
 void choose_slots(Resource& resource, const RoleName& role, const std::set<int>& before, int number,
-                  const Loads& loads, const std::set<std::string>& borrowed) {
+                  const Loads& loads, const std::set<InstanceName>& borrowed) {
   const auto known = loads.find(role);
+  const auto name_of = [&](const Slot& slot) { return instance_name(resource.name, role, slot); };
   const auto load = [&](const Slot& slot) {
     if (known == loads.end()) return 0;
-    return value_or(known->second, slot.address, std::numeric_limits<int>::max());
+    return value_or(known->second, name_of(slot), std::numeric_limits<int>::max());
   };
   // An unused slot that still has a VM needs neither capacity nor a boot.
   const auto lacks_vm = [&](const Slot& slot) {
-    return known == loads.end() || !known->second.contains(slot.address) ? 1 : 0;
+    return known == loads.end() || !known->second.contains(name_of(slot)) ? 1 : 0;
   };
   enum class Rank { busy, on_host, in_cloud, absent, unused };
   const auto rank = [&](const Slot& slot) {
@@ -83,26 +85,41 @@ void choose_slots(Resource& resource, const RoleName& role, const std::set<int>&
     if (load(slot) == load_of_absent) return Rank::absent;
     // A drain would end the jobs of a queue's worker at its deadline.
     if (follows_queue(resource, role) && load(slot) > 0)
-      return known->second.contains(slot.address) ? Rank::busy : Rank::on_host;
-    return borrowed.contains(slot.address) ? Rank::in_cloud : Rank::on_host;
+      return known->second.contains(name_of(slot)) ? Rank::busy : Rank::on_host;
+    return borrowed.contains(name_of(slot)) ? Rank::in_cloud : Rank::on_host;
   };
   // The slots to keep sort first: by rank, then by descending load, then by position.
-  std::vector<std::tuple<Rank, int, int, std::string>> order;
-  for (const Slot& slot : resource.role(role).slots) {
-    const bool used = before.contains(slot.position);
-    order.emplace_back(rank(slot), used ? -load(slot) : lacks_vm(slot), slot.position,
-                       slot.address);
+  const std::vector<Slot>& slots = resource.role(role).slots;
+  std::vector<std::tuple<Rank, int, std::size_t>> order;
+  for (std::size_t i = 0; i < slots.size(); ++i) {
+    const bool used = before.contains(slots[i].position);
+    order.emplace_back(rank(slots[i]), used ? -load(slots[i]) : lacks_vm(slots[i]), i);
   }
   std::sort(order.begin(), order.end());
-  std::set<std::string> spared;
+  const auto kept = static_cast<std::size_t>(number);
+  std::set<int> spared;
   bool tail = true;  // The unused slots are the last ones, which is the default.
-  for (std::size_t i = static_cast<std::size_t>(number); i < order.size(); ++i) {
-    spared.insert(std::get<3>(order[i]));
-    resource.in_cloud.erase(std::get<3>(order[i]));
-    tail = tail && std::get<2>(order[i]) > number;
+  for (std::size_t i = kept; i < order.size(); ++i) {
+    const std::size_t which = std::get<2>(order[i]);
+    spared.insert(slots[which].position);
+    resource.in_cloud.erase(name_of(slots[which]));
+    tail = tail && which >= kept;
   }
   if (tail) spared.clear();
   resource.roles.at(role).spared = std::move(spared);
+}
+
+// A VM that returns to the manifest has its old position, and must not displace one that is in use.
+void spare_returning_slots(const Resource& before, Resource& declared, const RoleName& role) {
+  const std::set<int> used = wanted_positions(before, role);
+  if (used.empty() || wanted_count(declared, role) >= slots_of(declared, role)) return;
+  std::set<int> known;
+  for (const Slot& slot : before.role(role).slots) known.insert(slot.position);
+  RoleSpec& spec = declared.roles.at(role);
+  for (const Slot& slot : spec.slots) {
+    if (!known.contains(slot.position) && slot.position < *used.rbegin())
+      spec.spared.insert(slot.position);
+  }
 }
 
 }  // namespace
@@ -122,33 +139,33 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
         if (position_in(instance, role.name) == 0) continue;
         const Copies copies = index.copies(i, which);
         const Observed* vm = copies.right();
-        if (!role.metrics) known[instance.address] = 0;
-        if (!vm && copies.unknown.empty()) known[instance.address] = load_of_absent;
+        if (!role.metrics) known[instance.name] = 0;
+        if (!vm && copies.unknown.empty()) known[instance.name] = load_of_absent;
         if (!vm) continue;
         const RoleObserved* seen = find_value(vm->roles, role.name);
-        if (seen && seen->load) known[instance.address] = *seen->load;
+        if (seen && seen->load) known[instance.name] = *seen->load;
       }
       for (const auto& [name, surplus] : desired.surplus) {
         const Observed* vm = index.may_run(name);
         const bool stays = vm && vm->run != RunState::stopping && !index.in_flight<StopVm>(name);
-        if (stays && position_in(surplus, role.name) != 0) known.emplace(surplus.address, 0);
+        if (stays && position_in(surplus, role.name) != 0) known.emplace(name, 0);
       }
     }
   }
   return loads;
 }
 
-std::set<std::string> cloud_addresses(const ClusterState& cluster, const ResourceName& resource) {
-  std::set<std::string> addresses;
+std::set<InstanceName> cloud_instances(const ClusterState& cluster, const ResourceName& resource) {
+  std::set<InstanceName> names;
   for (const auto& [name, launch] : cluster.cloud.launches) {
-    if (launch.resource == resource && !launch.is_ending()) addresses.insert(launch.address);
+    if (launch.resource == resource && !launch.is_ending()) names.insert(name);
   }
-  return addresses;
+  return names;
 }
 
 std::vector<std::string> scale(Resource& resource, const Type& type,
                                const std::map<std::string, int>& wanted, const Loads& loads,
-                               const std::set<std::string>& borrowed) {
+                               const std::set<InstanceName>& borrowed) {
   std::vector<std::string> errors;
   Resource scaled = resource;
   for (const auto& [name, number] : wanted) {
@@ -180,9 +197,9 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
     spec.scaled.reset();
     spec.spared.clear();
     for (const Slot& slot : spec.slots) {
-      if (stays_in_cloud && before.in_cloud.contains(slot.address))
-        declared.in_cloud.insert(slot.address);
-      if (old.spared.contains(slot.address)) spec.spared.insert(slot.address);
+      const InstanceName name = instance_name(declared.name, role, slot);
+      if (stays_in_cloud && before.in_cloud.contains(name)) declared.in_cloud.insert(name);
+      if (old.spared.contains(slot.position)) spec.spared.insert(slot.position);
     }
     // An autoscaled role keeps its size, also when it gets its first policy: the load is still
     // there.
@@ -217,24 +234,23 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
           manifest, fits ? fmt::format("; to prevent this, set count: {}", number) : ""));
     }
   }
+  for (const auto& [role, spec] : declared.roles) spare_returning_slots(before, declared, role);
   return notices;
 }
 
 void choose_remaining_slots(const Resource& before, Resource& declared,
                             const ClusterState& cluster) {
-  const std::set<std::string> borrowed = cloud_addresses(cluster, before.name);
+  const std::set<InstanceName> borrowed = cloud_instances(cluster, before.name);
   if (borrowed.empty() && !declared.any_role(&RoleSpec::autoscale)) return;
   const Loads loads = loads_of(cluster, before.name);
   for (const auto& [role, spec] : declared.roles) {
-    const std::vector<Slot>& slots = spec.slots;
     const std::set<int> wanted = wanted_positions(before, role);
-    std::set<int> used;  // The positions in `declared` of the addresses that were in use.
+    std::set<int> used;  // Those of `wanted` that are still declared.
     bool borrows = false;
-    for (const Slot& old : before.role(role).slots) {
-      const auto slot = std::ranges::find(slots, old.address, &Slot::address);
-      if (slot == slots.end() || !wanted.contains(old.position)) continue;
-      used.insert(slot->position);
-      borrows = borrows || borrowed.contains(old.address);
+    for (const Slot& slot : spec.slots) {
+      if (!wanted.contains(slot.position)) continue;
+      used.insert(slot.position);
+      borrows = borrows || borrowed.contains(instance_name(declared.name, role, slot));
     }
     const int number = wanted_count(declared, role);
     if ((borrows || follows_queue(declared, role)) && number < std::ssize(used)) {
@@ -246,25 +262,24 @@ void choose_remaining_slots(const Resource& before, Resource& declared,
 void carry_over_leaving_slots(const Resource& before, Resource& declared, const Type& type,
                               const std::set<std::string>& taken) {
   declared.leaving.clear();
+  std::set<InstanceName> names;
+  for (const auto& [role, spec] : declared.roles) {
+    for (const Slot& slot : spec.slots) names.insert(instance_name(declared.name, role, slot));
+  }
   for (const auto& [role, slots] : all_slots(before)) {
     if (!type.role(role)) continue;
-    const std::vector<Slot>& now = declared.role(role).slots;
     for (const Slot& slot : slots) {
-      const bool is_named = slot.seat.empty() ? slot.position <= std::ssize(now)
-                                              : std::ranges::count(now, slot.seat, &Slot::seat) > 0;
-      if (!is_named && !taken.contains(slot.address)) declared.leaving.push_back({role, slot});
+      if (!names.contains(instance_name(before.name, role, slot)) &&
+          (slot.address.empty() || !taken.contains(slot.address))) {
+        declared.leaving.push_back({role, slot});
+      }
     }
   }
 }
 
-bool prune_leaving_slots(Resource& resource, const std::map<InstanceName, Instance>& idle,
-                         const std::set<InstanceName>& left) {
-  std::set<std::string> addresses;  // The addresses that still have an instance.
-  for (const auto& [name, instance] : idle) {
-    if (left.contains(name)) addresses.insert(instance.address);
-  }
+bool prune_leaving_slots(Resource& resource, const std::set<InstanceName>& left) {
   const auto has_left = [&](const LeavingSlot& one) {
-    return !addresses.contains(one.slot.address);
+    return !left.contains(instance_name(resource.name, one.role, one.slot));
   };
   return std::erase_if(resource.leaving, has_left) > 0;
 }

@@ -1,7 +1,7 @@
 // Implements `agentctl scale`: how many instances a role has, and which ones. Pure.
 //
 // A scale-in removes the instances in a cloud first, then those with the lowest load, and among
-// equals those with the highest positions. Resource::spared stores the choice, so that it does not
+// equals those with the highest positions. RoleSpec::spared stores the choice, so that it does not
 // change while they drain or after a leader change. A scale-out fills the lowest positions first.
 //
 // The scaled number is stored separately from the manifest's count. It survives an apply unless the
@@ -19,27 +19,27 @@
 
 namespace cierzo {
 
-// The load of each role's VMs, by address. A missing entry means unknown and ranks highest. An
+// The load of each role's VMs. A missing entry means unknown and ranks highest. An
 // absent instance ranks lowest.
-using Loads = std::map<RoleName, std::map<std::string, int>>;
+using Loads = std::map<RoleName, std::map<InstanceName, int>>;
 inline constexpr int load_of_absent = -1;
 [[nodiscard]] Loads loads_of(const ClusterState& cluster, const ResourceName& resource);
 
-// Returns the addresses of the resource's instances that are in a cloud.
-[[nodiscard]] std::set<std::string> cloud_addresses(const ClusterState& cluster,
-                                                    const ResourceName& resource);
+// Returns the resource's instances that are in a cloud.
+[[nodiscard]] std::set<InstanceName> cloud_instances(const ClusterState& cluster,
+                                                     const ResourceName& resource);
 
 // Scales roles to the numbers in `wanted`. For unknown roles, too few addresses or numbers below
-// the type's minimum, it returns all errors and changes nothing. A scale-in removes the addresses
+// the type's minimum, it returns all errors and changes nothing. A scale-in removes the instances
 // of `borrowed` before any other that has a VM, unless they run the jobs of a queue.
 [[nodiscard]] std::vector<std::string> scale(Resource& resource, const Type& type,
                                              const std::map<std::string, int>& wanted,
                                              const Loads& loads,
-                                             const std::set<std::string>& borrowed = {});
+                                             const std::set<InstanceName>& borrowed = {});
 
-// Copies the unused addresses and the scaled numbers from `before` to its replacement `declared`. A
-// number is kept only if the role's count is unchanged. Returns a notice for each role whose scaled
-// number differs from the manifest.
+// Copies the unused slots and the scaled numbers from `before` to its replacement `declared`, which
+// has its identities (identity.hpp). A number is kept only if the role's count is unchanged.
+// Returns a notice for each role whose scaled number differs from the manifest.
 [[nodiscard]] std::vector<std::string> carry_over_scaling(const Resource& before,
                                                           Resource& declared, const Type& type);
 
@@ -49,14 +49,12 @@ void choose_remaining_slots(const Resource& before, Resource& declared,
                             const ClusterState& cluster);
 
 // Adds to `declared.leaving` the slots of `before`, including its leaving ones, that the new
-// manifest drops. It skips a slot if its address is `taken`, if its position and thus its name is
-// still declared, or if the type no longer has its role and thus its scripts.
+// manifest drops. It skips a slot if its address is `taken`, if its VM is still declared, or if the
+// type no longer has its role and thus its scripts.
 void carry_over_leaving_slots(const Resource& before, Resource& declared, const Type& type,
                               const std::set<std::string>& taken);
 
 // Removes the leaving slots that have no instance in `left`. Returns true if it removed any.
-[[nodiscard]] bool prune_leaving_slots(Resource& resource,
-                                       const std::map<InstanceName, Instance>& idle,
-                                       const std::set<InstanceName>& left);
+[[nodiscard]] bool prune_leaving_slots(Resource& resource, const std::set<InstanceName>& left);
 
 }  // namespace cierzo

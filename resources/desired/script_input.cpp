@@ -7,7 +7,7 @@
 
 #include "manifests/join.hpp"
 #include "resources/common/digest.hpp"
-#include "resources/common/ipv4.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/json.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/desired/desired.hpp"
@@ -43,10 +43,11 @@ std::map<std::string, std::string> autoscale_variables(const Resource& resource,
   const RoleSpec& spec = resource.role(role);
   if (!spec.autoscale) return {};
   std::string addresses, names;
+  int left = spec.autoscale->max;
   for (const Slot& slot : spec.slots) {
-    if (slot.position > spec.autoscale->max) break;
-    append(addresses, slot.address);
-    append(names, instance_name(resource.name, role, slot.position).value);
+    if (left-- <= 0) break;
+    if (!slot.address.empty()) append(addresses, slot.address);
+    append(names, instance_name(resource.name, role, slot).value);
   }
   return {{"CIERZO_AUTOSCALE_ADDRESSES_" + variable(role.value), addresses},
           {"CIERZO_AUTOSCALE_NAMES_" + variable(role.value), names}};
@@ -186,8 +187,11 @@ ScriptInput script_input(const Resource& resource, const Type& type,
   for (const RoleType& other : type.roles) {
     std::string addresses, names;
     for (const Instance* member : members(all, other.name)) {
-      append(addresses, member->address);
-      append(names, member->name.value);
+      // The two lists stay parallel.
+      if (!member->address.empty()) {
+        append(addresses, member->address);
+        append(names, member->name.value);
+      }
       for (const auto& [key, value] : value_or(outputs, {member->name, other.name})) {
         environment.emplace("CIERZO_OUTPUT_" + variable(other.name.value) + "_" + variable(key),
                             value);
@@ -208,9 +212,10 @@ ScriptInput script_input(const Resource& resource, const Type& type,
 
 std::string hosts_file(const std::vector<Instance>& all) {
   std::vector<const Instance*> sorted;
-  for (const Instance& instance : all) sorted.push_back(&instance);
-  std::ranges::sort(sorted, {},
-                    [](const Instance* one) { return parse_ipv4(one->address).value_or(0); });
+  for (const Instance& instance : all) {
+    if (!instance.address.empty()) sorted.push_back(&instance);
+  }
+  std::ranges::sort(sorted, {}, [](const Instance* one) { return parse_address(one->address); });
   std::string text = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n";
   for (const Instance* instance : sorted) {
     text += instance->address + " " + instance->name.value + "\n";

@@ -3,7 +3,10 @@
 #include <algorithm>
 
 #include "manifests/join.hpp"
+#include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/identity.hpp"
+#include "resources/desired/renaming.hpp"
 #include "resources/desired/scaling.hpp"
 
 namespace cierzo {
@@ -16,10 +19,18 @@ std::vector<std::string> find_discarded_disks(const Resource& stored, const Type
   if (declared.ensure == Ensure::absent) {
     return {prefix + "the resource would be deleted with its disks"};
   }
-  (void)carry_over_scaling(stored, declared, type);
+  std::vector<std::string> ignored;  // The leader reports them.
+  const DesiredResource before =
+      under_new_names(make_desired(std::make_shared<const Resource>(stored),
+                                   std::make_shared<const Type>(stored_type)),
+                      find_rename(stored, declared, ignored));
+  const ClusterState no_cluster{};
+  IdentityScope scope(no_cluster);
+  (void)assign_identities(declared, type, &before, scope, false);
+  (void)carry_over_scaling(*before.resource, declared, type);
   const std::vector<Instance> after = expand(declared, type);
   std::vector<std::string> removed, stateless, reimaged;
-  for (const Instance& old : expand(stored, stored_type)) {
+  for (const Instance& old : before.instances) {
     if (!old.stateful || !storage_traits(old.disk).managed) continue;
     const auto now = std::ranges::find(after, old.name, &Instance::name);
     if (now == after.end()) {

@@ -47,7 +47,8 @@ std::string seat_password(const Resource& lab, const std::string& user) {
   const auto seed = lab.secrets.find("password_seed");
   if (seed == lab.secrets.end()) return {};  // Only the leader generates it.
   constexpr std::string_view consonants = "bdfghjklmnprstvz", vowels = "aiou";
-  const std::string digest = sha256_of({"seat password", seed->second, lab.name.value, user});
+  const ResourceName& name = lab.former_names.empty() ? lab.name : lab.former_names.front();
+  const std::string digest = sha256_of({"seat password", seed->second, name.value, user});
   std::string password;
   for (std::size_t at = 0; at < 12; at += 4) {
     unsigned bits = 0;

@@ -6,10 +6,10 @@
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/number.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
-#include "resources/model/network/ip_prefix.hpp"
 
 namespace cierzo {
 namespace {
@@ -73,6 +73,12 @@ ValueError parse_resource_name(Resource& to, const std::string& text) {
   return {};
 }
 
+ValueError parse_renamed_from(Resource& to, const std::string& text) {
+  if (!text.empty() && !manifests::is_alnum_or(text, "-")) return "must be the name of a resource";
+  to.renamed_from.value = text;
+  return {};
+}
+
 ValueError parse_vm_mem(VmSettings& to, const std::string& text) {
   const auto kib = parse_memory_kib(text);
   if (!kib) return "must be a memory size such as 1048576 (KiB), 160 MiB or 1 GiB";
@@ -86,6 +92,30 @@ ValueError parse_vm_ncpu(VmSettings& to, const std::string& text) {
   const bool has_unit = text.find_first_not_of("0123456789") != text.npos;
   if (has_unit || !count || *count > 512) return "must be from 1 to 512";
   to.vcpus = static_cast<int>(*count);
+  return {};
+}
+
+std::string print_memory_max(const VmSettings& from) {
+  return from.memory_max_kib == 0 ? "" : print_memory(from.memory_max_kib);
+}
+
+ValueError parse_memory_max(VmSettings& to, const std::string& text) {
+  VmSettings parsed;
+  if (const ValueError expected = text.empty() ? ValueError{} : parse_vm_mem(parsed, text))
+    return expected;
+  to.memory_max_kib = text.empty() ? 0 : parsed.memory_kib;
+  return {};
+}
+
+std::string print_vcpus_max(const VmSettings& from) {
+  return from.vcpus_max == 0 ? "" : std::to_string(from.vcpus_max);
+}
+
+// QEMU needs a virtual IOMMU for more than 255.
+ValueError parse_vcpus_max(VmSettings& to, const std::string& text) {
+  const auto count = manifests::parse_number<int>(text);
+  if (!text.empty() && (!count || *count < 1 || *count > 255)) return "must be from 1 to 255";
+  to.vcpus_max = count.value_or(0);
   return {};
 }
 
@@ -242,11 +272,6 @@ ValueError parse_allowed_addresses(VmSettings& to, const std::string& text) {
   return {};
 }
 
-// The channel has no member of its own: it is SSH exactly if there is an SSH user.
-std::string print_channel(const VmSettings& from) {
-  return from.ssh.user.empty() ? "agent" : "ssh as " + from.ssh.user;
-}
-
 }  // namespace
 
 // ResourceReader::read_built_in reads the attributes that name files or depend on each other.
@@ -270,6 +295,12 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .vm = {[](const VmSettings& vm) { return std::to_string(vm.vcpus); }, parse_vm_ncpu,
               copy_of(&VmSettings::vcpus)},
        .reserved = true, .restart_key = "vcpus"},
+      {.name = "vm_mem_max", .summary = "`vm_mem` can rise up to this without a restart",
+       .vm = {print_memory_max, parse_memory_max, copy_of(&VmSettings::memory_max_kib)},
+       .if_empty = "none", .restart_key = "memory_max"},
+      {.name = "vm_ncpu_max", .summary = "`vm_ncpu` can rise up to this without a restart",
+       .vm = {print_vcpus_max, parse_vcpus_max, copy_of(&VmSettings::vcpus_max)},
+       .if_empty = "none", .restart_key = "vcpus_max"},
       {.name = "vm_domain", .summary = "Absolute path of a domain XML template",
        .vm = any_text([](auto& vm) -> auto& { return vm.domain_template; }),
        .reserved = true, .shown_as = ShownAs::changed, .if_empty = "built-in",
@@ -310,13 +341,15 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "priority", .summary = "From -1000 to 1000; higher starts first",
        .resource = {[](const Resource& resource) { return std::to_string(resource.priority); },
                     parse_priority}},
-      {.name = "channel", .summary = "`agent` (QEMU guest agent) or `ssh`",
-       .vm = {.print = print_channel, .choices = {"agent", "ssh"}},
+      {.name = "channel", .summary = "`agent` (QEMU guest agent), `ssh` or `none`",
+       .vm = choice_of(&VmSettings::access, {{"agent", GuestAccess::qemu_agent},
+                                             {"ssh", GuestAccess::ssh},
+                                             {"none", GuestAccess::none}}),
        .restart_key = "channel"},
       {.name = "ssh_user", .summary = "User for `channel: ssh`",
        .default_note = "`root`",
        .vm = any_text([](auto& vm) -> auto& { return vm.ssh.user; }),
-       .shown_as = ShownAs::nothing},
+       .if_empty = "none", .restart_key = "ssh_user"},
       {.name = "ssh_key", .summary = "Private key file for `channel: ssh`",
        .default_note = "the host's key",
        .vm = any_text([](auto& vm) -> auto& { return vm.ssh.key; }),
@@ -334,6 +367,10 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "imported_from", .summary = "UUID of the libvirt VM that `apply` copies",
        .resource = {[](const Resource& resource) { return resource.imported_from; },
                     parse_imported_from},
+       .if_empty = "none"},
+      {.name = "renamed_from", .summary = "Previous name of the resource, whose VMs it keeps",
+       .resource = {[](const Resource& resource) { return resource.renamed_from.value; },
+                    parse_renamed_from},
        .if_empty = "none"},
       {.name = "hang_timeout", .summary = "Time until a hung guest is reset, or `off`",
        .vm = timeout_of(&GuestTimeouts::hang, true)},
@@ -458,7 +495,7 @@ void copy_secrets(const Resource& from, Resource& to) {
       set_override(role.overrides, attribute, is_set ? &source.values : nullptr);
     }
   }
-  if (to.ssh.user.empty()) to.ssh.key.clear();  // Only the SSH channel has a key.
+  if (to.access != GuestAccess::ssh) to.ssh.key.clear();  // Only the SSH channel has a key.
 }
 
 }  // namespace cierzo

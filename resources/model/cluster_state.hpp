@@ -85,6 +85,19 @@ struct Move {
   bool operator==(const Move&) const = default;
 };
 
+// What a user has asked of one instance. It lasts as long as its job, and a restart or a reset goes
+// on as a `start` once it has taken effect. (docs/design/INSTANCES.md)
+struct InstanceRequest {
+  enum class Kind { start, stop, restart, reset, migrate };
+  Kind kind = Kind::start;
+  std::string id{}, user{};
+  HostId to{};         // The host to start on or to migrate to. Zero lets the scheduler choose.
+  bool force = false;  // A stop destroys the VM at once.
+  // For a migration: the host to leave, and the count of Leave::failure before the request.
+  HostId from{};
+  int failures = 0;
+};
+
 // An outage in which the cluster lost quorum, such as a power cut. The missing hosts have not been
 // seen since, and may still be booting.
 struct FullOutage {
@@ -160,7 +173,22 @@ struct ClusterState {
   std::map<InstanceName, ScrubRecord> scrubs{};  // From the catalog. Only the status uses them.
   // Null while it is not known, and then no snapshot is deleted.
   std::shared_ptr<const SnapshotCatalog> snapshots{};
+  // The instances that stay stopped while their resource runs, with the user who stopped each.
+  std::map<InstanceName, std::string> stopped{};
+  std::map<InstanceName, InstanceRequest> requests{};
+  std::set<ResourceName> backing_up{};  // A backup is reading their disks.
 
+  // Returns the desired state of one instance of the resource.
+  [[nodiscard]] Ensure ensure_of(const DesiredResource& resource, const InstanceName& name) const {
+    const Ensure ensure = resource.resource->ensure;
+    return ensure == Ensure::running && stopped.contains(name) ? Ensure::stopped : ensure;
+  }
+  // Returns the instance's request if it is of that kind, or nullptr.
+  [[nodiscard]] const InstanceRequest* find_request(const InstanceName& name,
+                                                    InstanceRequest::Kind kind) const {
+    const InstanceRequest* request = find_value(requests, name);
+    return request && request->kind == kind ? request : nullptr;
+  }
   // Returns the entry of `desired`, or nullptr.
   [[nodiscard]] const DesiredResource* find_desired(const ResourceName& name) const {
     return find_by(

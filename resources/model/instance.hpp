@@ -26,20 +26,43 @@ struct SeatIsolation {
 
 // Its settings are those of the resource, with the overrides of its roles applied.
 struct Instance : VmSettings {
-  InstanceName name;  // `<resource>-<first role>-<position>`; also the VM's and the guest's name.
+  InstanceName name;  // Slot::vm. It is also the name of the guest and of the disks.
   ResourceName resource;
-  // In the order of the type; the first names the instance. Never empty.
+  // In the order of the type. Never empty.
   std::vector<RoleName> roles;
   std::vector<int> positions;  // For each role, the position of this instance in it (from 1).
-  std::string address, mac, image;
-  VmSpec spec;              // The settings that only a restart can change.
-  bool stateful = false;    // Its disk has data that exists nowhere else.
+  // Those of its main interface. The address comes from choose_address(), so it may be empty and
+  // may change with a DHCP lease.
+  std::string address, mac;
+  std::string image;
+  VmSpec spec;            // The settings that only a restart can change.
+  bool stateful = false;  // Its disk has data that exists nowhere else.
   std::vector<ExternalDisk> external_disks{};
   std::vector<Requirement> requirements{};  // What its domain template needs from a host, sorted.
-  std::string seat{};  // Slot::seat
+  std::string seat{};                       // Slot::seat
   SeatIsolation isolation{};
+  Incarnation since{};  // Slot::since
+  // Slot::interfaces, each with its MAC address. interfaces_of() also covers the short form.
+  std::vector<Interface> interfaces{};
   bool operator==(const Instance&) const = default;
 };
+
+// True when a VM or a disk with the instance's name and this incarnation is not the instance's own,
+// but is left from a deleted resource. (docs/design/STORAGE.md, D5)
+[[nodiscard]] inline bool is_predecessor(const Instance& instance, const Incarnation& incarnation) {
+  return incarnation < instance.since && incarnation != Incarnation{};
+}
+
+// Returns the VM's interfaces, without the further ones that only its template has.
+[[nodiscard]] inline std::vector<Interface> interfaces_of(const Instance& instance) {
+  if (!instance.interfaces.empty()) return instance.interfaces;
+  return {{{}, Addressing::fixed, {instance.address}, instance.mac}};
+}
+
+// False if all of its interfaces are unmanaged.
+[[nodiscard]] inline bool can_have_address(const Instance& instance) {
+  return instance.interfaces.empty() || main_interface(instance.interfaces) != nullptr;
+}
 
 // True when the Ceph pool is among the storage that the instance's host must have.
 [[nodiscard]] inline bool uses_pool(const Instance& instance) {

@@ -12,10 +12,6 @@ std::uint64_t declared_disk_bytes(const VmSettings& vm) {
   return bytes;
 }
 
-bool RoleSpec::has_address(const std::string& address) const {
-  return std::ranges::find(slots, address, &Slot::address) != slots.end();
-}
-
 const RoleSpec& Resource::role(const RoleName& role_name) const {
   static const RoleSpec undeclared;
   const auto found = roles.find(role_name);
@@ -44,7 +40,7 @@ int wanted_count(const Resource& resource, const RoleName& role) {
 
 std::set<int> wanted_positions(const Resource& resource, const RoleName& role) {
   const RoleSpec& spec = resource.role(role);
-  const auto is_spared = [&](const Slot& slot) { return spec.spared.contains(slot.address); };
+  const auto is_spared = [&](const Slot& slot) { return spec.spared.contains(slot.position); };
   std::vector<Slot> all = spec.slots;
   std::stable_partition(all.begin(), all.end(), [&](const Slot& slot) { return !is_spared(slot); });
   const auto wanted = static_cast<std::size_t>(std::max(wanted_count(resource, role), 0));

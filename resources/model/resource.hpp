@@ -14,6 +14,8 @@
 #include "resources/autoscale/policy.hpp"
 #include "resources/common/ids.hpp"
 #include "resources/model/cloud/overflow.hpp"
+#include "resources/model/network/interface.hpp"
+#include "resources/model/spec.hpp"
 #include "resources/model/storage/backup_policy.hpp"
 #include "resources/model/storage/replication.hpp"
 #include "resources/model/storage/storage_traits.hpp"
@@ -43,22 +45,32 @@ struct CloudInit {
   bool operator==(const CloudInit&) const = default;
 };
 
-// The settings of the SSH channel, which can replace the QEMU guest agent.
+// The settings of GuestAccess::ssh. They are empty with any other channel.
 struct Ssh {
-  std::string user;  // Root or a user with sudo. Empty selects the guest agent.
+  std::string user;  // Root or a user with sudo.
   // A private key. If it is empty, each host uses its own key, which the cloud-init seed
   // authorizes. It never appears in logs, status, events, plans, process arguments or guests.
   std::string key;
   bool operator==(const Ssh&) const = default;
 };
 
-// One declared VM of a role. Positions count from 1, as declared, so names, MACs and placement do
-// not shift when a role scales.
+inline constexpr int position_max = 1'000'000;  // The highest that a request can ask for.
+
+// One declared VM of a role. A parser numbers the slots as they are listed. The leader then gives
+// each the identity of its VM, which no later change of the manifest alters (identity.hpp).
 struct Slot {
   std::string address;  // A canonical IPv4 address.
   std::string image;    // An absolute path, or a file name in the host's image directory.
-  int position = 1;
-  std::string seat{};  // In a lab, the user whose VM it is. It names the VM instead of `position`.
+  int position = 1;     // Its number in the role. The numbers of removed VMs leave gaps.
+  std::string seat{};   // In a lab, the user whose VM it is. It names the VM instead of `position`.
+  InstanceName vm{};    // Empty until it is stored, unless the manifest names the VM.
+  std::string mac{};    // The VM's default MAC address. Empty until it is stored.
+  // When the VM was first declared. An older VM or disk of its name is that of a deleted resource.
+  // Zero accepts any, as after a cluster recovery.
+  Incarnation since{};
+  // Empty for the short form, which is one interface with `address`. Otherwise `address` is
+  // choose_address() of these, and is empty if none is static.
+  std::vector<Interface> interfaces{};
   auto operator<=>(const Slot&) const = default;
 };
 
@@ -108,13 +120,17 @@ struct VmSettings {
   std::uint64_t disk_bytes = 0;  // The size of the root disk. 0 means the size of the image.
   Volumes volumes{};
   GuestTimeouts timeouts{};
-  bool watchdog = false;  // The VM has a watchdog device, which resets it.
+  bool watchdog = false;      // The VM has a watchdog device, which resets it.
   std::string disk_format{};  // Of a shared disk: "raw", "qcow2", or empty for the recorded one.
   // What the guest may use besides its own address and MAC: addresses, networks and MACs, or only
   // the word `any`. (docs/design/SECURITY.md, "Packet filter")
   std::vector<std::string> allowed_addresses{};
   ReplicationPolicy replication{};
   ScsiDisks scsi_disks = ScsiDisks::none;
+  // The sizes up to which a running VM can grow. With 0, more memory or vCPUs need a restart.
+  std::uint64_t memory_max_kib = 0;
+  int vcpus_max = 0;
+  GuestAccess access = GuestAccess::qemu_agent;  // The attribute `channel`.
   bool operator==(const VmSettings&) const = default;
 };
 
@@ -135,16 +151,16 @@ struct RoleSpec {
   // The count from `agentctl scale` or from autoscaling, which overrides `count`. scaling.hpp
   // defines how applying a manifest affects it.
   std::optional<int> scaled{};
-  // The addresses that scale-in has chosen. They are left out first; by default the last ones are.
-  std::set<std::string> spared{};
+  // The positions that scale-in has chosen. They are left out first; by default the last ones are.
+  std::set<int> spared{};
   RoleRules rules{};
   std::optional<bool> stateful{};  // Overrides RoleType::stateful.
   VmOverrides overrides{};
   std::optional<AutoscalePolicy> autoscale{};
   std::optional<Overflow> overflow{};  // Set if the role can use a cloud.
+  RoleName renamed_from{};             // Its previous name, or empty (renaming.hpp).
 
   [[nodiscard]] bool has_rules() const { return rules != RoleRules{}; }
-  [[nodiscard]] bool has_address(const std::string& address) const;
   bool operator==(const RoleSpec&) const = default;
 };
 
@@ -163,9 +179,9 @@ struct Resource : VmSettings {
   // Their VMs drain like surplus ones, and the leader then deletes the entries (scaling.hpp). They
   // are ordered by role, and none has the name or the address of a declared slot.
   std::vector<LeavingSlot> leaving;
-  std::string first_mac;  // Empty derives each MAC from the VM's address.
+  std::string first_mac;  // Empty lets the leader choose each MAC.
   Update update = Update::rolling;
-  int priority = 0;                     // A higher priority is placed first.
+  int priority = 0;  // A higher priority is placed first.
   // The number of changes by administrators (agent/cluster/revisions.hpp).
   std::uint32_t revision = 0;
   // The type's attributes as text, including defaults. Those of a role are named ROLE.ATTRIBUTE.
@@ -175,15 +191,23 @@ struct Resource : VmSettings {
   // The manifest has no resource-wide `disk`. The leader chooses the kinds and clears this before
   // it stores the resource (disk_defaults.hpp).
   bool default_disk = false;
-  // The addresses in use that autoscaling has sent to the cloud, because the hosts' remaining
+  // The instances in use that autoscaling has sent to the cloud, because the hosts' remaining
   // capacity is reserved for failover.
-  std::set<std::string> in_cloud{};
+  std::set<InstanceName> in_cloud{};
   std::optional<BackupPolicy> backup{};
   // It is the VM of an image build. The leader deletes it unless a running build names it, and
   // keeps no history of it.
   bool temporary = false;
   // The UUID of the libvirt domain that its VM is a copy of (OriginalVm). Usually empty.
   std::string imported_from{};
+  // The slots of the VMs that were removed from the manifest, the latest last. Such a VM can
+  // return, and no other gets its name.
+  std::vector<LeavingSlot> removed{};
+  // The stored resource that this declaration is to replace. It is empty in the catalog.
+  ResourceName renamed_from{};
+  std::vector<ResourceName> former_names{};  // The original one is first.
+  // The last known DHCP leases of its VMs. Only the leader writes them. (NETWORKS.md)
+  Leases leases{};
 
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;
@@ -218,6 +242,9 @@ using FileReader =
 struct Places {
   std::string title, first_mac;
   std::map<std::string, std::string> addresses;  // By address.
+  std::map<std::string, std::string> checks{};   // The health checks from the host, by role.
+  // By attribute: "vm_mem", "volumes.NAME", and the same after "ROLE." for those of a role.
+  std::map<std::string, std::string> sizes{};
 };
 
 }  // namespace cierzo

@@ -247,7 +247,10 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
   if (!on) return;  // The host was removed from the cluster.
   // A completed live migration counts whatever has happened to its source since.
   const bool left = seen.presence == Presence::absent && seen.leave.state == Leave::State::left;
-  if (left && (!copies.left || copies.left->leave.copy < seen.leave.copy)) copies.left = &seen;
+  if (left && !is_predecessor(instance, seen.leave.copy) &&
+      (!copies.left || copies.left->leave.copy < seen.leave.copy)) {
+    copies.left = &seen;
+  }
   if (on->state == HostState::lost) {
     if (seen.presence == Presence::absent && !seen.overlay) return;
     if (seen.arrival == Arrival::no) {
@@ -280,6 +283,9 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
         (on->state == HostState::unreachable && on->fencing_due == Time{} && !on->unjoined);
   } else if (seen.presence == Presence::unknown) {
     copies.unknown = "host " + on->name + " cannot determine whether the VM is running";
+  } else if (is_predecessor(instance, seen.incarnation) &&
+             (seen.presence == Presence::present || seen.overlay || seen.arrival != Arrival::no)) {
+    copies.predecessors.push_back(&seen);
   } else {
     copies.tried.push_back(&seen);
     if (seen.arrival != Arrival::no)

@@ -34,6 +34,9 @@ struct Copies {
   Incarnation lost_newest;      // The newest incarnation that a lost host has reported.
   // Set while the instance is in a cloud. The other members then ignore what the hosts have.
   const CloudLaunch* launch = nullptr;
+  // The VMs and disks on responsive hosts that a deleted resource has left under this name. They
+  // are in none of the other lists.
+  std::vector<const Observed*> predecessors;
 
   [[nodiscard]] const Observed* right() const { return newest_is_live ? live.front() : nullptr; }
 };

@@ -4,9 +4,11 @@
 #include <map>
 #include <set>
 
+#include "manifests/join.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
+#include "resources/desired/expand.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/cloud/view.hpp"
@@ -37,12 +39,23 @@ std::set<std::string> values_of(const std::vector<Slot>& slots, std::string Slot
   for (const Slot& slot : slots) all.insert(slot.*member);
   return all;
 }
-auto addresses(const std::vector<Slot>& slots) { return values_of(slots, &Slot::address); }
+// A VM without a static address is shown by its name.
+std::set<std::string> addresses(const std::vector<Slot>& slots) {
+  std::set<std::string> all;
+  for (const Slot& slot : slots) all.insert(slot.address.empty() ? slot.vm.value : slot.address);
+  return all;
+}
 auto images(const std::vector<Slot>& slots) { return values_of(slots, &Slot::image); }
 
 std::set<std::string> without(std::set<std::string> all, const std::set<std::string>& less) {
   for (const std::string& one : less) all.erase(one);
   return all;
+}
+
+std::string interfaces_text(const Slot& slot) {
+  if (slot.interfaces.empty()) return slot.address;
+  const auto print = [](const Interface& one) { return to_string(one); };
+  return "[" + manifests::join(slot.interfaces, ", ", print) + "]";
 }
 
 // Collects one line "setting: before -> after" for each changed setting.
@@ -54,7 +67,7 @@ class Details {
   // Does nothing if the attribute has already been compared.
   void compare_built_in(std::string_view name, const Resource& before, const Resource& after) {
     const BuiltInAttribute& attribute = *find_built_in(name);
-    if (!compared_.insert(name).second || attribute.shown_as == ShownAs::nothing) return;
+    if (!compared_.insert(name).second) return;
     const std::string was = attribute.print(before), is = attribute.print(after);
     if (attribute.secret || attribute.shown_as == ShownAs::changed) {
       if (was != is) lines.push_back(std::string(name) + ": changed");
@@ -71,17 +84,32 @@ class Details {
     const auto old = addresses(before), now = addresses(after);
     const auto come = without(now, old), gone = without(old, now);
     if (old != now) {
-      std::string text =
-          role + ": " + counted(old.size(), "address") + " -> " + std::to_string(now.size());
+      const bool are_addresses = !values_of(before, &Slot::address).contains("") &&
+                                 !values_of(after, &Slot::address).contains("");
+      std::string text = role + ": " + counted(old.size(), are_addresses ? "address" : "VM") +
+                         " -> " + std::to_string(now.size());
       if (!come.empty()) text += ", added: " + listed(come);
       if (!gone.empty()) text += ", removed: " + listed(gone);
       lines.push_back(text);
-    } else if (before != after && images(before) == images(after)) {
-      lines.push_back(role + ": the order of addresses or their images changed");
+    } else if (!std::ranges::equal(before, after, {}, &Slot::address, &Slot::address) ||
+               !std::ranges::equal(before, after, {}, &Slot::vm, &Slot::vm)) {
+      lines.push_back(role + ": its addresses go to other VMs");
+    } else if (images(before) == images(after) &&
+               !std::ranges::equal(before, after, {}, &Slot::image, &Slot::image)) {
+      lines.push_back(role + ": its images go to other VMs");
     }
     if (!before.empty() && !after.empty()) {
       compare(role + ": image", listed(images(before)), listed(images(after)));
     }
+    std::set<std::pair<std::string, std::string>> changes;
+    std::map<InstanceName, const Slot*> earlier;
+    for (const Slot& slot : before) earlier[slot.vm] = &slot;
+    for (const Slot& slot : after) {
+      const Slot* was = value_or(earlier, slot.vm);
+      if (was && was->interfaces != slot.interfaces && changes.size() < named_max)
+        changes.emplace(interfaces_text(*was), interfaces_text(slot));
+    }
+    for (const auto& [was, is] : changes) compare(role + ": interfaces", was, is);
   }
   void compare_all(const std::map<std::string, std::string>& before,
                    const std::map<std::string, std::string>& after, bool secret) {
@@ -122,6 +150,10 @@ std::vector<std::string> details_of_new(const Resource& resource) {
     if (role.slots.empty()) continue;
     lines.push_back(name.value + ": " + listed(addresses(role.slots)) + ", image " +
                     listed(images(role.slots)));
+    if (const Slot& first = role.slots.front(); !first.interfaces.empty()) {
+      lines.push_back(name.value + ".interfaces: " + interfaces_text(first) +
+                      (role.slots.size() > 1 ? " for its first VM" : ""));
+    }
     if (role.autoscale) lines.push_back(name.value + ".autoscale: " + to_string(*role.autoscale));
     if (role.overflow) lines.push_back(name.value + ".overflow: " + to_string(*role.overflow));
   }
@@ -146,6 +178,9 @@ std::vector<std::string> details_of_new(const Resource& resource) {
 std::vector<std::string> details_of(const DesiredResource& from, const DesiredResource& to) {
   const Resource &before = *from.resource, &after = *to.resource;
   Details details;
+  if (!after.renamed_from.value.empty())
+    details.compare("name", after.renamed_from.value, after.name.value);
+  details.compare_built_in("renamed_from", after, after);  // The line above stands for it.
   details.compare_built_in("ensure", before, after);
   std::set<RoleName> roles;
   for (const Resource* one : {&before, &after}) {
@@ -157,6 +192,8 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
   });
   for (const RoleName& role : roles) {
     const RoleSpec &old = before.role(role), &now = after.role(role);
+    if (old.renamed_from != now.renamed_from && after.roles.contains(role))
+      details.compare("role", now.renamed_from.value, role.value);
     details.compare_role(role.value, old.slots, now.slots);
     const auto count = [&](const Resource& one) {
       return std::to_string(wanted_count(one, role)) + " in use";
@@ -169,8 +206,8 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
   }
   // This list only sets the order. The other built-in attributes follow the placement rules.
   for (const char* name :
-       {"vm_mem", "vm_ncpu", "network", "user_data", "ssh_authorized_keys", "channel", "ssh_key",
-        "vm_domain", "pool", "starting_mac_address", "on_isolation", "disk", "update"}) {
+       {"vm_mem", "vm_ncpu", "network", "user_data", "ssh_authorized_keys", "channel", "ssh_user",
+        "ssh_key", "vm_domain", "pool", "starting_mac_address", "on_isolation", "disk", "update"}) {
     details.compare_built_in(name, before, after);
   }
   for (const RoleName& role : roles) {
@@ -222,6 +259,64 @@ ByName by_name(const DesiredResource& desired) {
   return all;
 }
 
+// A VM as its slots declare it, whether it is in use or not.
+struct DeclaredMember {
+  std::string address{};  // The static one, or empty.
+  std::string label{};    // "kv-n-2 (10.77.1.12)"
+  std::set<RoleName> roles{};
+};
+
+std::map<InstanceName, DeclaredMember> declared_vms(const Resource& resource) {
+  std::map<InstanceName, DeclaredMember> all;
+  for (const auto& [role, spec] : resource.roles) {
+    for (const Slot& slot : spec.slots) {
+      const InstanceName name = instance_name(resource.name, role, slot);
+      DeclaredMember& member = all[name];
+      member.address = slot.address;
+      member.label = name.value + (slot.address.empty() ? "" : " (" + slot.address + ")");
+      member.roles.insert(role);
+    }
+  }
+  return all;
+}
+
+// Says which VM each added or changed entry of the manifest is.
+void add_identity_effects(const DesiredResource& before, const DesiredResource& after,
+                          Difference& to) {
+  if (after.resource->ensure == Ensure::absent) return;
+  if (before.resource->ensure == Ensure::absent) {
+    return to.effects.push_back(
+        "The VMs start with empty disks; any disks that the deletion has left will be retained");
+  }
+  const auto old = declared_vms(*before.resource), now = declared_vms(*after.resource);
+  std::set<InstanceName> removed;
+  for (const LeavingSlot& one : before.resource->removed) removed.insert(one.slot.vm);
+  std::vector<std::string> readdressed, regrouped, returning, created;
+  for (const Instance& one : after.instances) {
+    const DeclaredMember *was = find_value(old, one.name), *is = find_value(now, one.name);
+    if (!is) continue;
+    if (!was && one.stateful)
+      (removed.contains(one.name) ? returning : created).push_back(is->label);
+    if (was && was->roles != is->roles) regrouped.push_back(is->label);
+    if (!was || was->address == is->address) continue;
+    const auto shown = [](const std::string& text) { return text.empty() ? "not static" : text; };
+    readdressed.push_back(one.name.value + " (" + shown(was->address) + " -> " +
+                          shown(is->address) + ")");
+  }
+  const bool renames_role = std::ranges::any_of(after.resource->roles, [&](const auto& role) {
+    return role.second.renamed_from != before.resource->role(role.first).renamed_from;
+  });
+  if (renames_role || !after.resource->renamed_from.value.empty())
+    to.effects.push_back("The rename restarts no VM; the VMs keep their names and disks");
+  const auto add = [&](const std::string& effect, const std::vector<std::string>& names) {
+    if (!names.empty()) to.effects.push_back(effect + ": " + listed(names));
+  };
+  add("VMs to keep, at another address", readdressed);
+  add("VMs to keep, with other roles", regrouped);
+  add("Stateful VMs to create, with empty disks", created);
+  add("Removed VMs to bring back, with their disks if those are still retained", returning);
+}
+
 // True when the change turns rolling updates on, which restarts VMs that are already outdated.
 bool enables_rolling_update(const DesiredResource& before, const DesiredResource& after) {
   return before.resource->update == Update::manual && after.resource->update == Update::rolling;
@@ -235,7 +330,7 @@ bool is_replaced(const DesiredResource& after, const Instance& instance, const C
 }
 
 bool changes_network(const ClusterState& cluster, const Instance& before, const Instance& after) {
-  return before.address != after.address &&
+  return after.interfaces.empty() && before.address != after.address &&
          std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
            return !network_difference(host.networks, before.address, after.address).empty();
          });
@@ -257,6 +352,20 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone, terminated;
   const ByName wanted = by_name(after);
   const bool stops = after.resource->ensure == Ensure::stopped;
+  std::map<InstanceName, const VmSpec*> running;  // A VM may lag behind its last declaration.
+  for (const Observed& seen : cluster.observed) {
+    if (seen.presence != Presence::absent && seen.spec.is_known()) running[seen.name] = &seen.spec;
+  }
+  std::vector<std::string> resized;
+  const auto classify = [&](const Instance& old, const Instance& now) {
+    const VmSpec& spec = *value_or(running, old.name, &old.spec);
+    const bool is_down = stops || cluster.stopped.contains(old.name);
+    const bool restarts =
+        is_down || needs_restart(spec, now.spec) || changes_network(cluster, old, now);
+    const bool runs_on = !restarts || (!is_down && after.resource->update == Update::manual);
+    if (restarts && (stops || !is_down)) restarted.push_back(old.name.value);
+    if (runs_on && grown_spec(spec, now.spec) != spec) resized.push_back(old.name.value);
+  };
   for (const Instance& old : before.instances) {
     const auto now = wanted.find(old.name);
     // A cloud instance is never restarted, and the settings of a host's VM do not apply to it.
@@ -272,7 +381,7 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
     else if (old.image != now->second->image)
       (old.volumes.empty() ? on_new_disk : on_new_root).push_back(old.name.value);
     else if (old.spec != now->second->spec || changes_network(cluster, old, *now->second))
-      restarted.push_back(old.name.value);
+      classify(old, *now->second);
     for (const auto& [name, volume] : old.volumes) {
       if (now == wanted.end() || now->second->volumes.contains(name)) continue;
       volumes_gone.push_back(name + " of " + old.name.value);
@@ -287,6 +396,7 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   };
   add(shared ? "VMs to remove" : "VMs to remove, with their disks retained", gone);
   add("Cloud instances to terminate, which deletes their disks", terminated);
+  add("VMs to resize without a restart", resized);
   add("VMs to restart on their current disks, " + how, restarted);
   add("VMs to restart on new disks (the old disks are retained), " + how, on_new_disk);
   add("VMs to restart with their volumes on new root disks (files outside the volumes stay on "
@@ -347,6 +457,7 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
                       const ClusterState& cluster) {
   Difference made{before ? details_of(*before, after) : details_of_new(*after.resource), {}};
   if (before) add_effects(*before, after, cluster, made);
+  if (before) add_identity_effects(*before, after, made);
   add_cloud_effects(before ? before->resource.get() : nullptr, *after.resource, made);
   return made;
 }
@@ -392,24 +503,45 @@ std::vector<std::string> instances_losing_disks(const DesiredResource& before,
   return names;
 }
 
-std::vector<std::string> find_renamed_stateful(const DesiredResource& before,
-                                               const DesiredResource& after,
-                                               const ClusterState& cluster) {
+std::vector<std::string> find_replaced_stateful(const DesiredResource& before,
+                                                const DesiredResource& after,
+                                                const ClusterState& cluster) {
   std::vector<std::string> errors;
-  if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent) {
+  if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent ||
+      is_lab(*after.resource)) {
     return errors;
   }
-  std::map<std::string, InstanceName> with_data;  // By address.
-  for (const Instance& old : before.instances) {
-    const bool has_run = cluster.disk_records.contains(old.name);
-    const bool has_data = old.stateful && storage_traits(old.disk).managed;
-    if (has_data && has_run) with_data.emplace(old.address, old.name);
+  const auto old = declared_vms(*before.resource), now = declared_vms(*after.resource);
+  std::vector<InstanceName> added;
+  for (const Instance* one : after.instances_and_surplus()) {
+    if (one->stateful && now.contains(one->name) && !old.contains(one->name))
+      added.push_back(one->name);
   }
-  for (const Instance& now : after.instances) {
-    const auto old = with_data.find(now.address);
-    if (!now.stateful || old == with_data.end() || old->second == now.name) continue;
-    errors.push_back(now.address + ": the stateful VM " + old->second.value + " would become " +
-                     now.name.value + ", which does not have its disk");
+  for (const Instance& one : before.instances) {
+    const bool has_data =
+        one.stateful && storage_traits(one.disk).managed && cluster.disk_records.contains(one.name);
+    if (!has_data || now.contains(one.name)) continue;
+    const DeclaredMember& was = old.at(one.name);
+    auto next = std::ranges::find_if(added, [&](const InstanceName& name) {
+      return !was.address.empty() && now.at(name).address == was.address;
+    });
+    if (next == added.end()) {
+      next = std::ranges::find_if(added, [&](const InstanceName& name) {
+        return now.at(name).roles.contains(*was.roles.begin());
+      });
+    }
+    if (next == added.end()) continue;
+    const DeclaredMember& is = now.at(*next);
+    const RoleName &from = *was.roles.begin(), &to = *is.roles.begin();
+    const std::string remedy =
+        !is.roles.contains(from) && !after.resource->roles.contains(from)
+            ? "add `renamed_from: " + from.value + "` to the role " + to.value
+        : is.address.empty() || is.address == was.address
+            ? "list it as " + one.name.value + " under `names`, because a VM keeps its name"
+            : "add `names: {" + is.address + ": " + one.name.value + "}` to the role " + to.value;
+    errors.push_back("the stateful VM " + was.label + " would be removed, and " + is.label +
+                     " would not have its disk. To keep the VM and its disk, " + remedy);
+    added.erase(next);
   }
   return errors;
 }

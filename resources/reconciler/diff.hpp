@@ -27,10 +27,10 @@ struct Difference {
                                                               const DesiredResource& after,
                                                               const ClusterState& cluster);
 
-// One error for each stateful VM whose address the change gives to an instance of another name. A
-// disk belongs to a name, so that address would be served without its data.
-[[nodiscard]] std::vector<std::string> find_renamed_stateful(const DesiredResource& before,
-                                                             const DesiredResource& after,
-                                                             const ClusterState& cluster);
+// One error for each stateful VM with data that the change removes, while it adds another with its
+// role or its address. That may have been meant as a new address or name for the same VM.
+[[nodiscard]] std::vector<std::string> find_replaced_stateful(const DesiredResource& before,
+                                                              const DesiredResource& after,
+                                                              const ClusterState& cluster);
 
 }  // namespace cierzo

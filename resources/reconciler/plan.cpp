@@ -6,11 +6,14 @@
 #include "resources/reconciler/cloud/gateway.hpp"
 #include "resources/reconciler/cloud/overflow.hpp"
 #include "resources/reconciler/context.hpp"
+#include "resources/reconciler/instances/growth.hpp"
+#include "resources/reconciler/instances/requests.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/comparison.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/replication/redundancy.hpp"
 #include "resources/reconciler/snapshots/steps.hpp"
+#include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
@@ -33,6 +36,7 @@
 #include "resources/reconciler/steps/storage/image_distribution.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
 #include "resources/reconciler/steps/storage/pooled_disks.hpp"
+#include "resources/reconciler/steps/storage/predecessor.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
 
 namespace cierzo::reconciler {
@@ -54,13 +58,13 @@ struct Steps {
 // The situations of an instance, as bits. An instance is in exactly one of the first seven.
 struct When {
   enum Bits : unsigned {
-    unwanted = 1,  // Its resource is to be stopped or absent. In all others it is to run.
+    unwanted = 1,  // It is to be stopped or absent. In all others it is to run.
     unknown = 2,   // It may run on a host that does not answer.
     absent = 4,    // It has no VM.
     paused = 8,
     halted = 16,     // Its VM is shutting down, is shut off or has crashed.
-    silent = 32,     // Its VM runs, but the guest does not answer.
-    answering = 64,  // Its VM runs, and the guest answers.
+    silent = 32,     // Its VM runs, but the guest takes no commands.
+    answering = 64,  // Its VM runs, and the guest takes commands.
     no_vm = unknown | absent,
     running = silent | answering,
     settled = absent | paused | running,
@@ -72,9 +76,10 @@ struct When {
 };
 
 When::Bits situation_of(const Subject& s) {
-  if (s.desired.resource->ensure != Ensure::running) return When::unwanted;
+  if (s.ensure != Ensure::running) return When::unwanted;
   if (!s.vm) return s.copies.unknown.empty() ? When::absent : When::unknown;
-  if (s.vm->run == RunState::running) return s.vm->guest_answers ? When::answering : When::silent;
+  if (s.vm->run == RunState::running)
+    return s.vm->takes_commands() ? When::answering : When::silent;
   return s.vm->run == RunState::paused ? When::paused : When::halted;
 }
 
@@ -94,6 +99,11 @@ Decision remove_unneeded_disk(Steps& steps, const Subject& s) {
   if (!disks.empty() && steps.redundancy.needs_disk_on(s, disks.back()->host))
     return Decision::pass();
   return remove_stale_disk(steps.ctx, s);
+}
+
+Decision stop_unwanted(Steps& steps, const Subject& s) {
+  const bool stops_alone = s.desired.resource->ensure == Ensure::running;
+  return stops_alone ? stop_instance(steps.ctx, s) : steps.shutdown.stop(s);
 }
 
 Decision await_command(Context& ctx, const Subject& s) {
@@ -122,8 +132,10 @@ constexpr Step step_table[] = {
     // Safety comes first, whatever is desired.
     {When::no_vm, stateless<request_fencing>},
     {When::always, maintain_replica},
+    {When::unwanted, stateless<cut_shutdown_short>},
     {When::always, stateless<await_command>},
     {When::always, stateless<follow_launch>},
+    {When::always, stateless<remove_predecessor>},
     {When::always, stateless<finish_migration>},
     {When::always, stateless<stop_duplicate>},
     {When::always, stateless<reset_disk>},
@@ -131,11 +143,13 @@ constexpr Step step_table[] = {
     {When::always, stateless<restore_disk>},
     {When::always, [](Steps& x, auto& s) { return roll_back_instance(x.ctx, x.shutdown, s); }},
     // The VM is stopped or made to run.
-    {When::unwanted, [](Steps& x, auto& s) { return x.shutdown.stop(s); }},
+    {When::unwanted, stop_unwanted},
     {When::unwanted, [](Steps& x, auto& s) { return await_termination(x.ctx, s.name); }},
     {When::unknown, stateless<await_host>},
     {When::settled, stateless<yield_to_original>},
+    {When::settled, [](Steps& x, auto& s) { return follow_request(x.ctx, x.migrations, s); }},
     {When::absent, stateless<inspect_replica>},
+    {When::absent, [](Steps& x, auto& s) { return x.dependencies.await_boot(s); }},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
     {When::settled, [](Steps& x, auto& s) { return leave_host_without_ceph(x.ctx, x.images, s); }},
     {When::paused, stateless<discard_warm_vm>},
@@ -150,15 +164,18 @@ constexpr Step step_table[] = {
      [](Steps& x, auto& s) { return leave_faulty_network(x.ctx, x.migrations, s); }},
     {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
     {When::running_on_host, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
+    {When::running_on_host, stateless<grow_vm>},
     // A replica is made while the guest boots.
     {When::running_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild(s); }},
     // The guest is provisioned and kept healthy.
     {When::silent, stateless<await_cloud_guest>},
+    {When::silent, [](Steps& x, auto& s) { return monitor_from_host(x.ctx, x.dependencies, s); }},
     {When::silent_on_host, stateless<report_hung_guest>},
     {When::silent, stateless<await_guest>},
     {When::answering, stateless<configure_network>},
     {When::answering, stateless<set_health_checks>},
     {When::answering, stateless<forget_failures>},
+    {When::running_on_host, stateless<await_address>},
     {When::answering, stateless<run_leave>},
     {When::answering, [](Steps& x, auto& s) { return start_roles(x.ctx, x.dependencies, s); }},
     {When::answering, [](Steps& x, auto& s) { return repair_roles(x.ctx, x.dependencies, s); }},
@@ -173,6 +190,7 @@ constexpr Step step_table[] = {
     {When::running_on_host, stateless<report_original_autostart>},
     // An instance that needs nothing now reports the work that is still to come.
     {When::running_on_host, stateless<report_evacuation>},
+    {When::running_on_host, stateless<report_growth>},
     {When::running, [](Steps& x, auto& s) { return x.update.report(s); }},
     {When::running, stateless<report_pending_join>},
     {When::running, [](Steps& x, auto& s) { return x.redundancy.report(s); }},
@@ -228,6 +246,7 @@ Plan make_plan(const ClusterState& cluster) {
   remove_pooled_disks(ctx);
   plan_warm_pools(ctx);
   collect_snapshots(ctx);
+  record_leases(ctx);
   ctx.plan.move_over = is_move_over(ctx);
   ctx.plan.disk_records = ctx.ledger().records().changes();
   return std::move(ctx.plan);

@@ -55,16 +55,6 @@ ReplicationPool find_replication_pool(const Instance& instance, const ClusterSta
   return pool;
 }
 
-RoleVms vms_of_role(const std::vector<Instance>& all, const std::vector<Slot>& slots) {
-  std::set<std::string_view> addresses;
-  for (const Slot& slot : slots) addresses.insert(slot.address);
-  RoleVms vms;
-  for (const Instance& instance : all) {
-    if (addresses.contains(instance.address)) vms.push_back(&instance);
-  }
-  return vms;
-}
-
 // True when no host can list the Ceph pool, and some host has or may have Ceph.
 bool may_have_unlisted_pool(const ClusterState& cluster) {
   const auto lists = [](const HostView& host) {
@@ -122,7 +112,7 @@ std::vector<std::pair<RoleName, RoleVms>> find_stateful_roles(const Resource& re
                                                               const std::vector<Instance>& all) {
   std::vector<std::pair<RoleName, RoleVms>> candidates, roles;
   for (const auto& [role, spec] : resource.roles) {
-    RoleVms vms = vms_of_role(all, spec.slots);
+    RoleVms vms = vms_of_role(resource, role, all);
     const auto is_stateful_vm = [](const Instance* vm) { return vm->stateful; };
     if (std::ranges::all_of(vms, is_stateful_vm)) candidates.emplace_back(role, std::move(vms));
   }
@@ -255,7 +245,7 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
   if (resource.ensure == Ensure::absent) return problems;
   std::map<HostId, std::uint64_t> free;
   for (const RoleDisk& role : disks) {
-    for (const Instance* vm : vms_of_role(after.instances, resource.role(role.role).slots)) {
+    for (const Instance* vm : vms_of_role(resource, role.role, after.instances)) {
       const Instance* earlier =
           before ? find_by(before->instances, &Instance::name, vm->name) : nullptr;
       const bool is_new = !earlier || earlier->disk != vm->disk;

@@ -9,20 +9,21 @@
 namespace cierzo {
 namespace {
 
-// Calls `visit` with each role name and declared slot, in the order of the type's roles.
+// Calls `visit` with each role name, declared slot and vm_key(), in the order of the type's roles.
 template <class Visit>
 void for_each_slot(const ResourceContext& context, Visit visit) {
   for (const RoleType& role : context.type.roles) {
-    for (const Slot& slot : context.resource.role(role.name).slots) visit(role.name, slot);
+    for (const Slot& slot : context.resource.role(role.name).slots)
+      visit(role.name, slot, vm_key(context.resource.name, role.name, slot));
   }
 }
 
 void warn_of_shared_addresses(const ResourceContext& context) {
-  std::map<std::string, RoleName> first_role;  // By address.
+  std::map<std::string, RoleName> first_role;  // By VM.
   std::map<std::pair<RoleName, RoleName>, std::set<std::string>> shared;
-  for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
-    const RoleName& first = first_role.emplace(slot.address, role).first->second;
-    if (first != role) shared[{role, first}].insert(slot.address);
+  for_each_slot(context, [&](const RoleName& role, const Slot&, const std::string& vm) {
+    const RoleName& first = first_role.emplace(vm, role).first->second;
+    if (first != role) shared[{role, first}].insert(vm);
   });
   for (const auto& [roles, addresses] : shared) {
     const std::string more =
@@ -36,27 +37,26 @@ void warn_of_shared_addresses(const ResourceContext& context) {
 }
 
 void warn_of_images(const ResourceContext& context) {
-  std::map<std::string, std::string> images;  // By address.
-  for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
-    std::string& image = images.emplace(slot.address, slot.image).first->second;
+  std::map<std::string, std::string> images;  // By VM.
+  for_each_slot(context, [&](const RoleName& role, const Slot& slot, const std::string& vm) {
+    std::string& image = images.emplace(vm, slot.image).first->second;
     if (image == slot.image) return;
-    context.warn(
-        role, "",
-        slot.address + " has another role with the image " + image + "; using " + slot.image);
+    context.warn(role, "",
+                 vm + " has another role with the image " + image + "; using " + slot.image);
     image = slot.image;
   });
 }
 
 void warn_of_overrides(const ResourceContext& context, const BuiltInAttribute& attribute) {
-  std::map<std::string, std::pair<RoleName, std::string>> known;  // By address.
-  for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
+  std::map<std::string, std::pair<RoleName, std::string>> known;  // By VM.
+  for_each_slot(context, [&](const RoleName& role, const Slot&, const std::string& vm) {
     const VmOverrides& overrides = context.resource.role(role).overrides;
     if (!overrides.names.contains(std::string(attribute.name))) return;
     const std::string text = attribute.vm.print(overrides.values);
-    auto& earlier = known.try_emplace(slot.address, role, text).first->second;
+    auto& earlier = known.try_emplace(vm, role, text).first->second;
     if (earlier.second == text) return;
     context.warn(role, "." + std::string(attribute.name),
-                 slot.address + " has a different value in the role " + earlier.first.value +
+                 vm + " has a different value in the role " + earlier.first.value +
                      "; using the value of " + role.value);
     earlier = {role, text};
   });
@@ -71,29 +71,34 @@ std::string names_of(const std::set<RoleName>& roles) {
 void check_own_vms(const ResourceContext& context, const RoleName& role, const std::string& field,
                    std::string (*obstacle)(const Resource&, const RoleName&, const Instance&)) {
   const Resource whole = with_all_slots(context.resource);
-  for (const Instance& vm : expand(whole, context.type)) {
-    if (!whole.role(role).has_address(vm.address)) continue;
-    for (const auto& [other, spec] : whole.roles) {
-      if (other == role || !spec.has_address(vm.address)) continue;
-      return context.error(
-          role, field,
-          "the role needs VMs of its own, but " + vm.address + " also has the role " + other.value);
+  const std::vector<Instance> all = expand(whole, context.type);
+  std::map<const Instance*, RoleName> shared;  // With the first of their other roles.
+  for (const auto& [other, spec] : whole.roles) {
+    if (other == role) continue;
+    for (const Instance* vm : vms_of_role(whole, other, all)) shared.emplace(vm, other);
+  }
+  for (const Instance* vm : vms_of_role(whole, role, all)) {
+    if (const auto other = shared.find(vm); other != shared.end()) {
+      return context.error(role, field,
+                           "the role needs VMs of its own, but " +
+                               (vm->address.empty() ? vm->name.value : vm->address) +
+                               " also has the role " + other->second.value);
     }
-    const std::string why = obstacle(whole, role, vm);
+    const std::string why = obstacle(whole, role, *vm);
     if (!why.empty()) return context.error(role, field, why);
   }
 }
 
 void check_exclusive_roles(const ResourceContext& context) {
   for (const std::set<RoleName>& exclusive : context.type.exclusive_roles) {
-    std::map<std::string, RoleName> first_role;  // By address.
-    for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
+    std::map<std::string, RoleName> first_role;  // By VM.
+    for_each_slot(context, [&](const RoleName& role, const Slot&, const std::string& vm) {
       if (!exclusive.contains(role)) return;
-      const RoleName& first = first_role.emplace(slot.address, role).first->second;
+      const RoleName& first = first_role.emplace(vm, role).first->second;
       if (first == role) return;
       context.error(role, "",
-                    slot.address + " also has the role " + first.value +
-                        ", but a VM can have only one of {" + names_of(exclusive) + "}");
+                    vm + " also has the role " + first.value + ", but a VM can have only one of {" +
+                        names_of(exclusive) + "}");
     });
   }
 }

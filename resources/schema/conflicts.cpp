@@ -6,6 +6,7 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/interfaces.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/resource.hpp"
 
@@ -55,16 +56,19 @@ std::string names_of(const Resource& resource, const RoleName& role) {
 struct NamedVm {
   std::string name;
   std::string place;
+  Slot slot;
 };
 
 std::map<std::string, NamedVm> vms_of(const ConflictCandidate& candidate) {
   const Resource& resource = *candidate.resource;
-  std::map<std::string, NamedVm> vms;  // By address.
+  std::map<std::string, NamedVm> vms;  // By vm_key().
   for (const auto& [role, slots] : all_slots(resource)) {
     for (const Slot& slot : slots) {
       const std::string place =
           candidate.places ? value_or(candidate.places->addresses, slot.address) : "";
-      vms.emplace(slot.address, NamedVm{instance_name(resource.name, role, slot).value, place});
+      const NamedVm vm{instance_name(resource.name, role, slot).value, place, slot};
+      Slot& known = vms.emplace(vm_key(resource.name, role, slot), vm).first->second.slot;
+      if (known.interfaces.empty()) known.interfaces = slot.interfaces;
     }
   }
   return vms;
@@ -100,21 +104,24 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& candida
       }
     }
     const bool has_first_mac = parse_mac(resource.first_mac).has_value();
-    int slot = 0;
-    for (const auto& [address, vm] : vms) {
+    int index = 0;
+    for (const auto& [key, vm] : vms) {
       const User user{vm.name, vm.place, places != nullptr, being_deleted};
-      // A duplicate address implies a duplicate derived MAC, which is not reported again.
-      if (!uses.claim(address, user) && !has_first_mac) continue;
-      // The whole declared MAC range is in use, so the order of the VMs does not matter.
-      const std::string mac = "the MAC " + mac_of(resource, address, slot++);
-      if (has_first_mac) {
-        uses.claim(mac,
-                   {owner.name, places ? places->first_mac : "", places != nullptr, being_deleted});
-      } else {
-        uses.claim(
-            mac, user,
-            "; MACs are derived from addresses, so set starting_mac_address in one resource");
+      for (const std::string& address : static_addresses(vm.slot)) {
+        User here = user;
+        if (places) here.place = value_or(places->addresses, address);
+        uses.claim(address, here);
       }
+      for (const Interface& one : vm.slot.interfaces) {
+        if (!one.mac.empty() && one.mac != vm.slot.mac) uses.claim("the MAC " + one.mac, user);
+      }
+      // The leader chooses a free MAC for a VM that has none yet.
+      if (vm.slot.mac.empty() && !has_first_mac) continue;
+      // The whole declared MAC range is in use, so the order of the VMs does not matter.
+      const std::string mac = "the MAC " + mac_of(resource, vm.slot, {vm.name}, index++);
+      uses.claim(mac, has_first_mac ? User{owner.name, places ? places->first_mac : "",
+                                           places != nullptr, being_deleted}
+                                    : user);
     }
   }
   return std::move(uses.texts);

@@ -8,10 +8,13 @@
 #include <utility>
 
 #include "manifests/ascii.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
+#include "resources/schema/checks/host_checks.hpp"
+#include "resources/schema/network/interfaces.hpp"
 #include "resources/schema/type_fields.hpp"
 #include "resources/schema/type_parser.hpp"
 
@@ -36,7 +39,7 @@ const RoleFields& role_fields() {
     const auto add = [&](FieldKind kind, const std::vector<std::string>& names) {
       for (const std::string& name : names) all.emplace_back(name, kind);
     };
-    add(FieldKind::kept, {"ip", "ips", "image", "images", "count", stateful_field});
+    add(FieldKind::kept, {"ip", "ips", "interfaces", "image", "images", "count", stateful_field});
     add(FieldKind::command, {"start", "health_check", "stop", "drain", "metrics"});
     add(FieldKind::command, {"pre_backup", "post_backup"});
     add(FieldKind::list, {"after", "subscribe"});
@@ -44,7 +47,7 @@ const RoleFields& role_fields() {
     add(FieldKind::edges, {"member_of"});
     add(FieldKind::outputs, {"outputs"});
     add(FieldKind::kept, {rule_fields.begin(), rule_fields.end()});
-    add(FieldKind::kept, {"autoscale", "overflow"});
+    add(FieldKind::kept, {"autoscale", "overflow", "name", "names", "renamed_from"});
     add(FieldKind::kept, vm_attribute_names());
     return all;
   }();
@@ -111,7 +114,7 @@ class InlineRoleReader {
   [[nodiscard]] bool is_bare_address(const Entry& entry) const {
     if (find_built_in(entry.key) || type_.attributes.count(entry.key) != 0) return false;
     const auto text = scalar_text(entry.value);
-    return text && parse_range(*text).has_value();
+    return text && parse_address_range(*text).has_value();
   }
 
   // A role can have the name of an unreserved common attribute. The form of the value then decides.
@@ -119,7 +122,8 @@ class InlineRoleReader {
     if (is_reserved(entry.key) || type_.attributes.count(entry.key) != 0) return false;
     if (const auto* hash = entry.value.get<Hash>()) {
       return !find_built_in(entry.key) || manifests::find_entry(*hash, "ip") != nullptr ||
-             manifests::find_entry(*hash, "ips") != nullptr;
+             manifests::find_entry(*hash, "ips") != nullptr ||
+             manifests::find_entry(*hash, "interfaces") != nullptr;
     }
     return std::holds_alternative<Array>(entry.value.data) && entry.key != "ssh_authorized_keys";
   }
@@ -146,8 +150,9 @@ class InlineRoleReader {
   Entry read_role(const Entry& entry) {
     Entry rest{entry.key, {Hash{}, entry.value.at}, entry.at};
     const auto* hash = entry.value.get<Hash>();
-    // A role with `ip` always has one instance. A role with `ips` has any number.
-    const bool one = hash && manifests::find_entry(*hash, "ip") != nullptr;
+    // A role with a static `ip` always has one instance. Any other has any number.
+    const Entry* ip = hash ? manifests::find_entry(*hash, "ip") : nullptr;
+    const bool one = ip != nullptr && expand_short_form(*ip).is_null();
     Hash fields{make_entry("count", std::string(one ? "1" : "0.."))};
     if (!hash) rest.value = entry.value;
     for (const Entry& field : entries_of(entry.value)) {
@@ -166,7 +171,11 @@ class InlineRoleReader {
           std::get<Hash>(rest.value.data).push_back(field);
           break;
         case FieldKind::command:
-          add_command(fields, entry.key + "-" + field.key, where, field);
+          if (field.key != "health_check" || !is_host_check(field.value)) {
+            add_command(fields, entry.key + "-" + field.key, where, field);
+          } else if (read_host_check(field.value, {where, diagnostics_})) {
+            fields.push_back(make_entry(field.key, with_text_scalars(field.value).data));
+          }
           break;
         case FieldKind::list:
           fields.push_back(make_entry(field.key, list(field.value)));
@@ -195,8 +204,10 @@ class InlineRoleReader {
     const Value* text = hash ? manifests::find(*hash, "run") : &field.value;
     const auto* command = text ? text->get<std::string>() : nullptr;
     if (!command || command->find_first_not_of(" \t\r\n") == std::string::npos) {
-      return error(text ? text->at : field.at, where,
-                   "must be a shell command, or a mapping with the command under 'run'");
+      return error(
+          text ? text->at : field.at, where,
+          std::string("must be a shell command, or a mapping with the command under 'run'") +
+              (field.key == "health_check" ? " or with tcp, http or ping" : ""));
     }
     files_[file] = *command + (command->ends_with('\n') ? "" : "\n");
     Hash options{make_entry("run", file)};

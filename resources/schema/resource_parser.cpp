@@ -7,8 +7,10 @@
 
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
+#include "resources/common/units.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/identity.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/domain_xml/template.hpp"
@@ -17,14 +19,18 @@
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/autoscale_settings.hpp"
 #include "resources/schema/backup/settings.hpp"
+#include "resources/schema/checks/guest_access.hpp"
+#include "resources/schema/checks/host_checks.hpp"
 #include "resources/schema/cloud/overflow_settings.hpp"
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
 #include "resources/schema/inline_roles.hpp"
 #include "resources/schema/lab/lab_parser.hpp"
 #include "resources/schema/legacy/role_files.hpp"
+#include "resources/schema/network/interfaces.hpp"
 #include "resources/schema/role_addresses.hpp"
 #include "resources/schema/type_fields.hpp"
+#include "resources/schema/type_parser.hpp"
 #include "resources/schema/volumes.hpp"
 
 namespace cierzo {
@@ -82,16 +88,21 @@ class ResourceReader {
     check_layout();
     const ResourceContext context{resource_, type_, role_at_, prefix_, diagnostics_};
     check_exclusive_roles(context);
+    for (const auto& [role, text] : find_name_clashes(resource_)) context.error(role, "", text);
     read_policies(context);
     check_cardinality();
     check_max_from_role();
     check_rules(context);
     read_overrides();
+    check_maxima();
+    for (const auto& [key, at] : size_at_) places_.sizes[key] = to_string(at);
     check_disk_settings(context);
+    check_interfaces(context);
     warn_of_colocated_roles(context);
     if (!manifests::has_errors(diagnostics_)) check_autoscaled_vms(context);
     if (backup_) resource_.backup = read_backup_settings(*backup_, context, read_file_);
     if (!manifests::has_errors(diagnostics_)) check_overflow_vms(context);
+    if (!manifests::has_errors(diagnostics_)) check_guest_access(context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
     ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};
@@ -128,7 +139,8 @@ class ResourceReader {
                                     .count = values.count,
                                     .rules = std::move(values.rules),
                                     .stateful = values.stateful,
-                                    .overflow = std::move(values.overflow)};
+                                    .overflow = std::move(values.overflow),
+                                    .renamed_from = values.renamed_from};
       for (const auto& [address, at] : values.places) {
         places_.addresses.emplace(address, to_string(at));
       }
@@ -184,6 +196,7 @@ class ResourceReader {
   // The attribute table parses every attribute that is one scalar and is independent of the others.
   void read_built_in(const Entry& entry) {
     const std::string& key = entry.key;
+    locate_size(entry);
     if (key == "pool") return read_pool(entry);
     if (key == "user_data" || key == "ssh_authorized_keys") return read_cloud_init(entry);
     if (key == "channel" || key == "ssh_user" || key == "ssh_key") return read_channel(entry);
@@ -214,7 +227,48 @@ class ResourceReader {
     if (const ValueError expected = find_built_in(key)->parse(resource_, *text)) {
       return reject(entry, *expected);
     }
+    if (key == "network") network_ = &entry;
     if (key == "starting_mac_address") places_.first_mac = to_string(entry.value.at);
+  }
+
+  void locate_size(const Entry& entry) {
+    if (entry.key.starts_with("vm_mem") || entry.key.starts_with("vm_ncpu") ||
+        entry.key == "disk_size") {
+      size_at_[entry.key] = entry.value.at;
+    }
+    const auto* volumes = entry.key == "volumes" ? entry.value.get<manifests::Hash>() : nullptr;
+    if (!volumes) return;
+    for (const Entry& volume : *volumes) {
+      const auto* fields = volume.value.get<manifests::Hash>();
+      const Value* size = fields ? manifests::find(*fields, "size") : nullptr;
+      if (size) size_at_["volumes." + volume.key] = size->at;
+    }
+  }
+
+  // Reports each value above its maximum once, however many roles inherit it.
+  void check_maxima() {
+    if (manifests::has_errors(diagnostics_)) return;
+    std::set<std::string> reported;
+    for (const auto& entry : role_at_) {
+      const std::string own = entry.first.value + ".";
+      const auto report = [&](const std::string& name, const std::string& size,
+                              const std::string& most) {
+        // Without a value of its own, the size is the default, and the maximum is to blame.
+        for (const std::string& key : {own + name, own + name + "_max", name, name + "_max"}) {
+          if (!size_at_.contains(key)) continue;
+          if (!reported.insert(key).second) return;
+          return error(size_at_.at(key), key,
+                       fmt::format("{} is {}, but {}_max is {}; lower it, or raise the maximum, "
+                                   "which restarts running VMs",
+                                   name, size, name, most));
+        }
+      };
+      const VmSettings vm = vm_settings_of({entry.first}, resource_);
+      if (vm.memory_max_kib != 0 && vm.memory_kib > vm.memory_max_kib)
+        report("vm_mem", print_memory(vm.memory_kib), print_memory(vm.memory_max_kib));
+      if (vm.vcpus_max != 0 && vm.vcpus > vm.vcpus_max)
+        report("vm_ncpu", std::to_string(vm.vcpus), std::to_string(vm.vcpus_max));
+    }
   }
 
   // Reports an error and returns false if the attribute has choices and `text` is not one of them.
@@ -280,6 +334,7 @@ class ResourceReader {
       own.resource_ = resource_;
       own.channel_ = channel_;
       for (const Entry& entry : entries) own.read_built_in(entry);
+      for (const auto& [key, at] : own.size_at_) size_at_[role.value + "." + key] = at;
       cloud_init = cloud_init || own.resource_.network == NetworkBy::cloud_init;
       ssh = ssh || own.channel_ != nullptr;
       own.check_cloud_init(false);
@@ -312,7 +367,8 @@ class ResourceReader {
   void read_channel(const Entry& entry) {
     const std::string text = scalar_text(entry.value).value_or("");
     if (entry.key == "channel") {
-      channel_ = check_choice(entry, text) && text == "ssh" ? &entry : nullptr;
+      if (check_choice(entry, text)) (void)find_built_in(entry.key)->parse(resource_, text);
+      channel_ = text == "ssh" ? &entry : nullptr;
       return;
     }
     for_ssh_.push_back(&entry);
@@ -326,6 +382,11 @@ class ResourceReader {
   }
 
   void check_channel(bool used_by_role) {
+    if (resource_.access == GuestAccess::none && resource_.network == NetworkBy::agent) {
+      resource_.network = NetworkBy::image;
+      if (network_)
+        reject(*network_, "must be `image` or `cloud-init` for a guest with `channel: none`");
+    }
     if (!channel_) {
       resource_.ssh = {};
       for (const Entry* entry : for_ssh_) {
@@ -492,10 +553,12 @@ class ResourceReader {
   std::vector<Diagnostic> diagnostics_;
   std::map<RoleName, Position> role_at_;
   Places places_;
+  std::map<std::string, Position> size_at_;  // By the keys of Places::sizes.
   const std::set<RoleName>* layout_ = nullptr;
   // These point into the declaration.
   std::vector<const Entry*> for_cloud_init_, for_ssh_;
   const Entry* channel_ = nullptr;  // Set only for `channel: ssh`.
+  const Entry* network_ = nullptr;
   const Entry* backup_ = nullptr;
   std::map<RoleName, std::vector<Entry>> overrides_;
   std::map<RoleName, Entry> autoscale_;
@@ -507,11 +570,21 @@ ResourceRead read_resource(const manifests::Declaration& declaration, const Type
                            const FileReader& read_file) {
   if (type.has_seats) return read_lab(declaration, type, read_file);
   if (!type.roles_in_manifest) {
-    std::vector<Diagnostic> legacy;
-    const auto current = replace_legacy_attributes(declaration, type, read_file, legacy);
-    ResourceRead read = ResourceReader(current, type, read_file).read();
+    std::vector<Diagnostic> legacy, of_checks;
+    auto current = replace_legacy_attributes(declaration, type, read_file, legacy);
+    std::optional<Type> own;
+    if (std::string checks = extract_host_checks(current, type, of_checks); !checks.empty()) {
+      auto files = type.files;
+      files[checks_file] = std::move(checks);
+      own = read_type(files, type.name).type;
+    }
+    ResourceRead read = ResourceReader(current, own ? *own : type, read_file).read();
+    locate_host_checks(declaration, own ? *own : type, read.places);
     read.diagnostics.insert(read.diagnostics.end(), legacy.begin(), legacy.end());
+    read.diagnostics.insert(read.diagnostics.end(), of_checks.begin(), of_checks.end());
     manifests::sort_and_truncate(read.diagnostics);
+    if (!of_checks.empty()) read.resource.reset();
+    read.own_type = std::move(own);
     return read;
   }
   InlineRoles extracted = extract_inline_roles(declaration, type);
@@ -520,6 +593,7 @@ ResourceRead read_resource(const manifests::Declaration& declaration, const Type
                           extracted.diagnostics.end());
   manifests::sort_and_truncate(read.diagnostics);
   if (manifests::has_errors(read.diagnostics)) read.resource.reset();
+  locate_host_checks(declaration, extracted.type, read.places);
   read.own_type = std::move(extracted.type);
   return read;
 }

@@ -4,14 +4,20 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
+#include "manifests/ascii.hpp"
 #include "manifests/source.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/text.hpp"
+#include "resources/desired/identity.hpp"
+#include "resources/desired/interfaces.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/cloud/overflow_settings.hpp"
+#include "resources/schema/network/interfaces.hpp"
 
 namespace cierzo {
 namespace {
@@ -28,10 +34,7 @@ constexpr const char* forms =
     "must be [ip, image], [file of ips, file of images], a list of these, or {ip, image} or "
     "{ips, image, count}";
 
-struct Word {
-  std::string text;
-  Position at;
-};
+using Word = PlacedText;
 
 std::string shown(const Word& word) { return manifests::shown(Value{word.text, word.at}); }
 
@@ -73,28 +76,46 @@ class Reader : FieldReport {
 
  private:
   void read_pair(const Word& ip, const Word& image) {
+    if (const Value dhcp = expand_short_form({"ip", {ip.text, ip.at}, ip.at}); !dhcp.is_null())
+      return add_with_interfaces(dhcp, 1, {image}, image.at);
     if (!ip.text.starts_with('/')) return add(addresses_of({ip}), {image}, image.at);
     const std::vector<Word> addresses = addresses_of(lines_of(ip));
     add(addresses, lines_of(image), image.at);
   }
 
   void read_hash(const Hash& hash, const Position& at) {
-    std::vector<Word> ips, images;
+    std::vector<Word> ips, images, names;
+    const Hash* names_by_address = nullptr;
+    const std::size_t first_slot = values.slots.size();
+    Value interfaces;  // Null for the short form.
     Position images_at = at;
     bool ips_given = false, images_given = false, overflow_given = false;
     for (const Entry& entry : hash) {
       if (entry.value.is_null() &&
           (is_vm_attribute(entry.key) || std::ranges::count(own_fields(), entry.key) > 0))
         continue;
-      if (entry.key == "ip" || entry.key == "ips") {
-        if (ips_given) error(entry.at, "has both ip and ips");
+      if (entry.key == "ip" || entry.key == "ips" ||
+          (entry.key == "interfaces" && !role_.attributes.contains(entry.key))) {
+        if (ips_given) {
+          error(entry.at, manifests::find_entry(hash, "interfaces")
+                              ? "has both an address and `interfaces`; put the address into one"
+                              : "has both ip and ips");
+        }
         ips_given = true;
-        ips = words_of(entry.value, entry.key == "ips");
+        interfaces = entry.key == "interfaces" ? entry.value : expand_short_form(entry);
+        if (interfaces.is_null()) ips = words_of(entry.value, entry.key == "ips");
       } else if (entry.key == "image" || entry.key == "images") {
         if (images_given) error(entry.at, "has both image and images");
         images_given = true;
         images_at = entry.value.at;
         images = words_of(entry.value, entry.key == "images");
+      } else if ((entry.key == "name" || entry.key == "names") &&
+                 !role_.attributes.contains(entry.key)) {
+        if (!names.empty() || names_by_address) error(entry.at, "has both name and names");
+        if (entry.key == "names") names_by_address = entry.value.get<Hash>();
+        if (!names_by_address) names = words_of(entry.value, entry.key == "names");
+      } else if (entry.key == "renamed_from" && !role_.attributes.contains(entry.key)) {
+        read_renamed_from(entry);
       } else if (entry.key == "count") {
         read_count(entry);
       } else if (is_rule_field(entry.key) && !role_.attributes.contains(entry.key)) {
@@ -122,14 +143,102 @@ class Reader : FieldReport {
     }
     if (!images_given) error(at, "image", "required");
     if (!ips_given || !images_given) return;
-    add(addresses_of(ips), images, images_at);
+    if (interfaces.is_null()) {
+      add(addresses_of(ips), images, images_at);
+    } else {
+      const std::size_t count = names.empty() ? unnamed_count(hash, images.size()) : names.size();
+      add_with_interfaces(interfaces, count, images, images_at);
+    }
+    name_slots(first_slot, names);
+    if (names_by_address) name_addresses(*names_by_address);
+  }
+
+  // Returns how many VMs a hash declares that has neither static addresses nor names.
+  static std::size_t unnamed_count(const Hash& hash, std::size_t images) {
+    const auto number = [](const Hash* from, const char* key) -> std::size_t {
+      const Value* value = from ? manifests::find(*from, key) : nullptr;
+      const auto text =
+          value ? attribute_text(*value, {AttributeKind::integer, 0, range_max}) : std::nullopt;
+      return text ? std::stoul(*text) : 0;
+    };
+    const Value* autoscale = manifests::find(hash, "autoscale");
+    return std::max({std::size_t{1}, images, number(&hash, "count"),
+                     number(autoscale ? autoscale->get<Hash>() : nullptr, "max")});
+  }
+
+  void add_with_interfaces(const Value& value, std::size_t count, const std::vector<Word>& images,
+                           const Position& images_at) {
+    const std::vector<MemberInterfaces> members = read_interfaces(
+        value, count,
+        [this](const Value& ips, bool several) { return addresses_of(words_of(ips, several)); },
+        child("interfaces"));
+    std::vector<Word> addresses;
+    for (const MemberInterfaces& member : members) addresses.push_back(member.address);
+    const std::size_t first = values.slots.size();
+    add(addresses, images, images_at);
+    for (std::size_t i = 0; first + i < values.slots.size(); ++i) {
+      values.slots[first + i].interfaces = members[i].all;
+      for (const Word& address : members[i].further_addresses) note_place(address);
+      for (std::size_t k = 0; k < members[i].all.size(); ++k)
+        values.places.emplace(interface_place_key(members[i].all[k]), value.get<Array>()->at(k).at);
+    }
+  }
+
+  // Only the first duplicate of each range is reported.
+  void note_place(const Word& address) {
+    if (address.text.empty()) return;
+    const auto [first, added] = values.places.emplace(address.text, address.at);
+    if (added || std::exchange(duplicate_at_, to_string(address.at)) == to_string(address.at))
+      return;
+    error(address.at,
+          "duplicate address " + address.text + ", first at " + to_string(first->second));
+  }
+
+  // Gives the names to the slots from the index `first` on.
+  void name_slots(std::size_t first, const std::vector<Word>& names) {
+    const std::size_t count = values.slots.size() - first;
+    if (names.empty() || count == 0) return;
+    if (names.size() != count) {
+      return error(names.front().at, "has " + counted(count, "VM") + " but " +
+                                         counted(names.size(), "name") + "; specify one for each");
+    }
+    for (std::size_t i = 0; i < count; ++i) name_slot(values.slots[first + i], names[i]);
+  }
+
+  void name_addresses(const Hash& names) {
+    for (const Entry& entry : names) {
+      Slot* slot = entry.key.empty() ? nullptr : find_by(values.slots, &Slot::address, entry.key);
+      if (slot == nullptr) {
+        error(entry.at, "names", "'" + entry.key + "' is not an address of the role");
+        continue;
+      }
+      for (const Word& name : words_of(entry.value, false)) name_slot(*slot, name);
+    }
+  }
+
+  void name_slot(Slot& slot, const Word& name) {
+    if (!is_vm_name({name.text})) {
+      error(name.at, std::string(expected_vm_name) + ", got " + shown(name));
+    } else if (const auto [other, added] = name_places_.emplace(name.text, name.at); !added) {
+      error(name.at, "duplicate name " + name.text + ", first at " + to_string(other->second));
+    } else {
+      slot.vm = {name.text};
+    }
+  }
+
+  void read_renamed_from(const Entry& entry) {
+    const auto* text = entry.value.get<std::string>();
+    if (!text || !manifests::is_attribute_name(*text))
+      return reject(entry.value, entry.key, "must be the name of a role");
+    values.renamed_from = {*text};
   }
 
   // The fields of the role, except for its overrides of VM attributes.
   [[nodiscard]] std::vector<std::string> own_fields() const {
     std::vector<std::string> names = {"ip", "ips", "image", "images", "count", stateful_field};
+    names.emplace_back("interfaces");
     names.insert(names.end(), rule_fields.begin(), rule_fields.end());
-    names.insert(names.end(), {"autoscale", "overflow"});
+    names.insert(names.end(), {"autoscale", "overflow", "name", "names", "renamed_from"});
     for (const auto& [name, attribute] : role_.attributes) names.push_back(name);
     return names;
   }
@@ -216,14 +325,18 @@ class Reader : FieldReport {
   std::vector<Word> addresses_of(const std::vector<Word>& words) {
     std::vector<Word> addresses;
     for (const Word& word : words) {
-      const auto range = parse_range(word.text);
+      const auto range = parse_address_range(word.text);
       if (!range) {
-        error(word.at, std::string(range_error(word.text)) + ", got " + shown(word));
+        const std::string_view why =
+            is_ipv6(word.text)
+                ? "must be an IPv6 address, or a range of up to 4096 such as fd00::11-1a"
+                : range_error(word.text);
+        error(word.at, std::string(why) + ", got " + shown(word));
         continue;
       }
       // Only the first unusable address of a range is reported.
       for (const std::string& address : *range) {
-        const std::string_view why = unusable_address(parse_ipv4(address).value_or(0));
+        const std::string_view why = unusable_address(parse_address(address).value());
         if (why.empty()) continue;
         error(word.at, address + " " + std::string(why));
         break;
@@ -258,15 +371,9 @@ class Reader : FieldReport {
     if (images.size() > addresses.size()) {  // The thesis' manifests may do this.
       warn(images_at, counts + "; the extra images are ignored");
     }
-    const Word* reported = nullptr;  // Only the first duplicate of each range is reported.
     for (std::size_t i = 0; i < addresses.size(); ++i) {
       const Word& address = addresses[i];
-      const auto [first, added] = values.places.emplace(address.text, address.at);
-      if (!added && (!reported || to_string(reported->at) != to_string(address.at))) {
-        error(address.at,
-              "duplicate address " + address.text + ", first at " + to_string(first->second));
-        reported = &address;
-      }
+      note_place(address);
       const Word& image = images.size() == 1 ? images[0] : images[i];
       const int position = static_cast<int>(values.slots.size()) + 1;
       values.slots.push_back({address.text, image.text, position});
@@ -280,6 +387,8 @@ class Reader : FieldReport {
   const RoleType& role_;
   const FileReader& read_file_;
   Position count_at_;
+  std::string duplicate_at_;  // Where the last duplicate address was reported.
+  std::map<std::string, Position> name_places_;
 };
 
 }  // namespace
@@ -289,6 +398,7 @@ RoleValues read_role_values(const Value& value, const RoleType& role, const File
   Reader reader(role, read_file, report);
   reader.read(value);
   reader.check_count();
+  number_by_names(reader.values.slots);
   return std::move(reader.values);
 }
 

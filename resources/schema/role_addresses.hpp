@@ -12,7 +12,7 @@
 namespace cierzo {
 
 struct RoleValues {
-  std::vector<Slot> slots;                            // In text order, with positions from 1.
+  std::vector<Slot> slots;                            // By position, which is usually text order.
   std::map<std::string, manifests::Position> places;  // Where each address is written.
   std::optional<int> count;
   std::map<std::string, std::string> attributes;  // The role's own attributes.
@@ -21,6 +21,7 @@ struct RoleValues {
   std::vector<manifests::Entry> vm;           // Its overrides of VM attributes, not yet parsed.
   std::optional<manifests::Entry> autoscale;  // Not yet parsed (autoscale_settings.hpp).
   std::optional<Overflow> overflow;
+  RoleName renamed_from;
 };
 
 // Accepts these forms:
@@ -30,7 +31,9 @@ struct RoleValues {
 // - {ip, image}
 // - {ips, image or images, count}: `ips` is a range, a list or a file, and `images` a list or a
 //   file. `count` is the number of addresses in use.
+// - {interfaces, image or images, count}, for which `ip: dhcp` is short (network/interfaces.hpp).
 // - A list of these forms.
+// A hash can name its VMs with `name`, or with `names`: a list, a file or {ADDRESS: NAME}.
 // A hash can also have the fields of affinity_rules.hpp and role_overrides.hpp. A file has at most
 // text_max bytes, and its errors have its own name and line.
 [[nodiscard]] RoleValues read_role_values(const manifests::Value& value, const RoleType& role,

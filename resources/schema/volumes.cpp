@@ -7,6 +7,7 @@
 
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
+#include "resources/desired/expand.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/attributes.hpp"
@@ -135,13 +136,13 @@ Volumes read_volumes(const manifests::Value& value, const FieldReport& report) {
 
 void check_disk_settings(const ResourceContext& context) {
   if (manifests::has_errors(context.diagnostics)) return;
-  std::map<std::string, std::vector<RoleName>> by_address;
+  std::map<std::string, std::vector<RoleName>> by_vm;
   for (const RoleType& role : context.type.roles) {
     for (const Slot& slot : context.resource.role(role.name).slots)
-      by_address[slot.address].push_back(role.name);
+      by_vm[vm_key(context.resource.name, role.name, slot)].push_back(role.name);
   }
   std::set<std::vector<RoleName>> checked;
-  for (const auto& [address, roles] : by_address) {
+  for (const auto& [key, roles] : by_vm) {
     if (!checked.insert(roles).second) continue;
     std::string field;
     const std::string error = find_disk_error(context, roles, field);

@@ -191,6 +191,20 @@ std::string Scenario::do_command(const test::Command& command) {
     cluster_->provider(host(command.words.at(0))).image_store().set_corrupt(corrupt);
     return take_log();
   }
+  if (command.keyword == "hang-guest" || command.keyword == "check-reply") {
+    const std::map<std::string, CheckReply> replies = {
+        {"passes", {CheckReply::Kind::passed}},
+        {"refused", {CheckReply::Kind::failed, "the port is closed"}},
+        {"dropped", {CheckReply::Kind::no_reply, "no reply"}},
+        {"no-route", {CheckReply::Kind::not_sent, "its host has no route"}}};
+    for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
+      FakeProvider& provider = cluster_->provider(HostId{id});
+      if (command.keyword == "hang-guest") provider.hang_guest({command.words.at(0)});
+      for (std::size_t i = 1; i < command.words.size(); ++i)
+        provider.set_check_reply({command.words[i]}, replies.at(command.words[0]));
+    }
+    return take_log();
+  }
   if (command.keyword == "ignore-power-button") {
     for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
       cluster_->provider(HostId{id}).set_ignores_shutdown({command.words.at(0)}, true);
@@ -538,6 +552,10 @@ std::string Scenario::format_response(const std::string& subcommand,
     const auto& status = std::get<api::StatusView>(view);
     return subcommand == "hosts" ? ctl::show_hosts(status, false) : ctl::show_status(status, {});
   }
+  if (subcommand == "job") {
+    const auto job = std::get<api::JobRow>(api::from_json<api::JobRow>(body));
+    return job.kind() + " of " + job.subject() + ": " + api::word(job.state()) + "\n";
+  }
   if (subcommand == "images")
     return ctl::show_images(std::get<api::ImagesView>(api::from_json<api::ImagesView>(body)));
   if (subcommand == "disk list")
@@ -570,11 +588,12 @@ std::map<InstanceName, VmSpec> Scenario::declared_specs() const {
   return specs;
 }
 
-// Allows one more start of each instance whose spec differs from that in `before`.
+// Allows one more start of each instance that its change since `before` restarts.
 void Scenario::expect_starts(const std::map<InstanceName, VmSpec>& before) {
   for (const auto& [name, spec] : declared_specs()) {
     const auto old = before.find(name);
-    if (old != before.end() && old->second != spec) cluster_->checker().may_be_replaced(name);
+    if (old != before.end() && needs_restart(old->second, spec))
+      cluster_->checker().may_be_replaced(name);
   }
 }
 
@@ -584,12 +603,28 @@ std::string Scenario::agentctl(const test::Command& command) {
   const auto name = [&] { return "/v1/resources/" + command.words.at(1); };
   if (subcommand == "apply") {
     const auto before = declared_specs();
-    const Simulator::Reply reply = cluster_->apply(at, manifest(command.words.at(1)));
+    simulation::Applied asked = simulation::applied(manifest(command.words.at(1)));
+    if (const auto leader = cluster_->leader())
+      asked = with_stored_names(asked, cluster_->agent(*leader)->leader()->cluster());
+    const Simulator::Reply reply = cluster_->apply(at, asked);
     std::string text = await_response(reply, subcommand);
     expect_starts(before);
     return text;
   }
-  if (subcommand == "stop" || subcommand == "start") {
+  const bool is_power = subcommand == "stop" || subcommand == "start";
+  if (subcommand == "restart" || subcommand == "reset" || subcommand == "migrate" ||
+      (is_power && declared_specs().contains({command.words.at(1)}))) {
+    const std::string& instance = command.words.at(1);
+    api::InstanceJobRequest body;
+    body.set_host(command.option("to"));
+    body.set_force(command.option("force") == "yes");
+    body.set_request_id(command.option("id"));
+    if (subcommand == "start" || subcommand == "restart")
+      cluster_->checker().may_be_replaced({instance});
+    const std::string target = "/v1/instances/" + instance + "/" + subcommand;
+    return await_response(cluster_->request(at, "POST", target, api::to_json(body)), "job");
+  }
+  if (is_power) {
     for (const auto& [instance, spec] : declared_specs()) {
       const bool starts = subcommand == "start" && instance.value.starts_with(command.words.at(1));
       if (starts) cluster_->checker().may_be_replaced(instance);

@@ -11,14 +11,17 @@
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/interfaces.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/diff.hpp"
+#include "resources/reconciler/instances/size_changes.hpp"
 #include "resources/reconciler/steps/storage/original.hpp"
 #include "resources/reconciler/volume_changes.hpp"
+#include "resources/scheduler/check_routes.hpp"
 #include "resources/scheduler/disk_defaults.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/schema/conflicts.hpp"
@@ -56,12 +59,52 @@ void check_addresses(const Resource& resource, const Places& places,
   for (const auto& [role, spec] : lab.empty() ? resource.roles : lab) {
     std::string reported;  // One error is enough for each range or file entry.
     for (const Slot& slot : spec.slots) {
-      const std::string why = address_error(cluster_addresses, slot.address);
-      const auto found = places.addresses.find(slot.address);
-      const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
-      if (why.empty() || (!place.empty() && place == reported)) continue;
-      reported = place;
-      errors.push_back(place + path_of(resource) + role.value + ": " + slot.address + " " + why);
+      for (const std::string& address : static_addresses(slot)) {
+        const std::string why =
+            address_error(cluster_addresses, address, slot.interfaces.size() > 1);
+        const auto found = places.addresses.find(address);
+        const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
+        if (why.empty() || (!place.empty() && place == reported)) continue;
+        reported = place;
+        errors.push_back(place + path_of(resource) + role.value + ": " + address + " " + why);
+      }
+    }
+  }
+}
+
+// Adds an error for each role with a new interface that no host of its pool can attach. An existing
+// one only gets a warning, because the host that has its network may be away.
+void check_guest_networks(const DesiredResource& desired, const DesiredResource* before,
+                          const Places& places, const std::vector<HostView>& hosts,
+                          std::vector<std::string>& errors) {
+  if (desired.resource->ensure == Ensure::absent) return;
+  std::set<Requirement> known;
+  for (const Instance* one :
+       before ? before->instances_and_surplus() : std::vector<const Instance*>{})
+    known.insert(one->requirements.begin(), one->requirements.end());
+  std::set<RoleName> reported;
+  for (const Instance& instance : desired.instances) {
+    for (const Requirement& need : instance.requirements) {
+      if (!need.declared || known.contains(need)) continue;
+      std::map<std::string, std::vector<std::string>> lacks;  // Host names, by what they lack.
+      bool may_fit = false;
+      for (const HostView& host : hosts) {
+        if (!StateIndex::answers(host) || !pool_rank(instance, host)) continue;
+        const RequirementAnswer answer = value_or(host.requirements, need);
+        may_fit = may_fit || answer.verdict != RequirementAnswer::Verdict::unmet;
+        lacks[answer.text].push_back(host.name);
+      }
+      const RoleName& role = instance.roles.front();
+      if (may_fit || lacks.empty() || !reported.insert(role).second) continue;
+      const std::string place =
+          value_or(places.addresses, interface_place_key(*need.declared), places.title);
+      errors.push_back((place.empty() ? "" : place + ": ") + path_of(*desired.resource) +
+                       role.value + ": no host can attach the interface " +
+                       to_string(*need.declared) + ": " +
+                       manifests::join(lacks, "; ", [](const auto& one) {
+                         return (one.second.size() > 1 ? "each of " : "") +
+                                manifests::join(one.second, ", ") + " " + one.first;
+                       }));
     }
   }
 }
@@ -84,6 +127,17 @@ void check_clouds(const Resource& resource, const Places& places, bool is_restor
   }
 }
 
+// As for clouds, an import or a rollback only gets a warning.
+void check_routes(const DesiredResource* before, const DesiredResource& after, const Places& places,
+                  bool is_restored, const std::vector<HostView>& hosts, Declared& made) {
+  for (const MissingRoute& route : find_missing_routes(before, after, hosts)) {
+    const std::string* place = find_value(places.checks, route.role.value);
+    (route.is_new && !is_restored ? made.errors : made.warnings)
+        .push_back((place ? *place + ": " : title_place(places)) + path_of(*after.resource) +
+                   route.role.value + ".health_check: " + route.text);
+  }
+}
+
 // Warns of pool entries that name no host. The host may be added later, but a typo would otherwise
 // show only when the other hosts are full.
 void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
@@ -95,6 +149,17 @@ void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
       continue;
     warnings.push_back(path_of(resource) + "pool: '" + entry + "' is not a host of this cluster" +
                        suggestion(entry, names));
+  }
+}
+
+void stop_warnings(const DesiredResource& desired, const ClusterState& cluster,
+                   std::vector<std::string>& warnings) {
+  if (desired.resource->ensure != Ensure::running) return;
+  for (const Instance& instance : desired.instances) {
+    const std::string* user = find_value(cluster.stopped, instance.name);
+    if (user == nullptr) continue;
+    warnings.push_back(instance.name.value + " was stopped by " + *user +
+                       ", and stays stopped until: agentctl start " + instance.name.value);
   }
 }
 
@@ -193,8 +258,9 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
         const RequirementAnswer* answer = find_value(host.requirements, requirement);
         if (answer == nullptr) {  // libvirt needs seconds when it first probes QEMU.
           if (StateIndex::answers(host))
-            add("has not yet checked what the template needs; for the result, run: agentctl plan "
-                "FILE");
+            add(std::string("has not yet checked what the ") +
+                (requirement.declared ? "interfaces need" : "template needs") +
+                "; for the result, run: agentctl plan FILE");
         } else if (answer->verdict == RequirementAnswer::Verdict::warning) {
           add(answer->text);
         }
@@ -215,6 +281,7 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
       after.resource->name.value, before ? api::ChangeKind::changed : api::ChangeKind::created);
   row.set_ensure(desired_state(after.resource->ensure));
   if (before) row.set_before(std::to_string(before->resource->revision));
+  row.set_renamed_from(after.resource->renamed_from.value);
   if (before && *before->resource == *after.resource) {
     row.set_change(api::ChangeKind::unchanged);
     return row;
@@ -229,11 +296,6 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
 void check_disks(const DesiredResource* before, const DesiredResource& after,
                  const ClusterState& cluster, std::vector<std::string>& errors) {
   if (!before) return;
-  for (const std::string& error : find_renamed_stateful(*before, after, cluster)) {
-    errors.push_back(error +
-                     ". Keep the names and the order of roles and addresses, or add --new-disks to "
-                     "start with empty disks");
-  }
   for (const std::string& name : instances_losing_disks(*before, after, cluster)) {
     const Instance* now = find_by(after.instances, &Instance::name, InstanceName{name});
     const Instance* was = find_by(before->instances, &Instance::name, InstanceName{name});
@@ -291,12 +353,15 @@ void check_planned(const Declarations& request, const api::ChangeRow& row,
 }
 
 // False for most resources, which then need not be expanded twice.
-bool may_have_external_disks(const Resource& resource) {
+bool may_need_host_answers(const Resource& resource) {
   const auto names_disk = [](const RoleSpec& role) {
     return role.overrides.names.contains("vm_domain") || role.overrides.names.contains("disk");
   };
+  const auto lists_interfaces = [](const RoleSpec& role) {
+    return std::ranges::any_of(role.slots, [](const Slot& one) { return !one.interfaces.empty(); });
+  };
   return storage_traits(resource.disk).survives_host_loss || !resource.domain_template.empty() ||
-         resource.any_role(names_disk);
+         resource.any_role(names_disk) || resource.any_role(lists_interfaces);
 }
 
 }  // namespace
@@ -305,10 +370,10 @@ HostQuestions storage_to_probe(const Declarations& request, const Desired& desir
   std::vector<const DesiredResource*> all;
   for (const auto& [name, stored] : desired.resources()) all.push_back(&stored);
   const auto is_stored_writer = [](const DesiredResource* one) {
-    return may_have_external_disks(*one->resource);
+    return may_need_host_answers(*one->resource);
   };
   if (std::none_of(all.begin(), all.end(), is_stored_writer) &&
-      std::none_of(request.resources.begin(), request.resources.end(), may_have_external_disks)) {
+      std::none_of(request.resources.begin(), request.resources.end(), may_need_host_answers)) {
     return {};
   }
   std::map<std::string, std::shared_ptr<const Type>> types;
@@ -333,7 +398,7 @@ OperatorAllowances operator_allowances(const Config& config) {
 
 Declared declared(const Declarations& request, const Desired& desired,
                   const ClusterAddresses& cluster_addresses, const ClusterState& cluster,
-                  const std::function<std::string()>& generate_secret) {
+                  const std::function<std::string()>& generate_secret, IdentityScope identities) {
   Declared made;
   std::map<std::string, std::shared_ptr<const Type>> types;
   for (const auto& [name, files] : request.types) {
@@ -350,7 +415,9 @@ Declared declared(const Declarations& request, const Desired& desired,
   std::set<std::string> taken;
   for (const Resource& resource : request.resources) {
     for (const auto& [role, spec] : resource.roles) {
-      for (const Slot& slot : spec.slots) taken.insert(slot.address);
+      for (const Slot& slot : spec.slots) {
+        for (const std::string& address : static_addresses(slot)) taken.insert(address);
+      }
     }
   }
   for (const Resource& resource : request.resources) {
@@ -364,13 +431,23 @@ Declared declared(const Declarations& request, const Desired& desired,
     const DesiredResource* const was = desired.find(resource.name);
     const Resource* stored = was ? was->resource.get() : nullptr;
     merged.revision = stored ? stored->revision : 0;
+    merged.leases = stored ? stored->leases : Leases{};
     std::ranges::move(restore_hidden_secrets(merged, stored), std::back_inserter(made.errors));
     fill_secrets(merged, *type, stored, generate_secret);
+    const std::string title = title_place(value_or(request.places, resource.name.value));
+    const auto clashes = assign_identities(merged, *type, was, identities, request.new_disks);
+    for (const std::string& error : clashes)
+      made.errors.push_back(title + path_of(resource) + error);
+    if (!clashes.empty()) continue;  // The other checks rely on unique names.
     if (stored != nullptr) {
       std::ranges::move(carry_over_scaling(*stored, merged, *type),
                         std::back_inserter(made.warnings));
       choose_remaining_slots(*stored, merged, cluster);
       carry_over_leaving_slots(*stored, merged, *type, taken);
+      // The VMs of a deleted resource never return.
+      if (stored->ensure == Ensure::absent && merged.ensure != Ensure::absent) {
+        for (LeavingSlot& one : merged.leaving) one.slot.since = identities.now;
+      }
     }
     const std::vector<RoleDisk> disks = choose_disks(merged, *type, was, cluster);
     made.resources.push_back(make_desired(std::make_shared<const Resource>(merged), type,
@@ -386,12 +463,21 @@ Declared declared(const Declarations& request, const Desired& desired,
       std::string original = reconciler::find_unchecked_original(*stored, merged, cluster);
       if (!original.empty()) made.errors.push_back(std::move(original));
       std::ranges::move(
-          find_unsafe_volume_changes(*was, made.resources.back(), cluster, request.new_disks),
+          find_unsafe_volume_changes(*was, made.resources.back(), cluster, request.new_disks,
+                                     value_or(request.places, resource.name.value)),
           std::back_inserter(made.errors));
     }
     std::ranges::move(find_pool_problems(was, made.resources.back(), cluster.hosts),
                       std::back_inserter(made.errors));
     if (request.new_disks) continue;
+    // A rollback names the VMs that it brings back, so it is never ambiguous.
+    if (was && !request.rollback.contains(resource.name.value)) {
+      for (const std::string& error :
+           find_replaced_stateful(*was, made.resources.back(), cluster)) {
+        made.errors.push_back(title + resource.name.value + ": " + error +
+                              ". To replace it, add --new-disks");
+      }
+    }
     check_disks(was, made.resources.back(), cluster, made.errors);
     if (desired.unreadable().contains(resource.name)) {
       made.errors.push_back(resource.name.value +
@@ -400,7 +486,11 @@ Declared declared(const Declarations& request, const Desired& desired,
                             "Install the version that stored it, or add --new-disks");
     }
   }
-  std::ranges::move(find_space_shortages(made.resources, cluster), std::back_inserter(made.errors));
+  std::ranges::move(find_space_shortages(made.resources, cluster, request.places),
+                    std::back_inserter(made.errors));
+  std::ranges::move(
+      find_resize_errors(made.resources, cluster, request.places, request.allow_restart),
+      std::back_inserter(made.errors));
   static const Places no_locations;
   std::map<ResourceName, ConflictCandidate> all;
   for (const auto& [name, resource] : known) all[name] = {resource.resource.get(), nullptr};
@@ -418,8 +508,10 @@ Declared declared(const Declarations& request, const Desired& desired,
                             changed.name.value);
     }
     check_addresses(changed, *places, cluster_addresses, made.errors);
+    check_guest_networks(resource, before, *places, cluster.hosts, made.errors);
     const auto requested = std::ranges::find(request.resources, changed.name, &Resource::name);
     check_clouds(changed, *places, requested->revision != 0, cluster.cloud, made);
+    check_routes(before, resource, *places, requested->revision != 0, cluster.hosts, made);
     all[changed.name] = {&changed, places};
   }
   // A deleted resource keeps its addresses while its VMs may still run. On a host whose agent is
@@ -449,6 +541,7 @@ Declared declared(const Declarations& request, const Desired& desired,
   for (const DesiredResource& resource : made.resources) {
     pool_warnings(*resource.resource, cluster.hosts, made.warnings);
     rule_warnings(resource, all, made.warnings);
+    stop_warnings(resource, cluster, made.warnings);
     // A resource with a revision comes from an export of the catalog.
     const ResourceName& name = resource.resource->name;
     const bool is_new = !known.contains(name) &&

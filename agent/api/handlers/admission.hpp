@@ -11,6 +11,7 @@
 #include "agent/proto/api.pb.h"
 #include "agent/proto/declarations.hpp"
 #include "resources/desired/host_access.hpp"
+#include "resources/desired/identity.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/storage/conflicts.hpp"
@@ -26,13 +27,14 @@ struct Declared {
   std::vector<std::string> errors, warnings;
 };
 
-// Merges the request with the stored resources, which keep their scaled counts, secrets, outputs,
-// kinds of disk and pending scale-in. Missing hosts and images cause warnings. An outdated plan is
-// an error, and so is replacing a stateful disk without --new-disks.
+// Merges the request with the stored resources, which keep their VMs, scaled counts, secrets,
+// outputs, kinds of disk and pending scale-in. Missing hosts and images cause warnings. An outdated
+// plan is an error, and so is replacing a stateful disk without --new-disks.
 [[nodiscard]] Declared declared(const Declarations& request, const Desired& desired,
                                 const ClusterAddresses& cluster_addresses,
                                 const ClusterState& cluster,
-                                const std::function<std::string()>& generate_secret);
+                                const std::function<std::string()>& generate_secret,
+                                IdentityScope identities);
 
 // The sources of the request's external disks and base images that hosts must identify before
 // declared() can find every disk that two VMs would share.

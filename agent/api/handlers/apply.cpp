@@ -7,6 +7,7 @@
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/labs.hpp"
+#include "agent/api/renames.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/backups_view.hpp"
 #include "agent/api/views/hosts_view.hpp"
@@ -14,6 +15,7 @@
 #include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
@@ -22,21 +24,21 @@
 #include "resources/desired/expand.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/reconciler/rebalance.hpp"
+#include "resources/scheduler/check_routes.hpp"
 
 namespace cierzo::api {
 namespace {
 
 // Returns the resource's backup history without its lineage if the change empties backed-up disks.
 // Their backups must not displace the earlier ones.
-std::optional<backup::History> end_lineage(Leader& leader, const DesiredResource& after,
-                                           bool new_disks) {
-  const auto& histories = leader.backups().records().histories;
-  const auto found = histories.find(after.resource->name.value);
-  if (found == histories.end()) return std::nullopt;
-  const DesiredResource* before = leader.desired().find(after.resource->name);
-  if (before && !replaces_backed_up_disks(leader.cluster(), *before, after, new_disks))
-    return std::nullopt;
-  backup::History history = found->second;
+std::optional<backup::History> end_lineage(const BackupRecords& records,
+                                           const ClusterState& cluster,
+                                           const DesiredResource& after, bool new_disks) {
+  const backup::History* found = find_value(records.histories, after.resource->name.value);
+  if (found == nullptr) return std::nullopt;
+  const DesiredResource* before = cluster.find_desired(after.resource->name);
+  if (before && !replaces_backed_up_disks(cluster, *before, after, new_disks)) return std::nullopt;
+  backup::History history = *found;
   history.clear_lineage();
   return history;
 }
@@ -45,7 +47,8 @@ std::optional<backup::History> end_lineage(Leader& leader, const DesiredResource
 bool lacks_ssh_key(const Resource& resource, const Type& type) {
   const auto all = expand(resource, type);
   return std::any_of(all.begin(), all.end(), [](const Instance& one) {
-    return !one.ssh.user.empty() && one.ssh.key.empty() && one.network != NetworkBy::cloud_init;
+    return one.access == GuestAccess::ssh && one.ssh.key.empty() &&
+           one.network != NetworkBy::cloud_init;
   });
 }
 
@@ -75,7 +78,11 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
     }
     number = found->number;
     Resource resource = found->resource;
-    if (now) copy_secrets(*now->resource, resource);
+    if (now) {
+      std::vector<std::string> ignored;  // admit_renames() reports them.
+      const Rename rename = find_rename(*now->resource, resource, ignored);
+      copy_secrets(*under_new_names(*now, rename).resource, resource);
+    }
     const auto type = desired.type(resource.type_digest);
     if (type && lacks_ssh_key(resource, *type)) {
       errors.push_back(name +
@@ -107,42 +114,14 @@ std::vector<std::string> cluster_warnings(ClusterState cluster,
   return warnings;
 }
 
-void store_declared(const Call& call, Leader& leader, const Declarations& requested,
-                    const Declared& made, const ApplyAnswer& accepted) {
-  std::map<std::string, std::optional<std::string>> values;
-  std::vector<Revision> changed;
-  for (std::size_t i = 0; i < made.resources.size(); ++i) {
-    const Resource& resource = *made.resources[i].resource;
-    const ChangeRow& row = made.changes[i];
-    for (auto& change : leader.desired().settlement_changes(resource.name)) {
-      values[change.key] = std::move(change.value);
-    }
-    if (row.change() == ChangeKind::unchanged) continue;
-    if (resource.ensure == Ensure::running && !leader.desired().maintenance().drained.empty()) {
-      const auto left = disks_on_drained_hosts(leader.cluster(), resource.name);
-      if (!left.empty()) return call.answer(would_lose_disks(left));
-    }
-    if (const auto history = end_lineage(leader, made.resources[i], requested.new_disks))
-      values[backup_history_key(resource.name.value)] = history->SerializeAsString();
-    changed.push_back({0,
-                       wall_clock(),
-                       call.request.user,
-                       revision_change(requested, row),
-                       {row.details().begin(), row.details().end()},
-                       resource});
-    if (const auto files = made.type_files.find(resource.type_digest);
-        files != made.type_files.end() && !leader.desired().type(resource.type_digest)) {
-      values[type_key(resource.type_digest)] = encode_type_files(files->second);
-    }
-  }
-  if (!changed.empty()) {
-    for (auto& change : revise(call.cluster.committed(), std::move(changed))) {
-      values[change.key] = std::move(change.value);
-    }
-  }
-  std::vector<election::CatalogChange> changes;
-  for (auto& [key, value] : values) changes.push_back({key, std::move(value)});
-  write_changes(call, std::move(changes), accepted);
+// True also for a VM that was removed from the manifest.
+bool has_vm_named(const Resource& resource, const InstanceName& name) {
+  const auto is_it = [&](const LeavingSlot& one) { return one.slot.vm == name; };
+  return std::ranges::any_of(resource.removed, is_it) ||
+         std::ranges::any_of(resource.leaving, is_it) ||
+         resource.any_role([&](const RoleSpec& role) {
+           return std::ranges::count(role.slots, name, &Slot::vm) > 0;
+         });
 }
 
 // One attempt to admit a request. It owns copies of all that it reads, so any thread may run it.
@@ -156,14 +135,25 @@ struct Admission {
   ClusterAddresses addresses;
   std::int64_t now = 0;
   std::function<std::string()> generate_secret;
+  Incarnation upcoming;
+  std::string cluster_id;
 
-  // The results.
+  // The results. `desired` and `cluster` get the new names of what the request renames.
+  std::vector<std::shared_ptr<const Resource>> seen{};  // The stored resources, by name.
+  std::vector<Rename> renames{};
   Declared made{};
   std::vector<std::string> forbidden{};  // Why the client's role does not suffice.
   HostQuestions questions{};             // What the hosts must report on.
 
   void run() {
+    for (const auto& [name, stored] : desired.resources()) seen.push_back(stored.resource);
     auto errors = add_rollbacks(requested, catalog, desired);
+    std::vector<std::string> warnings;
+    renames = admit_renames(requested, desired, cluster, errors, warnings);
+    for (const Rename& rename : renames) {
+      if (rename.from != rename.to && !is_in_scope(identity, rename.from.value))
+        forbidden.push_back(rename.from.value + ": the token is limited to other resources");
+    }
     for (const Resource& resource : requested.resources) {
       if (!is_in_scope(identity, resource.name.value))
         forbidden.push_back(resource.name.value + ": the token is limited to other resources");
@@ -171,13 +161,16 @@ struct Admission {
     if (const std::string problem = size_after(requested, desired).problem(); !problem.empty())
       made.errors.push_back(problem);
     if (!forbidden.empty() || !made.errors.empty()) return;
-    std::vector<std::string> warnings;
     admit_labs(requested, desired, now, errors, warnings);
-    made = declared(requested, desired, addresses, cluster, generate_secret);
+    made = declared(requested, desired, addresses, cluster, generate_secret,
+                    IdentityScope(cluster, upcoming, cluster_id));
     made.errors.insert(made.errors.begin(), errors.begin(), errors.end());
     made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
     for (const DesiredResource& resource : made.resources) check_privileges(resource);
-    if (forbidden.empty()) questions = storage_to_probe(requested, desired);
+    if (!forbidden.empty()) return;
+    questions = storage_to_probe(requested, desired);
+    for (const DesiredResource& resource : made.resources)
+      questions.requirements.merge(route_questions(resource));
   }
 
   void check_privileges(const DesiredResource& resource) {
@@ -185,6 +178,24 @@ struct Admission {
       return made.errors.push_back(error);
     if (identity.role == Role::admin) return;
     const ResourceName& name = resource.resource->name;
+    // The retained disks of a VM belong to its name, even after its resource is gone.
+    const DesiredResource* stored = desired.find(name);
+    for (const Instance* one : resource.instances_and_surplus()) {
+      if (identity.resources.empty() || (stored && has_vm_named(*stored->resource, one->name)))
+        continue;
+      const auto has_had_it = [&](const auto& other) {
+        return !is_in_scope(identity, other.first.value) &&
+               has_vm_named(*other.second.resource, one->name);
+      };
+      if (std::ranges::any_of(desired.resources(), has_had_it)) {
+        forbidden.push_back(one->name.value + ": another resource has had a VM of this name");
+        continue;
+      }
+      if (one->name.value.starts_with(name.value + "-")) continue;
+      forbidden.push_back(one->name.value +
+                          ": this token may only add VMs whose names start with " + name.value +
+                          "-");
+    }
     for (const auto& [key, text] : find_host_access(resource, desired.find(name), allowed)) {
       forbidden.push_back(name.value + ": only an admin may use " + text);
     }
@@ -203,6 +214,78 @@ struct Admission {
     return size;
   }
 };
+
+using CatalogValues = std::map<std::string, std::optional<std::string>>;
+
+// Makes the renames in `catalog`, and returns their changes.
+CatalogValues store_renames(const Leader& leader, const Admission& admission,
+                            election::Catalog& catalog) {
+  CatalogValues values;
+  for (const Rename& rename : admission.renames) {
+    backup::FormerName backups;
+    backups.set_name(rename.from.value);
+    backups.set_cluster(leader.backups().cluster_id());
+    backups.set_until(leader.backups().make_job({}, jobs::BACKUP, {}, {}).sequence());
+    auto changes = rename_in_catalog(catalog, rename, admission.cluster.desired, backups);
+    for (auto& change : leader.desired().settlement_changes(rename.from))
+      changes.push_back(std::move(change));
+    for (const election::CatalogChange& change : changes) {
+      values[change.key] = change.value;
+      catalog.entries.erase(change.key);
+      if (change.value) catalog.entries.emplace(change.key, *change.value);
+    }
+  }
+  return values;
+}
+
+void store_declared(const Call& call, Leader& leader, const Admission& admission,
+                    const ApplyAnswer& accepted) {
+  const Declarations& requested = admission.requested;
+  const Declared& made = admission.made;
+  std::optional<election::Catalog> renamed;
+  CatalogValues values;
+  if (!admission.renames.empty())
+    values = store_renames(leader, admission, renamed.emplace(call.cluster.committed()));
+  const election::Catalog& catalog = renamed ? *renamed : call.cluster.committed();
+  const BackupRecords backups = read_backup_records(catalog);
+  std::vector<Revision> changed;
+  for (std::size_t i = 0; i < made.resources.size(); ++i) {
+    Resource resource = *made.resources[i].resource;
+    const ResourceName old_name = std::exchange(resource.renamed_from, {});
+    const ChangeRow& row = made.changes[i];
+    for (auto& change : leader.desired().settlement_changes(resource.name)) {
+      values[change.key] = std::move(change.value);
+    }
+    if (row.change() == ChangeKind::unchanged) continue;
+    if (resource.ensure == Ensure::running && !leader.desired().maintenance().drained.empty()) {
+      const auto left = disks_on_drained_hosts(leader.cluster(),
+                                               old_name.value.empty() ? resource.name : old_name);
+      if (!left.empty()) return call.answer(would_lose_disks(left));
+    }
+    if (const auto history =
+            end_lineage(backups, admission.cluster, made.resources[i], requested.new_disks)) {
+      values[backup_history_key(resource.name.value)] = history->SerializeAsString();
+    }
+    if (const auto files = made.type_files.find(resource.type_digest);
+        files != made.type_files.end() && !leader.desired().type(resource.type_digest)) {
+      values[type_key(resource.type_digest)] = encode_type_files(files->second);
+    }
+    changed.push_back({0,
+                       wall_clock(),
+                       call.request.user,
+                       revision_change(requested, row),
+                       {row.details().begin(), row.details().end()},
+                       std::move(resource)});
+  }
+  if (!changed.empty()) {
+    for (auto& change : revise(catalog, std::move(changed))) {
+      values[change.key] = std::move(change.value);
+    }
+  }
+  std::vector<election::CatalogChange> changes;
+  for (auto& [key, value] : values) changes.push_back({key, std::move(value)});
+  write_changes(call, std::move(changes), accepted);
+}
 
 // A plan or an apply, from its declarations to its answer. Its pending callbacks keep it alive.
 class Submission : public std::enable_shared_from_this<Submission> {
@@ -263,7 +346,8 @@ class Submission : public std::enable_shared_from_this<Submission> {
         declarations_, call_.request.identity, operator_allowances(call_.host.config()),
         leader.desired(),
         declarations_.rollback.empty() ? election::Catalog{} : call_.cluster.committed(),
-        leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(), std::move(generate)});
+        leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(), std::move(generate),
+        leader.upcoming_incarnation(), leader.backups().cluster_id()});
     compute_aside(
         call_, leader, strand(), give_up_, [admission = admission_] { admission->run(); },
         then(&Submission::judge));
@@ -323,14 +407,18 @@ class Submission : public std::enable_shared_from_this<Submission> {
   void store(Leader& leader) {
     if (call_.catalog.is_writing()) return later(&Submission::store);
     const auto is_same = [](const auto& a, const auto& b) {
-      return a.second.resource == b.second.resource || *a.second.resource == *b.second.resource;
+      return a.second.resource == b || *a.second.resource == *b;
     };
-    if (!std::ranges::equal(leader.desired().resources(), admission_->desired.resources(), is_same))
+    if (!std::ranges::equal(leader.desired().resources(), admission_->seen, is_same))
       return later(&Submission::admit);
+    if (auto busy = find_jobs_in_the_way(admission_->renames, leader.jobs().records());
+        !busy.empty()) {
+      return call_.answer(refused("nothing was changed", std::move(busy)));
+    }
     ApplyAnswer accepted = accepted_answer();
     *accepted.mutable_warnings() = view_->warnings();
     *accepted.mutable_changes() = view_->changes();
-    store_declared(call_, leader, admission_->requested, admission_->made, accepted);
+    store_declared(call_, leader, *admission_, accepted);
   }
 
   Call call_;
@@ -384,6 +472,7 @@ void export_catalog(const Call& call, Leader& leader) {
     if (desired.resource->ensure == Ensure::absent) continue;  // It is being deleted.
     Resource resource = *desired.resource;
     resource.leaving.clear();
+    resource.removed.clear();
     all.types[resource.type_digest] = desired.type->files;
     all.resources.push_back(std::move(resource));
   }

@@ -70,7 +70,8 @@ void admit_labs(Declarations& request, const Desired& desired, std::int64_t now,
     const std::string renaming = find_renaming(*stored->resource, lab);
     if (!renaming.empty() && !request.new_disks) {
       errors.push_back(subject + ": " + renaming +
-                       ". Keep the old names, or add --new-disks to start with empty disks");
+                       ". Keep the old names, give a renamed role its `renamed_from`, or add "
+                       "--new-disks to start with empty disks");
     }
     const std::string error = keep_seat_addresses(*stored->resource, lab);
     if (!error.empty()) errors.push_back(subject + ".ips: " + error);

@@ -1,6 +1,7 @@
 // Requests about one resource of the catalog.
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include "agent/api/handlers/changes.hpp"
@@ -23,6 +24,14 @@ namespace cierzo::api {
 namespace {
 
 ApiResponse no_resource(const Desired& desired, const ResourceName& name) {
+  for (const auto& [resource, one] : desired.resources()) {
+    if (!find_instance_or_surplus(one, {name.value})) continue;
+    return not_found(name.value + " is an instance of " + resource.value +
+                         ", and this applies only to a whole resource",
+                     "to stop one instance, run: agentctl stop " + name.value +
+                         "; to remove it, change the manifest or run: agentctl scale " +
+                         resource.value + " ROLE=COUNT");
+  }
   const std::string known =
       manifests::join(desired.resources(), ", ", [](const auto& one) { return one.first.value; });
   return not_found("there is no resource " + name.value,
@@ -77,12 +86,23 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   }
   // The new revision keeps the resource stopped when the cluster is back from its shutdown.
   const bool would_start = std::ranges::count(leader.desired().stopped_by_shutdown(), name) > 0;
-  if (resource.ensure == wanted && !would_start)
+  std::set<InstanceName> starting;  // A start includes the instances that were stopped one by one.
+  for (const Instance& instance : found->instances) {
+    if (wanted != Ensure::running || !leader.desired().stopped_instances().contains(instance.name))
+      continue;
+    starting.insert(instance.name);
+    changes.push_back({instance_stop_key(instance.name), std::nullopt});
+  }
+  const bool is_same = resource.ensure == wanted && !would_start;
+  if (is_same && starting.empty())
     return call.reply(accepted_answer(name.value, ChangeKind::unchanged));
   if (wanted == Ensure::running && !leader.desired().maintenance().drained.empty()) {
-    const auto left = disks_on_drained_hosts(leader.cluster(), resource.name);
+    const auto left = disks_on_drained_hosts(leader.cluster(), resource.name, starting);
     if (!left.empty()) return call.answer(would_lose_disks(left));
   }
+  if (is_same)
+    return write_changes(call, std::move(changes),
+                         accepted_answer(name.value, ChangeKind::changed));
   resource.ensure = wanted;
   if (!resource.imported_from.empty()) {
     const std::string why =
@@ -123,16 +143,9 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
   const ClusterState cluster = leader.cluster();
   std::vector<std::string> errors =
       cierzo::scale(resource, *found->type, {roles.begin(), roles.end()}, loads_of(cluster, name),
-                    cloud_addresses(cluster, name));
+                    cloud_instances(cluster, name));
   if (before.ensure == Ensure::absent) errors = {before.name.value + " is being deleted"};
   if (!errors.empty()) return call.answer(refused("nothing was changed", std::move(errors)));
-  const DesiredResource scaled =
-      make_desired(std::make_shared<const Resource>(resource), found->type);
-  if (auto renamed = find_renamed_stateful(*found, scaled, cluster); !renamed.empty()) {
-    return call.answer(
-        refused("nothing was changed", std::move(renamed),
-                "to scale anyway, set count in the manifest and run: agentctl apply --new-disks"));
-  }
   const bool same = resource == before;
   ApplyAnswer accepted =
       accepted_answer(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "resources/desired/stateful_changes.hpp"
 #include "resources/schema/type_parser.hpp"
@@ -46,14 +47,15 @@ std::map<std::string, std::string> require_disks_kept(const Context& context,
   std::map<std::string, std::string> revisions;
   for (const Resource& declared : request.resources) {
     revisions[declared.name.value] = "";
-    if (!find_named(status.resources(), declared.name.value)) {
+    const std::string name = stored_name(status, declared);
+    if (name.empty()) {
       // A recovered cluster can have disks of a resource that its catalog lacks. (rule 22)
       if (declared.ensure != Ensure::absent) continue;
       errors.push_back(declared.type + "." + declared.name.value +
                        ": `ensure: absent` deletes disks; remove the declaration");
       continue;
     }
-    const StoredResource stored = fetch_resource(context, declared.name.value);
+    const StoredResource stored = fetch_resource(context, name);
     revisions[declared.name.value] = std::to_string(stored.resource.revision);
     std::ranges::move(
         find_discarded_disks(stored.resource, stored.type, declared, sent_type(request, declared)),

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <sstream>
 
+#include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/images/image_directory.hpp"
 #include "manifests/join.hpp"
@@ -186,7 +187,7 @@ PendingImports::PendingImports(Context& context, const Declarations& request)
     host_ = api_get<api::LocalHostView>(context, "/v1/host");
     const std::string image = imported_image(resource);
     const auto status = api_get<api::StatusView>(context, "/v1/status");
-    const bool is_new = !find_named(status.resources(), resource.name.value);
+    const bool is_new = stored_name(status, resource).empty();
     const auto original =
         host_.witness() ? std::nullopt : find_original(host_, resource.imported_from);
     if (!original && is_new) {

@@ -73,10 +73,10 @@ class AutoscaleController final : public Controller {
   struct Tracked {
     ScalingMemory memory;
     Time retry_at{}, reclaim_at{};
-    bool has_unlaunched = false;  // An address that was sent to the cloud has no instance there.
-    int loaded = 0;               // The instances that run a queue's work.
-    QueueStall stall;             // For measure_unusable_capacity().
-    double unusable = 0;          // Its last result.
+    bool has_unlaunched = false;      // An instance that was sent to the cloud has no launch there.
+    int loaded = 0;                   // The instances that run a queue's work.
+    QueueStall stall;                 // For measure_unusable_capacity().
+    double unusable = 0;              // Its last result.
     std::optional<Time> complete_at;  // When the metrics were last complete, or tracking began.
     ProgramCount program;             // The last result.
     bool program_saw_all = false;     // Its input lacked no metric.

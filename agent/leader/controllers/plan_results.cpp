@@ -54,12 +54,23 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
       }
     } else if (!desired.resource->leaving.empty()) {
       Resource less = *desired.resource;
-      if (prune_leaving_slots(less, desired.surplus, instances_left)) {
+      if (prune_leaving_slots(less, instances_left)) {
         changes.push_back({resource_key(name), encode_record(less)});
       }
     }
   }
   return changes;
+}
+
+// An instance that is declared or scaled out again starts like any new one.
+std::set<InstanceName> find_obsolete_stops(const ClusterState& cluster) {
+  std::set<InstanceName> names;
+  for (const auto& [name, user] : cluster.stopped) names.insert(name);
+  for (const DesiredResource& desired : cluster.desired) {
+    if (names.empty() || desired.resource->ensure == Ensure::absent) continue;
+    for (const Instance& instance : desired.instances) names.erase(instance.name);
+  }
+  return names;
 }
 
 class PlanResultsController final : public Controller {
@@ -78,6 +89,7 @@ class PlanResultsController final : public Controller {
     if (!catalog_.is_writing()) write(garbage(cluster));
     if (!catalog_.is_writing()) write(breaker_changes(plan));
     if (!catalog_.is_writing()) write(output_changes(plan));
+    if (!catalog_.is_writing()) write(lease_changes(cluster, plan));
     if (!catalog_.is_writing() && plan.move_over) write({{move_key, std::nullopt}});
   }
 
@@ -92,6 +104,8 @@ class PlanResultsController final : public Controller {
     Changes changes = deletions_done(cluster);
     // An entry that cannot be decoded may need a type that nothing else names.
     if (!desired_.errors().empty()) return changes;
+    for (const InstanceName& name : find_obsolete_stops(cluster))
+      changes.push_back({instance_stop_key(name), std::nullopt});
     std::set<std::string> used = desired_.types_of_history();
     for (const DesiredResource& desired : cluster.desired) {
       used.insert(desired.resource->type_digest);
@@ -109,6 +123,16 @@ class PlanResultsController final : public Controller {
     }
     for (const CircuitBreakerKey& key : plan.closed) {
       changes.push_back({breaker_key(key), std::nullopt});
+    }
+    return changes;
+  }
+
+  [[nodiscard]] static Changes lease_changes(const ClusterState& cluster, const Plan& plan) {
+    Changes changes;
+    for (const auto& [name, leases] : plan.new_leases) {
+      Resource resource = *cluster.find_desired(name)->resource;
+      resource.leases = leases;
+      changes.push_back({resource_key(name), encode_record(resource)});
     }
     return changes;
   }

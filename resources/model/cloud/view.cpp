@@ -81,7 +81,7 @@ const Overflow* find_overflow(const Resource& resource, const Instance& instance
 
 bool needs_cloud(const Resource& resource, const Instance& instance) {
   const auto* overflow = find_overflow(resource, instance);
-  return overflow && (overflow->only || resource.in_cloud.contains(instance.address));
+  return overflow && (overflow->only || resource.in_cloud.contains(instance.name));
 }
 
 std::string launch_difference(const ClusterState& cluster, const Resource& resource,

@@ -153,7 +153,7 @@ Decision stop_replaced_vm(Context& ctx, const Subject& s) {
 // The instance's own timer does not help if only its SSH server has failed.
 Decision terminate_if_silent(Context& ctx, const CloudLaunch& launch, const Observed& vm) {
   const auto cloud = ctx.cluster.cloud.clouds.find(launch.cloud);
-  if (vm.guest_answers || cloud == ctx.cluster.cloud.clouds.end()) return Decision::pass();
+  if (vm.takes_commands() || cloud == ctx.cluster.cloud.clouds.end()) return Decision::pass();
   const Time until = vm.since + cloud->second.timeout;
   if (ctx.cluster.now < until) {
     ctx.requeue(until);
@@ -220,7 +220,7 @@ void place_overflow_last(const Context& ctx, std::size_t resource,
 }
 
 bool gives_way_to_cloud(const Resource& resource, const Instance& instance, const Observed& vm) {
-  return resource.in_cloud.contains(instance.address) && vm.host != HostId{} &&
+  return resource.in_cloud.contains(instance.name) && vm.host != HostId{} &&
          vm.run != RunState::running && vm.paused_under == 0 && vm.checks_digest.empty();
 }
 

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "resources/desired/desired.hpp"
+#include "resources/desired/expand.hpp"
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
@@ -70,7 +71,7 @@ JoinStatus membership_of(const Context& ctx, std::size_t resource, const Instanc
         const Subject joiner = ctx.subject(resource, which);
         const Observed* vm = joiner.vm;
         if (!vm && joiner.copies.unknown.empty()) return {true};
-        const bool reports = vm && vm->run == RunState::running && vm->guest_answers;
+        const bool reports = vm && vm->run == RunState::running && vm->takes_commands();
         const Joined* known = reports ? find_joined(*vm, edge.on, surplus.name, role) : nullptr;
         if (reports && (!known || known->digest.empty())) return {true};
         if (!reports || ctx.index.in_flight(joiner.name)) status.awaited = &joiner.instance;
@@ -108,7 +109,7 @@ Decision await_leave(Context& ctx, std::size_t resource, const Instance& surplus
   const DesiredResource& desired = ctx.cluster.desired[resource];
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Observed* vm = ctx.index.copies(resource, which).right();
-    if (!vm || vm->run != RunState::running || !vm->guest_answers) continue;
+    if (!vm || vm->run != RunState::running || !vm->takes_commands()) continue;
     for (const Joined& known : vm->joined) {
       const bool hopeless = known.failure.count >= stops_max || vm->configure.count > 0;
       if (known.member.name != surplus.name || hopeless || !can_run_leave(desired, *vm, known.on))
@@ -168,7 +169,7 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
         return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency,
                         waits + "; " + reader.copies.unknown);
       }
-      if (vm && !vm->guest_answers && ctx.cluster.now < vm->since + reader_timeout && may_wait) {
+      if (vm && !vm->takes_commands() && ctx.cluster.now < vm->since + reader_timeout && may_wait) {
         ctx.requeue(vm->since + reader_timeout);
         return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency, waits);
       }
@@ -176,7 +177,7 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
       if (!vm || std::ranges::any_of(role.after, is_slow)) continue;
       const RoleObserved& seen = role_of(*vm, role.name);
       const bool is_up =
-          vm->run == RunState::running && vm->guest_answers && !seen.configured_digest.empty();
+          vm->run == RunState::running && vm->takes_commands() && !seen.configured_digest.empty();
       const bool fails = seen.start.count >= failures_before_failed ||
                          open_breaker(ctx.cluster, reader.name, role.name, *vm, inputs);
       if (!needed && (!is_up || vm->configure.count > 0 || fails)) continue;
@@ -204,7 +205,8 @@ Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, c
 
 std::string surplus_reason(const DesiredResource& desired, const Instance& surplus) {
   for (const auto& [role, slot] : desired.resource->leaving) {
-    if (slot.address == surplus.address) return "removed from the manifest";
+    if (instance_name(desired.resource->name, role, slot) == surplus.name)
+      return "removed from the manifest";
   }
   return "its role was scaled in";
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
+#include <utility>
 
 #include "manifests/number.hpp"
 #include "manifests/yaml_tree.hpp"
@@ -13,6 +14,7 @@
 #include "resources/desired/secrets.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/lab/lab_parser.hpp"
+#include "resources/schema/network/interfaces.hpp"
 
 namespace cierzo {
 namespace exported {
@@ -91,7 +93,6 @@ Value backup_value(const BackupPolicy& policy) {
 // Adds a built-in attribute with the stored `text`. `vm` are the settings that it is a part of.
 void put_built_in(Hash& to, std::string_view name, const std::string& text, const VmSettings& vm) {
   if (name == "ssh_user") {
-    put(to, "channel", plain(text.empty() ? "agent" : "ssh"));
     if (!text.empty()) put(to, name, {text});
   } else if (name == "volumes") {
     Hash volumes;
@@ -122,7 +123,7 @@ void put_common_attributes(Hash& to, const Resource& resource, const Type& type)
     const std::string name(attribute.name), text = attribute.print(resource);
     const bool is_hidden = type.attributes.contains(name) || type.role(RoleName{name});
     const bool is_needed = name == "ensure" || (name == "disk" && names_disk);
-    if (is_hidden || name == "channel") continue;  // `ssh_user` brings the channel.
+    if (is_hidden) continue;
     if (name == "backup" && resource.backup) {
       put(to, name, backup_value(*resource.backup));
     } else if (is_needed || text != attribute.print(defaults)) {
@@ -147,8 +148,12 @@ Array address_ranges(const std::vector<Slot>& slots) {
 void put_slots(Hash& to, const std::vector<Slot>& slots, const RoleType& role) {
   Array ranges = address_ranges(slots);
   // In a type such as `generic`, `ip` instead of `ips` is what limits a role to one instance.
-  put(to, role.most == 1 && slots.size() == 1 ? "ip" : "ips",
-      ranges.size() == 1 ? ranges.front() : Value{ranges});
+  if (slots.empty() || slots.front().interfaces.empty()) {
+    put(to, role.most == 1 && slots.size() == 1 ? "ip" : "ips",
+        ranges.size() == 1 ? ranges.front() : Value{ranges});
+  } else if (have_alike_interfaces(slots)) {
+    put(to, "interfaces", interfaces_value(slots));
+  }
   std::vector<std::string> images;
   for (const Slot& slot : slots) images.push_back(slot.image);
   if (std::set(images.begin(), images.end()).size() == 1) {
@@ -156,6 +161,27 @@ void put_slots(Hash& to, const std::vector<Slot>& slots, const RoleType& role) {
   } else {
     put(to, "images", strings(images));
   }
+}
+
+// Adds the names of the role's VMs, unless a new resource would give them the same ones.
+void put_names(Hash& to, const Resource& resource, const Type& type, const RoleName& role) {
+  std::set<std::string> named;  // The addresses whose VMs an earlier role names.
+  for (const RoleType& earlier : type.roles) {
+    if (earlier.name == role) break;
+    for (const Slot& slot : resource.role(earlier.name).slots) named.insert(slot.address);
+  }
+  named.erase("");
+  std::vector<std::string> names;
+  bool are_usual = true;
+  for (const Slot& slot : resource.role(role).slots) {
+    names.push_back(instance_name(resource.name, role, slot).value);
+    const InstanceName usual = instance_name(resource.name, role, static_cast<int>(names.size()));
+    are_usual = are_usual && (named.contains(slot.address) || names.back() == usual.value);
+  }
+  // Without addresses, the names also say how many VMs there are.
+  const bool are_counted = names.size() > 1 && resource.role(role).slots[0].address.empty();
+  if ((are_usual && !are_counted) || type.has_seats) return;
+  names.size() == 1 ? put(to, "name", {names.front()}) : put(to, "names", strings(names));
 }
 
 void put_rules(Hash& to, const RoleRules& rules, const RoleName& role) {
@@ -248,11 +274,12 @@ Value inline_value(const YamlNode& node, const Type& type) {
   return {std::move(hash)};
 }
 
-Hash role_fields(const RoleType& role, const Resource& resource) {
+Hash role_fields(const RoleType& role, const Resource& resource, const Type& type) {
   const RoleName& name = role.name;
   Hash to;
   const RoleSpec& spec = resource.role(name);
   put_slots(to, spec.slots, role);
+  put_names(to, resource, type, name);
   if (spec.count && !(spec.autoscale && spec.count == spec.autoscale->min))
     put(to, "count", integer(*spec.count));
   if (spec.stateful) put(to, stateful_field, {*spec.stateful});
@@ -279,6 +306,22 @@ void drop_seat_fields(Hash& fields, const Resource& lab) {
   });
 }
 
+// VMs with different kinds of interfaces need a mapping each. The first has the role's own fields.
+Value role_value(Hash fields, const Resource& resource, const RoleType& role) {
+  const std::vector<Slot>& slots = resource.role(role.name).slots;
+  if (have_alike_interfaces(slots)) return {std::move(fields)};
+  const std::set<std::string> per_vm{"ip", "ips", "image", "images", "name", "names"};
+  std::erase_if(fields, [&](const manifests::Entry& one) { return per_vm.contains(one.key); });
+  Array members;
+  for (const Slot& slot : slots) {
+    Hash own = std::exchange(fields, {});
+    put_slots(own, {slot}, role);
+    put(own, "name", {instance_name(resource.name, role.name, slot).value});
+    members.push_back({std::move(own)});
+  }
+  return {std::move(members)};
+}
+
 Hash declared_attributes(const Resource& resource, const Type& type) {
   Hash to;
   put_common_attributes(to, resource, type);
@@ -286,17 +329,21 @@ Hash declared_attributes(const Resource& resource, const Type& type) {
   const auto own = type.files.find(roles_file);
   const bool is_inline = type.roles_in_manifest && own != type.files.end();
   const auto definitions = manifests::parse_yaml_tree(is_inline ? own->second : "", roles_file);
+  const auto checks = manifests::parse_yaml_tree(value_or(type.files, checks_file), checks_file);
   Hash lab_roles;
   for (const RoleType& role : type.roles) {
     if (!resource.roles.contains(role.name)) continue;
-    Hash fields = role_fields(role, resource);
+    Hash fields = role_fields(role, resource, type);
     if (const YamlNode* definition = definitions.root.find(role.name.value)) {
       for (const manifests::YamlEntry& entry : definition->entries) {
         if (entry.key != "count") put(fields, entry.key, inline_value(entry.value, type));
       }
     }
+    if (const YamlNode* check = checks.root.find(role.name.value))
+      put(fields, "health_check", inline_value(*check, type));
     if (type.has_seats) drop_seat_fields(fields, resource);
-    put(type.has_seats ? lab_roles : to, role.name.value, {std::move(fields)});
+    put(type.has_seats ? lab_roles : to, role.name.value,
+        role_value(std::move(fields), resource, role));
   }
   const Hash default_roles{{"vm", {Hash{}}}};
   if (type.has_seats && lab_roles != default_roles) put(to, "roles", {std::move(lab_roles)});

@@ -30,7 +30,8 @@ constexpr const char* default_lab_role = "vm";
 
 // These fields of inline roles choose addresses or relate the VMs of different seats.
 constexpr std::string_view unsupported_role_fields[] = {
-    "ip", "ips", "images", "count", "autoscale", "overflow", "member_of", "warm_start", "affinity"};
+    "ip",       "ips",       "interfaces", "images",   "count", "autoscale",
+    "overflow", "member_of", "warm_start", "affinity", "name",  "names"};
 
 // A command with a `#!` line needs a file of its own, because the login script is for /bin/sh.
 constexpr std::string_view own_file_begin = "cat >/run/cierzo/seat.start <<'CIERZO_END_OF_START'\n";

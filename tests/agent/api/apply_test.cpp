@@ -1,7 +1,9 @@
 // The leader's handling of plan, apply, history, rollback and export.
 #include <gtest/gtest.h>
 
+#include "agent/cluster/backup_records.hpp"
 #include "agent/cluster/revisions.hpp"
+#include "agent/cluster/shared_state.hpp"
 #include "agent/net/transport.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/model/spec.hpp"
@@ -105,6 +107,81 @@ TEST_F(ChangeTest, PlanAndApplyReportTheSameChanges) {
             test::texts(row.details()));
 }
 
+TEST_F(ChangeTest, ARenameMovesAllThatRefersToTheResourceInOneWrite) {
+  Declarations shop = plain("shop", "10.0.0.11"), other = plain("other", "10.0.0.12");
+  other.resources[0].roles[{"app"}].rules.anti_affinity = {"shop.app"};
+  for (const Declarations& request : {shop, other}) apply(request);
+  DiskRecord record;
+  record.instance = {"shop-app-1"};
+  record.resource = {"shop"};
+  record.host = {1};
+  jobs::Snapshot snapshot;
+  snapshot.set_resource("shop");
+  catalog_.entries["disk/shop-app-1"] = encode_record(record);
+  catalog_.entries[snapshot_key("a")] = snapshot.SerializeAsString();
+  catalog_.entries[backup_history_key("shop")] = "";
+  catalog_.entries["token/t"] = encode_api_token({"t", "operator", std::string(64, 'a'), {"shop"}});
+  leader_->catalog_changed(catalog_);
+
+  Declarations store = plain("store", "10.0.0.11");
+  store.resources[0].renamed_from = {"shop"};
+  EXPECT_EQ(test::texts(plan(store).changes().at(0).details()),
+            std::vector<std::string>{"name: shop -> store"});
+  EXPECT_EQ(view<api::ApplyAnswer>(apply(store)).changes().at(0).renamed_from(), "shop");
+  const Desired& desired = leader_->desired();
+  EXPECT_EQ(desired.find({"shop"}), nullptr);
+  EXPECT_EQ(desired.find({"store"})->instances.at(0).name.value, "shop-app-1");
+  EXPECT_EQ(desired.disk_records().at({"shop-app-1"}).resource.value, "store");
+  EXPECT_EQ(desired.find({"other"})->resource->role({"app"}).rules.anti_affinity,
+            std::set<std::string>{"store.app"});
+  EXPECT_EQ(leader_->tokens().at(0).resources, std::vector<std::string>{"store"});
+  EXPECT_EQ(records_under<jobs::Snapshot>(catalog_, snapshot_key("")).at("a").resource(), "store");
+  EXPECT_EQ(read_backup_records(catalog_).histories.at("store").former_names(0).name(), "shop");
+  EXPECT_EQ(history_of(catalog_, {"store"}).size(), 2U);
+  EXPECT_TRUE(history_of(catalog_, {"shop"}).empty());
+
+  // The manifests stay valid, even after the old name is used again.
+  EXPECT_EQ(plan(other).changes().at(0).change(), api::ChangeKind::unchanged);
+  apply(plain("shop", "10.0.0.13"));
+  EXPECT_EQ(desired.find({"shop"})->instances.at(0).name.value, "shop-app-2");
+  EXPECT_EQ(plan(store).changes().at(0).change(), api::ChangeKind::unchanged);
+}
+
+TEST_F(ChangeTest, ARenameIsRefusedIfItCouldMergeResourcesOrStrandAJob) {
+  for (const auto& one : {plain("shop", "10.0.0.11"), plain("store", "10.0.0.12")}) apply(one);
+  Declarations request = plain("store", "10.0.0.11");
+  request.resources[0].renamed_from = {"shop"};
+  EXPECT_NE(apply(request).body.find("both shop and store exist"), std::string::npos);
+  request.resources[0].name = {"third"};
+  Declarations both = request;
+  both.resources.push_back(plain("shop", "10.0.0.13").resources[0]);
+  EXPECT_NE(apply(both).body.find("shop is still declared"), std::string::npos);
+  jobs::Job job;
+  job.set_id("0000000a");
+  job.set_kind(jobs::BACKUP);
+  job.set_state(jobs::WAITING);
+  job.set_resource("shop");
+  catalog_.entries[job_key(job.id())] = job.SerializeAsString();
+  leader_->catalog_changed(catalog_);
+  EXPECT_NE(apply(request).body.find("agentctl job wait 0000000a"), std::string::npos);
+  EXPECT_NE(leader_->desired().find({"shop"}), nullptr);
+}
+
+TEST_F(ChangeTest, ARollbackBringsARemovedMemberBackUnderItsName) {
+  Declarations request = plain("shop", "10.0.0.11");
+  std::vector<Slot>& slots = request.resources[0].roles[{"app"}].slots;
+  slots.push_back({"10.0.0.12", "app.qcow2", 2});
+  apply(request);
+  const std::vector<Instance> first = leader_->desired().find({"shop"})->instances;
+  slots = {{"10.0.0.12", "app.qcow2", 1}, {"10.0.0.13", "app.qcow2", 2}};
+  apply(request);
+  EXPECT_EQ(leader_->desired().find({"shop"})->instances.at(1).name.value, "shop-app-3");
+  Declarations back;
+  back.rollback["shop"] = 0;
+  EXPECT_EQ(apply(back).status, 200);
+  EXPECT_EQ(leader_->desired().find({"shop"})->instances, first);
+}
+
 // Without the stored resource, apply cannot tell whether a stateful VM would lose its disk.
 TEST_F(ChangeTest, ReplacesAnUnreadableResourceOnlyWithNewDisks) {
   Declarations request = plain("shop", "10.0.0.11");
@@ -206,6 +283,7 @@ TEST_F(ChangeTest, RefusesARollbackThatLacksTheSshKey) {
   Declarations request = plain("shop", "10.0.0.11");
   Resource& resource = request.resources[0];
   resource.network = NetworkBy::image;
+  resource.access = GuestAccess::ssh;
   resource.ssh = {"root", "a key"};
   apply(request);
   resource.memory_kib = 2097152;
@@ -214,6 +292,7 @@ TEST_F(ChangeTest, RefusesARollbackThatLacksTheSshKey) {
   back.rollback["shop"] = 1;
   EXPECT_EQ(apply(back).status, 200) << "the current key is used";
   resource.network = NetworkBy::agent;
+  resource.access = GuestAccess::qemu_agent;
   resource.ssh = {};
   apply(request);
   const auto refused = apply(back);
@@ -262,6 +341,8 @@ TEST_F(ChangeTest, AStatefulImageChangeRequiresNewDisks) {
   resource.type = "store";
   resource.type_digest = read_type(files, "store").type->digest;
   resource.roles[{"data"}].slots = {{"10.0.0.11", "one.qcow2", 1}};
+  EXPECT_NE(apply(request).body.find("app: the type has no such role"), std::string::npos);
+  resource.roles.erase({"app"});
   leader_hosts_ = hosts_;  // The host has not reported, so it may have the disk.
   EXPECT_EQ(apply(request).status, 200);
   resource.roles[RoleName{"data"}].slots[0].image = "two.qcow2";

@@ -5,6 +5,7 @@
 #include "agent/api/router.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/proto/json.hpp"
+#include "resources/desired/identity.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/agent/leader/fake_cluster.hpp"
 #include "tests/support/api_messages.hpp"
@@ -145,6 +146,9 @@ class RouterTest : public ::testing::Test,
   void store(const Declarations& request) {
     Resource resource = request.resources.at(0);
     resource.revision = 1;
+    const ClusterState cluster = leader_->cluster();
+    IdentityScope scope(cluster);
+    (void)assign_identities(resource, *read_type(type_files, "plain").type, nullptr, scope, false);
     catalog_.entries[resource_key(resource.name)] = encode_record(resource);
     catalog_.entries[type_key(resource.type_digest)] = encode_type_files(type_files);
     leader_->catalog_changed(catalog_);

@@ -102,7 +102,8 @@ std::string all_golden() {
   // These test the messages that need a cluster, a directory or a huge input.
   for (const char* test :
        {"tests/resources/schema/resource_test.cpp", "tests/resources/schema/type_test.cpp",
-        "tests/resources/schema/cloud_init_test.cpp", "tests/manifests/parse_test.cpp",
+        "tests/resources/schema/cloud_init_test.cpp", "tests/resources/schema/host_checks_test.cpp",
+        "tests/resources/schema/interfaces_test.cpp", "tests/manifests/parse_test.cpp",
         "tests/manifests/diagnostic_test.cpp"}) {
     for (const std::string& literal : literals_of(text_of(fs::path(CIERZO_SOURCE_DIR) / test))) {
       text += literal + "\n";
@@ -149,7 +150,7 @@ TEST(Messages, OfTheParsersAreAllTested) {
         continue;
       }
       // These are attribute values that `plan` shows, not messages.
-      if (literal == "all hosts" || literal == "ssh as ") continue;
+      if (literal == "all hosts") continue;
       ++messages;
       EXPECT_TRUE(occurs_in(golden, literal)) << file << ": no golden file has: " << literal;
     }

@@ -308,11 +308,10 @@ TEST(Resource, ScaleInRemovesTheLeastLoadedFirst) {
     return wanted_positions(resource, server);
   };
   // The load of 10.0.0.15 is unknown, so it counts as the busiest.
-  const Loads loads = {
-      {server,
-       {{"10.0.0.11", 4}, {"10.0.0.12", 0}, {"10.0.0.13", 7}, {"10.0.0.14", load_of_absent}}}};
+  const auto vm = [&](int position) { return instance_name(resource.name, server, position); };
+  const Loads loads = {{server, {{vm(1), 4}, {vm(2), 0}, {vm(3), 7}, {vm(4), load_of_absent}}}};
   EXPECT_EQ(used(3, loads), (std::set<int>{1, 3, 5}));
-  EXPECT_EQ(used(3, {{server, {{"10.0.0.11", 0}}}}), (std::set<int>{1, 3, 5})) << "unchanged";
+  EXPECT_EQ(used(3, {{server, {{vm(1), 0}}}}), (std::set<int>{1, 3, 5})) << "unchanged";
   EXPECT_EQ(
       names(expand(resource, type)),
       (Lines{"w-database-1 10.0.0.1 d.img", "w-server-1 10.0.0.11 a", "w-server-3 10.0.0.13 a",
@@ -361,11 +360,9 @@ TEST(Resource, RemovedSlotsAreLeaving) {
   carry_over_leaving_slots(fewer, back, type, {"10.0.0.13"});
   EXPECT_EQ(leaving(back), Lines{});
 
-  const Instance idle = expand(declared("10.0.0.11-13"), type).at(3);
-  ASSERT_EQ(idle.name.value, "w-server-3");
-  EXPECT_FALSE(prune_leaving_slots(fewer, {{idle.name, idle}}, {idle.name}));
+  EXPECT_FALSE(prune_leaving_slots(fewer, {InstanceName{"w-server-3"}}));
   EXPECT_EQ(leaving(fewer).size(), 1U);
-  EXPECT_TRUE(prune_leaving_slots(fewer, {{idle.name, idle}}, {}));
+  EXPECT_TRUE(prune_leaving_slots(fewer, {}));
   EXPECT_EQ(fewer, declared("10.0.0.11-12"));
 }
 
@@ -441,8 +438,8 @@ TEST(Resource, InvalidRolesAreReported) {
             "w.yaml:6:50: web.w.server.count: must be at most 2, the number of addresses, got 3");
   EXPECT_EQ(errors_of("{ips: 10.0.0.11, image: a, cuont: 3}"),
             "w.yaml:6:40: web.w.server.cuont: unknown field; did you mean 'count'? (accepted: ip, "
-            "ips, image, images, count, stateful, anti_affinity, affinity, autoscale, overflow, "
-            "vm_mem, ...)");
+            "ips, image, images, count, stateful, interfaces, anti_affinity, affinity, "
+            "autoscale, overflow, name, names, renamed_from, vm_mem, ...)");
   EXPECT_EQ(errors_of("[10.0.0.11, a/b]"),
             "w.yaml:6:25: web.w.server: an image must be an absolute path or the name of a file, "
             "got 'a/b'");
@@ -554,9 +551,7 @@ TEST(Resource, ConflictsNameBothUsers) {
   for (auto& [role, spec] : far.roles) {
     for (Slot& slot : spec.slots) slot.address = "11" + slot.address.substr(2);
   }
-  EXPECT_EQ(conflicts({{&one, &in_a}, {&far, &in_b}}).front(),
-            "the MAC 52:54:00:00:00:01: used by w-database-1 (a.yaml:4:5) and by f-database-1; "
-            "MACs are derived from addresses, so set starting_mac_address in one resource");
+  EXPECT_EQ(conflicts({{&one, &in_a}, {&far, &in_b}}), Lines{}) << "the leader chooses the MACs";
 }
 
 TEST(ClusterAddresses, AreForGuestsOnly) {

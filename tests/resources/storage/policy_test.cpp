@@ -112,9 +112,8 @@ TEST(Stateful, an_unknown_key_is_an_error_that_lists_stateful) {
          {"generic: {r: {" + role + "}}",
           "web: {r: {server: {ip: 10.0.0.1, image: i, " + key + "}}}"}) {
       const auto errors = read(manifest).diagnostics;
-      EXPECT_TRUE(
-          contains(errors, ": unknown field (accepted: ip, ips, image, images, count, stateful, "))
-          << manifest;
+      EXPECT_TRUE(contains(errors, ": unknown field (accepted: ip, ips, ")) << manifest;
+      EXPECT_TRUE(contains(errors, ", count, stateful, ")) << manifest;
     }
     EXPECT_TRUE(contains(read("generic: {r: {a: [10.0.0.1, i], " + key + "}}").diagnostics,
                          ": unknown attribute"));
@@ -208,24 +207,6 @@ TEST(SameStorage, a_declaration_on_the_target_alone_proves_nothing) {
   source.storage = target.storage;
   update_identities(instance, source, false, record.storage);
   EXPECT_EQ(storage_problem(instance, record, target, true).text, "");
-}
-
-TEST(Stateful, a_change_that_renames_a_vm_with_data_is_found) {
-  const auto with = [](const std::string& role) {
-    return read("generic: {r: {ensure: running, " + role + ", image: i, stateful: true}}}")
-        .resources.at(0);
-  };
-  const DesiredResource before = with("db: {ips: [10.0.0.1, 10.0.0.2]");
-  ClusterState cluster;
-  EXPECT_EQ(find_renamed_stateful(before, with("db: {ips: 10.0.0.2"), cluster), Lines{})
-      << "it never ran";
-  cluster.disk_records[{"r-db-2"}] = {};
-  EXPECT_EQ(
-      find_renamed_stateful(before, with("db: {ips: 10.0.0.2"), cluster),
-      Lines{"10.0.0.2: the stateful VM r-db-2 would become r-db-1, which does not have its disk"});
-  EXPECT_EQ(find_renamed_stateful(before, with("store: {ips: 10.0.0.1-10.0.0.2"), cluster).size(),
-            1U);
-  EXPECT_EQ(find_renamed_stateful(before, with("db: {ips: 10.0.0.1-10.0.0.3"), cluster), Lines{});
 }
 
 TEST(RetentionPolicy, stateless_disks_go_first_and_stateful_ones_never_early) {

@@ -8,7 +8,10 @@
 
 #include "agent/proto/json.hpp"
 #include "manifests/parse.hpp"
+#include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/identity.hpp"
+#include "resources/desired/renaming.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
@@ -23,6 +26,19 @@ const std::map<std::string, Type>& known_types() {
   static const TypesRead read =
       load_types({CIERZO_SOURCE_DIR "/resources/types", CIERZO_SOURCE_DIR "/tests/system/types"});
   return read.types;
+}
+
+void add_names(const Resource& resource, const Type& type, Applied& to) {
+  std::set<InstanceName>& names = to.declared[resource.name.value];
+  for (const Instance& instance : expand(resource, type)) {
+    names.insert(instance.name);
+    if (has_local_data(instance)) to.stateful.insert(instance.name);
+  }
+  for (const auto& [role, spec] : resource.roles) {
+    if (!spec.autoscale && !spec.overflow) continue;
+    for (const Slot& slot : spec.slots)
+      to.autoscaled.insert(instance_name(resource.name, role, slot));
+  }
 }
 
 Applied read(const std::string& manifest) {
@@ -41,18 +57,10 @@ Applied read(const std::string& manifest) {
         });
     found.insert(found.end(), read.diagnostics.begin(), read.diagnostics.end());
     if (!read.resource) continue;
-    std::set<InstanceName>& names = made.declared[declaration.title];
     const Type& own = read.own_type ? *read.own_type : type;
-    for (const Instance& instance : expand(*read.resource, own)) {
-      names.insert(instance.name);
-      if (has_local_data(instance)) made.stateful.insert(instance.name);
-    }
-    for (const auto& [role, spec] : read.resource->roles) {
-      if (!spec.autoscale && !spec.overflow) continue;
-      for (const Slot& slot : spec.slots) {
-        made.autoscaled.insert(instance_name(read.resource->name, role, slot.position));
-      }
-    }
+    add_names(*read.resource, own, made);
+    made.resources.push_back(make_desired(std::make_shared<const Resource>(*read.resource),
+                                          std::make_shared<const Type>(own)));
     request.types[own.digest] = own.files;
     request.resources.push_back(std::move(*read.resource));
   }
@@ -70,6 +78,26 @@ const Applied& applied(const std::string& manifest) {
   const auto found = known.find(manifest);
   return found != known.end() ? found->second
                               : known.emplace(manifest, read(manifest)).first->second;
+}
+
+Applied with_stored_names(const Applied& asked, const ClusterState& cluster) {
+  Applied made{asked.body, {}, {}, {}, asked.errors, {}};
+  for (const DesiredResource& one : asked.resources) {
+    Resource resource = *one.resource;
+    const DesiredResource* stored = cluster.find_desired(resource.name);
+    if (stored == nullptr) stored = cluster.find_desired(resource.renamed_from);
+    ClusterState renamed = cluster;
+    std::vector<std::string> ignored;
+    for (DesiredResource& other : renamed.desired) {
+      if (stored && other.resource == stored->resource)
+        other = under_new_names(other, find_rename(*other.resource, resource, ignored));
+    }
+    IdentityScope scope(renamed);
+    ignored =
+        assign_identities(resource, *one.type, renamed.find_desired(resource.name), scope, false);
+    add_names(resource, *one.type, made);
+  }
+  return made;
 }
 
 }  // namespace cierzo::simulation

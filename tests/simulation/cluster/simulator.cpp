@@ -479,7 +479,10 @@ Simulator::Reply Simulator::scale(HostId at, const std::string& resource,
 }
 
 Simulator::Reply Simulator::apply(HostId at, const std::string& manifest, const std::string& to) {
-  const Applied& asked = applied(manifest);
+  return apply(at, applied(manifest), to);
+}
+
+Simulator::Reply Simulator::apply(HostId at, const Applied& asked, const std::string& to) {
   if (to == "/v1/apply") {
     for (const auto& [resource, names] : asked.declared) declare(resource, names);
     data_.protect(asked.stateful);

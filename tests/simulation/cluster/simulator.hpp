@@ -14,6 +14,7 @@
 #include "agent/agent.hpp"
 #include "agent/links/redundancy.hpp"
 #include "agent/proto/api.pb.h"
+#include "tests/simulation/cluster/applied.hpp"
 #include "tests/simulation/cluster/checker.hpp"
 #include "tests/simulation/cluster/data_checker.hpp"
 #include "tests/simulation/cluster/fault.hpp"
@@ -110,6 +111,7 @@ class Simulator {
                 const std::string& body = {});
   // Applies a manifest with the built-in types. Errors in it become failures of the checker.
   Reply apply(HostId at, const std::string& manifest, const std::string& to = "/v1/apply");
+  Reply apply(HostId at, const Applied& asked, const std::string& to = "/v1/apply");
   // Like agentctl scale. Surplus instances may lose their disks.
   Reply scale(HostId at, const std::string& resource, const api::ScaleRequest& wanted);
 

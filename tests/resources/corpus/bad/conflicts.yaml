@@ -26,3 +26,8 @@ torque:
     starting_mac_address: 52:54:00:00:00:03
     head: [10.0.2.1, a]
     compute: [10.0.2.2, a]
+  later:
+    ensure: running
+    starting_mac_address: 52:54:00:00:00:04
+    head: [10.0.3.1, a]
+    compute: [10.0.3.2, a]
