@@ -13,7 +13,8 @@ bool is_member_word(const std::string& text) {
 
 }  // namespace
 
-static_assert(has_same_order(Requirement::Kind::volume, wire::RequirementKind_MAX));
+static_assert(has_same_order(Requirement::Kind::route, wire::RequirementKind_MAX));
+static_assert(has_same_order(HostCheck::Kind::ping, wire::HostCheckKind_MAX));
 static_assert(has_same_order(Disposal::erase, wire::Disposal_MAX, 0));
 static_assert(has_same_order(ScriptKind::leave, wire::ScriptKind_MAX));
 static_assert(has_same_order(ImagePart::initrd, wire::ImagePart_MAX));
@@ -25,8 +26,11 @@ void describe(Table<VmSpec>& table) {
   table.add("memory_kib", &VmSpec::memory_kib);
   table.add("vcpus", &VmSpec::vcpus);
   table.add("disk", &VmSpec::disk);
-  table.add("uses_ssh", &VmSpec::uses_ssh);
+  table.add("access", &VmSpec::access);
   table.add("settings", &VmSpec::settings);
+  table.add("memory_max_kib", &VmSpec::memory_max_kib);
+  table.add("vcpus_max", &VmSpec::vcpus_max);
+  table.add("disk_sizes", &VmSpec::disk_sizes);
 }
 
 void describe(Table<Requirement>& table) {
@@ -36,6 +40,7 @@ void describe(Table<Requirement>& table) {
   table.add("names", &Requirement::names);
   table.add("secure_boot", &Requirement::secure_boot);
   table.add("address", &Requirement::address);
+  table.add("declared", &Requirement::declared);
 }
 
 void describe(Table<ExternalDisk>& table) {
@@ -56,6 +61,7 @@ void describe(Table<Instance>& table) {
   table.add("address", &Instance::address);
   table.add("mac", &Instance::mac);
   table.add("image", &Instance::image);
+  table.add("since", &Instance::since);
   table.add_base<VmSettings>("settings");
   table.add("spec", &Instance::spec);
   table.add("stateful", &Instance::stateful);
@@ -63,6 +69,7 @@ void describe(Table<Instance>& table) {
   table.add("requirements", &Instance::requirements);
   table.add("seat", &Instance::seat);
   table.add("isolation", &Instance::isolation);
+  table.add("interfaces", &Instance::interfaces);
   table.require("a role has no position",
                 [](const Instance& it) { return it.roles.size() == it.positions.size(); });
 }
@@ -118,6 +125,7 @@ void describe(Table<RemoveDisk>& table) {
   table.add("switched", &RemoveDisk::switched);
   table.add("pooled", &RemoveDisk::pooled);
   table.add("incarnation", &RemoveDisk::incarnation);
+  table.add("since", &RemoveDisk::since);
 }
 
 void describe(Table<DeleteSnapshot>& table) {
@@ -143,6 +151,16 @@ void describe(Table<RestoreDisk>& table) {
 void describe(Table<ResetVm>& table) {
   table.add("incarnation", &ResetVm::incarnation, required);
   table.add("hung", &ResetVm::hung);
+  table.add("request", &ResetVm::request);
+}
+
+void describe(Table<ResizeVm>& table) {
+  table.add("incarnation", &ResizeVm::incarnation, required);
+  table.add("memory_kib", &ResizeVm::memory_kib);
+  table.add("vcpus", &ResizeVm::vcpus, not_negative);
+  table.add("disk_sizes", &ResizeVm::disk_sizes);
+  table.add("added_memory_kib", &ResizeVm::added_memory_kib);
+  table.add("added_vcpus", &ResizeVm::added_vcpus, not_negative);
 }
 
 void describe(Table<PauseVm>& table) { table.add("incarnation", &PauseVm::incarnation, required); }
@@ -152,6 +170,7 @@ void describe(Table<Resume>& table) {
   table.add("incarnation", &Resume::incarnation, required);
   table.add("generation", &Resume::generation);
   table.add("replicas", &Resume::replicas);
+  table.add("leases", &Resume::leases);
 }
 
 void describe(Table<Configure>& table) {
@@ -162,6 +181,7 @@ void describe(Table<Configure>& table) {
   table.add("hosts_file", &Configure::hosts_file);
   table.add("digest", &Configure::digest);
   table.add("network", &Configure::network);
+  table.add("interfaces", &Configure::interfaces);
 }
 
 void describe(Table<RunScript>& table) {
@@ -178,6 +198,12 @@ void describe(Table<RunScript>& table) {
 }
 
 // An interval, timeout or failure threshold of zero would cause a busy loop on the host.
+void describe(Table<HostCheck>& table) {
+  table.add("kind", &HostCheck::kind);
+  table.add("port", &HostCheck::port);
+  table.add("path", &HostCheck::path);
+}
+
 void describe(Table<RoleCheck>& table) {
   table.add("role", &RoleCheck::role, required);
   table.add("input", &RoleCheck::input, required);
@@ -187,6 +213,8 @@ void describe(Table<RoleCheck>& table) {
   table.add("failures", &RoleCheck::failures, at_least(1));
   table.add("without_start", &RoleCheck::without_start);
   table.add("cpu", &RoleCheck::cpu);
+  table.add("from_host", &RoleCheck::from_host);
+  table.add("timeouts", &RoleCheck::timeouts);
 }
 
 void describe(Table<SetHealthChecks>& table) {

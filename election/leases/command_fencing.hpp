@@ -62,6 +62,8 @@ class CommandLedger {
 
   // Returns the incarnation for the next start of a VM. (rule 16)
   Incarnation next_incarnation() { return {term_, ++incarnations_}; }
+  // Returns what the next call of next_incarnation() will return.
+  Incarnation upcoming_incarnation() const { return {term_, incarnations_ + 1}; }
 
  private:
   struct Host {

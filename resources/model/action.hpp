@@ -50,6 +50,7 @@ struct RemoveDisk {
   // It removes the disk in the Ceph pool instead. No host may have a VM on it.
   bool pooled = false;
   Incarnation incarnation{};  // With `pooled`, a newer VM keeps its disk.
+  Incarnation since{};        // With `pooled`: Instance::since.
 };
 
 // Makes a retained disk the instance's disk on that host, and retains the one that it replaces.
@@ -63,6 +64,22 @@ struct ResetVm {
   static constexpr bool loads_host = true;
   Incarnation incarnation;
   bool hung = false;  // It counts in Observed::hangs, and not as a step for a failing role.
+  // InstanceRequest::id, if a user has asked for it. It then counts as no failure, and the host
+  // reports the ID, so that a new leader neither repeats nor skips the reset.
+  std::string request{};
+};
+
+// Gives a running VM more memory, vCPUs or disk space. Nothing ever shrinks, so it is idempotent. A
+// disk does not grow while a backup reads it or a replica is attached to it.
+struct ResizeVm {
+  static constexpr bool loads_host = true;
+  Incarnation incarnation;
+  std::uint64_t memory_kib = 0;  // The new size; 0 leaves it as it is.
+  int vcpus = 0;                 // The same.
+  // The changed entries of VmSpec::disk_sizes. A size of 0 removes that of the root disk.
+  std::map<std::string, std::uint64_t> disk_sizes{};
+  std::uint64_t added_memory_kib = 0;  // These two are what it takes of the host's capacity.
+  int added_vcpus = 0;
 };
 
 // Resumes a paused VM under a new incarnation. A new host lease resumes nothing. (rule 16)
@@ -75,6 +92,7 @@ struct Resume {
   // For a VM that has migrated onto a replica: the generations of all replicas that were in sync
   // when it left its source. Its disk is equal to each of them. (rule 25.13)
   std::set<std::uint64_t> replicas{};
+  Leases leases{};  // The recorded ones, for the interfaces of which the host knows none.
 };
 
 // Pauses the CPUs of a VM of the warm pool. Resume ends the pause.
@@ -93,6 +111,7 @@ struct Configure {
   std::string hostname, hosts_file;
   std::string digest;  // Covers all settings. The guest keeps it until it reboots.
   NetworkBy network = NetworkBy::agent;
+  std::vector<Interface> interfaces{};  // Instance::interfaces. They replace `address` and `mac`.
 };
 
 // `drain` asks the guest to finish its work. `join` and `leave` add and remove another instance.
@@ -121,6 +140,8 @@ struct RoleCheck {
   int failures = 3;
   bool without_start = false;  // The role has no `start`: the guest starts its service itself.
   bool cpu = false;            // Metrics only: also report the guest's CPU time.
+  std::optional<HostCheck> from_host{};  // It takes the place of `text`.
+  GuestTimeouts timeouts{};              // Only with `from_host`.
 };
 struct SetHealthChecks {
   static constexpr bool loads_host = false;
@@ -162,9 +183,10 @@ struct MigrateVm {
 };
 
 // Each alternative has the constant `loads_host`, and its texts in action.cpp.
-using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
-                                SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk,
-                                Replicate, PauseVm, SetGateway, DeleteSnapshot, RollBackDisk>;
+using ActionSpec =
+    std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
+                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk, Replicate,
+                 PauseVm, SetGateway, DeleteSnapshot, RollBackDisk, ResizeVm>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the

@@ -65,6 +65,7 @@ StartPlan plan_start(const InstanceDisks& disks, const StartVm& start, const std
 
   plan.superseded = {RetentionCause::image_changed, "the image was changed to " + instance.image};
   const DiskSet* earlier = find_newest_retained(disks, RetentionCause::image_changed, &base);
+  if (earlier && is_predecessor(instance, earlier->last)) earlier = nullptr;
   plan.root = earlier ? StartPlan::Root::bring_back : StartPlan::Root::create;
   plan.fresh = !earlier;
   if (earlier) plan.earlier = earlier->id;

@@ -38,6 +38,7 @@ struct DiskSet {
   bool stateful = true;   // Its last VM was stateful. It is true if the driver does not know.
   bool unused = false;    // No VM has run on it, so it has no data.
   RetentionCause cause = RetentionCause::replaced;  // Only for a retained set.
+  Incarnation last{};  // The last VM that ran on it. Zero if the driver does not know.
 };
 
 // The disks that one driver has of one instance.

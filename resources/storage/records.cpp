@@ -123,7 +123,8 @@ const DiskRecord& DiskRecords::of(const Instance& instance) const {
 
 DiskRecord DiskRecords::derive(const Instance& instance) const {
   const auto stored = cluster_.disk_records.find(instance.name);
-  const bool is_stored = stored != cluster_.disk_records.end();
+  const bool is_stored = stored != cluster_.disk_records.end() &&
+                         !is_predecessor(instance, stored->second.incarnation);
   DiskRecord record = is_stored ? stored->second : blank_record(instance.name);
   record.resource = instance.resource;
   ReplicationRecord& replication = record.replication;
@@ -194,7 +195,9 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
   if (!start) start = index_.in_flight<Resume>(instance.name);
   const bool writer_known =
       writer == no_host || (answers(index_.host(writer)) && (!start || start->on != writer));
-  const std::vector<const Observed*> reports = index_.observed(instance.name);
+  std::vector<const Observed*> reports = index_.observed(instance.name);
+  std::erase_if(reports,
+                [&](const Observed* seen) { return is_predecessor(instance, seen->incarnation); });
   const Observed* newest = nullptr;
   for (const Observed* seen : reports) {
     const bool counts = writer_known || seen->presence != Presence::absent ||

@@ -62,7 +62,8 @@ DiskSet describe_files(const DiskOwner& owner, const std::string& root, const Vo
                 .unused = owner.unused,
                 .cause = owner.image_changed ? RetentionCause::image_changed
                          : owner.switched    ? RetentionCause::switched
-                                             : RetentionCause::replaced};
+                                             : RetentionCause::replaced,
+                .last = owner.last};
   if (!owner.volumes_only) {
     disks.root = root;
     disks.base = backing_file(root);
@@ -665,6 +666,10 @@ void Disks::link_expected(const Instance& instance, VolumePaths files, DiskOwner
 
 std::uint64_t Disks::size(const InstanceName& name) const {
   return virtual_size(overlay_path(name));
+}
+
+void Disks::promise_root_size(const InstanceName& name, bool is_promised) const {
+  change_owner(name, [&](DiskOwner& owner) { owner.sized = is_promised; });
 }
 
 std::uint64_t Disks::promised_bytes() const {

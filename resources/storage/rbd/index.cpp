@@ -176,6 +176,13 @@ bool has_newer_version(const Index& index, const InstanceName& name, const Autho
          (index.latest.contains(name) && is_newer(retained_key + index.latest.at(name).id));
 }
 
+bool has_only_older_versions(const Index& index, const InstanceName& name, const Author& author) {
+  const std::string entry = disks_key + name.value;
+  const std::vector<std::string> keys = versions_of(index, entry);
+  return !keys.empty() && keys.back().ends_with("." + author.cluster) &&
+         keys.back() < version_key(entry, version_number(keys.back()), author);
+}
+
 std::string encode(const ImageSet& disks) { return dump(disks); }
 
 std::string encode(const Retained& retained) {

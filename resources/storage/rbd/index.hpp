@@ -118,6 +118,10 @@ struct Author {
 [[nodiscard]] bool has_newer_version(const Index& index, const InstanceName& name,
                                      const Author& author);
 
+// True when the latest version of the disks is from an earlier command of the author's cluster.
+[[nodiscard]] bool has_only_older_versions(const Index& index, const InstanceName& name,
+                                           const Author& author);
+
 [[nodiscard]] std::string encode(const ImageSet& disks);
 [[nodiscard]] std::string encode(const Retained& retained);
 [[nodiscard]] std::string encode(const Writer& writer);

@@ -238,6 +238,27 @@ bool RbdStorage::claim(const InstanceName& name, const Incarnation& incarnation,
 
 // ---- Start
 
+// Ends the lineage of disks that a deleted resource has left under this name, as its deletion would
+// have, but retains them. Returns true if it has changed the index. (D5)
+bool RbdStorage::retire_predecessor(const Index& index, const InstanceName& name,
+                                    const Incarnation& since, const Incarnation& incarnation) {
+  if (!has_only_older_versions(index, name, {monitor_->owner().cluster, since}) ||
+      index.latest.at(name).lineage.empty()) {
+    return false;
+  }
+  require_newest(index, name, incarnation);
+  fence(index, name);
+  forget_restored_volumes(index, name);
+  if (const auto current = index.disks.find(name); current != index.disks.end()) {
+    retain(index, incarnation,
+           {name, current->second, RetentionCause::switched, true, 0,
+            "it is left from a deleted resource"});
+  }
+  write_version(index, disks_key + name.value, incarnation, encode(ImageSet{}));
+  monitor_->changed();
+  return true;
+}
+
 void RbdStorage::require_space(const Instance& instance) const {
   const std::uint64_t needed = declared_disk_bytes(instance);
   const auto available = monitor_->free_bytes();
@@ -277,6 +298,8 @@ void RbdStorage::provide_devices(const Instance& instance, ImageSet& disks) {
 void RbdStorage::prepare(const StartVm& start, const Image& image) {
   const Instance& instance = start.instance;
   Index index = read_index();
+  if (retire_predecessor(index, instance.name, instance.since, start.incarnation))
+    index = read_index();
   const auto make_plan = [&] {
     StartPlan plan = plan_start(describe(index, instance.name), start, instance.image);
     require_ok(plan.refusal);
@@ -422,6 +445,7 @@ Outcome RbdStorage::remove_pooled(const InstanceName& name, const RemoveDisk& re
     const Index index = read_index();
     if (removal.incarnation != Incarnation{}) require_newest(index, name, removal.incarnation);
     const bool erases = removal.disposal == Disposal::erase;
+    if (!erases && retire_predecessor(index, name, removal.since, removal.incarnation)) return;
     const auto current = index.disks.find(name);
     if (current == index.disks.end() && !erases) return monitor_->changed();
     fence(index, name);

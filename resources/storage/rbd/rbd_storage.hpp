@@ -90,6 +90,8 @@ class RbdStorage : public StorageDriver {
                       const Incarnation& incarnation) const;
   void fence(const Index& index, const InstanceName& name);
   void forget_local_writer(const Index& index, const InstanceName& name);
+  [[nodiscard]] bool retire_predecessor(const Index& index, const InstanceName& name,
+                                        const Incarnation& since, const Incarnation& incarnation);
   void require_space(const Instance& instance) const;
   [[nodiscard]] ImageSet clone_root(const Instance& instance, const Device& base);
   void provide_devices(const Instance& instance, ImageSet& disks);

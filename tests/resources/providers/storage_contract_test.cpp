@@ -198,6 +198,35 @@ TEST_P(StorageContract, another_image_keeps_the_volumes_and_a_rollback_finds_its
   EXPECT_EQ(read(data), 2U);
 }
 
+TEST_P(StorageContract, a_new_resource_gets_no_root_disk_of_a_deleted_one) {
+  start_and_write(1);
+  db_.image = "two.raw";
+  start_and_write(2);
+  remove(Disposal::erase);
+  db_.since = next();
+  start_and_write(3);
+  db_.image = "one.raw";
+  EXPECT_EQ(start(), "");
+  EXPECT_EQ(read(root), 0U);
+  EXPECT_EQ(read(data), 3U);
+}
+
+// The planner clears a local disk away, but it cannot tell the age of a disk in the pool.
+TEST_P(StorageContract, a_new_resource_gets_no_disk_that_a_deletion_has_missed) {
+  for (const bool is_scaled_in : {false, true}) {
+    start_and_write(1);
+    if (is_scaled_in || !is(DriverUnderTest::rbd)) remove(Disposal::retain_stateful);
+    const std::size_t before = retained().size();
+    db_.since = next();
+    EXPECT_EQ(start(), "");
+    EXPECT_EQ(read(root) + read(data), 0U);
+    EXPECT_EQ(retained().size(), before + (is(DriverUnderTest::rbd) && !is_scaled_in ? 1 : 0));
+    write(root, 2);
+    EXPECT_EQ(start(), "");
+    EXPECT_EQ(read(root), 2U);
+  }
+}
+
 TEST_P(StorageContract, data_on_the_root_disk_is_not_left_behind_by_another_image) {
   const Volumes declared = std::exchange(db_.volumes, {});
   start_and_write(1);

@@ -21,7 +21,8 @@ DiskSet describe_overlay(const FakeDisks::Overlay& overlay) {
                 .image = overlay.image,
                 .base = overlay.image,
                 .stateful = overlay.stateful,
-                .unused = overlay.use.unused};
+                .unused = overlay.use.unused,
+                .last = overlay.use.last};
   for (const auto& [name, volume] : overlay.volumes) disks.volumes[name] = name;
   for (const std::string& name : overlay.attached) {
     if (!overlay.volumes.contains(name)) disks.missing[name] = name;

@@ -32,6 +32,7 @@ bool may_use_pooled_disk(const Context& ctx, const Instance& instance) {
   const auto is_pooled = [](const Observed* vm) { return storage_traits(vm->disk).pooled; };
   return !copies.unknown.empty() || ctx.index.in_flight(instance.name) ||
          std::ranges::any_of(copies.live, is_pooled) || !copies.arrivals.empty() ||
+         !copies.predecessors.empty() ||
          std::ranges::count(ctx.plan.actions, instance.name, &Action::instance) > 0 ||
          std::ranges::count(ctx.plan.blocked, instance.name, &Blocked::instance) > 0;
 }
@@ -56,7 +57,9 @@ void remove_pooled_disks(Context& ctx) {
                         "for good, remove the `ceph` section from agentd.yaml on all hosts");
         return;
       }
-      const RemoveDisk work{deleted ? Disposal::erase : retention_of(instance), false, true};
+      const RemoveDisk work{.disposal = deleted ? Disposal::erase : retention_of(instance),
+                            .pooled = true,
+                            .since = instance.since};
       (void)ctx.emit(instance.name, host->second, work,
                      deleted ? "its resource is being deleted" : why);
     };

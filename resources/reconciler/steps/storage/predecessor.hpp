@@ -1,0 +1,13 @@
+// Clears away what a deleted resource has left under the name of an instance, so that the instance
+// never runs on it. That happens when the resource is declared again before its deletion has ended,
+// or before a lost host has returned. (docs/design/STORAGE.md, D5)
+#pragma once
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Stops such a VM, and retains such a disk or replica. An instance without a VM waits for that.
+Decision remove_predecessor(Context& ctx, const Subject& s);
+
+}  // namespace cierzo::reconciler
