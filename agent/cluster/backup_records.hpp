@@ -33,6 +33,14 @@ struct BackupRecords {
 [[nodiscard]] const Instance* find_instance(const DesiredResource& desired,
                                             const std::string& name);
 
+// Sets Task::former_names, by which a host finds the backups of renamed resources.
+inline void set_former_names(jobs::Task& task, const BackupRecords& records) {
+  for (const auto& [owner, history] : records.histories) {
+    for (const backup::FormerName& former : history.former_names())
+      (*task.add_former_names() = former).set_owner(owner);
+  }
+}
+
 // Sets Task::keep from the policy of the resource.
 inline void set_keep_counts(jobs::Task& task, const Resource& resource) {
   if (resource.backup)

@@ -100,6 +100,22 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
   return changes;
 }
 
+std::vector<election::CatalogChange> move_history(const election::Catalog& catalog,
+                                                  const ResourceName& from,
+                                                  const ResourceName& to) {
+  std::vector<election::CatalogChange> changes;
+  for (const ResourceName& name : {from, to}) {
+    for (const CatalogEntry& entry : entries_under(catalog, prefix_of(name)))
+      changes.push_back({entry.key, std::nullopt});
+  }
+  for (Revision& one : history_of(catalog, from)) {
+    // A rollback that declares the resource again after its deletion needs the original name.
+    one.resource.former_names.push_back(std::exchange(one.resource.name, to));
+    changes.push_back({key_of(to, one.number), encode_record(one)});
+  }
+  return changes;
+}
+
 std::size_t drop_history(const election::Catalog& catalog,
                          std::vector<election::CatalogChange>& changes) {
   std::map<std::string, bool> touched;  // The value is true for a deletion.

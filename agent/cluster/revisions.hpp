@@ -31,6 +31,11 @@ inline constexpr std::size_t history_bytes_max = 1024 * 1024;  // In total; the 
 [[nodiscard]] std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
                                                           std::vector<Revision> changed);
 
+// Returns the changes that give the revisions of `from` to `to`, in place of any that it has.
+[[nodiscard]] std::vector<election::CatalogChange> move_history(const election::Catalog& catalog,
+                                                                const ResourceName& from,
+                                                                const ResourceName& to);
+
 // Adds the deletion of all revisions to `changes`, except for those that `changes` writes. Used
 // when the catalog is full. Returns the number of bytes freed.
 std::size_t drop_history(const election::Catalog& catalog,

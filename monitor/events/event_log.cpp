@@ -121,8 +121,11 @@ std::vector<EventsKnown> EventLog::known() const {
 }
 
 bool is_about(const Event& event, const std::string& name,
-              const std::vector<std::string>& resources) {
+              const std::vector<std::string>& resources,
+              const std::map<std::string, std::string>& owners) {
   if (event.subject == name || names(event.message, name)) return true;
+  if (const auto owner = owners.find(event.subject); owner != owners.end())
+    return owner->second == name;
   if (!event.subject.starts_with(name + "-")) return false;
   return std::ranges::none_of(resources, [&](const std::string& other) {
     return other.size() > name.size() &&

@@ -87,8 +87,10 @@ class EventLog final : public EventSink {
 };
 
 // Returns whether the event is about a host, an instance or a resource. `resources` are the names
-// of all resources, so that an event about `my-web` does not count for `my`.
+// of all resources, so that an event about `my-web` does not count for `my`. `owners` has the
+// resource of each declared instance, whose name need not begin with that of its resource.
 [[nodiscard]] bool is_about(const Event& event, const std::string& name,
-                            const std::vector<std::string>& resources);
+                            const std::vector<std::string>& resources,
+                            const std::map<std::string, std::string>& owners = {});
 
 }  // namespace cierzo

@@ -63,11 +63,23 @@ void add_part_if_whole(const StoredSnapshot& snapshot, StoredBackup& backup) {
   backup.complete = backup.parts.size() == part.count;
 }
 
+// If several resources have had the name, it is the first that gave it up afterward.
+std::string owner_of_backup(const BackupLabel& backup, const std::vector<BackupAlias>& aliases) {
+  const BackupAlias* first = nullptr;
+  for (const BackupAlias& alias : aliases) {
+    if (alias.name == backup.resource && alias.cluster == backup.cluster &&
+        backup.sequence < alias.until && (!first || alias.until < first->until)) {
+      first = &alias;
+    }
+  }
+  return first ? first->owner : backup.resource;
+}
+
 // A backup that is dated after its successor sorts by the successor's time.
 std::vector<StoredBackup> in_order_of_creation(std::vector<StoredBackup> backups) {
-  const auto series = [](const StoredBackup& one) { return std::tie(one.resource, one.cluster); };
+  const auto series = [](const StoredBackup& one) { return std::tie(one.owner, one.cluster); };
   std::ranges::stable_sort(backups, {}, [](const StoredBackup& one) {
-    return std::tie(one.resource, one.cluster, one.sequence, one.time);
+    return std::tie(one.owner, one.cluster, one.sequence, one.time);
   });
   std::vector<std::pair<std::int64_t, std::size_t>> order(backups.size());
   for (std::size_t i = backups.size(); i-- > 0;) {
@@ -126,7 +138,8 @@ std::vector<std::string> verification_tags(const BackupLabel& backup, bool passe
   return tags;
 }
 
-std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots) {
+std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots,
+                                       const std::vector<BackupAlias>& aliases) {
   std::map<std::pair<std::string, std::string>, StoredBackup> found;
   const auto backup_of = [&](const StoredSnapshot& snapshot) -> StoredBackup* {
     const BackupLabel label{tag_value(snapshot, "backup"),
@@ -154,7 +167,10 @@ std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapsh
     if (backup && tag_value(snapshot, "cierzo") == "part") add_part_if_whole(snapshot, *backup);
   }
   std::vector<StoredBackup> backups;
-  for (auto& [key, backup] : found) backups.push_back(std::move(backup));
+  for (auto& [key, backup] : found) {
+    backup.owner = owner_of_backup(backup, aliases);
+    backups.push_back(std::move(backup));
+  }
   return in_order_of_creation(std::move(backups));
 }
 

@@ -60,12 +60,22 @@ struct StoredBackup : BackupLabel {
   std::map<unsigned, StoredPart> parts{};       // By index.
   std::int64_t verified_at = 0, failed_at = 0;  // The last verification with each result, or 0.
   std::vector<std::string> snapshots{};         // The IDs of all that belong to it.
+  std::string owner{};  // The present name of `resource`, which may have been renamed since.
+};
+
+// A former name of a resource. The backups that have it in their tags, and that the cluster made
+// before the rename, belong to that resource.
+struct BackupAlias {
+  std::string name, cluster;
+  std::int64_t until = 0;  // Above their BackupLabel::sequence, and below no later one.
+  std::string owner{};
 };
 
 // Returns the backups, also incomplete ones, the oldest first. Those of one resource and
 // cluster are in the order in which they were made, whatever their times say. Foreign snapshots are
 // ignored.
-[[nodiscard]] std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots);
+[[nodiscard]] std::vector<StoredBackup> find_backups(const std::vector<StoredSnapshot>& snapshots,
+                                                     const std::vector<BackupAlias>& aliases = {});
 
 // Returns the candidates for a restore that names no backup: the newest complete one of `cluster`,
 // or else that of each other cluster. `backups` are those of one resource, the oldest first.

@@ -5,68 +5,118 @@
 
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/desired/interfaces.hpp"
 #include "resources/lab/seats.hpp"
 
 namespace cierzo {
 namespace {
 
+// `first_address` renumbers only the main IPv4 addresses, because the others are in other networks.
 std::string change_addresses(Resource& resource, const Renaming& renaming) {
-  std::set<std::uint32_t> declared;
+  std::map<IpPrefix, bool> declared;  // True for those that it renumbers.
   for (const auto& [role, spec] : resource.roles) {
-    for (const Slot& slot : spec.slots) declared.insert(parse_ipv4(slot.address).value_or(0));
-  }
-  std::map<std::string, std::string> changed = renaming.addresses;
-  for (const auto& [from, to] : changed) {
-    if (!declared.contains(parse_ipv4(from).value_or(0))) {
-      return "the backup has no address " + from + "; it has " +
-             manifests::join(declared, ", ", print_ipv4);
+    for (const Slot& slot : spec.slots) {
+      for (const std::string& address : static_addresses(slot)) {
+        declared[parse_address(address).value_or(IpPrefix{})] =
+            address == slot.address && !is_ipv6(address);
+      }
     }
+  }
+  std::map<std::string, std::string> changed;
+  for (const auto& [from, to] : renaming.addresses) {
+    const auto old = parse_address(from);
+    if (!old || !declared.contains(*old)) {
+      return "the backup has no address " + from + "; it has " +
+             manifests::join(declared, ", ", [](const auto& one) { return one.first.text(); });
+    }
+    changed[old->text()] = to;
   }
   std::optional<std::uint32_t> next = parse_ipv4(renaming.first_address);
   if (!next && !renaming.first_address.empty())
     return "'" + renaming.first_address + "' is not an IPv4 address";
   std::set<std::string> used;
-  for (const std::uint32_t number : declared) {
-    const auto [entry, is_new] = changed.emplace(print_ipv4(number), print_ipv4(number));
-    if (is_new && next) entry->second = print_ipv4((*next)++);
-    const auto parsed = parse_ipv4(entry->second);
-    if (!parsed || !unusable_address(*parsed).empty())
-      return "'" + entry->second + "' is not a usable IPv4 address";
+  for (const auto& [old, is_renumbered] : declared) {
+    const auto [entry, is_new] = changed.emplace(old.text(), old.text());
+    if (is_new && next && is_renumbered) entry->second = print_ipv4((*next)++);
+    const auto parsed = parse_address(entry->second);
+    if (!parsed || parsed->is_v6 != old.is_v6 || !unusable_address(*parsed).empty())
+      return "'" + entry->second + "' is not a usable " + (old.is_v6 ? "IPv6" : "IPv4") +
+             " address";
+    entry->second = parsed->text();
     if (!used.insert(entry->second).second)
       return "two VMs would have the address " + entry->second;
   }
   for (auto& [role, spec] : resource.roles) {
-    for (Slot& slot : spec.slots) slot.address = changed[slot.address];
+    for (Slot& slot : spec.slots) {
+      slot.address = changed[slot.address];
+      for (Interface& one : slot.interfaces) {
+        for (std::string& address : one.addresses) address = changed[address];
+      }
+    }
   }
   const bool moves = !renaming.addresses.empty() || !renaming.first_address.empty();
   if (moves && is_lab(resource)) resource.attributes["ips"] = manifests::join(used, "\n");
-  for (auto& [role, spec] : resource.roles) {
-    std::set<std::string> spared;
-    for (const std::string& address : spec.spared) spared.insert(changed[address]);
-    spec.spared = std::move(spared);
-  }
   return {};
+}
+
+// Names the VMs of a copy after it. The leader chooses their MAC addresses.
+void give_new_identities(Resource& copy, const Type& type) {
+  std::map<std::string, InstanceName> names;  // By the vm_key() of the original.
+  for (const RoleType& role : type.roles) {
+    if (!copy.roles.contains(role.name)) continue;
+    for (Slot& slot : copy.roles.at(role.name).slots) {
+      const std::string key = vm_key(copy.name, role.name, slot);
+      slot.vm = {};
+      slot.vm = names.emplace(key, instance_name(copy.name, role.name, slot)).first->second;
+      slot.mac.clear();
+      for (Interface& one : slot.interfaces) one.mac.clear();
+      slot.since = {};
+    }
+  }
+  copy.former_names.clear();
+  copy.in_cloud.clear();
+}
+
+// What identifies a VM to the administrator, apart from its name. It may be empty.
+std::string outward_key(const RoleName& role, const Slot& slot) {
+  return slot.seat.empty() ? slot.address : role.value + " " + slot.seat;
 }
 
 }  // namespace
 
 std::string rename_resource(Resource& resource, const Type& type, const Renaming& renaming) {
   resource.leaving.clear();
+  resource.removed.clear();
+  resource.leases.clear();  // The restored VMs ask for their own.
+  const Resource original = resource;
   const std::vector<Instance> before = expand(resource, type);
   if (std::string error = change_addresses(resource, renaming); !error.empty()) return error;
+  // The original may still run at its old address.
+  for (auto& [role, spec] : resource.roles) {
+    for (std::size_t i = 0; i < spec.slots.size(); ++i) {
+      if (spec.slots[i].address != original.role(role).slots[i].address) spec.slots[i].mac.clear();
+    }
+  }
   const std::vector<Instance> moved = expand(resource, type);
   for (std::size_t i = 0; i < moved.size(); ++i) {
-    if (moved[i].network != NetworkBy::image || moved[i].address == before[i].address) continue;
+    if (moved[i].network != NetworkBy::image) continue;
+    const std::vector<Interface> was = interfaces_of(before[i]), is = interfaces_of(moved[i]);
+    const auto changed =
+        std::ranges::mismatch(was, is, {}, &Interface::addresses, &Interface::addresses).in1;
+    if (changed == was.end()) continue;
     return before[i].name.value +
-           " has `network: image`, so its guest would still use the address " + before[i].address;
+           " has `network: image`, so its guest would still use the address " +
+           manifests::join(changed->addresses, " and ");
   }
   const std::string& name = renaming.name;
   if (name.empty() || name == resource.name.value) return {};
   if (name.size() > 40 || name[0] == '-' || !manifests::is_alnum_or(name, "-"))
     return "a name must consist of at most 40 letters, digits and hyphens, got '" + name + "'";
   resource.name = {name};
+  give_new_identities(resource, type);
   resource.first_mac.clear();
   resource.backup.reset();
   // With another address, the copy of an imported VM may run beside that VM's original.
@@ -76,7 +126,7 @@ std::string rename_resource(Resource& resource, const Type& type, const Renaming
     const std::size_t file = instance.image.rfind('/') + 1;  // 0 without a directory.
     for (auto& [role, spec] : resource.roles) {
       for (Slot& slot : spec.slots) {
-        if (slot.address != instance.address) continue;
+        if (instance_name(resource.name, role, slot) != instance.name) continue;
         slot.image = instance.image.substr(0, file) + name + "-" + instance.image.substr(file);
       }
     }
@@ -84,9 +134,47 @@ std::string rename_resource(Resource& resource, const Type& type, const Renaming
   return {};
 }
 
-InstanceName renamed_instance(const std::string& instance, const std::string& from,
-                              const std::string& to) {
-  return {to + instance.substr(std::min(from.size(), instance.size()))};
+void name_after_target(Resource& source, const Resource& target, bool is_same_cluster) {
+  std::map<InstanceName, Incarnation> since;
+  std::map<std::string, InstanceName> by_key;
+  for (const auto& [role, spec] : target.roles) {
+    for (const Slot& slot : spec.slots) {
+      const InstanceName name = instance_name(target.name, role, slot);
+      since[name] = slot.since;
+      by_key[outward_key(role, slot)] = name;
+    }
+  }
+  by_key.erase("");
+  std::map<InstanceName, InstanceName> names;
+  std::set<InstanceName> taken;
+  enum class By { identity, key, name };
+  for (const By by : {By::identity, By::key, By::name}) {
+    for (const auto& [role, spec] : source.roles) {
+      for (const Slot& slot : spec.slots) {
+        const InstanceName name = instance_name(source.name, role, slot);
+        const Incarnation* declared = find_value(since, name);
+        const bool is_same_vm = is_same_cluster && declared && *declared == slot.since;
+        const InstanceName* match = &name;
+        if (by == By::key) match = find_value(by_key, outward_key(role, slot));
+        if (by == By::identity && !is_same_vm) match = nullptr;
+        if (match && !names.contains(name) && taken.insert(*match).second) names[name] = *match;
+      }
+    }
+  }
+  for (auto& [role, spec] : source.roles) {
+    for (Slot& slot : spec.slots) {
+      // If its name now stands for another VM, it gets one that the target cannot have.
+      const InstanceName name = instance_name(source.name, role, slot);
+      slot.vm = value_or(names, name, {name.value + " (" + slot.address + ")"});
+    }
+  }
+}
+
+RestoredNames restored_names(const DesiredResource& saved, const DesiredResource& restored) {
+  RestoredNames names;
+  for (std::size_t i = 0; i < std::min(saved.instances.size(), restored.instances.size()); ++i)
+    names[saved.instances[i].name] = restored.instances[i].name;
+  return names;
 }
 
 }  // namespace cierzo

@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-#include "resources/model/resource.hpp"
+#include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
 
@@ -19,8 +19,14 @@ struct Renaming {
 [[nodiscard]] std::string rename_resource(Resource& resource, const Type& type,
                                           const Renaming& renaming);
 
-// Returns the name of the instance of `to` that corresponds to an instance of `from`.
-[[nodiscard]] InstanceName renamed_instance(const std::string& instance, const std::string& from,
-                                            const std::string& to);
+// Gives the VMs of a backup's declaration the names of those that are to get their disks. A VM that
+// still exists gets its own. If `target` was declared again, the addresses or seats decide, because
+// its names may have been given out in another order. The names decide last.
+void name_after_target(Resource& source, const Resource& target, bool is_same_cluster);
+
+// Maps the name of each instance in a backup to its name after the two functions above.
+using RestoredNames = std::map<InstanceName, InstanceName>;
+[[nodiscard]] RestoredNames restored_names(const DesiredResource& saved,
+                                           const DesiredResource& restored);
 
 }  // namespace cierzo

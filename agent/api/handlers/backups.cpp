@@ -100,6 +100,7 @@ std::optional<jobs::Status> await_query(const Call& call, Leader& leader, jobs::
   // A second attempt to create a repository could leave two.
   hosts.resize(std::min(hosts.size(), task.kind() == jobs::INIT ? 1 : query_hosts_max));
   const std::string id = task.id();
+  set_former_names(task, leader.backups().records());
   std::map<std::string, std::vector<std::string>> failed;  // The hosts, by their error.
   for (const HostId host : hosts) {
     task.set_id(id + "-" + std::to_string(host.value));
@@ -249,10 +250,10 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
 
 // Returns the instances whose disks the backup has, under the names of the restored resource.
 std::vector<InstanceName> saved_instances(const backup::Listed& listed,
-                                          const DesiredResource& target) {
+                                          const RestoredNames& restored) {
   std::vector<InstanceName> names;
   for (const std::string& one : listed.instances())
-    names.push_back(renamed_instance(one, listed.resource(), target.resource->name.value));
+    names.push_back(value_or(restored, {one}, {one}));
   return names;
 }
 
@@ -279,16 +280,26 @@ std::string whole_resource_hint(const Leader& leader, const std::string& name) {
          ", restore a copy: agentctl backup restore " + owner + " --as NAME --first-address IP";
 }
 
-// Returns an instance of another resource that has one of the addresses of `restored`, or null.
-const Instance* find_address_user(const Leader& leader, const DesiredResource& restored) {
+// Returns "the address A is used by B" for a static address of `restored` that another resource
+// has, or an empty string.
+std::string find_address_user(const Leader& leader, const DesiredResource& restored) {
+  std::set<std::string> wanted;
+  for (const Instance& instance : restored.instances) {
+    for (const Interface& one : interfaces_of(instance))
+      wanted.insert(one.addresses.begin(), one.addresses.end());
+  }
   for (const auto& [name, other] : leader.desired().resources()) {
     if (other.resource->ensure == Ensure::absent) continue;
     for (const Instance& instance : other.instances) {
-      if (std::ranges::count(restored.instances, instance.address, &Instance::address) > 0)
-        return &instance;
+      for (const Interface& one : interfaces_of(instance)) {
+        const auto used = std::ranges::find_if(
+            one.addresses, [&](const std::string& address) { return wanted.contains(address); });
+        if (used != one.addresses.end())
+          return "the address " + *used + " is used by " + instance.name.value;
+      }
     }
   }
-  return nullptr;
+  return {};
 }
 
 // Declares the resource as stopped. The repeated request then finds it, and restores its disks.
@@ -336,7 +347,7 @@ std::optional<ApiResponse> refuse_host_access(const Call& call, const BackupRequ
 
 void restore_into(const Call& call, Leader& leader, const BackupRequest& request,
                   const DesiredResource& source, const DesiredResource& target,
-                  const backup::Listed& listed, BackupAnswer answer) {
+                  const backup::Listed& listed, const RestoredNames& names, BackupAnswer answer) {
   const std::string& name = target.resource->name.value;
   const bool is_copy = name != request.resource();
   const bool moves = !request.addresses().empty() || !request.first_address().empty();
@@ -353,10 +364,11 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
     return call.answer(refused("resource " + name + " already exists", {},
                                "choose another name, or delete it first: agentctl delete " + name));
   }
-  const auto has_same_slots = [](const auto& a, const auto& b) {
-    return a.first == b.first && a.second.slots == b.second.slots;
+  const auto is_in_target = [&](const Instance& one) {
+    const Instance* same = find_instance_or_surplus(target, one.name);
+    return same && choose_address(interfaces_of(*same)) == choose_address(interfaces_of(one));
   };
-  if (moves && !std::ranges::equal(target.resource->roles, source.resource->roles, has_same_slots))
+  if (moves && !std::ranges::all_of(source.instances, is_in_target))
     return call.answer(refused(name + " exists with other addresses", {}, elsewhere));
   // This comes before the plan, whose remedies replace disks for the sake of this backup.
   if (answer.backups(0).other_cluster() && !is_new && request.id().empty()) {
@@ -364,7 +376,7 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
                                    describe_cluster(listed.cluster(), listed.origin()),
                                {}, "to restore that, use --id " + listed.id()));
   }
-  const RestorePlan plan = plan_restore(source, target, saved_instances(listed, target), is_new);
+  const RestorePlan plan = plan_restore(source, target, saved_instances(listed, names), is_new);
   if (!plan.refusal.empty()) {
     const bool has_remedy = !plan.remedy.empty() && !is_copy;
     return call.answer(refused(
@@ -378,7 +390,7 @@ void restore_into(const Call& call, Leader& leader, const BackupRequest& request
   for (const std::string& one : listed.instances()) {
     backup::Part& part = *job.add_parts();
     part.set_source(one);
-    part.set_instance(renamed_instance(one, listed.resource(), name).value);
+    part.set_instance(value_or(names, {one}, {one}).value);
     part.set_volumes_only(plan.volumes_only.contains({part.instance()}));
     part.set_disk_id(call.host.random_id().substr(0, 8));
   }
@@ -495,16 +507,25 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   const auto stored = from_declaration(found->declaration(), error);
   if (!stored || found->backups().empty())
     return call.answer(refused("the declaration in the backup cannot be read: " + error, {}));
+  const backup::Listed& listed = found->backups(0);
   Resource resource = *stored->resource;
+  // The resource may have been renamed since the backup.
+  if (resource.name.value != listed.resource())
+    resource.former_names.push_back(std::exchange(resource.name, {listed.resource()}));
   error = rename_resource(resource, *stored->type,
                           {request.name(),
                            {request.addresses().begin(), request.addresses().end()},
                            request.first_address()});
   if (!error.empty()) return call.answer(refused(error, {}));
+  const DesiredResource* target = leader.desired().find(resource.name);
+  if (target != nullptr) {
+    name_after_target(resource, *target->resource,
+                      listed.cluster() == leader.backups().cluster_id());
+  }
   const DesiredResource source =
       make_desired(std::make_shared<const Resource>(resource), stored->type);
+  const RestoredNames names = restored_names(*stored, source);
 
-  const backup::Listed& listed = found->backups(0);
   BackupAnswer answer;
   add_rows(leader, repository->name(), *found, answer);
   answer.set_message("backup " + listed.id() + " of " + answer.backups(0).time());
@@ -514,11 +535,12 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
         "another cluster made this backup: " + describe_cluster(listed.cluster(), listed.origin()) +
         "; make sure that its VMs no longer run with the same addresses");
   }
-  if (const DesiredResource* target = leader.desired().find(resource.name))
-    return restore_into(call, leader, request, source, *target, listed, answer);
-  if (const Instance* user = find_address_user(leader, source)) {
-    return call.answer(refused("the address " + user->address + " is used by " + user->name.value,
-                               {}, "give the restored VMs free addresses with --first-address IP"));
+  if (target != nullptr)
+    return restore_into(call, leader, request, source, *target, listed, names, answer);
+  if (const std::string used = find_address_user(leader, source); !used.empty()) {
+    return call.answer(refused(
+        used, {},
+        "give the restored VMs free addresses with --first-address IP or --address OLD=NEW"));
   }
   if (auto refusal = refuse_host_access(call, request, source, listed.id()))
     return call.answer(*refusal);
@@ -526,11 +548,14 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
   if (!expired.empty())
     answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");
   append(*answer.mutable_warnings(),
-         plan_restore(source, source, saved_instances(listed, source), true).left_out);
+         plan_restore(source, source, saved_instances(listed, names), true).left_out);
   answer.set_created(true);
   answer.set_message(answer.message() + " will be restored as the new resource " +
                      resource.name.value + " with the addresses " +
-                     manifests::join(source.instances, ", ", &Instance::address));
+                     manifests::join(source.instances, ", ", [](const Instance& one) {
+                       if (!one.address.empty()) return one.address;
+                       return std::string(can_have_address(one) ? "dhcp" : "unmanaged");
+                     }));
   declare_restored(call, leader, source, repository->name(), request.dry_run(), answer);
 }
 

@@ -16,13 +16,16 @@ EventsView list_events(const Call& call, const std::string& about) {
   wanted.notes = leader == nullptr;
   if (!about.empty()) {
     std::vector<std::string> resources;
+    std::map<std::string, std::string> owners;
     if (leader != nullptr) {
       for (const auto& [name, resource] : leader->desired().resources()) {
         resources.push_back(name.value);
+        for (const Instance* one : resource.instances_and_surplus())
+          owners[one->name.value] = name.value;
       }
     }
-    wanted.only = [about, resources](const Event& event) {
-      return is_about(event, about, resources);
+    wanted.only = [about, resources, owners](const Event& event) {
+      return is_about(event, about, resources, owners);
     };
   }
   EventsView view;

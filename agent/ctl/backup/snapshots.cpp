@@ -34,7 +34,7 @@ void snapshot_before_changes(Context& context, const api::PlanView& plan) {
                     row.name() + " would be deleted with all of its snapshots; nothing was changed",
                     "make a backup instead, and apply without --snapshot"};
     }
-    changed.push_back(row.name());
+    changed.push_back(row.renamed_from().empty() ? row.name() : row.renamed_from());
   }
   api::SnapshotRequest request;
   request.set_description("before an apply");

@@ -222,6 +222,7 @@ jobs::Task BackupCoordinator::task_of(Round& round, const jobs::Job& job, int pa
   *task.mutable_repository() = round.records.repositories[job.repository()];
   task.set_cluster(deps_.cluster_id);
   task.set_resource(job.kind() == jobs::RESTORE ? job.source() : job.resource());
+  set_former_names(task, round.records);
   task.set_backup(job.backup());
   task.set_time(job.started_at());
   task.set_sequence(job.sequence());

@@ -18,6 +18,7 @@
 #include "agent/leader/jobs/operations.hpp"
 #include "agent/proto/jobs/records.hpp"
 #include "agent/runtime/lifetime.hpp"
+#include "monitor/status/status.hpp"
 
 namespace cierzo {
 
@@ -50,8 +51,13 @@ struct JobRound {
   std::map<std::string, std::optional<std::string>> changes{};  // By key; none deletes the entry.
   std::vector<jobs::Job> ended{};       // They get their events once `changes` are committed.
   std::optional<ClusterState> state{};  // Made on first use. It lacks `changes`.
+  std::optional<Plan> planned{};        // These two follow from `state`, also on first use.
+  std::optional<std::vector<ResourceStatus>> reported{};
 
   const ClusterState& cluster() { return state ? *state : state.emplace(deps.cluster()); }
+  const Plan& plan() { return planned ? *planned : planned.emplace(cierzo::plan(cluster())); }
+  // Returns null unless the instance is declared.
+  const InstanceStatus* status_of(const InstanceName& name);
   void put(const jobs::Job& job);
   // Copies the last lines of the task's output to the record, which outlasts the task.
   void keep_output(jobs::Job& job) const;
@@ -66,7 +72,8 @@ class JobCoordinator final : public Controller {
     std::string note{};                   // The current step, unless a task reports one.
     std::optional<Time> waiting_since{};  // Set by the first record_wait().
     std::string canceled{};               // Why the leader itself wants it to end.
-    bool yields = false;  // Its tasks wait for more urgent work, which `note` names.
+    bool yields = false;     // Its tasks wait for more urgent work, which `note` names.
+    std::string progress{};  // The details of `note`, which may change all the time.
   };
 
   explicit JobCoordinator(JobDependencies dependencies);

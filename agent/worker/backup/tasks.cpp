@@ -16,14 +16,16 @@ namespace {
 std::vector<StoredBackup> list_stored(const TaskContext& context) {
   context.control.begin_step("reading repository " + context.task.repository().name());
   std::string damage;
-  std::vector<StoredBackup> backups = find_backups(context.repository.snapshots(damage));
+  std::vector<BackupAlias> aliases;
+  for (const backup::FormerName& one : context.task.former_names())
+    aliases.push_back({one.name(), one.cluster(), one.until(), one.owner()});
+  std::vector<StoredBackup> backups = find_backups(context.repository.snapshots(damage), aliases);
   // Pruning would take the affected backup for an incomplete or an unverified one.
   if (!damage.empty() && context.task.kind() == jobs::PRUNE) refuse(damage);
   if (!damage.empty()) context.control.warn(damage);
   const std::string& resource = context.task.resource();
-  std::erase_if(backups, [&](const StoredBackup& one) {
-    return !resource.empty() && one.resource != resource;
-  });
+  std::erase_if(
+      backups, [&](const StoredBackup& one) { return !resource.empty() && one.owner != resource; });
   return backups;
 }
 
@@ -284,7 +286,7 @@ const Instance& require_instance(const DesiredResource& desired, const std::stri
 backup::Listed to_listed(const StoredBackup& stored) {
   backup::Listed listed;
   listed.set_id(stored.id);
-  listed.set_resource(stored.resource);
+  listed.set_resource(stored.owner);
   listed.set_cluster(stored.cluster);
   listed.set_time(stored.time);
   listed.set_manual(stored.manual);

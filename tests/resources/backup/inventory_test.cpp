@@ -52,6 +52,20 @@ class Inventory : public ::testing::Test {
   std::vector<StoredSnapshot> snapshots_{{"foreign", {"backup=z"}, {"/home"}}};
 };
 
+TEST_F(Inventory, BackupsFollowARenamedResource) {
+  for (const char* id : {"a", "b", "c", "d"}) add_part(id, day);
+  cluster_ = "another";
+  add_part("A", 2 * day);
+  std::string owners;
+  const std::vector<BackupAlias> aliases{{"shop", "cluster", 'd', "second"},
+                                         {"shop", "cluster", 'c', "first"}};
+  for (const StoredBackup& one : find_backups(snapshots_, aliases)) {
+    EXPECT_EQ(one.resource, "shop") << "a verification is stored with the original tags";
+    owners += one.id + ":" + one.owner + " ";
+  }
+  EXPECT_EQ(owners, "a:first b:first c:second d:shop A:shop ");
+}
+
 TEST_F(Inventory, AnInterruptedBackupDoesNotCount) {
   add_disk("a", 1, "truncated");
   add_part("b", 2, 0, 2);
