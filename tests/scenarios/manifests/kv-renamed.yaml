@@ -1,0 +1,9 @@
+generic:
+  store:
+    ensure: running
+    renamed_from: kv
+    node:
+      ips: [10.9.0.11, 10.9.0.12, 10.9.0.13]
+      image: mini.qcow2
+      stateful: true
+      renamed_from: n
