@@ -37,7 +37,7 @@ cierzo_library(store store DEPENDS proto runtime LINKS SQLiteCpp)
 cierzo_library(cluster cluster DEPENDS proto runtime schema)
 cierzo_library(links links DEPENDS metrics proto)
 cierzo_library(net net DEPENDS links proto runtime LINKS PkgConfig::ZMQ)
-cierzo_library(worker worker worker/jobs DEPENDS health proto runtime storage)
+cierzo_library(worker worker worker/network worker/checks worker/jobs DEPENDS health os proto runtime storage)
 cierzo_library(backup_tasks worker/backup DEPENDS cluster extract local_storage worker)
 cierzo_library(leader leader leader/backup leader/controllers leader/jobs leader/snapshots
   DEPENDS autoscale cluster ec2 os LINKS ${CCTZ} SEPARATE leader/controllers/autoscale.cpp)

@@ -9,6 +9,7 @@
 #include "agent/proto/api.pb.h"
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 
 namespace cierzo {
@@ -128,6 +129,7 @@ std::vector<ResourceStatus> ApiBackend::local_status() const {
   cluster.desired = desired.list();
   cluster.unreadable = desired.unreadable();
   cluster.recovered = desired.recovered();
+  cluster.stopped = desired.stopped_instances();
   cluster.hosts = inventory.views(facts);
   cluster.observed = inventory.observed(facts);
   Plan local = plan(cluster);
@@ -143,7 +145,8 @@ ClusterAddresses ApiBackend::addresses() const {
   for (const election::Member& host : node_.members().all()) {
     for (const std::string& address : host.addresses()) {
       const auto endpoint = endpoint_of(address);
-      if (endpoint && parse_ipv4(host_of(*endpoint))) known.hosts[host_of(*endpoint)] = host.name;
+      if (const auto own = parse_address(endpoint ? host_of(*endpoint) : ""))
+        known.hosts[own->text()] = host.name;
     }
     const Report* report = leader ? leader->report_of(host.id) : nullptr;
     if (!report) continue;

@@ -15,12 +15,12 @@ cierzo_library(domain_xml domain_xml domain_xml/templates DEPENDS filter lab LIN
 cierzo_library(storage storage HOT DEPENDS model)
 cierzo_library(desired desired DEPENDS domain_xml)
 cierzo_library(backup backup DEPENDS desired)
-cierzo_library(schema schema schema/backup schema/cloud schema/export schema/lab schema/legacy
+cierzo_library(schema schema schema/backup schema/checks schema/cloud schema/export schema/lab schema/legacy schema/network
   DEPENDS backup cloud)
 cierzo_library(recipe recipe DEPENDS schema storage)
 cierzo_library(scheduler scheduler HOT DEPENDS desired storage)
 cierzo_library(reconciler reconciler reconciler/steps reconciler/steps/migration
-  reconciler/steps/storage reconciler/cloud reconciler/replication reconciler/snapshots
+  reconciler/steps/storage reconciler/cloud reconciler/instances reconciler/replication reconciler/snapshots
   HOT DEPENDS cloud desired scheduler)
 
 if(CIERZO_PURE_ONLY)
@@ -43,10 +43,10 @@ cierzo_library(snapshot_storage storage/snapshot DEPENDS replica_storage)
 cierzo_library(rbd_storage storage/rbd DEPENDS local_storage LINKS nlohmann_json::nlohmann_json Threads::Threads)
 cierzo_library(restic backup/restic DEPENDS backup os LINKS nlohmann_json::nlohmann_json)
 cierzo_library(extract backup/extract DEPENDS restic)
-cierzo_library(bridge providers/bridge DEPENDS model os)
+cierzo_library(bridge providers/bridge DEPENDS filter os LINKS Threads::Threads)
 cierzo_library(libvirt providers/libvirt providers/libvirt/backup providers/libvirt/replication
   providers/libvirt/guest providers/libvirt/import providers/libvirt/network providers/libvirt/snapshots
-  providers/libvirt/templates
+  providers/libvirt/resize providers/libvirt/templates
   DEPENDS backup bridge domain_xml rbd_storage snapshot_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
 # agentctl links only the settings, and so does not load libcurl.

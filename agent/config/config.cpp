@@ -11,6 +11,7 @@
 #include "agent/config/address.hpp"
 #include "agent/config/host_keys.hpp"
 #include "agent/config/keys.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 
@@ -283,20 +284,30 @@ class Checks {
   }
 
   void network(std::size_t i) {
-    const NetworkConfig& network = draft_.config.networks[i];
+    NetworkConfig& network = draft_.config.networks[i];
     const std::string path = "networks[" + std::to_string(i) + "].";
-    const auto cidr = read_cidr(network.cidr);
+    const auto cidr = parse_cidr(network.cidr);
     if (!cidr && !network.cidr.empty()) {
       refuse(path + "cidr", "must be a network such as 10.78.0.0/16, got '" + network.cidr + "'");
     }
-    const std::string base = cidr ? print_ipv4(cidr->address) : std::string();
-    if (cidr && network.cidr.substr(0, network.cidr.find('/')) != base) {
-      refuse(path + "cidr", "has host bits set; use " + base + "/" + std::to_string(cidr->prefix));
+    if (cidr) {
+      const IpPrefix first = cidr->truncated(cidr->bits());
+      const bool has_host_bits =
+          parse_address(network.cidr.substr(0, network.cidr.find('/'))) != first;
+      network.cidr = first.text() + "/" + std::to_string(cidr->length);
+      if (has_host_bits) refuse(path + "cidr", "has host bits set; use " + network.cidr);
     }
-    if (cidr && !network.gateway.empty() && !in_network(network.gateway, network.cidr)) {
+    const auto gateway = parse_address(network.gateway);
+    if (gateway) network.gateway = gateway->text();
+    // An IPv6 router is usually known by its link-local address.
+    const bool is_link_local = cidr && cidr->is_v6 && in_network(network.gateway, "fe80::/10");
+    if (network.cidr.empty() && !network.gateway.empty())
+      refuse(path + "gateway", "requires `cidr`");
+    if (cidr && !network.gateway.empty() && !is_link_local &&
+        !in_network(network.gateway, network.cidr)) {
       refuse(path + "gateway",
              "must be an address of " + network.cidr + ", got '" + network.gateway + "'");
-    } else if (cidr && !network.gateway.empty()) {
+    } else if (cidr && !network.gateway.empty() && !is_link_local) {
       // A gateway has the same restrictions as a guest's address.
       NetworkConfig alone = network;
       alone.gateway.clear();
@@ -304,7 +315,12 @@ class Checks {
       if (!why.empty()) refuse(path + "gateway", network.gateway + " " + why);
     }
     for (const std::string& server : network.dns) {
-      if (!parse_ipv4(server)) refuse(path + "dns", "must be IPv4 addresses, got '" + server + "'");
+      if (!parse_address(server))
+        refuse(path + "dns", "must be IP addresses, got '" + server + "'");
+    }
+    for (const std::string& server : network.dhcp_servers) {
+      if (!parse_ipv4(server))
+        refuse(path + "dhcp_servers", "must be IPv4 addresses, got '" + server + "'");
     }
     for (std::size_t j = 0; j < i; ++j) {
       const NetworkConfig& other = draft_.config.networks[j];

@@ -126,11 +126,14 @@ const std::vector<Key>& keys() {
       {"images", default_images,
        "The directory of the base images that manifests name without a path.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.images); }},
-      {"networks[].name", "", "The name of a guest network, which is used in messages.",
+      {"networks[].name", "",
+       "The name of a guest network. The `interfaces` of a manifest refer to it.",
        [](Draft& d, const Field& f) { keep(f.name(), d.config.networks.back().name); }},
-      {"networks[].cidr", "",
-       "The address range of the network, such as `10.78.0.0/16`. A VM is attached to the network "
-       "that contains its address.",
+      {"networks[].cidr", "none",
+       "The address range of the network, such as `10.78.0.0/16` or `fd00:78::/64`. An interface "
+       "is "
+       "attached to the network that contains its static address. Without a range, the network has "
+       "only DHCP and unmanaged interfaces.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().cidr); }},
       {"networks[].bridge", "", "The bridge that connects VMs to the network on this host.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().bridge); }},
@@ -139,6 +142,15 @@ const std::vector<Key>& keys() {
       {"networks[].dns", "none",
        "The DNS server of the guests in the network, or a list of servers.",
        [](Draft& d, const Field& f) { d.config.networks.back().dns = f.texts(); }},
+      {"networks[].vlan", "none",
+       "The VLAN tag of the network's interfaces, from 1 to 4094. The bridge must filter VLANs.",
+       [](Draft& d, const Field& f) {
+         d.config.networks.back().vlan = static_cast<int>(f.number(1, vlan_max).value_or(0));
+       }},
+      {"networks[].dhcp_servers", "none",
+       "The IPv4 address, or list of addresses, from which the guests may get DHCP replies: those "
+       "of the servers, or of their relays. `ip: dhcp` requires it.",
+       [](Draft& d, const Field& f) { d.config.networks.back().dhcp_servers = f.texts(); }},
       {"networks[].probe", "true",
        "Whether the host monitors the network: its uplink, and its VMs and gateway with ARP "
        "probes. Turn it off if "
@@ -146,8 +158,8 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { keep(f.boolean(), d.config.networks.back().probe); }},
       {"filter.trusted_vms", "none",
        "The instance, or list of instances, that the packet filter lets reach the hosts' ports for "
-       "agents and replicas, such as a router between the hosts. Set it on every host that can "
-       "run them.",
+       "agents and replicas, such as a router between the hosts. They may also be among the "
+       "`dhcp_servers`. Set it on every host that can run them.",
        [](Draft& d, const Field& f) { d.config.trusted_vms = f.texts(); }},
       {"filter.shared_addresses", "none",
        "The IP address, or list of addresses, that this host has at times and that a VM may take "

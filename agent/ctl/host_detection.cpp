@@ -15,6 +15,7 @@
 #include <sstream>
 
 #include "agent/config/address.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/model/network/network.hpp"
@@ -30,8 +31,8 @@ bool is_local_only_bridge(const std::string& bridge) {
 }
 
 std::string network_of_interface(const Interface& interface) {
-  const auto cidr = read_cidr(interface.address + "/" + std::to_string(interface.prefix));
-  return cidr ? print_ipv4(cidr->address) + "/" + std::to_string(cidr->prefix) : std::string();
+  const auto cidr = parse_cidr(interface.address + "/" + std::to_string(interface.prefix));
+  return cidr ? cidr->truncated(32).text() + "/" + std::to_string(cidr->length) : std::string();
 }
 
 std::string text_of(const sockaddr* address) {

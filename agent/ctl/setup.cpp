@@ -42,11 +42,14 @@ std::string host_line(const api::MemberRow& host) {
 
 std::string network_line(const api::NetworkRow& network) {
   std::string out = "  - {name: " + double_quoted(network.name()) +
-                    ", cidr: " + double_quoted(network.cidr()) +
+                    (network.cidr().empty() ? "" : ", cidr: " + double_quoted(network.cidr())) +
                     ", bridge: " + double_quoted(network.bridge());
   if (!network.gateway().empty()) out += ", gateway: " + double_quoted(network.gateway());
   if (!network.dns().empty())
     out += ", dns: [" + manifests::join(network.dns(), ", ", double_quoted) + "]";
+  if (network.vlan() != 0) out += ", vlan: " + std::to_string(network.vlan());
+  if (!network.dhcp_servers().empty())
+    out += ", dhcp_servers: [" + manifests::join(network.dhcp_servers(), ", ", double_quoted) + "]";
   return out + "}\n";
 }
 

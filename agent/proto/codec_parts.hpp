@@ -66,6 +66,9 @@ void describe(Table<election::Message>& table);
 
 // codec_resource.cpp
 void describe(Table<Ssh>& table);
+void describe(Table<Interface>& table);
+void describe(Table<Lease>& table);
+void describe(Table<GuestTimeouts>& table);
 void describe(Table<VmSettings>& table);
 void describe(Table<Resource>& table);
 

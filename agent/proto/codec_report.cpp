@@ -16,6 +16,7 @@ constexpr Rule wall_time = not_negative | at_most(9'000'000'000) | clamped;
 static_assert(has_same_order(Presence::unknown, wire::Presence_MAX));
 static_assert(has_same_order(RunState::crashed, wire::RunState_MAX));
 static_assert(has_same_order(Health::flapping, wire::Health_MAX));
+static_assert(has_same_order(Readiness::ready, wire::Readiness_MAX, 0));
 static_assert(has_same_order(Draining::done, wire::Draining_MAX));
 static_assert(has_same_order(Arrival::whole, wire::Arrival_MAX, 0));
 static_assert(has_same_order(Leave::State::left, wire::LeaveState_MAX, 0));
@@ -47,6 +48,7 @@ void describe(Table<RoleObserved>& table) {
   table.add("stopped_digest", &RoleObserved::stopped_digest);
   table.add("outputs", &RoleObserved::outputs);
   table.add("passing_since", &RoleObserved::passing_since, age);
+  table.add("unchecked", &RoleObserved::unchecked);
   table.add("load", &RoleObserved::load, not_negative);
   table.add("metrics", &RoleObserved::metrics,
             not_negative | at_most(static_cast<std::int64_t>(metric_value_max)));
@@ -101,6 +103,14 @@ void describe(Table<PrimaryState>& table) {
   table.add("since", &PrimaryState::since, age);
 }
 
+void describe(Table<ObservedInterface>& table) {
+  table.add("mac", &ObservedInterface::mac);
+  table.add("lease", &ObservedInterface::lease);
+  table.add("lease_ended", &ObservedInterface::lease_ended);
+  table.add("problem", &ObservedInterface::problem);
+  table.add("claimed", &ObservedInterface::claimed);
+}
+
 void describe(Table<Observed>& table) {
   table.add("name", &Observed::name, required);
   table.add("host", &Observed::host, required);
@@ -113,7 +123,7 @@ void describe(Table<Observed>& table) {
   table.add("paused_under", &Observed::paused_under);
   table.add("overlay", &Observed::overlay);
   table.add("new_disk", &Observed::new_disk);
-  table.add("guest_answers", &Observed::guest_answers);
+  table.add("readiness", &Observed::readiness);
   table.add("disk_unused", &Observed::disk_unused);
   table.add("guest_error", &Observed::guest_error);
   table.add("spec", &Observed::spec);
@@ -137,7 +147,9 @@ void describe(Table<Observed>& table) {
   table.add("hangs", &Observed::hangs);
   table.add("started_with_address", &Observed::started_with_address, short_text);
   table.add("forced_off", &Observed::forced_off);
+  table.add("last_reset", &Observed::last_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
+  table.add("interfaces", &Observed::interfaces);
 }
 
 void describe(Table<HostCapacity>& table) {
@@ -219,6 +231,7 @@ void describe(Table<NetworkState>& table) {
   table.add("fault", &NetworkState::fault);
   table.add("gateway", &NetworkState::gateway);
   table.add("suspect", &NetworkState::suspect);
+  table.add("name", &NetworkState::name);
 }
 
 void describe(Table<OriginalVm>& table) {

@@ -17,6 +17,7 @@ using namespace std::chrono_literals;
 constexpr Duration create_deadline = 120s;  // For creating the overlay and starting QEMU.
 constexpr Duration call_deadline = 20s;     // For any other hypervisor call.
 constexpr Duration destroy_deadline = 60s;
+constexpr Duration resize_deadline = 120s;  // Ceph rewrites the object map of each image.
 // The instance gets no other command meanwhile, and its VM may be waiting for one.
 constexpr Duration snapshot_deletion_deadline = 60s;
 constexpr Duration rollback_deadline = 24h;  // The drivers have lower limits for each disk.
@@ -140,6 +141,10 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
     change_snapshots(rollback_deadline, &SnapshotDriver::roll_back, rollback);
   }
   void begin(const ResetVm& reset);
+  void begin(const ResizeVm& sizes) {
+    call_qemu("resizing the VM", resize_deadline, sizes.incarnation,
+              on_vm(&ComputeDriver::resize, sizes), finisher());
+  }
   void begin(const PauseVm& pause);
   void begin(const Resume& resume);
   void begin(Configure configure);
@@ -275,7 +280,9 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
               }
               const Time now = self->context_.executor->now();
               self->forced_off_ = running;
-              if (!running || now >= deadline || self->guest_hangs(stop))
+              const auto& is_destroyed_next = self->context_.is_destroyed_next;
+              if (!running || now >= deadline || self->guest_hangs(stop) ||
+                  (is_destroyed_next && is_destroyed_next()))
                 return self->destroy(stop);
               // The next command may have to resume the VM, and must not wait long for this one.
               const bool is_valid = self->context_.may_begin();
@@ -320,10 +327,12 @@ void ActionRunner::begin(const ResetVm& reset) {
     return finish(Outcome{FailureKind::other, "its guest is no longer silent"});
   call_qemu("resetting the VM", call_deadline, reset.incarnation,
             on_vm(&ComputeDriver::reset, reset.incarnation),
-            [self = shared_from_this()](Outcome outcome) {
+            [self = shared_from_this(), reset](Outcome outcome) {
               if (const auto watch = self->context_.watch(); watch && outcome.ok())
                 watch->was_reset();
-              self->finish(std::move(outcome));
+              if (!outcome.ok() || reset.request.empty()) return self->finish(std::move(outcome));
+              self->call("recording the reset", call_deadline,
+                         self->on_vm(&ComputeDriver::note_reset, reset), self->finisher());
             });
 }
 
@@ -381,16 +390,21 @@ void ActionRunner::begin(Configure configure) {
   if (context_.in_cloud) configure.network = NetworkBy::cloud_init;
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});
-  const NetworkConfig* network = network_of(context_.networks, configure.address);
-  if (network == nullptr && configure.network == NetworkBy::agent) {
-    return finish({FailureKind::other, no_network(configure.address)});
+  if (configure.interfaces.empty())
+    configure.interfaces.push_back({{}, Addressing::fixed, {configure.address}, configure.mac});
+  for (const Interface& one : configure.interfaces) {
+    for (const std::string& address : one.addresses) {
+      if (configure.network == NetworkBy::agent && !network_of(context_.networks, address))
+        return finish({FailureKind::other, no_network(address)});
+    }
   }
-  GuestNetwork settings;
-  if (network != nullptr)
-    settings =
-        guest_network(*network, value_or(context_.bridge_mtus, network->bridge, default_mtu));
+  const std::vector<GuestInterface> settings =
+      guest_interfaces(configure.interfaces, context_.networks, [this](const std::string& name) {
+        return value_or(context_.bridge_mtus, name, default_mtu);
+      });
+  configure.digest = digest_to_store(configure.digest, context_.disks.hotplug.resizes);
   GuestCommand command;
-  command.script = configure_script(configure, settings, configure.mac, context_.disks);
+  command.script = configure_script(configure, settings, context_.disks);
   command.log = "configure";
   command.timeout =
       configure.network == NetworkBy::cloud_init ? cloud_init_timeout : configure_timeout;

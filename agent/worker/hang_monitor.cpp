@@ -8,28 +8,24 @@ namespace {
 constexpr Duration inspection_deadline = std::chrono::seconds(5);
 constexpr Duration inspection_interval = std::chrono::seconds(1);  // At least.
 
-bool waits_for_storage(const PolledVm& vm, PoolAccess pool) {
-  return vm.primary.has_link(ReplicaLink::State::failed) ||
-         (storage_traits(vm.metadata.disk).pooled && pool == PoolAccess::timed_out);
-}
-
 }  // namespace
 
 void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess pool) {
   if (!local.vm) return;
   const PolledVm& vm = *local.vm;
   HangDetector::Signs signs;
-  signs.uses_ssh = vm.metadata.spec.uses_ssh;
+  signs.uses_ssh = vm.metadata.spec.access == GuestAccess::ssh;
   signs.address = network_.last_answer(vm.metadata.instance);
-  signs.is_excused = !local.watch || waits_for_storage(vm, pool) ||
+  signs.is_excused = !local.watch || local.waits_for_storage(pool) ||
                      (leave != nullptr && leave->state == Leave::State::in_progress);
   if (local.watch) {
-    signs.agent_answers = local.watch->answers() || local.watch->refuses();
+    signs.agent_answers = local.watch->agent_answers() || local.watch->refuses();
     signs.agent_answered_at = local.watch->last_answer();
   }
   if (!signs.agent_answers && !signs.is_excused) {
     const std::vector<NetworkState> states = network_.networks(executor_.now());
-    const NetworkState& state = state_of_network(states, local.current_address());
+    const NetworkState& state =
+        state_of_network(states, local.current_address(), vm.metadata.interfaces.all);
     signs.is_excused = state.suspect || !state.fault.empty();
   }
   if (local.hang.observe(signs)) inspect(vm);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "resources/common/lookup.hpp"
+#include "resources/guest/hotplug.hpp"
 #include "resources/model/restart_policy.hpp"
 
 namespace cierzo {
@@ -84,7 +86,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     hang.note_boot(now);
     if (reset->hung) {
       hangs = {hangs.count + 1, now, {}};
-    } else {
+    } else if (reset->request.empty()) {
       ++resets;
     }
   } else if (const auto* forget = std::get_if<ForgetFailures>(&action.work)) {
@@ -95,7 +97,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     std::erase_if(member_scripts, [&](const auto& one) { return one.first.first == forget->role; });
     // The VM may have been reset for another role, whose restart policy continues.
     const auto counts = [](const auto& entry) { return entry.second > 0; };
-    if (std::none_of(restarts.begin(), restarts.end(), counts)) resets = 0;
+    resets = std::ranges::any_of(restarts, counts) ? std::min(resets, resets_max) : 0;
     if (watch) watch->forget_restarts(forget->role);
   }
 }
@@ -133,8 +135,13 @@ void LocalInstance::note_health() {
 }
 
 void LocalInstance::settle_hangs(Time now) {
-  if (watch && watch->answers() && now - watch->answers_since() >= settled_after(hangs.count))
+  if (watch && watch->agent_answers() && now - watch->answers_since() >= settled_after(hangs.count))
     hangs = Failure{};
+}
+
+bool LocalInstance::waits_for_storage(PoolAccess pool) const {
+  return vm && (vm->primary.has_link(ReplicaLink::State::failed) ||
+                (storage_traits(vm->metadata.disk).pooled && pool == PoolAccess::timed_out));
 }
 
 void LocalInstance::note_link(Time now) {
@@ -197,6 +204,8 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     if (storage_traits(metadata.disk).replicated)
       seen.primary.since = now - links_since.value_or(now);
     seen.started_with_address = metadata.address;
+    seen.interfaces = vm->interfaces;
+    for (ObservedInterface& one : seen.interfaces) one.claimed = value_or(claimed, one.mac);
     if (const Silence& silence = hang.silence(); silence.phase != Silence::Phase::none) {
       seen.silence = {silence.phase, silence.number, now - silence.since,
                       now - silence.phase_since};
@@ -208,6 +217,8 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     seen.new_disk = metadata.new_disk;
     seen.role_names.insert(metadata.roles.begin(), metadata.roles.end());
     if (watch) watch->describe(seen);
+    seen.network_digest = digest_to_report(seen.network_digest, metadata.resizes);
+    seen.last_reset = metadata.last_reset;
     for (const auto& [role, failure] : scripts) seen.roles[role].start = aged(failure);
     for (const auto& [role, failure] : stops) seen.roles[role].stop = aged(failure);
     for (const auto& [role, failure] : drains) seen.roles[role].drain = aged(failure);

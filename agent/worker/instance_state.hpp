@@ -31,10 +31,16 @@ struct LocalInstance {
   // Counts the failures of the VM's links to its replicas, so that new attempts back off.
   void note_link(Time now);
 
-  // Returns the address that the guest should have. There must be a VM.
-  [[nodiscard]] const std::string& current_address() const {
+  // Returns the address that the guest should have; empty if it has no DHCP lease that this host
+  // knows, or only unmanaged interfaces. There must be a VM.
+  [[nodiscard]] std::string current_address() const {
+    if (const std::vector<Interface>& declared = vm->metadata.interfaces.all; !declared.empty())
+      return choose_address(declared, leases_of(vm->interfaces));
     return address.empty() ? vm->metadata.address : address;
   }
+
+  // True when the VM's writes stall on a failed replica or on Ceph.
+  [[nodiscard]] bool waits_for_storage(PoolAccess pool) const;
 
   // These two take the instance's live migration from this host, which may be null.
 
@@ -56,14 +62,15 @@ struct LocalInstance {
   Disk shared_disk{};
   std::shared_ptr<GuestMonitor> watch;
   Incarnation watched;
-  std::string address;  // From the last Configure of this VM, which overrides its metadata.
+  std::string address;       // From the last Configure of this VM, which overrides its metadata.
+  ClaimedAddresses claimed;  // ObservedInterface::claimed
   HangDetector hang;
   bool forced_off = false;  // Observed::forced_off
   Failure start, configure, resume, replication, hangs;
   // The generations of the links that are attached, and of those whose failure was counted.
   std::set<std::uint64_t> attached, failed_generations;
   std::optional<Time> links_since;  // PrimaryState::since
-  Incarnation stalled;  // The last VM whose disk failure was counted.
+  Incarnation stalled;              // The last VM whose disk failure was counted.
   std::map<RoleName, Failure> scripts, stops, drains;
   std::map<std::pair<RoleName, Member>, Failure> member_scripts;  // The join and leave scripts.
   std::map<RoleName, Time> restarted;

@@ -20,16 +20,17 @@ std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time no
   local.watch->describe(seen);
   const Time since = std::max(local.since, local.watch->answers_since());
   const VmMetadata& metadata = local.vm->metadata;
-  const bool may_be_up = seen.guest_answers || metadata.spec.uses_ssh;
+  const bool may_be_up = seen.takes_commands() || metadata.spec.access == GuestAccess::ssh;
   const HangDetector& hang = local.hang;
   const bool is_due = (!seen.network_digest.empty() && may_be_up) ||
-                      (hang.address_has_answered() && !hang.agent_has_answered());
+                      (hang.address_has_answered() &&
+                       (!hang.agent_has_answered() || seen.readiness == Readiness::up));
   const bool was_up = hang.address_has_answered() && hang.agent_has_answered();
-  const std::string& address = local.current_address();
+  const std::string address = local.current_address();
   if (address.empty() || (!is_due && !was_up && now - since < first_probe_after))
     return std::nullopt;
   const auto fails = [](const auto& role) { return role.second.failures > 0; };
-  return {{{metadata.instance, address, local.vm->ports, !seen.guest_answers && !was_up},
+  return {{{metadata.instance, address, local.vm->ports, !seen.takes_commands() && !was_up},
            is_due && std::ranges::any_of(seen.roles, fails),
            !is_due}};
 }
@@ -41,7 +42,11 @@ void NetworkMonitor::update(const std::vector<const LocalInstance*>& instances) 
   const Time now = executor_.now();
   std::vector<NetworkHealth::Vm> vms;
   for (const LocalInstance* local : instances) {
-    if (auto vm = vm_to_probe(*local, now)) vms.push_back(*std::move(vm));
+    auto vm = vm_to_probe(*local, now);
+    if (!vm) continue;
+    if (const Interface* declared = main_interface(local->vm->metadata.interfaces.all))
+      vm->target.declared = *declared;
+    vms.push_back(*std::move(vm));
   }
   health_.set_vms(vms, now);
   if (probing_) return;

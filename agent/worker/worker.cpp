@@ -104,8 +104,12 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
       replicator_(deps_.executor, deps_.drivers.replication, *this),
       storage_(deps_.executor, deps_.drivers, config_.self, config_.name, config_.retention, *this,
                deps_.events),
-      gateway_(deps_.executor, config_.gateway, deps_.guard, *this),
       network_(deps_.executor, deps_.drivers.network, *this),
+      claims_(deps_.executor, deps_.drivers.compute, *this,
+              std::bind_front(&Worker::find_local, this)),
+      checks_(deps_.executor, deps_.drivers, network_.health(),
+              std::bind_front(&Worker::find_checked, this)),
+      gateway_(deps_.executor, config_.gateway, deps_.guard, *this, checks_.function()),
       hangs_(deps_.executor, deps_.drivers.compute, network_.health(), *this,
              std::bind_front(&Worker::find_local, this)) {
   // An earlier process's commands count as unfinished until a poll shows their effects.
@@ -198,6 +202,25 @@ void Worker::command(const Command& command) {
 
 LocalInstance* Worker::find_local(const InstanceName& name) { return find_value(locals_, name); }
 
+CheckSender::Subject Worker::find_checked(const InstanceName& name) const {
+  if (const LocalInstance* in_cloud = gateway_.find(name)) return {in_cloud};
+  const Local* local = find_value(locals_, name);
+  if (local == nullptr) return {};
+  const Leave* leave = migrator_.leave(name);
+  if (leave != nullptr && leave->state == Leave::State::in_progress)
+    return {local, "the VM is being migrated"};
+  if (!local->queue.empty() && is_graceful_stop(local->queue.front().command.action.work))
+    return {local, "the guest is being shut down"};
+  if (!local->queue.empty()) {
+    const ActionSpec& work = local->queue.front().command.action.work;
+    if (std::holds_alternative<DeleteSnapshot>(work) || std::holds_alternative<ResizeVm>(work))
+      return {local, "its host is changing the VM or its disks"};
+  }
+  if (local->waits_for_storage(last_poll_.disks.pool.access))
+    return {local, "the VM is waiting for its storage. See: agentctl hosts"};
+  return {local};
+}
+
 // Returns the cloud instance in whose guest the action works, or null. Other actions for that name
 // concern what it has left on this host.
 LocalInstance* Worker::cloud_guest_of(const Action& action) {
@@ -237,6 +260,12 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     const LocalInstance* local = find_local(name);
     return local != nullptr ? local->hang.silence() : Silence{};
   };
+  action_context.is_destroyed_next = [this, name] {
+    const Local* local = find_value(locals_, name);
+    if (local == nullptr || local->queue.size() < 2) return false;
+    const ActionSpec& work = local->queue[1].command.action.work;
+    return std::holds_alternative<StopVm>(work) && !is_graceful_stop(work);
+  };
   action_context.may_begin = [this, command] {
     return election::check_at_begin(header(command), context(), config_.mutations) ==
            election::CommandVerdict::accepted;
@@ -249,7 +278,7 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   };
   if (subject.vm) {
     const VmMetadata& metadata = subject.vm->metadata;
-    action_context.disks = {metadata.disk_bytes != 0, metadata.volumes};
+    action_context.disks = {metadata.disk_bytes != 0, metadata.volumes, hotplug_of(metadata)};
     if (metadata.port_filter) action_context.pinned_address = metadata.port_filter->address;
   }
   action_context.copy_image = [this](const CopyImage& copy) { return copier_.begin(copy); };
@@ -324,12 +353,12 @@ void Worker::event(const VmEvent& event) {
   LocalInstance* const local = find_local(event.instance);
   if (local == nullptr || !local->watch) return poll_soon();
   if (event.what == VmEvent::What::guest_connected || event.what == VmEvent::What::guest_gone)
-    local->watch->probe_now();
+    local->watch->note_agent_connection(event.what == VmEvent::What::guest_connected);
   if (event.what == VmEvent::What::rebooted) {
     // A guest that reboots again and again without ever answering is still in one boot.
-    if (local->watch->answers() || local->hang.agent_has_answered() ||
+    if (local->watch->readiness() >= Readiness::up || local->hang.agent_has_answered() ||
         local->hang.address_has_answered()) {
-      local->watch->was_reset();
+      local->watch->was_reset(true);
       local->hang.note_boot(deps_.executor.now());
     }
   }
@@ -539,9 +568,11 @@ void Worker::update_monitor(const InstanceName& name, Local& local) {
   }
   if (!local.vm) local.address.clear();
   if (!runs || local.watch) return;
-  local.watched = local.vm->metadata.incarnation;
-  local.watch = std::make_shared<GuestMonitor>(deps_.executor, deps_.drivers.guests, name,
-                                               [this] { report_soon(); });
+  const VmMetadata& metadata = local.vm->metadata;
+  local.watched = metadata.incarnation;
+  local.watch = std::make_shared<GuestMonitor>(
+      deps_.executor, deps_.drivers.guests, checks_.function(),
+      GuestMonitor::Vm{name, metadata.spec.access, metadata.booted}, [this] { report_soon(); });
   local.watch->start();
 }
 
@@ -557,7 +588,9 @@ void Worker::report_soon() {
     for (auto& [name, local] : locals_) {
       local.note_health();
       local.settle_hangs(changed_at_);
+      checks_.update(local);
       hangs_.update(local, migrator_.leave(name), last_poll_.disks.pool.access);
+      claims_.update(local);
       instances.push_back(&local);
     }
     network_.update(instances);
@@ -633,7 +666,8 @@ Report Worker::report() const {
   report.contents = poll.images.contents;
   report.copies = copier_.copies();
   for (const NetworkConfig& network : config_.networks) {
-    if (!poll.bridges_missing.contains(network.bridge)) report.networks.push_back(network.cidr);
+    if (!network.cidr.empty() && !poll.bridges_missing.contains(network.bridge))
+      report.networks.push_back(network.cidr);
   }
   if (report.networks.empty() && !config_.networks.empty()) {
     report.networks.emplace_back("none");  // An empty list would accept every address.

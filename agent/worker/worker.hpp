@@ -20,11 +20,13 @@
 #include "agent/runtime/log_sink.hpp"
 #include "agent/store/store.hpp"
 #include "agent/worker/action_runner.hpp"
+#include "agent/worker/checks/check_sender.hpp"
 #include "agent/worker/cloud_gateway.hpp"
 #include "agent/worker/hang_monitor.hpp"
 #include "agent/worker/image_transfer.hpp"
 #include "agent/worker/instance_state.hpp"
 #include "agent/worker/migrator.hpp"
+#include "agent/worker/network/claimed_addresses.hpp"
 #include "agent/worker/network_monitor.hpp"
 #include "agent/worker/replicator.hpp"
 #include "agent/worker/storage_monitor.hpp"
@@ -150,6 +152,7 @@ class Worker final : private MigratorOwner {
   void note_disk(const InstanceName& name, Local& local);
   void update_monitor(const InstanceName& name, Local& local);
   [[nodiscard]] LocalInstance* find_local(const InstanceName& name);
+  [[nodiscard]] CheckSender::Subject find_checked(const InstanceName& name) const;
   [[nodiscard]] LocalInstance* cloud_guest_of(const Action& action);
   void run_next(const InstanceName& name, std::deque<Queued>& queue);
   void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
@@ -164,8 +167,10 @@ class Worker final : private MigratorOwner {
   Migrator migrator_;
   Replicator replicator_;
   StorageMonitor storage_;
-  CloudGateway gateway_;
   NetworkMonitor network_;
+  ClaimedAddressReader claims_;
+  CheckSender checks_;
+  CloudGateway gateway_;
   HangMonitor hangs_;
   std::map<InstanceName, Local> locals_;
   std::map<Stamp, Action> unfinished_;

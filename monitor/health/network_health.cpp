@@ -86,6 +86,7 @@ void NetworkHealth::take(const NetworkFindings& result, Time now) {
   if (result.networks.empty()) return;
   for (const auto& [cidr, found] : result.networks) {
     Network& network = networks_[cidr];
+    network.name = found.name;
     network.uplink.add(found.uplink_fault, now);
     if (!sends_arp_) continue;
     network.gateway_probed = found.gateway_answers.has_value();
@@ -107,6 +108,7 @@ std::vector<NetworkState> NetworkHealth::networks(Time now) const {
   std::vector<NetworkState> states;
   for (const auto& [cidr, network] : networks_) {
     NetworkState& state = states.emplace_back(NetworkState{cidr});
+    state.name = network.name;
     if (network.uplink.has_failed_for(uplink_timeout)) state.fault = network.uplink.fault;
     state.suspect = network.uplink.is_suspect(now) ||
                     (network.gateway_has_answered && network.gateway.is_suspect(now));

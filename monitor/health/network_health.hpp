@@ -55,6 +55,7 @@ class NetworkHealth {
   struct Network {
     History uplink, gateway;
     bool gateway_probed = false, gateway_has_answered = false;
+    std::string name;
   };
   struct Probed {
     ProbeTarget target;
@@ -65,7 +66,7 @@ class NetworkHealth {
     std::optional<Answer> answer{};
   };
 
-  std::map<std::string, Network> networks_;  // By CIDR.
+  std::map<std::string, Network> networks_;  // By NetworkConfig::key().
   std::map<InstanceName, Probed> vms_;
   std::optional<Time> last_probe_, last_full_probe_;  // When they began.
   Time last_arp_taken_{};                             // When the last finished ARP probe began.

@@ -108,10 +108,12 @@ std::vector<NetworkState> Inventory::network_states(HostId host,
   std::vector<NetworkState> states = report->network_states;
   for (NetworkState& state : states) {
     if (!state.fault.empty() || state.gateway != GatewayState::silent) continue;
-    const NetworkState working{state.cidr, {}, GatewayState::answers, false};
+    const auto works = [&](const NetworkState& its) {
+      return its == NetworkState{state.cidr, {}, GatewayState::answers, false, its.name};
+    };
     const auto other = std::ranges::find_if(hosts, [&](const HostFacts& one) {
       const Report* its = one.state == HostState::online ? of(one.id) : nullptr;
-      return its != nullptr && std::ranges::count(its->network_states, working) > 0;
+      return its != nullptr && std::ranges::any_of(its->network_states, works);
     });
     if (other == hosts.end()) continue;
     state.fault = "the gateway of " + state.cidr + " answers " + other->name + " but not this host";

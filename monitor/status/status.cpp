@@ -8,10 +8,13 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
+#include "resources/guest/hotplug.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/unreachable_hosts.hpp"
+#include "resources/reconciler/instances/growth.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
@@ -43,9 +46,13 @@ class Reporter {
     status.name = desired.resource->name;
     status.ensure = desired.resource->ensure;
     for (const std::size_t which : in_order(desired)) {
-      status.instances.push_back(report(resource, which, index_.copies(resource, which)));
+      InstanceStatus& one =
+          status.instances.emplace_back(report(resource, which, index_.copies(resource, which)));
+      one.is_faulty = is_faulty(one);
+      one.serves = one.state == InstanceState::running && !one.is_faulty &&
+                   !to_be_checked(*desired.type, one);
     }
-    status.state = state_of(*desired.type, status);
+    status.state = state_of(status);
     status.reason_code = reason_code_of(status);
     add_scale_in(desired, status);
     add_terminations(status);
@@ -166,7 +173,12 @@ class Reporter {
     const Instance& instance = desired.instances[which];
     InstanceStatus status{instance.name, instance.roles, instance.address};
     status.seat = instance.seat;
+    const Ensure ensure = cluster_.ensure_of(desired, instance.name);
     const Observed* copy = copies.right();
+    status.interfaces = interface_status(instance, copy);
+    // The recorded lease of a VM that does not run may be another system's by now.
+    status.address =
+        choose_address(interfaces_of(instance), copy ? leases_of(copy->interfaces) : Leases{});
     if (copy) {
       status.host = copy->host;
       status.incarnation = copy->incarnation;
@@ -174,14 +186,17 @@ class Reporter {
       const bool goes = leaves && leaves->state == Leaving::State::in_progress &&
                         !leaves->live;  // A live-migrated VM keeps serving.
       status.state = goes ? InstanceState::draining : state_of(desired, which, *copy);
-      status.health = status.state == InstanceState::unknown ? Health::unknown
-                                                             : health_of(desired, instance, *copy);
+      if (status.state == InstanceState::running && !reconciler::has_address(instance, *copy))
+        status.state = InstanceState::booting;
+      const bool is_blind =
+          status.state == InstanceState::unknown && !has_host_check(desired, instance);
+      status.health = is_blind ? Health::unknown : health_of(desired, instance, *copy);
     } else if (!copies.arrivals.empty() && copies.unknown.empty()) {
       status.host = copies.arrivals.front()->host;
       status.state = InstanceState::paused;
     } else {
       status.state =
-          copies.unknown.empty() ? state_of_absent(desired, copies) : InstanceState::unknown;
+          copies.unknown.empty() ? state_of_absent(ensure, copies) : InstanceState::unknown;
     }
     const Action* stop = index_.in_flight<StopVm>(instance.name);
     if (const Action* start = index_.in_flight<StartVm>(instance.name)) {
@@ -191,7 +206,7 @@ class Reporter {
       status.state = InstanceState::stopping;
     }
     status.reason = reason_of(desired, which, copy, planned_for(status));
-    if (copy && copy->run == RunState::running && desired.resource->ensure == Ensure::running) {
+    if (copy && copy->run == RunState::running && ensure == Ensure::running) {
       add_network_fault(reconciler::describe_network_fault(cluster_, index_, instance, *copy),
                         status);
       if (reconciler::waits_for_ceph(index_, *copy)) status.health = Health::failing;
@@ -204,10 +219,15 @@ class Reporter {
                          "waiting for " + host->name + ", which may still have its disk"};
       }
     }
-    if (status.state == InstanceState::stopped && status.reason.empty() &&
-        std::ranges::any_of(copies.tried, &Observed::forced_off)) {
-      status.reason = {ReasonCode::forced_off, std::string(forced_off_text)};
+    if (status.state == InstanceState::stopped && status.reason.empty()) {
+      if (desired.resource->ensure == Ensure::running) {
+        status.reason = {ReasonCode::stopped_by_user,
+                         "stopped by " + cluster_.stopped.at(instance.name)};
+      }
+      if (std::ranges::any_of(copies.tried, &Observed::forced_off))
+        append(status.reason, {ReasonCode::forced_off, std::string(forced_off_text)});
     }
+    if (copy && is_being_resized(desired, which, *copy)) outdated_.insert(instance.name.value);
     if (copy && !restart_reason(cluster_, desired, instance, *copy).empty())
       outdated_.insert(instance.name.value);
     for (const RoleName& role : instance.roles) {
@@ -237,7 +257,15 @@ class Reporter {
     return status;
   }
 
-  // Health checks run inside the guest, so they can pass while no client reaches it.
+  // A resize is complete when a guest that takes commands uses the new sizes.
+  [[nodiscard]] bool is_being_resized(const DesiredResource& desired, std::size_t which,
+                                      const Observed& vm) const {
+    return pending_growth(cluster_, desired, desired.instances[which], vm).has_value() ||
+           (vm.takes_commands() &&
+            differs_by_resize(vm.network_digest, desired.wanted[which].network_digest));
+  }
+
+  // Health checks do not leave the VM's host, so they can pass while no client reaches it.
   static void add_network_fault(std::string fault, InstanceStatus& status) {
     if (fault.empty()) return;
     status.health = Health::failing;
@@ -262,8 +290,8 @@ class Reporter {
            out_of_sync_.contains(instance.name.value);
   }
 
-  static InstanceState state_of_absent(const DesiredResource& desired, const Copies& copies) {
-    if (desired.resource->ensure == Ensure::stopped) return InstanceState::stopped;
+  static InstanceState state_of_absent(Ensure ensure, const Copies& copies) {
+    if (ensure == Ensure::stopped) return InstanceState::stopped;
     const auto failed = [](const Observed* seen) {
       return seen->start.count >= failures_before_failed;
     };
@@ -286,11 +314,16 @@ class Reporter {
     }
     const Instance& instance = desired.instances[which];
     const DesiredDigests& wanted = desired.wanted[which];
-    if (desired.resource->ensure != Ensure::running) return InstanceState::stopping;
-    if (!copy.guest_answers) {
+    if (cluster_.ensure_of(desired, instance.name) != Ensure::running)
+      return InstanceState::stopping;
+    if (is_taken_down(copy) && cluster_.find_request(instance.name, InstanceRequest::Kind::restart))
+      return InstanceState::draining;
+    if (!copy.takes_commands()) {
+      if (find_booting_role(desired, instance, copy)) return InstanceState::booting;
       // Only a cloud instance's guest can show that its tunnel works.
       if (!needs_guest(desired, instance) && copy.host != HostId{}) return InstanceState::running;
-      return copy.network_digest.empty() ? InstanceState::booting : InstanceState::unknown;
+      return copy.readiness == Readiness::unresponsive ? InstanceState::unknown
+                                                       : InstanceState::booting;
     }
     if (is_taken_down(copy) && !restart_reason(cluster_, desired, instance, copy).empty())
       return InstanceState::draining;
@@ -367,6 +400,10 @@ class Reporter {
       const RoleObserved& seen = role_of(*copy, name);
       const bool healthy = is_started(*desired.type->role(name), *copy, wanted.start_digests[i]) &&
                            seen.health != Health::failing;
+      if (seen.unchecked && !index_.in_flight(instance.name)) {
+        add(ReasonCode::health_check_unknown,
+            "the " + check_of(name) + " has no result: " + seen.error);
+      }
       if (healthy && reason.code == ReasonCode::none &&
           is_check_overdue(*desired.type->role(name), *copy)) {
         add(ReasonCode::health_check_pending,
@@ -384,7 +421,7 @@ class Reporter {
     const bool restarts_now = work && ends_service(*work) && !manual && !leaves;
     if (!differs.empty() && !restarts_now) {
       add(ReasonCode::outdated,
-          "outdated: " + differs + (manual ? " (stop and start the resource to apply)" : ""));
+          "outdated: " + differs + (manual ? " (applied by agentctl restart)" : ""));
     }
     if (const HostView* host = index_.host(copy->host); host && !pool_rank(instance, *host)) {
       add(ReasonCode::outdated,
@@ -405,34 +442,40 @@ class Reporter {
   }
 
   [[nodiscard]] bool is_check_overdue(const RoleType& role, const Observed& vm) const {
-    return role.check && vm.guest_answers && role_of(vm, role.name).health == Health::unknown &&
+    return role.check && (vm.takes_commands() || role.has_host_check()) &&
+           role_of(vm, role.name).health == Health::unknown &&
            cluster_.now - vm.since > explain_after;
   }
 
   // Returns `failed` if something is wrong and no instance serves, and `degraded` if others serve.
-  ResourceState state_of(const Type& type, const ResourceStatus& status) const {
+  ResourceState state_of(const ResourceStatus& status) const {
     if (status.ensure != Ensure::running) {
       const bool down = std::ranges::all_of(status.instances, [](const InstanceStatus& i) {
         return i.state == InstanceState::absent || i.state == InstanceState::stopped;
       });
       return down ? ResourceState::stopped : ResourceState::converging;
     }
-    std::size_t serving = 0, wrong = 0, unknown = 0, unfinished = 0, without_replica = 0;
+    std::size_t serving = 0, stopped = 0, wrong = 0, unknown = 0, unfinished = 0, impaired = 0;
     for (const InstanceStatus& instance : status.instances) {
-      if (lacks_replica(instance)) ++without_replica;
-      if (instance.state == InstanceState::unknown) {
+      if (lacks_replica(instance) || cannot_grow(instance)) ++impaired;
+      const bool is_unchecked =
+          instance.reason.code == ReasonCode::health_check_unknown && !is_faulty(instance);
+      if (instance.state == InstanceState::unknown || is_unchecked) {
         ++unknown;
       } else if (is_faulty(instance)) {
         ++wrong;
-      } else if (instance.state == InstanceState::running && !to_be_checked(type, instance)) {
+      } else if (instance.state == InstanceState::stopped) {
+        ++stopped;
+      } else if (instance.serves) {
         ++serving;
         unfinished +=
             outdated_.count(instance.name.value) + out_of_sync_.count(instance.name.value);
       }
     }
     if (wrong > 0 && serving == 0 && unknown == 0) return ResourceState::failed;
-    if (wrong + unknown + without_replica > 0) return ResourceState::degraded;
-    const bool done = serving == status.instances.size() && unfinished == 0;
+    if (wrong + unknown + impaired > 0) return ResourceState::degraded;
+    if (stopped > 0 && stopped == status.instances.size()) return ResourceState::stopped;
+    const bool done = serving + stopped == status.instances.size() && unfinished == 0;
     return done ? ResourceState::running : ResourceState::converging;
   }
 
@@ -441,7 +484,13 @@ class Reporter {
   [[nodiscard]] bool is_faulty(const InstanceStatus& instance) const {
     const Blocked* blocked = value_or(blocked_, instance.name.value);
     return instance.state == InstanceState::failed || is_unhealthy(instance.health) ||
-           (blocked && !blocked->waiting && blocked->reason.code != ReasonCode::replica_missing);
+           (blocked && !blocked->waiting && blocked->reason.code != ReasonCode::replica_missing &&
+            !cannot_grow(instance));
+  }
+
+  [[nodiscard]] bool cannot_grow(const InstanceStatus& instance) const {
+    const Blocked* blocked = value_or(blocked_, instance.name.value);
+    return blocked && blocked->reason.code == ReasonCode::resize_blocked;
   }
 
   [[nodiscard]] ReasonCode reason_code_of(const ResourceStatus& status) const {
@@ -450,7 +499,10 @@ class Reporter {
       return first;
     for (const InstanceStatus& instance : status.instances) {
       const ReasonCode code = instance.reason.code;
-      if (code == ReasonCode::none || code == ReasonCode::new_disk) continue;
+      if (code == ReasonCode::none || code == ReasonCode::new_disk ||
+          code == ReasonCode::stopped_by_user) {
+        continue;
+      }
       if (instance.state == InstanceState::unknown || is_faulty(instance)) return code;
       if (lacks_replica(instance)) return ReasonCode::replica_missing;
       if (first == ReasonCode::none) first = code;
@@ -472,7 +524,7 @@ class Reporter {
   std::unordered_map<std::string_view, const Blocked*> blocked_;
   std::unordered_map<std::string_view, const Action*> planned_;
   std::unordered_map<std::string_view, const Leaving*> leaving_;
-  std::unordered_set<std::string_view> outdated_;  // The instances that await a rolling update.
+  std::unordered_set<std::string_view> outdated_;  // They await a rolling update or a resize.
   std::unordered_map<std::string_view, const DiskRedundancy*> redundancy_;
   std::unordered_set<std::string_view> out_of_sync_;  // The VMs whose disk is not in sync.
 };

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "monitor/status/cloud_status.hpp"
+#include "monitor/status/interface_status.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/reason.hpp"
 #include "resources/reconciler/plan.hpp"
@@ -22,13 +23,14 @@ enum class InstanceState {
   draining,
   paused,
   stopping,
-  stopped,  // Its resource is stopped, and it has no VM.
+  stopped,  // It or its resource is stopped, and it has no VM.
   failed,
   unknown
 };
 
 // `failed`: something is wrong and no instance serves. `degraded`: the other instances serve, or a
 // replicated disk cannot get a replica. A resource is `running` only while its disks are in sync.
+// Instances that a user has stopped do not count, and a resource that has no others is `stopped`.
 enum class ResourceState { running, converging, degraded, stopped, failed };
 
 // The enumerators' names in their order. They are also the words in JSON and in metrics.
@@ -63,6 +65,9 @@ struct InstanceStatus {
   std::map<RoleName, MetricValues> metrics{};  // Only for roles that report some.
   std::optional<CloudPlace> cloud{};           // Set for a cloud instance, which has no `host`.
   std::string seat{};                          // Instance::seat; empty for a surplus instance.
+  bool serves = false;                         // It runs, and its health checks have passed.
+  bool is_faulty = false;  // It has failed, or lacks something that waiting does not bring.
+  std::vector<InterfaceStatus> interfaces{};
 };
 
 // The size of a role that has several slots or does not use all of its slots.

@@ -3,11 +3,12 @@
 #include <algorithm>
 
 #include "manifests/ascii.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/json.hpp"
+#include "resources/desired/interfaces.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
-#include "resources/model/network/ip_prefix.hpp"
 
 namespace cierzo {
 namespace {
@@ -39,7 +40,10 @@ void ExpansionSize::add(const Resource& resource) {
     addresses += count;
     bytes += (common + bytes_of_settings(role.overrides.values)) * count;
   };
-  for (const auto& [name, role] : resource.roles) add_slots(role, role.slots.size());
+  for (const auto& [name, role] : resource.roles) {
+    add_slots(role, role.slots.size());
+    for (const Slot& slot : role.slots) bytes += slot.interfaces.size() * 512;
+  }
   for (const LeavingSlot& one : resource.leaving) add_slots(resource.role(one.role), 1);
 }
 
@@ -79,6 +83,8 @@ std::string find_unsafe_name(const DesiredResource& desired) {
   std::map<std::string, std::string> seats;
   for (const auto& [role, spec] : desired.resource->roles) {
     for (const Slot& slot : spec.slots) {
+      if (std::string malformed = find_malformed_interface(slot); !malformed.empty())
+        found = std::move(malformed);
       if (seats.try_emplace(slot.address, slot.seat).first->second != slot.seat)
         found = "two seats have the address " + json_string(slot.address.substr(0, 80));
     }

@@ -53,6 +53,12 @@ HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowan
   std::set<std::string_view> checked;  // Templates without placeholders.
   const auto add = [&](const Instance& instance) {
     add_image_access(instance, allowed, found);
+    // A tag of the manifest's own choice can lead into any VLAN of the host, such as its own.
+    for (const Interface& one : instance.interfaces) {
+      if (one.vlan == 0) continue;
+      const std::string vlan = "the VLAN " + std::to_string(one.vlan);
+      found.emplace(vlan + " " + one.network + " " + choose_address({one}), vlan);
+    }
     const std::string& text = instance.domain_template;
     if (text.empty() || (text.find("<%") == text.npos && !checked.insert(text).second)) return;
     const std::vector<std::string> elements = find_unlisted_elements(instance, for_templates);

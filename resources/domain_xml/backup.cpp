@@ -47,18 +47,16 @@ bool is_harmless(pugi::xml_node device, const Isolation& isolation) {
   return is_agent_channel(device);
 }
 
-void connect_to_switch(pugi::xml_node devices, pugi::xml_node original,
-                       const Isolation& isolation) {
+void connect_to_switch(pugi::xml_node devices, pugi::xml_node original, std::uint16_t own_port,
+                       std::uint16_t switch_port) {
   pugi::xml_node interface = add_child(devices, "interface", {{"type", "udp"}});
   // The guest names its interface by these.
   for (const char* name : {"mac", "model", "address", "rom"}) {
     if (original.child(name)) interface.append_copy(original.child(name));
   }
-  pugi::xml_node source =
-      add_child(interface, "source",
-                {{"address", "127.0.0.1"}, {"port", std::to_string(isolation.switch_port)}});
-  add_child(source, "local",
-            {{"address", "127.0.0.1"}, {"port", std::to_string(isolation.own_port)}});
+  pugi::xml_node source = add_child(
+      interface, "source", {{"address", "127.0.0.1"}, {"port", std::to_string(switch_port)}});
+  add_child(source, "local", {{"address", "127.0.0.1"}, {"port", std::to_string(own_port)}});
 }
 
 }  // namespace
@@ -119,7 +117,12 @@ std::string isolated_xml(const std::string& xml, const Isolation& isolation) {
     if (!isolation.mac.empty() && has_value(interface.child("mac"), "address", isolation.mac))
       primary = interface;
   }
-  connect_to_switch(devices, primary, isolation);
+  // An appliance waits for all of its interfaces. The switch ignores those without a known port.
+  for (const pugi::xml_node node : unwanted) {
+    if (std::string_view(node.name()) == "interface")
+      connect_to_switch(devices, node, node == primary ? isolation.own_port : 0,
+                        isolation.switch_port);
+  }
   for (pugi::xml_node node : unwanted) node.parent().remove_child(node);
   return printed(domain);
 }

@@ -38,7 +38,7 @@ struct Isolation {
   std::set<std::string> disks;  // The files of its own writable disks.
   // Its interface exchanges Ethernet frames as UDP datagrams between these ports of 127.0.0.1.
   std::uint16_t own_port = 0, switch_port = 0;
-  std::string mac{};  // Selects the interface to keep. The default is the first one.
+  std::string mac{};  // Selects that interface; by default the first. The others lead nowhere.
 };
 
 // Turns the result of domain_xml() into a domain without Cierzo's metadata, and without any device

@@ -342,16 +342,25 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   set_attribute(node, "image", metadata.spec.image);
   set_attribute(node, "memory_kib", std::to_string(metadata.spec.memory_kib));
   set_attribute(node, "vcpus", std::to_string(metadata.spec.vcpus));
-  if (metadata.spec.uses_ssh) set_attribute(node, "ssh", "yes");
+  if (metadata.spec.access == GuestAccess::ssh) set_attribute(node, "ssh", "yes");
+  if (metadata.spec.access == GuestAccess::none) set_attribute(node, "commands", "no");
+  if (metadata.booted) set_attribute(node, "booted", "yes");
   set_attribute(node, "on_isolation",
                 metadata.on_isolation == OnIsolation::pause ? "pause" : "ignore");
   set_attribute(node, "disk", std::string(storage_traits(metadata.disk).name));
   set_attribute(node, "new_disk", metadata.new_disk ? "yes" : "no");
   if (metadata.external_disks) set_attribute(node, "external_disks", "yes");
+  if (metadata.spec.memory_max_kib > 0)
+    set_attribute(node, "memory_max_kib", std::to_string(metadata.spec.memory_max_kib));
+  if (metadata.spec.vcpus_max > 0)
+    set_attribute(node, "vcpus_max", std::to_string(metadata.spec.vcpus_max));
+  if (metadata.resizes > 0) set_attribute(node, "resizes", std::to_string(metadata.resizes));
+  if (!metadata.last_reset.empty()) set_attribute(node, "last_reset", metadata.last_reset);
   if (metadata.disk_bytes > 0)
     set_attribute(node, "disk_bytes", std::to_string(metadata.disk_bytes));
   if (!metadata.address.empty()) set_attribute(node, "address", metadata.address);
   if (metadata.port_filter) write_port_filter(node, *metadata.port_filter);
+  write_interfaces(node, metadata, prefix);
   for (const auto& [name, volume] : metadata.volumes) {
     add_child(node, (prefix + "volume").c_str(),
               {{"name", name}, {"bytes", std::to_string(volume.bytes)}, {"mount", volume.mount}});
@@ -375,7 +384,8 @@ void set_metadata(xml_node domain, const DomainInput& input) {
                 {instance.name, instance.resource, instance.roles, input.incarnation, instance.spec,
                  instance.on_isolation, instance.disk, input.new_disk,
                  fails_over_with_external_disks(instance), instance.disk_bytes, instance.volumes,
-                 instance.address, port_filter_of(instance)},
+                 choose_address(interfaces_of(instance)), port_filter_of(instance),
+                 declared_interfaces(instance), tagged_ports(input)},
                 prefix);
 }
 
@@ -407,6 +417,7 @@ std::string domain_xml(const DomainInput& input) {
   set_lifecycle(domain);
   set_machine_type(domain, input.machine_types);
   set_virtualization(domain, input.virtualization);
+  allow_growth(domain, input.instance);
   if (input.kernel) set_kernel(domain, *input.kernel);
   set_nvram(domain, input.nvram_path);
   xml_node devices = child(domain, "devices");
@@ -418,7 +429,8 @@ std::string domain_xml(const DomainInput& input) {
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
   if (input.instance.scsi_disks != ScsiDisks::none) add_scsi_controllers(devices);
   set_interfaces(devices, input, uuid);
-  name_taps(devices, input.instance, input.bridge);
+  name_taps(devices, input);
+  leave_tagged_ports_detached(devices, input);
   set_guest_agent(devices);
   if (input.instance.timeouts.hang != Duration::zero()) add_panic_device(domain, devices);
   set_watchdog(devices, input.instance.watchdog);
@@ -449,12 +461,16 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
     if (has_value(node, "disk", storage_traits(kind).name)) metadata.disk = kind;
   }
   metadata.spec = {node.attribute("image").value(), node.attribute("memory_kib").as_ullong(),
-                   node.attribute("vcpus").as_int(), metadata.disk, has_value(node, "ssh", "yes")};
+                   node.attribute("vcpus").as_int(), metadata.disk};
+  if (has_value(node, "ssh", "yes")) metadata.spec.access = GuestAccess::ssh;
+  if (has_value(node, "commands", "no")) metadata.spec.access = GuestAccess::none;
+  metadata.booted = has_value(node, "booted", "yes");
   metadata.new_disk = has_value(node, "new_disk", "yes");
   metadata.external_disks = has_value(node, "external_disks", "yes");
   metadata.disk_bytes = node.attribute("disk_bytes").as_ullong();
   metadata.address = node.attribute("address").value();
   metadata.port_filter = read_port_filter(node);
+  read_interfaces(node, metadata);
   for (const xml_node& entry : node.children()) {
     if (local_name(entry) == "role") metadata.roles.push_back(RoleName{entry.child_value()});
     if (local_name(entry) == "setting")
@@ -463,8 +479,25 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
     metadata.volumes[entry.attribute("name").value()] = {entry.attribute("bytes").as_ullong(),
                                                          entry.attribute("mount").value()};
   }
+  metadata.spec.memory_max_kib = node.attribute("memory_max_kib").as_ullong();
+  metadata.spec.vcpus_max = node.attribute("vcpus_max").as_int();
+  if (metadata.disk_bytes > 0) metadata.spec.disk_sizes[""] = metadata.disk_bytes;
+  for (const auto& [name, volume] : metadata.volumes) metadata.spec.disk_sizes[name] = volume.bytes;
+  metadata.resizes = node.attribute("resizes").as_int();
+  metadata.last_reset = node.attribute("last_reset").value();
   if (metadata.instance.value.empty()) return std::nullopt;
   return metadata;
+}
+
+std::string memory_module_xml(std::uint64_t kib) {
+  pugi::xml_document document;
+  xml_node memory = document.append_child("memory");
+  set_attribute(memory, "model", "dimm");
+  const xml_node target = memory.append_child("target");
+  set_text(target, "size", std::to_string(kib));
+  set_attribute(target.child("size"), "unit", "KiB");
+  set_text(target, "node", "0");
+  return printed(memory);
 }
 
 std::string console_device(const std::string& xml) {

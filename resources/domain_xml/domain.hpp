@@ -13,15 +13,24 @@
 
 namespace cierzo {
 
+// Where a host connects an interface.
+struct Attachment {
+  std::string bridge{};
+  long mtu = default_mtu;
+  bool open_vswitch = false;  // The bridge is not a Linux bridge.
+  int vlan = 0;
+};
+
 struct DomainInput {
   Instance instance;
   Incarnation incarnation;
   bool new_disk = false;
   std::string disk_path,
-      disk_format;             // The overlay (qcow2), or the shared image (qcow2 or raw).
-  std::string nvram_path;      // The UEFI variables, if the template uses UEFI.
-  std::string seed_path;       // The cloud-init seed; empty if there is none.
-  std::string bridge;          // That of the instance's network. If empty, the template decides.
+      disk_format;         // The overlay (qcow2), or the shared image (qcow2 or raw).
+  std::string nvram_path;  // The UEFI variables, if the template uses UEFI.
+  std::string seed_path;   // The cloud-init seed; empty if there is none.
+  // Parallel to interfaces_of(instance). If it is empty, the template decides.
+  std::vector<Attachment> attachments{};
   std::string virtualization;  // "kvm" or "qemu", whichever this host supports.
   // An unguessable text that lasts as long as the instance's disk, and is the same on every host.
   // The UUID and the MAC addresses of further interfaces are derived from it.
@@ -29,11 +38,9 @@ struct DomainInput {
   std::string console_log;  // The serial console's log file; empty keeps the template's console.
   std::optional<DirectKernel> kernel;
   std::vector<VolumeDisk> volumes{};
-  std::optional<CephLogin> ceph{};  // With it, the paths of the disks are "POOL/IMAGE".
-  long bridge_mtu = default_mtu;
-  bool open_vswitch = false;     // The bridge is not a Linux bridge.
+  std::optional<CephLogin> ceph{};     // With it, the paths of the disks are "POOL/IMAGE".
   std::vector<BackingFile> backing{};  // The files below `disk_path`, nearest first.
-  MachineTypes machine_types{};  // If empty, the template's machine type stays.
+  MachineTypes machine_types{};        // If empty, the template's machine type stays.
 };
 
 // Cierzo's element in a domain's metadata. Domains without it are never touched.
@@ -48,6 +55,9 @@ inline constexpr const char* metadata_prefix = "cierzo";
 // virDomainSetMetadata requires, and read with or without one.
 [[nodiscard]] std::string metadata_xml(const VmMetadata& metadata);
 [[nodiscard]] std::optional<VmMetadata> read_metadata(const std::string& xml);
+
+// Returns the device that adds this much memory to a running domain.
+[[nodiscard]] std::string memory_module_xml(std::uint64_t kib);
 
 // Returns the serial console's device ("/dev/pts/3") from the XML of a running domain, or "".
 [[nodiscard]] std::string console_device(const std::string& xml);

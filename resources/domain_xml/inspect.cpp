@@ -25,8 +25,11 @@ bool has_unfiltered_interface(const std::string& xml) {
   const pugi::xml_document document = parse_xml(xml);
   for (const pugi::xml_node one :
        document.document_element().child("devices").children("interface")) {
-    if (!is_filtered_tap(one.child("target").attribute("dev").value()) ||
-        !one.child("source").attribute("bridge") || one.child("virtualport")) {
+    // Cierzo itself attaches a tap device of its own that has the type `ethernet`.
+    const bool is_bridged =
+        one.child("source").attribute("bridge") || has_value(one, "type", "ethernet");
+    if (!is_filtered_tap(one.child("target").attribute("dev").value()) || !is_bridged ||
+        one.child("virtualport")) {
       return true;
     }
   }

@@ -1,6 +1,7 @@
 // Connects the network interfaces of a domain. Only this directory uses this.
 #pragma once
 #include <string>
+#include <vector>
 
 #include "resources/domain_xml/domain.hpp"
 
@@ -10,10 +11,19 @@ class xml_node;
 
 namespace cierzo {
 
-// Puts the main interface on the bridge of the instance's network, with the instance's MAC address.
-// It is the one that has this address already, else the first on that bridge, else the first, else
-// a new one. The other interfaces get MAC addresses that are derived from `uuid`, unless theirs are
-// marked type='static'. Throws std::invalid_argument if there is neither a bridge nor an interface.
+// Returns the element of the template for each of the interfaces: the one with its MAC address,
+// else the next unused one, else a null node.
+[[nodiscard]] std::vector<pugi::xml_node> match_interfaces(pugi::xml_node devices,
+                                                           const std::vector<Interface>& declared);
+
+// Puts the interfaces that the manifest lists on their bridges, as match_interfaces() finds them.
+//
+// The one interface of the short form is the element that has its MAC address already, else the
+// first on its bridge, else the first, else a new one. Throws std::invalid_argument if there is
+// neither a bridge nor an element.
+//
+// The other elements get MAC addresses that are derived from `uuid`, unless theirs are marked
+// type='static'.
 void set_interfaces(pugi::xml_node devices, const DomainInput& input, const std::string& uuid);
 
 // Returns the warning for the <vlan> of an interface. Only a host knows whether it is removed.

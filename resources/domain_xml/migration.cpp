@@ -1,6 +1,7 @@
 #include "resources/domain_xml/migration.hpp"
 
 #include <cstdlib>
+#include <map>
 #include <pugixml.hpp>
 #include <stdexcept>
 #include <string_view>
@@ -58,6 +59,7 @@ void copy_interface_sources(xml_node devices, xml_node destination) {
     if (!other.child("virtualport")) remove_all(interface, "virtualport");
     if (!interface.child("virtualport")) replace_child(interface, other, "virtualport");
     set_attribute(interface, "type", other.attribute("type").value());
+    if (has_value(other, "type", "ethernet")) remove_all(interface, "vlan");
     interface.remove_child("target");  // The destination names its own tap device.
     if (is_filtered_tap(target_of(other))) replace_child(interface, other, "target");
     other = other.next_sibling("interface");
@@ -95,8 +97,15 @@ std::string migrated_xml(const std::string& running, const std::string& destinat
   copy_disk_sources(devices, destination_devices);
   copy_interface_sources(devices, destination_devices);
   copy_console_log(devices, destination_devices);
-  replace_child(domain, destination_domain, "metadata");
   const std::string ours = std::string(metadata_prefix) + ":instance";
+  std::map<std::string, std::string> history;  // It belongs to the guest, and not to its host.
+  for (const char* key : {"booted", "resizes", "last_reset"})
+    history[key] = domain.child("metadata").child(ours.c_str()).attribute(key).value();
+  replace_child(domain, destination_domain, "metadata");
+  for (const auto& [key, value] : history) {
+    if (!value.empty())
+      set_attribute(domain.child("metadata").child(ours.c_str()), key.c_str(), value);
+  }
   set_attribute(domain.child("metadata").child(ours.c_str()), "disk_id", disk_id);
   domain.remove_child("seclabel");  // It names the source's QEMU user.
   return printed(domain);

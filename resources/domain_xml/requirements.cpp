@@ -9,6 +9,7 @@
 #include <pugixml.hpp>
 #include <string_view>
 
+#include "resources/domain_xml/interfaces.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/domain_xml/sanitize.hpp"
 
@@ -21,7 +22,12 @@ using Need = Requirement::Kind;
 class RequirementList {
  public:
   explicit RequirementList(const Instance& instance)
-      : address_(instance.address), mac_(instance.mac) {}
+      : address_(instance.address), mac_(instance.mac), declared_(instance.interfaces) {
+    for (Interface one : declared_) {
+      one.mac.clear();
+      all_.insert({.kind = Need::guest_network, .declared = std::move(one)});
+    }
+  }
 
   void add_domain(xml_node domain) {
     const xml_node os = domain.child("os"), devices = domain.child("devices");
@@ -48,8 +54,11 @@ class RequirementList {
     const xml_node own = own_disk(devices);
     const xml_node named = find_interface(devices, mac_);
     const xml_node first_choice = named ? named : devices.child("interface");
+    // The manifest connects these, whatever the template says.
+    for (const xml_node replaced : match_interfaces(devices, declared_))
+      remove_all(replaced, "source");
     for (const xml_node device : devices.children()) {
-      if (device != own) add_device(device, device == first_choice);
+      if (device != own) add_device(device, declared_.empty() && device == first_choice);
     }
   }
 
@@ -185,6 +194,7 @@ class RequirementList {
   }
 
   std::string address_, mac_;
+  std::vector<Interface> declared_;
   std::set<Requirement> all_;
 };
 
@@ -233,7 +243,7 @@ std::string cpu_with_features(const std::vector<std::string>& names) {
 
 std::vector<Requirement> find_requirements(const Instance& instance) {
   pugi::xml_document document;
-  if (!load_template(instance, document)) return {};
+  if (!load_template(instance, document)) return RequirementList(instance).sorted();
   remove_original_settings(document.document_element());
   set_size(document.document_element(), instance);
   RequirementList list(instance);

@@ -12,7 +12,7 @@
 namespace cierzo {
 
 // Returns Instance::requirements. Writable disks are left out, because disks.hpp covers them. A
-// template that cannot be parsed has none.
+// template that cannot be parsed has none. Each interface that the manifest lists is one.
 [[nodiscard]] std::vector<Requirement> find_requirements(const Instance& instance);
 
 // True if a host leaves the template's first interface where it is, and so needs its source. That

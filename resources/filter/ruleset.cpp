@@ -6,8 +6,9 @@
 
 #include "manifests/join.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
-#include "resources/model/network/ip_prefix.hpp"
+#include "resources/common/lookup.hpp"
 
 namespace cierzo {
 namespace {
@@ -47,8 +48,9 @@ constexpr std::string_view seat_rules = R"(  chain from_{port} {{
 )";
 
 // Over IPv6 a guest has the addresses that end in the EUI-64 of its MAC (RFC 4291, appendix A).
-// Many guests choose another link-local address, which is not counted as an attack. The target of a
-// neighbor advertisement follows 64 bits of header. A DHCP server could readdress the hosts.
+// Many guests choose another link-local address, which is not counted as an attack, and from which
+// they may join multicast groups. The target of a neighbor advertisement follows 64 bits of header.
+// A DHCP server could readdress the hosts.
 constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
     ether saddr != {{ {macs} }} goto rejected
     ether type 0x8035 accept
@@ -56,7 +58,7 @@ constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
     ether type != {{ ip, arp, ip6 }} drop
     arp saddr ether != {{ {macs} }} goto rejected
     arp saddr ip != 0.0.0.0 jump source_{port}
-    ip saddr 0.0.0.0 udp sport 68 udp dport 67 accept
+{dhcp}    ip saddr 0.0.0.0 udp sport 68 udp dport 67 accept
     ip saddr 0.0.0.0 drop
     udp dport {{ 68, 546 }} goto rejected
     meta protocol ip jump source_{port}
@@ -67,8 +69,9 @@ constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
     accept
   }}
   chain source_{port} {{
-{sources}    ip6 saddr fe80::/10 drop
-    goto rejected
+{sources}    ip6 saddr fe80::/10 icmpv6 type {{ 131, 132, 143 }} return
+    ip6 saddr fe80::/10 drop
+    {otherwise}
   }}
   chain target_{port} {{
 {targets}    goto rejected
@@ -90,7 +93,19 @@ constexpr std::string_view table_rules = R"(table bridge {table}
 {trusted}    meta protocol ip ip daddr {{ {v4} }} goto rejected
     meta protocol ip6 ip6 daddr {{ {v6} }} goto rejected
   }}
+  chain as_dhcp_server {{
+{trusted}    goto rejected
+  }}
+  chain dhcp_requests {{
+{requests}  }}
+  chain dhcp_replies {{
+{replies}  }}
+  chain parsed_udp {{
+    meta l4proto udp return
+    goto rejected
+  }}
   chain from_vm {{
+    meta protocol ip ip protocol udp jump parsed_udp comment "no UDP rule sees an invalid header"
     ether saddr {{ {macs} }} goto rejected
     ether daddr {{ 01:80:c2:00:00:00, 01:00:0c:cc:cc:cd }} drop
     @ll,96,16 {{ 0x8100, 0x88a8 }} @ll,128,16 {{ 0x8100, 0x88a8 }} goto rejected
@@ -103,7 +118,7 @@ constexpr std::string_view table_rules = R"(table bridge {table}
     meta protocol ip6 ip6 saddr :: icmpv6 type 135 @th,64,128 {{ {targets} }} goto rejected
     meta protocol ip6 icmpv6 type 133-137 jump discovery
     tcp dport {{ {tcp_ports} }} jump host_ports
-{from}    iifname "{seat}*" drop
+{dhcp}{from}    iifname "{seat}*" drop
   }}
   chain to_seat {{
 {to}    drop
@@ -121,6 +136,7 @@ constexpr std::string_view table_rules = R"(table bridge {table}
   }}
   chain postrouting {{
     type filter hook postrouting priority 300; oifname "{seat}*" goto to_seat
+    meta protocol ip udp dport 68 goto dhcp_replies
   }}
 }}
 table inet {table}
@@ -168,7 +184,9 @@ bool is_well_formed(const PortFilter& filter) {
     return first && last && *first <= *last;
   };
   const SeatIsolation& isolation = filter.isolation;
-  return parse_mac(filter.mac) && is_address(filter.address) &&
+  const bool has_address = filter.isolates() ? is_address(filter.address)
+                                             : filter.uses_dhcp || parse_address(filter.address);
+  return parse_mac(filter.mac) && has_address &&
          isolation.allowed.empty() == isolation.blocked.empty() &&
          std::ranges::all_of(isolation.allowed, is_address) &&
          std::ranges::all_of(isolation.blocked, is_range);
@@ -200,10 +218,12 @@ std::string seat_chains(const std::string& port, const PortFilter& filter) {
 }
 
 // The allowed networks may overlap, so each gets a rule instead of a place in a set.
-std::string pinned_chain(const std::string& port, const PortFilter& filter) {
+std::string pinned_chain(const std::string& port, const PortFilter& filter, const Leases& leases,
+                         bool is_trusted) {
   std::vector<std::string> allowed = filter.further;
-  allowed.resize(std::min(allowed.size(), allowed_addresses_max));
+  allowed.resize(std::min(allowed.size(), allowed_addresses_max + 2 * interfaces_max));
   allowed.insert(allowed.end(), {filter.mac, filter.address});
+  for (const std::string& owner : filter.leases) allowed.push_back(value_or(leases, owner).address);
   std::set<std::string> macs;
   std::string sources, targets;
   for (const std::string& text : allowed) {
@@ -224,9 +244,57 @@ std::string pinned_chain(const std::string& port, const PortFilter& filter) {
   }
   const std::uint64_t mac = parse_mac(filter.mac).value_or(0);
   const std::string eui = fmt::format("0x{:06x}fffe{:06x}", (mac >> 24) ^ 0x020000, mac & 0xffffff);
+  // A client whose lease this host has missed must be able to renew it. Its other packets are no
+  // attack.
+  std::string dhcp =
+      filter.uses_dhcp ? "    meta protocol ip udp sport 68 udp dport 67 accept\n" : "";
+  const bool awaits_lease = filter.uses_dhcp && !leases.contains(filter.mac);
+  if (is_trusted && !filter.dhcp_servers.empty())
+    dhcp += "    meta protocol ip udp dport 68 goto source_" + port + "\n";
   return fmt::format(pinned_rules, fmt::arg("port", port), fmt::arg("macs", elements(macs)),
                      fmt::arg("sources", sources), fmt::arg("targets", targets),
-                     fmt::arg("eui", eui));
+                     fmt::arg("eui", eui), fmt::arg("dhcp", dhcp),
+                     fmt::arg("otherwise", awaits_lease ? "drop" : "goto rejected"));
+}
+
+std::string ipv4_elements(const std::vector<std::string>& texts) {
+  AddressSets sets;
+  sets.add(texts);
+  return elements(sets.v4);
+}
+
+// The offsets of the DHCP fields `op`, `yiaddr`, `giaddr` and `chaddr` count from the UDP header.
+// A pinned guest may ask only for its own MAC addresses, or it could release the leases of others.
+std::string dhcp_request_rules(const std::string& port, const PortFilter& filter) {
+  std::set<std::string> macs{fmt::format("{:#x}", parse_mac(filter.mac).value_or(0))};
+  for (const std::string& text : filter.further) {
+    if (const auto mac = parse_mac(text)) macs.insert(fmt::format("{:#x}", *mac));
+  }
+  return fmt::format(
+      "    iifname \"{0}\" @th,256,32 0 @th,288,48 {{ {1} }} return\n"
+      "    iifname \"{0}\" goto rejected\n",
+      port, elements(macs));
+}
+
+std::string dhcp_reply_rules(const std::string& port, const PortFilter& filter,
+                             const FilterInput& input) {
+  std::string rules = fmt::format("    oifname \"{}\" meta protocol ip ip saddr != {{ {} }} drop\n",
+                                  port, ipv4_elements(filter.dhcp_servers));
+  if (!input.holds_new_leases) return rules;
+  const std::uint32_t lease = parse_ipv4(value_or(input.leases, filter.mac).address).value_or(0);
+  return rules +
+         fmt::format("    oifname \"{}\" @th,192,32 != 0 @th,192,32 != {:#x} drop\n", port, lease);
+}
+
+// Leases are learned from the source address of a reply, so no other VM may send one in the name of
+// a server, neither directly nor through a relay.
+std::string dhcp_server_rules(const FilterInput& input) {
+  if (input.dhcp_servers.empty()) return {};
+  return fmt::format(
+      "    meta protocol ip ip saddr {{ {} }} udp dport 68 jump as_dhcp_server\n"
+      "    meta protocol ip udp dport 67 @th,64,8 2 jump as_dhcp_server\n"
+      "    meta protocol ip udp dport 67 jump dhcp_requests\n",
+      ipv4_elements(input.dhcp_servers));
 }
 
 std::string protected_ports(const FilterInput& input) {
@@ -262,15 +330,17 @@ std::string replica_rules(const FilterInput& input) {
 std::string clear_table(const FilterInput& input, const std::optional<FilterInput>& loaded) {
   if (!loaded) return fmt::format("delete table bridge {}\n", filter_table);
   std::string commands = fmt::format("flush table bridge {}\n", filter_table);
-  for (const auto& [instance, filter] : loaded->vms) {
+  for (const auto& [instance, filters] : loaded->vms) {
     const auto next = input.vms.find(instance);
     if (next == input.vms.end())
       commands += fmt::format("add counter bridge {0} {1}\ndelete counter bridge {0} {1}\n",
                               filter_table, drop_counter_name(instance));
-    if (!filter || (next != input.vms.end() && next->second == filter)) continue;
-    for (const char* chain : {"from", "to", "source", "target"}) {
-      commands += fmt::format("add chain bridge {0} {1}_{2}\ndelete chain bridge {0} {1}_{2}\n",
-                              filter_table, chain, tap_name(instance, 0, filter->isolates()));
+    if (next != input.vms.end() && next->second == filters) continue;
+    for (const auto& [number, filter] : filters) {
+      for (const char* chain : {"from", "to", "source", "target"}) {
+        commands += fmt::format("add chain bridge {0} {1}_{2}\ndelete chain bridge {0} {1}_{2}\n",
+                                filter_table, chain, tap_name(instance, number, filter.isolates()));
+      }
     }
   }
   return commands;
@@ -291,23 +361,29 @@ bool is_filtered_tap(std::string_view name) {
 std::string drop_counter_name(const InstanceName& instance) { return "vm_" + hash_of(instance); }
 
 std::string filter_ruleset(const FilterInput& input, const std::optional<FilterInput>& loaded) {
-  std::string counters, count, limits, trusted, ports, to;
+  std::string counters, count, limits, trusted, ports, to, requests, replies;
   std::vector<std::string> verdicts;
-  for (const auto& [instance, filter] : input.vms) {
-    const bool is_seat = filter && filter->isolates();
-    const std::string port = tap_name(instance, 0, is_seat), counter = drop_counter_name(instance);
-    const std::string any_port = "    iifname \"" + port.substr(0, port.size() - 2) + "*\" ";
+  for (const auto& [instance, filters] : input.vms) {
+    const bool is_seat = !filters.empty() && filters.begin()->second.isolates();
+    const bool is_trusted = input.trusted.contains(instance);
+    const std::string first = tap_name(instance, 0, is_seat), counter = drop_counter_name(instance);
+    const std::string any_port = "    iifname \"" + first.substr(0, first.size() - 2) + "*\" ";
     counters += "  counter " + counter + " { }\n";
     count += any_port + "counter name " + counter + " drop\n";
     // A flood of ARP or neighbor discovery would fill the hosts' neighbor tables.
     limits += any_port + "limit rate over 200/second burst 1000 packets goto rejected\n";
-    if (input.trusted.contains(instance)) trusted += any_port + "return\n";
-    if (!filter) continue;
-    const bool is_usable = is_well_formed(*filter);
-    verdicts.push_back("\"" + port + "\" : " + (is_usable ? "goto from_" + port : "drop"));
-    if (!is_usable) continue;
-    ports += is_seat ? seat_chains(port, *filter) : pinned_chain(port, *filter);
-    if (is_seat) to += fmt::format("    oifname \"{0}\" goto to_{0}\n", port);
+    if (is_trusted) trusted += any_port + "return\n";
+    for (const auto& [number, filter] : filters) {
+      const std::string port = tap_name(instance, number, is_seat);
+      const bool is_usable = is_well_formed(filter);
+      verdicts.push_back("\"" + port + "\" : " + (is_usable ? "goto from_" + port : "drop"));
+      if (!is_usable) continue;
+      ports += is_seat ? seat_chains(port, filter)
+                       : pinned_chain(port, filter, input.leases, is_trusted);
+      if (is_seat) to += fmt::format("    oifname \"{0}\" goto to_{0}\n", port);
+      if (!is_trusted && !filter.dhcp_servers.empty()) requests += dhcp_request_rules(port, filter);
+      if (filter.uses_dhcp) replies += dhcp_reply_rules(port, filter, input);
+    }
   }
   const std::string from =
       verdicts.empty() ? "" : "    iifname vmap { " + manifests::join(verdicts, ", ") + " }\n";
@@ -317,15 +393,16 @@ std::string filter_ruleset(const FilterInput& input, const std::optional<FilterI
     hosts.add(host.configured);
     hosts.add(host.reported);
   }
-  return fmt::format(table_rules, fmt::arg("table", filter_table),
-                     fmt::arg("clear", clear_table(input, loaded)), fmt::arg("counters", counters),
-                     fmt::arg("count", count), fmt::arg("limits", limits),
-                     fmt::arg("trusted", trusted), fmt::arg("ports", ports), fmt::arg("from", from),
-                     fmt::arg("to", to), fmt::arg("macs", elements(hosts.macs)),
-                     fmt::arg("v4", elements(hosts.v4)), fmt::arg("v6", elements(hosts.v6)),
-                     fmt::arg("targets", elements(hosts.targets)),
-                     fmt::arg("tcp_ports", protected_ports(input)), fmt::arg("vm", vm_tap_prefix),
-                     fmt::arg("seat", seat_tap_prefix), fmt::arg("replicas", replica_rules(input)));
+  return fmt::format(
+      table_rules, fmt::arg("table", filter_table), fmt::arg("clear", clear_table(input, loaded)),
+      fmt::arg("counters", counters), fmt::arg("count", count), fmt::arg("limits", limits),
+      fmt::arg("trusted", trusted), fmt::arg("ports", ports), fmt::arg("from", from),
+      fmt::arg("to", to), fmt::arg("macs", elements(hosts.macs)),
+      fmt::arg("v4", elements(hosts.v4)), fmt::arg("v6", elements(hosts.v6)),
+      fmt::arg("targets", elements(hosts.targets)), fmt::arg("tcp_ports", protected_ports(input)),
+      fmt::arg("vm", vm_tap_prefix), fmt::arg("seat", seat_tap_prefix),
+      fmt::arg("replicas", replica_rules(input)), fmt::arg("dhcp", dhcp_server_rules(input)),
+      fmt::arg("requests", requests), fmt::arg("replies", replies));
 }
 
 }  // namespace cierzo

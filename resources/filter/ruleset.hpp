@@ -9,16 +9,15 @@
 #include <string_view>
 #include <vector>
 
-#include "resources/model/network/network.hpp"
-#include "resources/model/vm_metadata.hpp"
+#include "resources/filter/port_filters.hpp"
 
 namespace cierzo {
 
 inline constexpr const char* filter_table = "cierzo";  // In the families `bridge` and `inet`.
 
-// Returns the name of a VM's tap device, which is the same on every host. The main interface has
-// the number 0, and the last possible one 99. The device of an isolated seat passes no packet
-// unless the table has rules for it.
+// Returns the name of a VM's tap device, which is the same on every host. The interfaces of the
+// manifest have the numbers from 0, and the last possible one is 99. The device of an isolated seat
+// passes no packet unless the table has rules for it.
 [[nodiscard]] std::string tap_name(const InstanceName& instance, int number, bool is_seat);
 [[nodiscard]] bool is_filtered_tap(std::string_view name);
 
@@ -26,12 +25,16 @@ inline constexpr const char* filter_table = "cierzo";  // In the families `bridg
 [[nodiscard]] std::string drop_counter_name(const InstanceName& instance);
 
 struct FilterInput {
-  std::map<InstanceName, std::optional<PortFilter>> vms{};  // None: the VM is not pinned.
-  std::set<InstanceName> trusted{};                         // They may reach the hosts' ports.
+  std::map<InstanceName, PortFilters> vms{};
+  std::set<InstanceName> trusted{};  // They may reach the hosts' ports, and serve DHCP.
   ProtectedHosts cluster{};
   std::vector<std::string> own_addresses{};         // Those of this host's interfaces.
   std::uint16_t first_port = 0, last_port = 0;      // Those for this host's replicas.
   std::map<std::uint16_t, std::string> replicas{};  // An address of the primary's host, by port.
+  std::vector<std::string> dhcp_servers{};          // Those of all networks.
+  Leases leases{};
+  // While no agent could learn a new lease, guests get only the renewals of their present ones.
+  bool holds_new_leases = false;
   bool operator==(const FilterInput&) const = default;
 };
 

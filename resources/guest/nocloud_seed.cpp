@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "manifests/join.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/json.hpp"
 #include "resources/common/shell.hpp"
 
@@ -69,7 +70,8 @@ fi
 )sh";
 
 std::string vendor_data(const Instance& instance, const std::string& ssh_key) {
-  if (instance.ssh.user.empty()) return agent_script;
+  if (instance.access == GuestAccess::qemu_agent) return agent_script;
+  if (instance.access == GuestAccess::none) return no_user_data;
   return "#cloud-boothook\n#!/bin/sh\n# Cierzo configures and monitors this VM over SSH.\n" +
          authorize_key_script(instance.ssh.user, ssh_key);
 }
@@ -85,24 +87,44 @@ std::string meta_data(const Instance& instance, const std::string& disk_id,
   std::string text = "instance-id: " + json_string(id) + "\n" +
                      "local-hostname: " + json_string(instance.name.value) + "\n";
   auto keys = instance.cloud_init.ssh_keys;
-  if (!instance.ssh.user.empty() && instance.ssh.user != "root") keys.push_back(ssh_key);
+  if (instance.access == GuestAccess::ssh && instance.ssh.user != "root") keys.push_back(ssh_key);
   return keys.empty() ? text : text + "public-keys: " + json_list(keys) + "\n";
 }
 
 // Uses a route to 0.0.0.0/0, because newer versions of netplan deprecate `gateway4`.
-std::string network_config(const Instance& instance, const GuestNetwork& network) {
-  std::string text =
-      "version: 2\nethernets:\n  eth0:\n    match: {macaddress: " + json_string(instance.mac) +
-      "}\n    set-name: eth0\n    addresses: " +
-      json_list({instance.address + "/" + std::to_string(network.prefix)}) + "\n";
-  if (network.mtu != default_mtu) text += "    mtu: " + std::to_string(network.mtu) + "\n";
-  if (!network.gateway.empty()) {
-    text += "    routes: [{to: 0.0.0.0/0, via: " + json_string(network.gateway) + "}]\n";
+std::string interface_config(const GuestInterface& one, std::size_t index) {
+  const std::string name = "eth" + std::to_string(index);
+  const std::string metric = std::to_string(route_metric(index));
+  std::string text = "  " + name + ":\n    match: {macaddress: " + json_string(one.mac) +
+                     "}\n    set-name: " + name + "\n";
+  std::vector<std::string> addresses, routes;
+  for (const GuestAddress& its : one.addresses) {
+    addresses.push_back(its.address + "/" + std::to_string(its.prefix));
+    if (its.gateway.empty()) continue;
+    routes.push_back(std::string("{to: ") + (is_ipv6(its.address) ? "\"::/0\"" : "0.0.0.0/0") +
+                     ", via: " + json_string(its.gateway) +
+                     (index == 0 ? "" : ", metric: " + metric) + "}");
   }
-  if (!network.dns.empty()) {
-    text += "    nameservers: {addresses: " + json_list(network.dns) + "}\n";
+  if (one.addressing == Addressing::dhcp) {
+    // The lease follows the MAC address, also onto a new disk.
+    text += "    dhcp4: true\n    dhcp-identifier: mac\n";
+    if (index != 0) text += "    dhcp4-overrides: {route-metric: " + metric + "}\n";
+  } else {
+    text += "    addresses: " + json_list(addresses) + "\n";
   }
+  if (one.mtu != default_mtu) text += "    mtu: " + std::to_string(one.mtu) + "\n";
+  if (!routes.empty()) text += "    routes: [" + manifests::join(routes, ", ") + "]\n";
+  if (!one.dns.empty()) text += "    nameservers: {addresses: " + json_list(one.dns) + "}\n";
   return text;
+}
+
+std::string network_config(const std::vector<GuestInterface>& interfaces) {
+  std::string text;
+  for (std::size_t i = 0; i < interfaces.size(); ++i) {
+    if (interfaces[i].addressing != Addressing::unmanaged)
+      text += interface_config(interfaces[i], i);
+  }
+  return text.empty() ? "version: 2\nethernets: {}\n" : "version: 2\nethernets:\n" + text;
 }
 
 }  // namespace
@@ -111,12 +133,13 @@ std::string authorize_key_script(const std::string& user, const std::string& key
   return "user=" + shell_quote(user) + "\nkey=" + shell_quote(key) + "\n" + key_script;
 }
 
-std::map<std::string, std::string> seed_files(const Instance& instance, const GuestNetwork& network,
+std::map<std::string, std::string> seed_files(const Instance& instance,
+                                              const std::vector<GuestInterface>& interfaces,
                                               const std::string& disk_id,
                                               const std::string& ssh_key) {
   const std::string& user_data = instance.cloud_init.user_data;
   return {{"meta-data", meta_data(instance, disk_id, ssh_key)},
-          {"network-config", network_config(instance, network)},
+          {"network-config", network_config(interfaces)},
           {"user-data", user_data.empty() ? no_user_data : user_data},
           {"vendor-data", vendor_data(instance, ssh_key)}};
 }

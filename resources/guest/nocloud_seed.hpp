@@ -3,6 +3,7 @@
 #pragma once
 #include <map>
 #include <string>
+#include <vector>
 
 #include "resources/guest/scripts.hpp"
 #include "resources/model/instance.hpp"
@@ -16,16 +17,15 @@ inline constexpr const char* seed_label = "CIDATA";
 
 // Returns the files by name:
 // - meta-data: the VM's identity.
-// - network-config: version 2. The interface with the instance's MAC becomes eth0, with its
-//   address.
+// - network-config: version 2. The interfaces become eth0, eth1 and so on, except for
+//   unmanaged ones.
 // - user-data: the manifest's, verbatim. cloud-init gives it precedence over vendor-data.
 // - vendor-data: installs the guest agent or, with `channel: ssh`, authorizes the public `ssh_key`.
 //
 // `disk_id` must not change while the disk exists. For a new ID, cloud-init creates new host keys
 // and runs user-data again.
-[[nodiscard]] std::map<std::string, std::string> seed_files(const Instance& instance,
-                                                            const GuestNetwork& network,
-                                                            const std::string& disk_id,
-                                                            const std::string& ssh_key = {});
+[[nodiscard]] std::map<std::string, std::string> seed_files(
+    const Instance& instance, const std::vector<GuestInterface>& interfaces,
+    const std::string& disk_id, const std::string& ssh_key = {});
 
 }  // namespace cierzo

@@ -8,6 +8,8 @@
 #include "manifests/utf8.hpp"
 #include "manifests/value.hpp"
 #include "resources/common/base64.hpp"
+#include "resources/common/ip_address.hpp"
+#include "resources/common/ipv4.hpp"
 #include "resources/common/shell.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/exec.hpp"
@@ -226,6 +228,30 @@ std::string set_time_request(std::int64_t nanoseconds) {
 
 std::optional<std::int64_t> read_exec(std::string_view text) {
   return integer_field(read_answer(text), "pid");
+}
+
+std::optional<ClaimedAddresses> read_interface_addresses(std::string_view answer) {
+  constexpr std::size_t claimed_max = 8, devices_max = 1024;
+  const Json parsed = Json::parse(answer, nullptr, false);
+  const auto list = parsed.find("return");
+  if (list == parsed.end() || !list->is_array()) return std::nullopt;
+  const auto text_of = [](const Json& object, const char* key) {
+    const auto found = object.find(key);
+    return found != object.end() && found->is_string() ? found->get<std::string>() : "";
+  };
+  ClaimedAddresses all;
+  for (const Json& device : *list) {
+    const auto mac = parse_mac(text_of(device, "hardware-address"));
+    const auto addresses = device.find("ip-addresses");
+    if (!mac || addresses == device.end() || all.size() >= devices_max) continue;
+    std::vector<std::string>& own = all[print_mac(*mac)];
+    for (const Json& entry : *addresses) {
+      const auto address = parse_address(text_of(entry, "ip-address"));
+      if (address && unusable_address(*address).empty() && own.size() < claimed_max)
+        own.push_back(address->text());
+    }
+  }
+  return all;
 }
 
 std::optional<ExecStatus> read_status(std::string_view text) {

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "resources/guest/command.hpp"
+#include "resources/model/network/interface.hpp"
 
 namespace cierzo {
 
@@ -38,6 +39,9 @@ struct ExecStatus {
   std::string errors{};
 };
 [[nodiscard]] std::optional<ExecStatus> read_status(std::string_view answer);
+// For `guest-network-get-interfaces`. It keeps a few canonical addresses of each interface, and
+// none that is link-local.
+[[nodiscard]] std::optional<ClaimedAddresses> read_interface_addresses(std::string_view answer);
 
 // Returns the output after the token's line, or none if the token does not match.
 [[nodiscard]] std::optional<std::string> output_of(const ExecStatus& status,

@@ -11,6 +11,7 @@
 #include "manifests/number.hpp"
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/common/shell.hpp"
+#include "resources/guest/network_script.hpp"
 
 namespace cierzo {
 namespace {
@@ -227,41 +228,6 @@ const Around& around(ScriptKind kind) {
   std::abort();
 }
 
-// Finds $dev, and gives it $address/$prefix and the default route.
-constexpr std::string_view network_part = R"sh(
-dev=
-devices=
-count=0
-for dir in /sys/class/net/*; do
-  if [ -e "$dir/device" ]; then
-    count=$((count + 1))
-    devices="$devices ${dir##*/}"
-  fi
-  read -r found <"$dir/address" || continue
-  [ -n "$mac" ] && [ "$found" = "$mac" ] && dev=${dir##*/} && break
-done
-if [ -z "$dev" ] && { [ -z "$mac" ] || [ $count = 1 ]; }; then
-  for dev in $devices; do break; done
-fi
-if [ -z "$dev" ]; then
-  echo "no network interface has the MAC address '$mac'; found:$devices"
-  exit 1
-fi
-case "$(ip -4 addr show dev "$dev")" in
-  *" $address/$prefix "*) ip link set dev "$dev" up || exit 1 ;;
-  *)
-    ip -4 addr flush dev "$dev"
-    ip link set dev "$dev" up || exit 1
-    ip addr add "$address/$prefix" brd + dev "$dev" || exit 1
-    # Switches may still map this MAC address to the VM's previous host.
-    command -v arping >/dev/null && arping -q -A -c 1 -I "$dev" "$address" >/dev/null 2>&1 &
-    ;;
-esac
-if [ -n "$gateway" ]; then
-  ip route replace default via "$gateway" dev "$dev" || exit 1
-fi
-)sh";
-
 // Waits for cloud-init, which may still be installing packages and rewrites /etc/hosts at each
 // boot. After a timeout, the next attempt continues to wait.
 constexpr std::string_view cloud_init_part = R"sh(
@@ -276,13 +242,6 @@ if [ ! -e /run/cloud-init/result.json ]; then
     exit 1
   fi
 fi
-case "$(ip -4 addr show)" in
-  *" $address/"*) ;;
-  *)
-    echo "cloud-init did not set the address $address; check in the guest: cloud-init status --long"
-    exit 1
-    ;;
-esac
 )sh";
 
 constexpr std::string_view hosts_part = R"sh(
@@ -306,32 +265,33 @@ printf '%s\n' "$cierzo_boot $digest" >/run/cierzo/network
 
 }  // namespace
 
-std::string configure_script(const Configure& configure, const GuestNetwork& network,
-                             const std::string& mac, const GuestDisks& disks) {
+std::string configure_script(const Configure& configure,
+                             const std::vector<GuestInterface>& interfaces,
+                             const GuestDisks& disks) {
   std::string resolv;
-  for (const auto& server : network.dns) resolv += "nameserver " + server + "\n";
+  for (const GuestInterface& one : interfaces) {
+    for (const std::string& server : one.dns) {
+      const std::string line = "nameserver " + server + "\n";
+      if (resolv.find(line) == resolv.npos) resolv += line;
+    }
+  }
   std::string text = first_line("configure", "", configure.digest);
   text += prelude;
-  text += "mac=" + shell_quote(manifests::to_lowercase(mac)) + "\n";
-  text += "address=" + shell_quote(configure.address) + "\n";
-  text += "prefix=" + std::to_string(network.prefix) + "\n";
-  text += "gateway=" + shell_quote(network.gateway) + "\n";
   text += "hostname=" + shell_quote(configure.hostname) + "\n";
   text += "hosts=" + shell_quote(configure.hosts_file) + "\n";
   text += "resolv=" + shell_quote(resolv) + "\n";
   text += "digest=" + shell_quote(configure.digest) + "\n";
-  if (configure.network == NetworkBy::cloud_init) text += cloud_init_part;
+  if (configure.network == NetworkBy::cloud_init)
+    text.append(cloud_init_part).append(check_addresses_part(interfaces));
   if (!disks.volumes.empty()) {
     // The script of an earlier agent may still be copying files to a volume.
     text.append("lock=/run/cierzo/volumes.setup fact=\n").append(lock_part);
   }
+  text += hotplug_part(disks.hotplug);
   text += mount_volumes_part(disks);
   switch (configure.network) {
     case NetworkBy::agent:
-      text += network_part;
-      // Only a virtio interface learns the MTU by itself. Some others have a lower maximum.
-      if (network.mtu != default_mtu)
-        text += "ip link set dev \"$dev\" mtu " + std::to_string(network.mtu) + " || :\n";
+      text += set_addresses_part(interfaces);
       text.append(hosts_part).append(names_part);
       break;
     case NetworkBy::cloud_init:

@@ -17,16 +17,16 @@
 
 namespace cierzo {
 
-// Sets the address, the host name and /etc/hosts. It is idempotent, and works with busybox or
-// iproute2, with or without systemd. It selects the interface by MAC address. Without a MAC it
-// takes the first device, and with an unknown MAC the only device.
+// Sets the addresses (network_script.hpp), the host name and /etc/hosts. It is idempotent, and
+// works with or without systemd.
 //
-// With cloud-init it waits up to a minute, fails if the address is not set, and writes only
+// With cloud-init it waits up to a minute, fails if an address is not set, and writes only
 // /etc/hosts. With `network: image` it changes nothing.
 //
 // In every case it mounts the volumes and grows the file systems, before it sets an address.
-[[nodiscard]] std::string configure_script(const Configure& configure, const GuestNetwork& network,
-                                           const std::string& mac, const GuestDisks& disks = {});
+[[nodiscard]] std::string configure_script(const Configure& configure,
+                                           const std::vector<GuestInterface>& interfaces,
+                                           const GuestDisks& disks = {});
 
 // Writes /run/cierzo/resource.json, runs the script's text, records the result and exits with the
 // script's status. The input's environment may have secrets, so it goes into

@@ -21,6 +21,17 @@ enum class RunState { running, paused, stopping, shut_off, crashed };
 // `flapping` means that the health check alternates, so that single results are ignored.
 enum class Health { unknown, passing, failing, flapping };
 
+// How far a running guest is known to have come in this boot. Its host derives that from the guest
+// agent or sshd and from the checks that it sends (monitor/health/guest_monitor.hpp).
+enum class Readiness {
+  booting,       // Nothing has shown yet that it has booted. Perhaps nothing ever does.
+  unresponsive,  // Its guest agent or sshd has answered, and no longer does.
+  // It runs no commands, but it has a guest agent that answers, or has passed a check from the
+  // host.
+  up,
+  ready,  // It runs commands.
+};
+
 // The state of a live migration's destination VM (rule 24). `coming`: it is incomplete, and stays
 // so if the VM is gone. `whole`: it is complete and paused, and has never run here.
 enum class Arrival { no, coming, whole };
@@ -57,6 +68,8 @@ struct RoleObserved {
   // The load that `metrics` last printed in this boot; none if it is unknown.
   std::optional<int> load;
   MetricValues metrics{};  // The recent output of `metrics`, with the rates of its counters.
+  // Its check from the host says nothing about the guest now, as without a route. `error` says why.
+  bool unchecked = false;
 };
 
 // A member that a role of this guest has added with `join` and not yet removed with `leave`. The
@@ -78,7 +91,7 @@ struct Leave {
   HostId to;         // The destination of the last attempt.
   Incarnation copy;  // The VM that has left.
   std::uint64_t bytes = 0, done = 0;
-  Failure failure;  // Failed attempts since the VM was started here.
+  Failure failure;            // Failed attempts since the VM was started here.
   std::uint64_t replica = 0;  // MigrateVm::replica of the last attempt.
   bool operator==(const Leave&) const = default;
 };
@@ -95,22 +108,22 @@ struct DiskUse {
 // host with an old VM.
 struct Observed {
   InstanceName name;
-  HostId host;  // Zero for an entry of CloudState::vms.
+  HostId host;            // Zero for an entry of CloudState::vms.
   ResourceName resource;  // From the VM's metadata, so it may be undeclared, or empty.
   // That of the VM, and not of its disk. If it is `unknown`, the other members are the last known
   // state and prove nothing.
   Presence presence = Presence::unknown;
   RunState run = RunState::running;  // It has no meaning unless the VM is present.
-  std::uint64_t paused_under = 0;  // The number of the self-fencing pause, or 0.
-  bool overlay = false;        // The host has a local disk of the instance, with or without a VM.
-  bool new_disk = false;       // It was started on a new disk.
-  bool guest_answers = false;  // The guest agent or sshd has responded recently.
-  bool disk_unused = false;    // DiskUse::unused, if there is no VM.
-  std::string guest_error;     // Why the guest refuses commands; usually empty.
+  std::uint64_t paused_under = 0;    // The number of the self-fencing pause, or 0.
+  bool overlay = false;   // The host has a local disk of the instance, with or without a VM.
+  bool new_disk = false;  // It was started on a new disk.
+  Readiness readiness = Readiness::booting;
+  bool disk_unused = false;  // DiskUse::unused, if there is no VM.
+  std::string guest_error;   // Why the guest refuses commands; usually empty.
   // Of two VMs of an instance, the one with the higher incarnation was started or resumed later.
   // It is DiskUse::last if there is no VM.
   Incarnation incarnation;
-  VmSpec spec;                 // That of the VM; unknown if there is none.
+  VmSpec spec;  // That of the VM; unknown if there is none.
   // The Configure that was applied in this boot of the guest, or empty.
   std::string network_digest;
   std::string checks_digest;  // The current SetHealthChecks, or empty.
@@ -132,13 +145,19 @@ struct Observed {
   Leave leave;
   PrimaryState primary;
   Failure replication;  // Failed links since the last one that lasted.
-  Time since{};         // When `run` or `guest_answers` last changed, on the leader's clock.
+  Time since{};  // When `run` changed or the guest began or ceased to answer; leader's clock.
   Reachability reachability{};
   Silence silence{};
   Failure hangs{};  // The resets of its hung guest since that last answered for long enough.
-  std::string started_with_address{};  // The VM is attached to the network of this address.
+  std::string started_with_address{};  // The VM is on the network of this static address.
   bool forced_off = false;  // The last VM was destroyed, because its guest did not shut down.
   bool disk_unfit = false;  // The last start found the disk damaged or outdated. `start` says how.
+  // Those of the VM's interfaces about which the host has something to say.
+  std::vector<ObservedInterface> interfaces{};
+  std::string last_reset{};  // VmMetadata::last_reset
+
+  [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
+  [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }
 };
 
 }  // namespace cierzo

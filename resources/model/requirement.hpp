@@ -1,17 +1,21 @@
-// What a domain template needs from a host, and the host's answer. Pure.
+// What a VM's domain template and interfaces need from a host, and the host's answer. Pure.
 #pragma once
 #include <compare>
+#include <optional>
 #include <string>
 #include <vector>
+
+#include "resources/model/network/interface.hpp"
 
 namespace cierzo {
 
 struct Requirement {
   // A host's first unmet requirement in this order is the one that a message names.
   enum class Kind {
-    address,    // `name` is an IP address of the host.
-    boot_file,  // `name` is an absolute path. An image with its own kernel does not need it.
-    firmware,   // UEFI for the machine type `name` of the architecture `scope`; as for boot_file.
+    guest_network,  // The host can attach `declared`.
+    address,        // `name` is an IP address of the host.
+    boot_file,      // `name` is an absolute path. An image with its own kernel does not need it.
+    firmware,  // UEFI for the machine type `name` of the architecture `scope`; as for boot_file.
     // The next three apply only to a host whose virtualization is `scope`: "kvm" or "qemu".
     cpu_features,  // The CPU has all of `names`.
     cpu_model,     // It has the model `name`, except perhaps for the features `names`.
@@ -31,12 +35,16 @@ struct Requirement {
     program,
     usb_device,  // `name` is "VENDOR:PRODUCT".
     volume,      // `name` in libvirt's pool `scope`.
+    // A direct route to the address `name`, or else to the network of `declared`. Only an apply
+    // asks for it, because a host must be able to run a VM that it cannot check.
+    route,
   };
-  Kind kind = Kind::address;
+  Kind kind = Kind::guest_network;
   std::string name{}, scope{};
-  std::vector<std::string> names{};  // For a first interface, the bridges of the later ones.
-  bool secure_boot = false;          // For `firmware`.
-  std::string address{};             // For a first interface with `names`, that of the VM.
+  std::vector<std::string> names{};     // For a first interface, the bridges of the later ones.
+  bool secure_boot = false;             // For `firmware`.
+  std::string address{};                // For a first interface with `names`, that of the VM.
+  std::optional<Interface> declared{};  // For `guest_network`, without its MAC address.
 
   [[nodiscard]] bool is_for_boot() const {
     return kind == Kind::boot_file || kind == Kind::firmware;

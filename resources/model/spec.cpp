@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -28,7 +29,8 @@ const auto& spec_attributes() {
     std::vector<std::pair<const BuiltInAttribute*, std::string>> rows;
     for (const BuiltInAttribute& attribute : built_in_attributes()) {
       const std::string_view key = attribute.restart_key;
-      const bool has_member = key == "memory" || key == "vcpus" || key == "disk";
+      const bool has_member = key.starts_with("memory") || key.starts_with("vcpus") ||
+                              key == "disk" || key == "disk_size" || key == "volumes";
       if (!key.empty() && !has_member) rows.emplace_back(&attribute, spec_value(attribute, {}));
     }
     return rows;
@@ -39,11 +41,24 @@ const auto& spec_attributes() {
 }  // namespace
 
 VmSpec spec_of(const Instance& instance) {
-  VmSpec spec{instance.image, instance.memory_kib, instance.vcpus, instance.disk,
-              !instance.ssh.user.empty()};
+  VmSpec spec{instance.image, instance.memory_kib, instance.vcpus, instance.disk, instance.access};
   for (const auto& [attribute, omitted] : spec_attributes()) {
     std::string value = spec_value(*attribute, instance);
     if (value != omitted) spec.settings.emplace(attribute->restart_key, std::move(value));
+  }
+  spec.memory_max_kib = instance.memory_max_kib;
+  spec.vcpus_max = instance.vcpus_max;
+  if (instance.disk_bytes != 0) spec.disk_sizes[""] = instance.disk_bytes;
+  std::string mounts;
+  for (const auto& [name, volume] : instance.volumes) {
+    spec.disk_sizes[name] = volume.bytes;
+    mounts += name + " " + volume.mount + "\n";
+  }
+  if (!mounts.empty()) spec.settings["volumes"] = sha256(mounts).substr(0, 16);
+  if (!instance.interfaces.empty()) {
+    const auto print = [](const Interface& one) { return to_string(one); };
+    spec.settings["interfaces"] =
+        sha256(manifests::join(instance.interfaces, "\n", print)).substr(0, 16);
   }
   // The blocked ranges are left out, so that a lab can grow without a restart (LABS.md).
   if (const auto& allowed = instance.isolation.allowed; !allowed.empty()) {
@@ -53,8 +68,52 @@ VmSpec spec_of(const Instance& instance) {
   return spec;
 }
 
+// From 64 GiB on, which includes the hole below 4 GiB, Linux uses memory blocks of up to 2 GiB.
+std::uint64_t memory_step_kib(const VmSpec& running) {
+  constexpr std::uint64_t mib = 1024, gib = 1024 * mib;
+  return running.memory_kib < 60 * gib ? 128 * mib : 2 * gib;
+}
+
+VmSpec grown_spec(VmSpec running, const VmSpec& wanted) {
+  if (!running.is_known()) return running;
+  if (wanted.memory_kib > running.memory_kib && wanted.memory_kib <= running.memory_max_kib &&
+      (wanted.memory_kib - running.memory_kib) % memory_step_kib(running) == 0) {
+    running.memory_kib = wanted.memory_kib;
+  }
+  if (wanted.vcpus > running.vcpus && wanted.vcpus <= running.vcpus_max)
+    running.vcpus = wanted.vcpus;
+  if (running.disk != wanted.disk || !storage_traits(running.disk).managed) return running;
+  for (auto& [volume, bytes] : running.disk_sizes) {
+    if (!volume.empty()) bytes = std::max(bytes, value_or(wanted.disk_sizes, volume));
+  }
+  if (running.image != wanted.image) return running;  // The root disk is about to be replaced.
+  const std::uint64_t root = value_or(wanted.disk_sizes, "");
+  if (root > value_or(running.disk_sizes, "")) running.disk_sizes[""] = root;
+  if (root == 0) running.disk_sizes.erase("");  // The disk keeps its size.
+  return running;
+}
+
+bool needs_restart(const VmSpec& running, const VmSpec& wanted) {
+  return running.is_known() && running != wanted && grown_spec(running, wanted) != wanted;
+}
+
+Instance with_sizes_of(Instance instance, const VmSpec& running) {
+  if (!running.is_known()) return instance;
+  instance.memory_kib = running.memory_kib;
+  instance.vcpus = running.vcpus;
+  instance.disk_bytes = value_or(running.disk_sizes, "");
+  for (auto& [name, volume] : instance.volumes) volume.bytes = value_or(running.disk_sizes, name);
+  instance.spec = running;
+  return instance;
+}
+
 bool has_same_volumes(const VmSpec& running, const VmSpec& wanted) {
   return value_or(running.settings, "volumes") == value_or(wanted.settings, "volumes");
+}
+
+bool has_same_interfaces(const VmSpec& running, const VmSpec& wanted) {
+  return !running.is_known() ||
+         value_or(running.settings, "interfaces") == value_or(wanted.settings, "interfaces");
 }
 
 bool has_same_disks(const VmSpec& running, const VmSpec& wanted) {
@@ -69,17 +128,37 @@ std::string spec_difference(const VmSpec& running, const VmSpec& wanted) {
   std::vector<std::string> changes;
   const auto compare = [&](std::string_view key, std::string_view was, std::string_view is) {
     if (was == is) return;
-    const bool is_opaque = key == "volumes" || key == "isolation";
+    const bool is_opaque = key == "volumes" || key == "isolation" || key == "interfaces";
     changes.push_back(is_opaque ? fmt::format("{} changed", key)
                                 : fmt::format("{} {} -> {}", key, was, is));
   };
   compare("memory", print_memory(running.memory_kib), print_memory(wanted.memory_kib));
   compare("vcpus", std::to_string(running.vcpus), std::to_string(wanted.vcpus));
+  const auto memory_max = [](const VmSpec& spec) {
+    return spec.memory_max_kib == 0 ? "none" : print_memory(spec.memory_max_kib);
+  };
+  compare("vm_mem_max", memory_max(running), memory_max(wanted));
+  const auto vcpus_max = [](const VmSpec& spec) {
+    return spec.vcpus_max == 0 ? "none" : std::to_string(spec.vcpus_max);
+  };
+  compare("vm_ncpu_max", vcpus_max(running), vcpus_max(wanted));
   compare("disk", storage_traits(running.disk).name, storage_traits(wanted.disk).name);
   for (const auto& [attribute, omitted] : spec_attributes()) {
     const std::string key(attribute->restart_key);
     compare(key, value_or(running.settings, key, omitted), value_or(wanted.settings, key, omitted));
   }
+  const auto size_of = [](const VmSpec& spec, const std::string& volume) {
+    const std::uint64_t bytes = value_or(spec.disk_sizes, volume);
+    return bytes == 0 ? "the image's" : print_disk_size(bytes);
+  };
+  compare("disk_size", size_of(running, ""), size_of(wanted, ""));
+  compare("volumes", value_or(running.settings, "volumes"), value_or(wanted.settings, "volumes"));
+  for (const auto& [volume, bytes] : running.disk_sizes) {
+    if (!volume.empty() && wanted.disk_sizes.contains(volume))
+      compare("volume " + volume, size_of(running, volume), size_of(wanted, volume));
+  }
+  compare("interfaces", value_or(running.settings, "interfaces"),
+          value_or(wanted.settings, "interfaces"));
   compare("isolation", value_or(running.settings, "isolation"),
           value_or(wanted.settings, "isolation"));
   compare("image", running.image, wanted.image);

@@ -1,5 +1,5 @@
-// The settings of a VM that only a restart can change. They are stored in the VM's metadata, so the
-// reason for a restart can be derived from the VM alone. Pure.
+// The settings of a VM that only a restart or a resize can change. They are stored in the VM's
+// metadata, so the need for either can be derived from the VM alone. Pure.
 #pragma once
 
 #include <cstdint>
@@ -12,16 +12,24 @@ namespace cierzo {
 
 struct Instance;
 
+// How Cierzo runs commands in a guest. With `none` it runs none, but a guest agent that answers is
+// still asked to freeze the guest, to shut it down, to set its clock and to list its addresses.
+enum class GuestAccess { qemu_agent, ssh, none };
+
 struct VmSpec {
   std::string image{};  // As the manifest names it. It is empty only if the spec is unknown.
   std::uint64_t memory_kib = 0;
   int vcpus = 0;
   Disk disk = Disk::local;
-  bool uses_ssh = false;  // The guest is managed by SSH, and thus through its network.
+  GuestAccess access = GuestAccess::qemu_agent;
   // The other attributes with a restart key (attribute_table.hpp), and "isolation". The values are
   // only compared and shown, and a long one is hashed. An attribute at its default is left out, so
   // that a new attribute restarts no VM.
   std::map<std::string, std::string> settings{};
+  std::uint64_t memory_max_kib = 0;  // These two are as in VmSettings.
+  int vcpus_max = 0;
+  // The declared sizes in bytes, by volume. The root disk has the empty name, if it has a size.
+  std::map<std::string, std::uint64_t> disk_sizes{};
 
   [[nodiscard]] bool is_known() const { return !image.empty(); }
   bool operator==(const VmSpec&) const = default;
@@ -29,8 +37,24 @@ struct VmSpec {
 
 [[nodiscard]] VmSpec spec_of(const Instance& instance);
 
-// True when both have the same volumes, with the same sizes and mount points.
+// Returns the size in KiB of which an increase of a running VM's memory must be a multiple. Linux
+// can use no smaller piece.
+[[nodiscard]] std::uint64_t memory_step_kib(const VmSpec& running);
+
+// Returns `running` with those sizes of `wanted` that a VM can get without a restart.
+[[nodiscard]] VmSpec grown_spec(VmSpec running, const VmSpec& wanted);
+
+// True when `running` is known, and only a restart can give the VM all of `wanted`.
+[[nodiscard]] bool needs_restart(const VmSpec& running, const VmSpec& wanted);
+
+// Returns the instance with the sizes of its VM. Precondition: that VM needs no restart.
+[[nodiscard]] Instance with_sizes_of(Instance instance, const VmSpec& running);
+
+// True when both have the same volumes and mount points, whatever their sizes are.
 [[nodiscard]] bool has_same_volumes(const VmSpec& running, const VmSpec& wanted);
+
+// True when both have the short form, or the same list of interfaces.
+[[nodiscard]] bool has_same_interfaces(const VmSpec& running, const VmSpec& wanted);
 
 // True when both have the same external disks.
 [[nodiscard]] bool has_same_disks(const VmSpec& running, const VmSpec& wanted);

@@ -5,6 +5,7 @@
 // work takes, and throws Refused. A call ends soon after its task is canceled.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -79,9 +80,13 @@ class Sandbox {
   // Runs a command in the guest to its end.
   [[nodiscard]] virtual GuestProgress run(const InstanceName& name,
                                           const GuestCommand& command) = 0;
+  // Runs `work` to its end on a thread whose sockets reach the test VM, and nothing outside the
+  // sandbox. `work` gets the address of that VM. Precondition: can_have_address(instance).
+  virtual void run_in_network(const Instance& instance,
+                              const std::function<void(const std::string& address)>& work) = 0;
   [[nodiscard]] virtual std::string console(const InstanceName& name) const = 0;
   // The settings that the guest would get outside the sandbox.
-  [[nodiscard]] virtual GuestNetwork network_of(const Instance& instance) const = 0;
+  [[nodiscard]] virtual std::vector<GuestInterface> network_of(const Instance& instance) const = 0;
 };
 
 class BackupDriver {

@@ -37,7 +37,8 @@ struct PolledVm {
   Arrival arrival = Arrival::no;  // Set for a migrated VM until renew() is called for it.
   bool disk_fails = false;        // The hypervisor paused it because its disk is full or failing.
   PrimaryState primary{};
-  std::vector<BridgePort> ports{};  // Its interfaces on Linux bridges.
+  std::vector<BridgePort> ports{};              // Its interfaces on Linux bridges.
+  std::vector<ObservedInterface> interfaces{};  // Without what the guest claims.
 };
 
 // The state of a host at one moment.
@@ -86,6 +87,7 @@ struct VmEvent {
     rebooted,  // The guest has rebooted, or the VM was reset.
     guest_connected,
     guest_gone,
+    lease_changed,
     hypervisor_gone,
     hypervisor_back
   };
@@ -93,6 +95,18 @@ struct VmEvent {
   InstanceName instance;      // Empty for hypervisor_*.
   Incarnation incarnation{};  // Set for `died` only.
 };
+
+// Makes the metadata describe the VM after that change.
+inline void note_resize(VmMetadata& metadata, const ResizeVm& sizes) {
+  if (sizes.memory_kib != 0) metadata.spec.memory_kib = sizes.memory_kib;
+  if (sizes.vcpus != 0) metadata.spec.vcpus = sizes.vcpus;
+  for (const auto& [volume, bytes] : sizes.disk_sizes) {
+    (volume.empty() ? metadata.disk_bytes : metadata.volumes.at(volume).bytes) = bytes;
+    metadata.spec.disk_sizes[volume] = bytes;
+    if (bytes == 0) metadata.spec.disk_sizes.erase(volume);
+  }
+  ++metadata.resizes;
+}
 
 class ComputeDriver {
  public:
@@ -133,9 +147,21 @@ class ComputeDriver {
                                         const Incarnation& incarnation) = 0;
   // Resets the guest. A VM whose process hangs cannot do that, and is destroyed instead.
   [[nodiscard]] virtual Outcome reset(const InstanceName& name, const Incarnation& incarnation) = 0;
+  // Stores VmMetadata::booted. It fails rather than wait for a VM that is busy.
+  [[nodiscard]] virtual Outcome mark_booted(const InstanceName& name,
+                                            const Incarnation& incarnation, bool booted) = 0;
+  // Stores VmMetadata::last_reset. Succeeds when the VM is gone.
+  [[nodiscard]] virtual Outcome note_reset(const InstanceName& name, const ResetVm& reset) = 0;
+  // After a failure, the VM's metadata shows the changes that have been made.
+  [[nodiscard]] virtual Outcome resize(const InstanceName& name, const ResizeVm& sizes) = 0;
   // Returns none if the VM is gone or the hypervisor cannot tell now. It may run beside other calls
   // for the instance.
   [[nodiscard]] virtual std::optional<GuestActivity> read_activity(const InstanceName& name) = 0;
+
+  // Returns the addresses that the guest agent lists, by MAC address, or none if it does not
+  // answer. It may run beside other calls for the instance.
+  [[nodiscard]] virtual std::optional<ClaimedAddresses> read_guest_addresses(
+      const InstanceName& name) = 0;
 
   // Names the addresses and ports that the packet filter keeps guests from. It does not block, and
   // takes effect with the next poll or start.

@@ -11,12 +11,13 @@
 
 namespace cierzo {
 
-// A VM that should answer at an IPv4 address.
+// A VM that should answer at an address.
 struct ProbeTarget {
   InstanceName instance;
   std::string address;
   std::vector<BridgePort> ports{};
-  bool may_be_booting = false;  // It has no guest agent that would show a reboot.
+  bool may_be_booting = false;          // It has no guest agent that would show a reboot.
+  std::optional<Interface> declared{};  // The interface with the address; none for the short form.
 };
 
 struct NetworkQuery {
@@ -29,8 +30,9 @@ struct NetworkFindings {
   struct Network {
     std::string uplink_fault{};             // As NetworkState::fault.
     std::optional<bool> gateway_answers{};  // None if it was not probed.
+    std::string name{};
   };
-  std::map<std::string, Network> networks{};  // By CIDR.
+  std::map<std::string, Network> networks{};  // By NetworkConfig::key().
   // As Reachability::fault. A target that could not be probed has no entry.
   std::map<InstanceName, std::string> targets{};
   std::set<InstanceName> silent{};  // The targets whose fault is that nothing has answered.

@@ -1,6 +1,7 @@
 // The reconciler: a pure function from the observed and the desired state to the next actions. It
 // keeps no state, so a new leader continues from the catalog and the hosts' reports alone.
 #pragma once
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -79,6 +80,11 @@ struct CloudPlan {
   std::string gateway_problem;         // Why no host can be the gateway; usually empty.
 };
 
+// The end of a requested restart, reset or migration. The instance may not serve yet.
+struct RequestOutcome {
+  std::string error{};  // Empty if the request has taken effect.
+};
+
 struct Plan {
   // The actions to send now, in order, at most one per instance. The leader assigns the new
   // incarnations when it issues the commands.
@@ -106,6 +112,8 @@ struct Plan {
   // ClusterState::move has ended or cannot begin, so it is to be deleted from the catalog.
   bool move_over = false;
   CloudPlan cloud;
+  std::map<InstanceName, RequestOutcome> requests;  // Those of ClusterState::requests that ended.
+  std::map<ResourceName, Leases> new_leases{};  // Each replaces Resource::leases in the catalog.
 };
 
 // The same state always gives the same plan. Nothing is done to an unknown instance, and no

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "resources/desired/guest_needs.hpp"
 #include "resources/model/state_index.hpp"
 
 namespace cierzo {
@@ -38,8 +39,10 @@ namespace cierzo {
 // Returns what the host reports about a role of the VM, or an empty value.
 [[nodiscard]] const RoleObserved& role_of(const Observed& vm, const RoleName& role);
 
-// True when the instance cannot serve before its guest answers, because a role has a script.
-[[nodiscard]] bool needs_guest(const DesiredResource& desired, const Instance& instance);
+// Returns the role whose check from the host is to show that the guest has booted, while it has
+// neither passed nor failed; otherwise null.
+[[nodiscard]] const RoleType* find_booting_role(const DesiredResource& desired,
+                                                const Instance& instance, const Observed& vm);
 
 // True when `start` has run with these inputs and `stop` has not run since, or there is no `start`.
 [[nodiscard]] bool is_started(const RoleType& role, const Observed& vm, const std::string& inputs);
@@ -57,11 +60,12 @@ namespace cierzo {
 // address; empty when it does not. Only a restart attaches it to another one.
 [[nodiscard]] inline std::string outdated_network(const HostView& host, const Instance& instance,
                                                   const Observed& vm) {
+  if (!instance.interfaces.empty()) return {};  // They are part of the VmSpec.
   return network_difference(host.networks, vm.started_with_address, instance.address);
 }
 
-// These two return how a VM's settings differ from the declared ones; empty when they do not. The
-// first is for a VM on that host.
+// These two return how a VM's settings differ from the declared ones; empty unless that takes a
+// restart. The first is for a VM on that host.
 [[nodiscard]] std::string outdated_settings(const HostView& host, const Instance& instance,
                                             const Observed& vm);
 [[nodiscard]] std::string outdated_settings(const ClusterState& cluster,

@@ -44,6 +44,7 @@ std::string state_problem(const HostView& host) {
 // Returns why the host gets no new VMs. Its existing VMs may still restart there.
 std::string closed(const HostView& host, const PlacementRequest* request = nullptr) {
   if (request && request->leaves == host.id) return "is its current host";
+  if (request && request->only && request->only != host.id) return "is not the requested host";
   if (host.drain != HostDrain::no) return describe_drain(host);
   return host.maintenance ? "is in maintenance" : "";
 }
@@ -67,20 +68,24 @@ Reason image_problem(const HostView& host, const std::string& image) {
 }
 
 std::string network_problem(const HostView& host, const Instance& instance) {
+  if (!instance.interfaces.empty()) return {};  // They are among its requirements.
   if (host.networks.empty() || cidr_of(host.networks, instance.address)) return {};
   return "has no network that contains " + instance.address;
 }
 
+const NetworkState& network_state(const HostView& host, const Instance& instance) {
+  return state_of_network(host.network_states, instance.address, instance.interfaces);
+}
+
 // Returns why the host gets no further VM of the instance's network.
 std::string uplink_problem(const PlacementRequest& request, const HostView& host) {
-  const std::string& address = request.instance->address;
-  const NetworkState& state = state_of_network(host.network_states, address);
+  const NetworkState& state = network_state(host, *request.instance);
   // A VM may restart where it was, so that a fault of all hosts does not keep it down.
   if (request.home == host.id && !request.live_from) return {};
   if (!state.fault.empty()) return "has a network fault: " + state.fault;
   // When a switch restarts, its ports return one by one. That is no reason to move VMs.
-  const bool flees = request.live_from &&
-                     !state_of_network(request.live_from->network_states, address).fault.empty();
+  const bool flees =
+      request.live_from && !network_state(*request.live_from, *request.instance).fault.empty();
   return flees && state.suspect ? "has recently had a network fault too" : "";
 }
 
@@ -118,7 +123,7 @@ Preference preference(const PlacementRequest& request, const FreeCapacity& capac
   const Failure* failure = failed_start(*request.tried, id);
   const int failures = failure ? failure->count : 0;
   return {request.towards.has_value() && request.towards != id,
-          !state_of_network(capacity.host->network_states, request.instance->address).fault.empty(),
+          !network_state(*capacity.host, *request.instance).fault.empty(),
           request.avoid == id,
           failures < starts_before_other_host ? 0 : failures,
           value_or(*request.siblings, id),
@@ -205,6 +210,17 @@ bool is_of_cluster(const std::string& name, const CapacityLedger& ledger) {
   });
 }
 
+Reason refusal_of_only(const PlacementRequest& request, const CapacityLedger& ledger) {
+  for (const FreeCapacity& capacity : ledger.all()) {
+    const HostView& host = *capacity.host;
+    if (request.only != host.id) continue;
+    const Reason why = pool_rank(*request.instance, host) ? refusal(request, ledger, capacity)
+                                                          : ineligible("is not in its pool");
+    return {why.code, host.name + " " + why.text};
+  }
+  return ineligible("the requested host was removed from the cluster");
+}
+
 }  // namespace
 
 void FreeCapacity::take(std::uint64_t memory_kib, int cpus) {
@@ -255,6 +271,8 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
       ++(is_graceful_stop(command.action.work) ? capacity->shutdowns : capacity->actions);
     if (const auto* start = std::get_if<StartVm>(&command.action.work)) {
       take(command.action.on, start->instance);
+    } else if (const auto* resize = std::get_if<ResizeVm>(&command.action.work)) {
+      capacity->take(resize->added_memory_kib, resize->added_vcpus);
     } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {
       // The migration will not finish, and the VM may need that capacity for its restart.
       if (!reports_progress(capacity->host)) continue;
@@ -273,14 +291,15 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
   for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->ensure != Ensure::running) continue;
     for (const Instance& instance : desired.instances) {
-      if (!needs_standby_host(instance)) continue;
+      if (!needs_standby_host(instance) || cluster.stopped.contains(instance.name)) continue;
       const DiskRecord& record = records_.of(instance);
       // A VM that is to leave its host may need that memory for its live migration.
       const HostView* primary = index.host(record.host);
       const bool leaves =
           (primary && primary->drain != HostDrain::no) ||
-          (primary && !state_of_network(primary->network_states, instance.address).fault.empty()) ||
-          (cluster.move && cluster.move->instance == instance.name);
+          (primary && !network_state(*primary, instance).fault.empty()) ||
+          (cluster.move && cluster.move->instance == instance.name) ||
+          cluster.find_request(instance.name, InstanceRequest::Kind::migrate) != nullptr;
       if (record.replication.state == ReplicationState::promoting) {
         reserve_for_promotion(record.replication.replica, instance);
         continue;
@@ -415,6 +434,7 @@ Reason requirement_problem(const HostView& host, const Instance& instance) {
   for (const Requirement& requirement : instance.requirements) {
     const RequirementAnswer* answer = find_value(host.requirements, requirement);
     if (!answer || answer->verdict != RequirementAnswer::Verdict::unmet) continue;
+    if (requirement.declared) return {ReasonCode::requirement_unmet, answer->text};
     if (requirement.is_for_boot()) {
       const auto content = host.contents.find(instance.image);
       if (content == host.contents.end() || content->second.files.size() != 1) continue;
@@ -512,6 +532,7 @@ Placement place(const PlacementRequest& request, const CapacityLedger& ledger) {
     return std::nullopt;
   };
   const HostView* best = best_host(instance, ledger, key_of);
+  if (!best && request.only) return {.reason = refusal_of_only(request, ledger)};
   if (!best) return {.reason = {refusals.code(), refusals.text()}};
   const Failure* failure = failed_start(*request.tried, best->id);
   if (!failure) return {best, {}, {}};

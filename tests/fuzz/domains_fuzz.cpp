@@ -45,7 +45,7 @@ std::string ordinary_domain() {
   input.instance.mac = "52:54:00:00:00:01";
   input.disk_path = "/disks/a-server-1.qcow2";
   input.disk_format = "qcow2";
-  input.bridge = "br0";
+  input.attachments = {{"br0"}};
   input.virtualization = "qemu";
   return domain_xml(input);
 }

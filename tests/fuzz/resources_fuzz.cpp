@@ -70,7 +70,7 @@ void check_vms(const Resource& resource, const Type& type) {
     input.instance = instance;
     input.disk_path = "/disk";
     input.disk_format = "qcow2";
-    input.bridge = "br0";
+    input.attachments = {{"br0"}};
     input.virtualization = "kvm";
     check(domain_xml(input).find(instance.name.value) != std::string::npos, "a domain's name",
           instance.name.value);

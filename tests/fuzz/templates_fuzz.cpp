@@ -18,7 +18,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   input.instance.domain_template = text;
   input.disk_path = "/disks/<&\"'>.qcow2";
   input.disk_format = "qcow2";
-  input.bridge = "br0";
+  input.attachments = {{"br0"}};
   input.virtualization = "qemu";
   const std::string xml = domain_xml(input);
   const bool named = xml.find("<name>a-server-1</name>") != std::string::npos;

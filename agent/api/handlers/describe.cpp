@@ -160,7 +160,9 @@ class Describer {
   api::DescribeView instance(const DesiredResource& desired, const Instance& it) {
     view_.set_kind("instance");
     show_instances([&](const api::InstanceRow& one) { return one.name() == it.name.value; });
-    fact("", "MAC", it.mac);
+    if (it.interfaces.empty()) fact("", "MAC", it.mac);
+    for (std::size_t i = 0; i < it.interfaces.size(); ++i)
+      fact("", "interface " + std::to_string(i + 1), to_string(it.interfaces[i]));
     fact("", "image", it.image);
     fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " vCPU");
     fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
@@ -205,8 +207,14 @@ class Describer {
                                                       : "present");
     if (there) {
       fact(on, "incarnation", to_string(seen.incarnation));
-      fact(on, desired.resource->ssh.user.empty() ? "guest agent" : "ssh",
-           seen.guest_answers ? "responding" : "not responding");
+      if (it.access == GuestAccess::none) {
+        fact(on, "channel", "none");
+      } else {
+        fact(on, it.access == GuestAccess::ssh ? "ssh" : "guest agent",
+             seen.takes_commands() ? "responding"
+             : seen.is_up()        ? "runs no commands"
+                                   : "not responding");
+      }
       if (seen.paused_under != 0)
         fact(on, "guard", "has paused the VM because the host lease expired");
       if (seen.resets > 0) fact(on, "reset", counted(seen.resets, "time"));
@@ -223,7 +231,8 @@ class Describer {
                       const RoleObserved& role) {
     const std::string about = "role " + name.value;
     const RoleType* type = desired.type->role(name);
-    fact(about, "services", role.configured_digest.empty() ? "not started" : "started");
+    if (type == nullptr || type->start || !type->has_host_check())
+      fact(about, "services", role.configured_digest.empty() ? "not started" : "started");
     if (type != nullptr && type->check) {
       const std::string why =
           role.error.empty() || role.health == Health::passing ? "" : ": " + brief(role.error);

@@ -67,6 +67,8 @@ JoinView cluster_settings(const Config& own, const election::Timing& timing) {
     row.set_bridge(network.bridge);
     row.set_gateway(network.gateway);
     append(*row.mutable_dns(), network.dns);
+    row.set_vlan(network.vlan);
+    append(*row.mutable_dhcp_servers(), network.dhcp_servers);
   }
   const auto add = [&view](const std::string& key, const std::string& value) {
     *view.add_settings() = setting_row(key, value);

@@ -109,6 +109,17 @@ void add_link(api::HostRow& row, const HostLink& link, const election::Members& 
   row.set_healthy(false);
 }
 
+void add_interface(const InterfaceStatus& status, api::InstanceRow& to) {
+  api::InterfaceRow& row = *to.add_interfaces();
+  row.set_mac(status.declared.mac);
+  row.set_network(status.declared.network);
+  row.set_vlan(status.declared.vlan);
+  row.set_addressing(std::string(to_string(status.declared.addressing)));
+  api::append(*row.mutable_addresses(), status.addresses);
+  api::append(*row.mutable_guest_addresses(), status.claimed);
+  row.set_problem(status.problem);
+}
+
 }  // namespace
 
 api::DesiredState::Value desired_state(Ensure ensure) {
@@ -283,6 +294,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       made.set_name(instance.name.value);
       for (const RoleName& role : instance.roles) made.add_roles(role.value);
       made.set_address(instance.address);
+      for (const InterfaceStatus& one : instance.interfaces) add_interface(one, made);
       made.set_seat(instance.seat);
       if (instance.host) made.set_host(name_of(*instance.host, hosts));
       if (instance.cloud) add_cloud_place(*instance.cloud, made);

@@ -56,7 +56,7 @@ std::string show_instance(const api::InstanceRow& instance, const Style& style) 
       out += line("scrub", text, style);
   }
   out += line("roles", join(instance.roles(), ", "), style);
-  out += line("address", instance.address(), style);
+  out += line("address", addresses_text(instance), style);
   out += line("host", instance.host().empty() ? "none" : instance.host(), style);
   if (!instance.has_cloud() || instance.cloud().id().empty()) return out;
   const api::CloudInstanceRow& cloud = instance.cloud();
@@ -71,7 +71,7 @@ std::string show_instances(const api::ResourceRow& resource, const Style& style)
   std::vector<Row> rows;
   for (const api::InstanceRow& one : resource.instances()) {
     rows.push_back({{one.name()},
-                    {one.address()},
+                    {addresses_text(one)},
                     {or_dash(one.host())},
                     state_cell(one.state()),
                     health_cell(one)});

@@ -9,7 +9,7 @@
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/print.hpp"
-#include "resources/common/ipv4.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/os/files.hpp"
@@ -122,8 +122,9 @@ std::string find_main_mac(const api::LocalHostView& host, const Original& origin
 }
 
 int run_import(Context& context, const ImportOptions& options) {
-  if (!options.ip.empty() && !parse_ipv4(options.ip))
-    throw Refusal{exit_usage, "--ip must be an IPv4 address"};
+  const bool uses_dhcp = options.ip == to_string(Addressing::dhcp);
+  if (!options.ip.empty() && !uses_dhcp && !parse_address(options.ip))
+    throw Refusal{exit_usage, "--ip must be an IP address, or dhcp"};
   if (!options.name.empty() && options.name != resource_name_for(options.name))
     throw Refusal{exit_usage, "--name must consist of at most 40 letters, digits and hyphens"};
   const auto host = api_get<api::LocalHostView>(context, "/v1/host");
@@ -134,13 +135,14 @@ int run_import(Context& context, const ImportOptions& options) {
   }
   if (!original->obstacles.empty())
     throw Refusal{exit_failed, original->name + " cannot be imported", {}, original->obstacles};
-  original->mac = find_main_mac(host, *original, options.ip);
+  original->mac = find_main_mac(host, *original, uses_dhcp ? "" : options.ip);
   const std::string current = original->running ? find_address(host, *original) : "";
   Adoption adoption;
   adoption.name = options.name.empty() ? resource_name_for(original->name) : options.name;
   adoption.image = adoption.name + "-imported.qcow2";
   adoption.address = options.ip.empty() ? current : options.ip;
-  adoption.keeps_address = current.empty() || current == adoption.address;
+  adoption.keeps_address =
+      uses_dhcp || is_ipv6(options.ip) || current.empty() || current == adoption.address;
   adoption.template_file = std::filesystem::absolute(
       options.template_file.empty() ? adoption.name + ".template.xml" : options.template_file);
   if (adoption.address.empty()) {
@@ -169,11 +171,12 @@ int run_import(Context& context, const ImportOptions& options) {
 }
 
 std::vector<Option> declare_import(ImportOptions& options) {
-  return {Option("DOMAIN", &options.domain, "Name or UUID of a libvirt VM on this host").require(),
-          Option("--ip ADDRESS", &options.ip, "Address of the VM (default: its current one)"),
-          Option("--name NAME", &options.name, "Name of the resource (default: the VM's)"),
-          Option("--template FILE", &options.template_file,
-                 "Where to write the domain template (default: NAME.template.xml)")};
+  return {
+      Option("DOMAIN", &options.domain, "Name or UUID of a libvirt VM on this host").require(),
+      Option("--ip ADDRESS", &options.ip, "Address of the VM, or dhcp (default: its current one)"),
+      Option("--name NAME", &options.name, "Name of the resource (default: the VM's)"),
+      Option("--template FILE", &options.template_file,
+             "Where to write the domain template (default: NAME.template.xml)")};
 }
 
 const Registration import_subcommand({.name = "import",

@@ -114,6 +114,16 @@ Cell health_cell(const api::InstanceRow& instance) {
   return state_cell(instance.health());
 }
 
+std::string addresses_text(const api::InstanceRow& instance) {
+  std::vector<std::string> parts;
+  for (const api::InterfaceRow& one : instance.interfaces()) {
+    parts.insert(parts.end(), one.addresses().begin(), one.addresses().end());
+    if (one.addresses().empty() && one.addressing() == "dhcp") parts.emplace_back("dhcp");
+    for (const std::string& claimed : one.guest_addresses()) parts.push_back("(" + claimed + ")");
+  }
+  return parts.empty() ? or_dash(instance.address()) : manifests::join(parts, ",");
+}
+
 bool is_down(const api::InstanceRow& instance) {
   return instance.state() == api::InstanceState::absent ||
          instance.state() == api::InstanceState::stopped;

@@ -47,6 +47,8 @@ struct Style {
 [[nodiscard]] std::vector<std::string> scrub_lines(const api::ReplicationRow& disk);
 // Returns the instance's health, or "-" if it is stopped.
 [[nodiscard]] Cell health_cell(const api::InstanceRow& instance);
+// Lists the addresses of all interfaces. Those that only the guest claims are in parentheses.
+[[nodiscard]] std::string addresses_text(const api::InstanceRow& instance);
 // True when the instance is known to have no VM.
 [[nodiscard]] bool is_down(const api::InstanceRow& instance);
 

@@ -142,14 +142,16 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
   const bool with_disks =
       std::ranges::any_of(resource.instances(), &api::InstanceRow::has_replication);
   std::size_t skipped = 0;
+  bool all_pass = true;  // An instance without a health check is not known to be healthy.
   for (const api::InstanceRow& instance : resource.instances()) {
     if (!list_all && is_healthy(instance)) {
       ++skipped;
+      all_pass = all_pass && instance.health() == api::InstanceHealth::passing;
       continue;
     }
     rows.push_back({{instance.name()},
                     {join(instance.roles(), ",")},
-                    {instance.address()},
+                    {addresses_text(instance)},
                     {or_dash(instance.host())},
                     state_cell(instance.state()),
                     health_cell(instance)});
@@ -171,8 +173,8 @@ std::string show_resource(const api::ResourceRow& resource, bool list_all, const
   }
   if (!rows.empty()) out += fitted_table(rows, with_disks, style);
   if (skipped > 0 && !rows.empty()) {
-    out += fmt::format("{} healthy instances are not shown; see: agentctl status {}\n", skipped,
-                       resource.name());
+    out += fmt::format("{} {} instances are not shown; see: agentctl status {}\n", skipped,
+                       all_pass ? "healthy" : "running", resource.name());
   }
   return out;
 }

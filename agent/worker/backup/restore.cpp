@@ -42,8 +42,7 @@ void restore_part(const TaskContext& context) {
   // cloud-init applies new network settings only to a guest with a new ID.
   const DesiredResource saved = read_desired(opened.declaration());
   const Instance* source = find_instance(saved, part.source());
-  if (!source || source->address != instance.address || source->mac != instance.mac)
-    disks.disk_id.clear();
+  if (!source || interfaces_of(*source) != interfaces_of(instance)) disks.disk_id.clear();
   context.control.begin_step("converting the disks of " + part.instance());
   context.driver.retain(instance, part.disk_id(), disks,
                         "fetched from backup " + opened.stored().id, directory.path,

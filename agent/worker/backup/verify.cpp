@@ -5,11 +5,13 @@
 
 #include "agent/runtime/clock.hpp"
 #include "agent/worker/backup/tasks.hpp"
+#include "agent/worker/checks/socket_probe.hpp"
 #include "manifests/join.hpp"
 #include "resources/backup/groups.hpp"
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/guest_needs.hpp"
 #include "resources/domain_xml/templates/allowlist.hpp"
 #include "resources/guest/exec.hpp"
 #include "resources/guest/scripts.hpp"
@@ -75,19 +77,56 @@ class Verifier {
     return end.last_lines;
   }
 
-  void configure(const Instance& instance) {
+  // Returns why the check did not pass, or an empty string.
+  std::string send_check(const Instance& instance, const HostCheck& check, Duration timeout) {
+    CheckReply reply;
+    const Outcome outcome = guarded([&] {
+      sandbox_.run_in_network(instance, [&](const std::string& address) {
+        reply = send_check_and_wait({instance.name, check, address, timeout});
+      });
+    });
+    if (reply.kind != CheckReply::Kind::not_sent) return reply.text;
+    // This says nothing about the backup.
+    refuse(FailureKind::no_capacity, "the test VM of " + instance.name.value +
+                                         " cannot be checked: " + outcome.text + reply.text);
+  }
+
+  // Returns whether the guest runs commands. One that need not has booted when its guest agent
+  // answers, or its check from the host passes. With `channel: none`, a ping will do for a check.
+  bool await_boot(const Instance& instance) {
     const InstanceName& name = instance.name;
     control_.begin_step("booting the test VM of " + name.value);
-    for (const Time until = clock_.now() + test_vm_boot_limit; !sandbox_.answers(name);) {
+    const bool needs_commands = needs_guest(desired_, instance);
+    const bool is_closed = instance.access == GuestAccess::none;
+    const RoleType* role = find_host_checked_role(*desired_.type, instance);
+    Check sign = role && !needs_commands ? *role->check : Check{};
+    if (is_closed && !role && can_have_address(instance))
+      sign.from_host = HostCheck{HostCheck::Kind::ping};
+    const Duration limit = sign.from_host ? instance.timeouts.boot : test_vm_boot_limit;
+    for (const Time until = clock_.now() + limit; !sandbox_.answers(name);) {
+      const std::string error =
+          sign.from_host ? send_check(instance, *sign.from_host, sign.timeout) : "";
+      if (sign.from_host && error.empty()) return false;
       control_.pause(test_vm_ping_interval);
       if (clock_.now() < until) continue;
-      refuse("the guest agent in the test VM of " + name.value + " did not respond within " +
-             format_duration(test_vm_boot_limit) +
+      const std::string what = sign.from_host && role
+                                   ? "the health check of " + role->name.value
+                                   : std::string(is_closed ? "the guest" : "the guest agent");
+      refuse(what + " in the test VM of " + name.value + " did not " +
+             (sign.from_host && role ? "pass" : "respond") + " within " + format_duration(limit) +
+             (error.empty() ? "" : ": " + error) +
              "; its console ends with: " + brief(strip_control_characters(sandbox_.console(name))));
     }
+    if (needs_commands || is_closed) return needs_commands;
+    return sandbox_.run(name, {"true", {}, {}, test_vm_boot_limit}).outcome.ok();
+  }
+
+  void configure(const Instance& instance) {
+    if (!await_boot(instance)) return;
+    const InstanceName& name = instance.name;
     const GuestCommand setup{
         configure_script(make_configure(desired_, instance, {}), sandbox_.network_of(instance),
-                         instance.mac, {instance.disk_bytes != 0, instance.volumes}),
+                         {instance.disk_bytes != 0, instance.volumes}),
         {},
         "configure",
         test_vm_setup_limit};
@@ -147,6 +186,15 @@ class Verifier {
     }
   }
 
+  std::string run_check(const Instance& instance, const RoleCheck& one) {
+    if (!one.from_host) {
+      return error_of(sandbox_.run(instance.name, {check_script(one), one.input.environment,
+                                                   one.role.value + "-check", one.timeout}));
+    }
+    (void)sandbox_.answers(instance.name);  // It throws if the VM has ended.
+    return send_check(instance, *one.from_host, one.timeout);
+  }
+
   // Throws unless the check passes before it would count as failing. Returns 0 if there is none.
   int check(std::size_t which, const RoleName& role) {
     const InstanceName& name = desired_.instances[which].name;
@@ -154,12 +202,11 @@ class Verifier {
     const auto found = std::ranges::find(checks, role, &RoleCheck::role);
     if (found == checks.end()) return 0;
     control_.begin_step("checking " + role.value + " in the test VM of " + name.value);
-    const Time grace =
-        clock_.now() + (found->without_start ? test_vm_first_check_limit : Duration{});
+    const Duration first_limit =
+        found->from_host ? found->timeouts.boot : test_vm_first_check_limit;
+    const Time grace = clock_.now() + (found->without_start ? first_limit : Duration{});
     for (int failures = 1;; ++failures) {
-      const std::string error =
-          error_of(sandbox_.run(name, {check_script(*found), found->input.environment,
-                                       role.value + "-check", found->timeout}));
+      const std::string error = run_check(desired_.instances[which], *found);
       if (error.empty()) return 1;
       if (failures > found->failures && clock_.now() >= grace) {
         refuse("the health check of " + role.value + " failed in the test VM of " + name.value +

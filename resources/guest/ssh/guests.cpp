@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "manifests/ascii.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/files.hpp"
@@ -68,15 +69,26 @@ std::string SshGuests::public_key(const Ssh& ssh) {
 }
 
 void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
+  const std::lock_guard lock(mutex_);  // set_address() must not write the previous login back.
   const std::string path = directory_ + "/" + instance.name.value;
   const Ssh& ssh = instance.ssh;
-  if (!ssh.user.empty()) {
-    write_whole_file(path, instance.address + "\n" + ssh.user + "\n" + disk_id + "\n" + ssh.key);
+  if (instance.access == GuestAccess::ssh) {
+    // A recorded DHCP lease may be another system's by now, so the host must see it first.
+    const std::string address = choose_address(interfaces_of(instance));
+    write_whole_file(path, address + "\n" + ssh.user + "\n" + disk_id + "\n" + ssh.key);
   } else {
     remove_file(path);
   }
-  const std::lock_guard lock(mutex_);
   guests_.erase(instance.name);
+}
+
+void SshGuests::set_address(const InstanceName& name, const std::string& address) {
+  const auto guest = find(name);
+  const std::lock_guard lock(mutex_);
+  if (!guest || guest->address == address || value_or(guests_, name) != guest) return;
+  write_whole_file(directory_ + "/" + name.value,
+                   address + "\n" + guest->user + "\n" + guest->disk + "\n" + guest->private_key);
+  guests_.erase(name);
 }
 
 void SshGuests::forget(const InstanceName& name) {
@@ -106,6 +118,8 @@ bool SshGuests::has(const InstanceName& name) { return find(name) != nullptr; }
 // Continues to connect from where the last call stopped. Throws if it needs more time.
 void SshGuests::connect(const InstanceName& name, Guest& guest, const std::string& uuid,
                         Until until) {
+  if (guest.address.empty())
+    refuse(FailureKind::unreachable, name.value + " has no DHCP lease yet");
   if (guest.uuid != uuid) guest.link.reset();  // It led to the previous VM.
   const std::string known_path = directory_ + "/" + name.value + ".hostkeys";
   if (!guest.link) {

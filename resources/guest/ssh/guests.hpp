@@ -39,6 +39,8 @@ class SshGuests {
   // Records the login of a VM, or that it does not use SSH. Call it before the VM starts on that
   // disk. Throws Refused.
   void prepare(const Instance& instance, const std::string& disk_id);
+  // Changes the address of a login, as after a new DHCP lease. It may be empty. Throws Refused.
+  void set_address(const InstanceName& name, const std::string& address);
   // Deletes the login and the host keys. Call it when the disk is removed.
   void forget(const InstanceName& name);
 

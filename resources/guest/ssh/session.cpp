@@ -18,6 +18,7 @@
 
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/error.hpp"
+#include "resources/os/socket_address.hpp"
 
 namespace cierzo {
 namespace {
@@ -146,21 +147,11 @@ struct SshSession::State {
 };
 
 void SshSession::State::start_connect() {
-  sockaddr_in to{};
-  to.sin_family = AF_INET;
-  to.sin_port = htons(port);
-  if (inet_pton(AF_INET, target.address.c_str(), &to.sin_addr) != 1) {
-    refuse(where() + ": not a valid IPv4 address");
-  }
-  file = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  sockaddr_in from{};
-  from.sin_family = AF_INET;
-  const bool has_source = inet_pton(AF_INET, target.source.c_str(), &from.sin_addr) == 1;
-  const bool is_bound =
-      file >= 0 &&
-      (!has_source || ::bind(file, reinterpret_cast<const sockaddr*>(&from), sizeof from) == 0);
-  const bool connected =
-      is_bound && ::connect(file, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0;
+  const auto to = socket_address(target.address, port), from = socket_address(target.source, 0);
+  if (!to) refuse(where() + ": not a valid IP address");
+  file = socket(to->family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  const bool is_bound = file >= 0 && (!from || ::bind(file, from->get(), from->size) == 0);
+  const bool connected = is_bound && ::connect(file, to->get(), to->size) == 0;
   if (!connected && (!is_bound || errno != EINPROGRESS)) {
     refuse(FailureKind::unreachable,
            where() + ": " + std::strerror(errno) + "; check that this host can reach the VM");

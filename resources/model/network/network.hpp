@@ -1,6 +1,7 @@
 // The networks that guests are attached to, as the cluster's configuration lists them. Pure.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -9,25 +10,42 @@
 #include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/model/network/interface.hpp"
 
 namespace cierzo {
 
 inline constexpr long default_mtu = 1500;  // Every guest assumes it.
 
-struct GuestNetwork {
+// The settings that a guest needs for one interface.
+struct GuestAddress {
+  std::string address{};
   int prefix = 24;
-  std::string gateway;           // May be empty.
-  std::vector<std::string> dns;  // Empty keeps the guest's own setting.
-  long mtu = default_mtu;        // That of the host's bridge, in bytes.
+  std::string gateway{};  // May be empty.
 };
+struct GuestInterface {
+  std::string mac{};
+  Addressing addressing = Addressing::fixed;
+  std::vector<GuestAddress> addresses{};
+  std::vector<std::string> dns{};  // Empty keeps the guest's own setting.
+  long mtu = default_mtu;          // That of the host's bridge, in bytes.
+};
+
+// Returns the metric of the default routes of a guest's interface, so that an earlier interface
+// wins. The step exceeds the metrics that guests choose themselves.
+[[nodiscard]] constexpr std::size_t route_metric(std::size_t index) { return index * 2000; }
 
 struct NetworkConfig {
   std::string name;
-  std::string cidr;              // "10.77.0.0/16"
-  std::string bridge;            // The host's bridge for the guests' interfaces.
-  std::string gateway;           // May be empty.
+  std::string cidr;     // "10.77.0.0/16" or "fd00::/64"; empty if it has no static addresses.
+  std::string bridge;   // The host's bridge for the guests' interfaces.
+  std::string gateway;  // May be empty.
   std::vector<std::string> dns;  // Empty keeps the guests' own setting.
   bool probe = true;             // The host checks the VMs and the gateway with ARP probes.
+  int vlan = 0;                  // The tag of its interfaces on the bridge; 0 means none.
+  std::vector<std::string> dhcp_servers{};  // The IPv4 addresses that may answer its guests.
+
+  // Identifies it in NetworkState::cidr.
+  [[nodiscard]] const std::string& key() const { return cidr.empty() ? name : cidr; }
 };
 
 // What identifies a host on the network, and so what no guest may use.
@@ -54,6 +72,8 @@ struct FilterReport {
 struct BridgePort {  // The host's end of a VM's interface, and its bridge.
   std::string interface, bridge;
   std::string mac{};  // That of the guest's end.
+  int vlan = 0;       // With a tag, Cierzo attaches it instead of libvirt. (resources/os/vlans.hpp)
+  bool operator==(const BridgePort&) const = default;
 };
 
 // `unconfirmed`: it has yet to be probed, or has been silent only briefly. `not_probed`: there is
@@ -62,12 +82,13 @@ enum class GatewayState { not_probed, answers, unconfirmed, silent };
 
 // The connection of one host to a guest network. (monitor/health/network_health.hpp)
 struct NetworkState {
-  std::string cidr;
+  std::string cidr;  // NetworkConfig::key()
   // Why clients cannot reach the host's VMs, such as "the uplink eth1 of the bridge br1 is down".
   std::string fault{};
   GatewayState gateway = GatewayState::not_probed;
   // A probe has failed recently, so failing health checks may be the network's fault.
   bool suspect = false;
+  std::string name{};
   bool operator==(const NetworkState&) const = default;
 };
 
@@ -80,28 +101,34 @@ struct Reachability {
   bool operator==(const Reachability&) const = default;
 };
 
-struct Cidr {
-  std::uint32_t address = 0;  // In host byte order, with the host bits cleared.
-  int prefix = 0;
-};
-
-// Parses "ADDRESS/PREFIX" with a prefix of 0 to 32. Returns none if the text is malformed.
-[[nodiscard]] std::optional<Cidr> read_cidr(std::string_view text);
-
 // Returns the narrowest element of `networks` that contains the address. Returns nullptr if there
 // is none or the address is malformed.
 [[nodiscard]] const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
                                               std::string_view address);
 [[nodiscard]] const std::string* cidr_of(const std::vector<std::string>& cidrs,
                                          std::string_view address);
+// Returns the network of an interface, or nullptr.
+[[nodiscard]] const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
+                                              const Interface& interface);
+// Returns the VLAN tag that the interface has in that network; 0 means none.
+[[nodiscard]] inline int vlan_of(const Interface& interface, const NetworkConfig& network) {
+  return interface.vlan != 0 ? interface.vlan : network.vlan;
+}
+// Returns why the networks of a host cannot serve the interface, as a phrase that follows the
+// host's name; empty if they can.
+[[nodiscard]] std::string interface_problem(const std::vector<NetworkConfig>& networks,
+                                            const Interface& interface);
+
 // True if the address is in a network such as "10.0.0.0/24". False if either is malformed.
 [[nodiscard]] inline bool in_network(std::string_view address, const std::string& cidr) {
   return cidr_of({cidr}, address) != nullptr;
 }
 
-// Like network_of(). The result has no fault if no element contains the address.
+// Returns the state of the network of the address, or a worse one of the networks of `interfaces`.
+// The result has no fault if no element matches.
 [[nodiscard]] const NetworkState& state_of_network(const std::vector<NetworkState>& states,
-                                                   std::string_view address);
+                                                   std::string_view address,
+                                                   const std::vector<Interface>& interfaces = {});
 
 // Describes the move of a VM between two of the networks `cidrs`, such as "network 10.1.0.0/16 ->
 // 10.2.0.0/16". It is empty if both addresses are in the same one, or if `from` is empty.
@@ -112,17 +139,21 @@ struct Cidr {
 struct ClusterAddresses {
   std::vector<NetworkConfig> networks;
   std::vector<std::string> cidrs;            // Further networks, known only by their CIDR.
-  std::map<std::string, std::string> hosts;  // Maps IPv4 addresses to host names.
+  std::map<std::string, std::string> hosts;  // Maps IP addresses to host names.
 };
 
 // Returns why no guest may have the address, such as "is the address of host node1"; empty if one
-// may. Without configured networks, the domain templates decide.
-[[nodiscard]] std::string address_error(const ClusterAddresses& cluster, std::string_view address);
+// may. Without configured networks, the domain templates decide. A router may be a gateway.
+[[nodiscard]] std::string address_error(const ClusterAddresses& cluster, std::string_view address,
+                                        bool is_router = false);
 
 // Returns the error message for an address for which network_of() finds no network.
 [[nodiscard]] std::string no_network(const std::string& address);
 
-// Returns the settings that a guest needs. The network's CIDR must be valid.
-[[nodiscard]] GuestNetwork guest_network(const NetworkConfig& network, long mtu = default_mtu);
+// Returns the settings of a guest's interfaces on a host with these networks. An address without a
+// network gets the defaults. `mtu_of` returns the MTU of a bridge, and may be empty.
+[[nodiscard]] std::vector<GuestInterface> guest_interfaces(
+    const std::vector<Interface>& interfaces, const std::vector<NetworkConfig>& networks,
+    const std::function<long(const std::string&)>& mtu_of = {});
 
 }  // namespace cierzo

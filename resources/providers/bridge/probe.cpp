@@ -9,7 +9,7 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
-#include "resources/providers/bridge/arp.hpp"
+#include "resources/os/vlans.hpp"
 
 namespace cierzo::bridge {
 namespace {
@@ -65,13 +65,12 @@ std::optional<std::uint64_t> find_foreign_mac(std::set<std::uint64_t> macs, cons
   return std::nullopt;
 }
 
-// A booting guest would take a probe of its address for a conflict, and give the address up. It
-// gets ordinary requests instead, from two addresses that nobody has: guests differ in which they
-// accept.
+// A booting guest would take a probe of its address for a conflict, and give the address up. So
+// would one that has just got a DHCP lease.
 std::vector<std::uint32_t> senders_for(const ProbeTarget& vm, const NetworkConfig& network) {
-  constexpr std::uint32_t link_local = 0xa9fe0001;  // 169.254.0.1
-  if (!vm.may_be_booting) return {0};
-  return {link_local, read_cidr(network.cidr).value_or(Cidr{link_local}).address};
+  const bool uses_dhcp = vm.declared && vm.declared->addressing == Addressing::dhcp;
+  if (!vm.may_be_booting && !uses_dhcp) return {0};
+  return unused_senders(network.cidr);
 }
 
 std::string judge_replies(const std::set<std::uint64_t>& macs, const ProbeTarget& vm,
@@ -110,27 +109,34 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
     return network != nullptr && network->probe && interface_kind(network->bridge) == "bridge";
   };
   NetworkFindings result;
-  ArpRequests all;
-  std::map<std::string, ArpTarget> gateways;
+  NeighborRequests all;
+  std::map<std::string, Neighbor> gateways;
   for (const NetworkConfig& network : networks_) {
-    std::string& fault = result.networks[network.cidr].uplink_fault;
+    result.networks[network.key()].name = network.name;
+    std::string& fault = result.networks[network.key()].uplink_fault;
     if (network.probe) fault = check_uplinks(network.bridge);
+    if (fault.empty() && network.vlan != 0) {
+      fault = vlan_problem(network.bridge, network.vlan);
+      if (!fault.empty()) continue;  // No answer of the gateway could make up for that.
+    }
     if (!request.sends_arp && fault.empty()) continue;
-    const auto gateway = parse_ipv4(network.gateway);
+    const auto gateway = parse_address(network.gateway);
     if (!gateway || !can_probe(&network) || is_own_address(network.gateway)) continue;
-    all[gateways[network.cidr] = {network.bridge, *gateway}] = {0};
+    all[gateways[network.cidr] = {network.bridge, network.vlan, *gateway}] = {0};
   }
-  std::map<const ProbeTarget*, ArpTarget> vms;
+  std::map<const ProbeTarget*, Neighbor> vms;
   // The host does not answer its own probes, so they cannot find its own addresses.
   const auto own = request.targets.empty() ? std::set<std::string>{} : all_own_addresses();
   for (const ProbeTarget& vm : request.targets) {
-    const NetworkConfig* network = network_of(networks_, vm.address);
-    if (!can_probe(network) || vm.ports.empty()) continue;
+    const Interface interface = vm.declared.value_or(Interface{.addresses = {vm.address}});
+    const NetworkConfig* network = network_of(networks_, interface);
+    const auto address = parse_address(vm.address);
+    if (!can_probe(network) || vm.ports.empty() || !address) continue;
     if (own.contains(vm.address)) {
       result.targets[vm.instance] =
           "its host uses its address " + vm.address + ". Give one of the two another address";
     } else if (std::ranges::count(vm.ports, network->bridge, &BridgePort::bridge) > 0) {
-      all[vms[&vm] = {network->bridge, parse_ipv4(vm.address).value_or(0)}] =
+      all[vms[&vm] = {network->bridge, vlan_of(interface, *network), *address}] =
           senders_for(vm, *network);
     } else {
       result.targets[vm.instance] = "its address " + vm.address + " belongs on the bridge " +
@@ -138,14 +144,14 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
                                     vm.ports.front().bridge + ". Stop and start its resource";
     }
   }
-  const ArpReplies replies = send_arp_requests(all);
+  const NeighborReplies replies = neighbors_.ask(all);
   for (const auto& [cidr, target] : gateways) {
     if (!replies.contains(target)) continue;
     NetworkFindings::Network& found = result.networks[cidr];
     const bool answers = !replies.at(target).empty();
     if (!answers || found.uplink_fault.empty()) {
       found.gateway_answers = answers;
-    } else if (last_uplinks_[target.first].empty()) {
+    } else if (last_uplinks_[target.bridge].empty()) {
       // The real uplink may be a port that looks like a VM's, such as the tap of a VPN. The gateway
       // may also be a VM of this host, so its answer is no evidence against other hosts.
       found.uplink_fault.clear();
@@ -153,7 +159,7 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
   }
   for (const auto& [vm, target] : vms) {
     if (!replies.contains(target)) continue;
-    result.targets[vm->instance] = judge_replies(replies.at(target), *vm, target.first);
+    result.targets[vm->instance] = judge_replies(replies.at(target), *vm, target.bridge);
     if (replies.at(target).empty()) result.silent.insert(vm->instance);
   }
   return result;

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/providers/bridge/neighbors.hpp"
 #include "resources/providers/network_probe.hpp"
 
 namespace cierzo::bridge {
@@ -22,6 +23,7 @@ class BridgeProbe final : public NetworkProbe {
   const std::vector<NetworkConfig> networks_;
   // The physical uplinks that each bridge last had. A bridge that has never had one is routed.
   std::map<std::string, std::set<std::string>> last_uplinks_;
+  NeighborProbe neighbors_;
 };
 
 }  // namespace cierzo::bridge

@@ -11,6 +11,7 @@
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/guest/activity.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
+#include "resources/providers/libvirt/resize/growth.hpp"
 #include "resources/storage/image_format.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 
@@ -61,46 +62,11 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
       console_(console),
       replication_(replication),
       firewall_(firewall),
+      ports_(config, firewall, ssh, *hypervisor.events),
       memory_(config.capacity, test_driver_),
       requirements_(hypervisor.link, config.networks, virtualization_) {}
 
 // ---- Poll
-
-// Keeps the VMs on their bridges, but an isolated VM only while its packet filter is in force.
-void LibvirtCompute::maintain_ports(const std::vector<DomainRow>& rows, HostPoll& poll) {
-  Firewall::Vms vms;
-  for (const DomainRow& row : rows) {
-    if (test_driver_ || !row.metadata) continue;
-    const InstanceName& name = row.metadata->instance;
-    std::optional<PortFilter> filter = row.metadata->port_filter;
-    // A VM keeps its MAC address when its IP address changes, also across a live migration.
-    for (const BridgePort& plug : row.plugs) {
-      if (filter && plug.interface == tap_name(name, 0, false)) filter->mac = plug.mac;
-    }
-    vms[name] = {row.metadata->incarnation, std::move(filter)};
-    if (row.bypasses_filter) poll.host.filter.unfiltered.push_back(name);
-  }
-  std::ranges::sort(poll.host.filter.unfiltered);
-  const Firewall::State firewall = test_driver_ ? Firewall::State{} : firewall_.maintain(vms);
-  poll.host.filter.error = firewall.error;
-  poll.host.filter.dropping.assign(firewall.dropping.begin(), firewall.dropping.end());
-  poll.host.filter.addresses = firewall.addresses;
-  if (firewall.restored && firewall.error.empty())
-    poll.repairs.push_back("another program had deleted Cierzo's nftables rules: reloaded them");
-  for (const DomainRow& row : rows) {
-    const bool is_unfiltered = !firewall.error.empty() && row.metadata &&
-                               row.metadata->port_filter && row.metadata->port_filter->isolates();
-    for (const BridgePort& plug : row.plugs) {
-      if (is_unfiltered && detach_from_bridge(plug)) {
-        poll.repairs.push_back(row.name.domain +
-                               " is disconnected until it can be isolated: " + firewall.error);
-      } else if (!is_unfiltered && attach_to_bridge(plug)) {
-        poll.repairs.push_back(row.name.domain + " had lost its network: reattached " +
-                               plug.interface + " to the bridge " + plug.bridge);
-      }
-    }
-  }
-}
 
 HostPoll LibvirtCompute::poll() {
   const auto began = steady_clock::now();
@@ -130,7 +96,8 @@ HostPoll LibvirtCompute::poll() {
       else
         poll.bridge_mtus[network.bridge] = read_mtu(network.bridge);
     }
-    maintain_ports(rows, poll);
+    std::map<InstanceName, std::vector<ObservedInterface>> interfaces;
+    if (!test_driver_) interfaces = ports_.maintain(rows, poll);
     ask_storage([&] { poll.unarrived = storage_.expected(); });
     for (const auto& row : rows) {
       const bool arrives = std::erase(poll.unarrived, InstanceName{row.name.domain}) > 0;
@@ -146,6 +113,7 @@ HostPoll LibvirtCompute::poll() {
                             row.disk_fails,
                             {},
                             row.plugs});
+        poll.vms.back().interfaces = std::move(interfaces[row.metadata->instance]);
       }
     }
     hypervisor_.processes.forget_dead_except(shown);
@@ -201,23 +169,17 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.volumes = disk.volumes;
   input.ceph = disk.ceph;
   if (disk.ceph) hypervisor_.define_ceph_secret(*disk.ceph, disk.ceph_key);
-  const auto* network = network_of(config_.networks, start.instance.address);
-  if (network) {
-    input.bridge = network->bridge;
-    input.bridge_mtu = read_mtu(network->bridge);
-    input.open_vswitch = has_interface_entry(network->bridge, "mtu") &&
-                         !has_interface_entry(network->bridge, "bridge");
-  }
+  find_attachments(config_.networks, input);
   if (!test_driver_ && !start.instance.domain_template.empty()) {
     input.machine_types = machine_types(hypervisor_.link.get());
   }
   hypervisor_.pending.forget(start.instance.name.value);  // The last VM may have had this UUID.
   if (start.instance.network == NetworkBy::cloud_init) {
-    if (!network) refuse(no_network(start.instance.address));
     const auto& name = start.instance.name;
     const auto& ssh = start.instance.ssh;
-    const std::string key = ssh.user.empty() ? "" : ssh_.public_key(ssh);
-    const GuestNetwork settings = guest_network(*network, input.bridge_mtu);
+    const std::string key = start.instance.access == GuestAccess::ssh ? ssh_.public_key(ssh) : "";
+    const std::vector<GuestInterface> settings =
+        guest_interfaces(interfaces_of(start.instance), config_.networks, read_mtu);
     input.seed_path =
         storage.make_seed(name, seed_files(start.instance, settings, storage.disk_id(name), key));
   }
@@ -227,14 +189,7 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.virtualization = virtualization_;
   input.console_log = console_.log_path(start.instance.name);
   input.kernel = image.kernel;
-  const auto filter = port_filter_of(start.instance);
-  if (filter && filter->isolates() && !test_driver_) {
-    if (!network) refuse(no_network(start.instance.address));
-    if (!is_linux_bridge(network->bridge)) {
-      refuse("cannot isolate the seat: " + network->bridge + " is not a Linux bridge");
-    }
-  }
-  if (!test_driver_) firewall_.admit(start.instance.name, {start.incarnation, filter});
+  if (!test_driver_) ports_.admit(input);
   return domain_xml(input);
 }
 
@@ -312,12 +267,15 @@ Outcome LibvirtCompute::create(const StartVm& start) {
     } catch (Refused& refused) {
       // libvirt has no error code for a file that it cannot access, but it names the file.
       std::string& text = refused.outcome.text;
-      if (text.find(image.path) != std::string::npos) text += private_directory_advice(image);
+      const bool is_locked = text.find("Is another process using") != std::string::npos;
+      if (!is_locked && text.find(image.path) != std::string::npos)
+        text += private_directory_advice(image);
       throw;
     }
     const auto made = hypervisor_.must_find(name, start.incarnation, connection);
     hypervisor_.processes.follow(made.name, start.incarnation);
     claim_disks(made, start.incarnation, Claim::created);
+    if (!test_driver_) ports_.connect(*made.metadata);
   });
 }
 
@@ -379,6 +337,7 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
       replication_.replicas().hand_over(name, resume.replicas);
     storage.note_use(name, resume.incarnation);  // Before the guard resumes the VM.
     if (arrived) storage.arrived(name, *arrived);
+    if (!test_driver_) ports_.connect(*found.metadata, resume.leases);
     if (renewed) return;
     if (is_occupied(found.handle)) {
       hypervisor_.pending.write(found.name, resume.incarnation);
@@ -408,7 +367,18 @@ Outcome LibvirtCompute::pin_address(const InstanceName& name, const Incarnation&
     if (!metadata.port_filter) return;
     metadata.port_filter->address = address;
     write_metadata(found, metadata);
-    if (!test_driver_) firewall_.admit(name, {incarnation, metadata.port_filter});
+    if (!test_driver_) ports_.readmit(metadata);
+  });
+}
+
+Outcome LibvirtCompute::mark_booted(const InstanceName& name, const Incarnation& incarnation,
+                                    bool booted) {
+  return guarded([&] {
+    const auto found = hypervisor_.must_find(name, incarnation);
+    if (is_occupied(found.handle)) refuse(FailureKind::timeout, name.value + " is busy");
+    VmMetadata metadata = *found.metadata;
+    metadata.booted = booted;
+    write_metadata(found, metadata);
   });
 }
 
@@ -454,9 +424,48 @@ Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& inc
 Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incarnation) {
   return guarded([&] {
     const auto found = hypervisor_.must_find(name, incarnation);
+    // QEMU would look hung, and be killed in the middle of a change of the disk's metadata.
+    if (is_changing_snapshots(storage_.of(Disk::local).copied_path(name)))
+      refuse(FailureKind::timeout, name.value + " is changing its snapshots; try again later");
     if (monitor_hangs(found.handle)) return require_ok(destroy(name, incarnation));
     if (virDomainReset(found.handle.get(), 0) != 0) {
       hypervisor_.refuse_last(found.connection, "resetting " + name.value);
+    }
+  });
+}
+
+Outcome LibvirtCompute::note_reset(const InstanceName& name, const ResetVm& reset) {
+  const Outcome outcome = guarded([&] {
+    const auto found = hypervisor_.must_find(name, reset.incarnation);
+    VmMetadata metadata = *found.metadata;
+    metadata.last_reset = reset.request;
+    write_metadata(found, metadata);
+  });
+  return outcome.kind == FailureKind::not_found ? Outcome{} : outcome;
+}
+
+// The metadata follows each change, because a live migration provides the sizes that it names.
+Outcome LibvirtCompute::resize(const InstanceName& name, const ResizeVm& sizes) {
+  return guarded([&] {
+    const auto found = hypervisor_.must_find(name, sizes.incarnation);
+    const auto note = [&](const ResizeVm& done) {
+      VmMetadata metadata =
+          *hypervisor_.must_find(name, done.incarnation, found.connection).metadata;
+      note_resize(metadata, done);
+      write_metadata(found, metadata);
+    };
+    if (sizes.memory_kib != 0) {
+      grow_memory(hypervisor_, found, sizes.memory_kib);
+      note({.incarnation = sizes.incarnation, .memory_kib = sizes.memory_kib});
+    }
+    if (sizes.vcpus != 0) {
+      grow_vcpus(hypervisor_, found, sizes.vcpus);
+      note({.incarnation = sizes.incarnation, .vcpus = sizes.vcpus});
+    }
+    for (const auto& [volume, bytes] : sizes.disk_sizes) {
+      grow_disk_in_use(hypervisor_, replication_, storage_.of(found.metadata->disk), found, volume,
+                       bytes);
+      note({.incarnation = sizes.incarnation, .disk_sizes = {{volume, bytes}}});
     }
   });
 }
@@ -465,6 +474,14 @@ std::optional<GuestActivity> LibvirtCompute::read_activity(const InstanceName& n
   // QEMU does nothing else while it changes snapshots, and must not be taken for hung.
   if (is_changing_snapshots(storage_.of(Disk::local).copied_path(name))) return std::nullopt;
   return read_guest_activity(hypervisor_, name);
+}
+
+std::optional<ClaimedAddresses> LibvirtCompute::read_guest_addresses(const InstanceName& name) {
+  std::optional<ClaimedAddresses> found;
+  (void)guarded([&] {
+    if (const auto domain = hypervisor_.find_guest(name)) found = list_guest_addresses(*domain);
+  });
+  return found;
 }
 
 void LibvirtCompute::require_no_domain(const InstanceName& name) {

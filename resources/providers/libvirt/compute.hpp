@@ -11,7 +11,7 @@
 #include "resources/providers/libvirt/console.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/providers/libvirt/import/originals.hpp"
-#include "resources/providers/libvirt/network/firewall.hpp"
+#include "resources/providers/libvirt/network/ports.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/providers/storage_drivers.hpp"
@@ -38,13 +38,18 @@ class LibvirtCompute : public ComputeDriver {
   Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
+  Outcome note_reset(const InstanceName& name, const ResetVm& reset) override;
+  Outcome resize(const InstanceName& name, const ResizeVm& sizes) override;
   std::optional<GuestActivity> read_activity(const InstanceName& name) override;
+  std::optional<ClaimedAddresses> read_guest_addresses(const InstanceName& name) override;
   void protect_hosts(const ProtectedHosts& cluster) override { firewall_.set_hosts(cluster); }
   Outcome pin_address(const InstanceName& name, const Incarnation& incarnation,
                       const std::string& address) override;
   Outcome remove_disk(const InstanceName& name, Disposal disposal,
                       const RetentionReason& reason) override;
   Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
+  Outcome mark_booted(const InstanceName& name, const Incarnation& incarnation,
+                      bool booted) override;
   RequirementAnswer check_requirement(const Requirement& requirement) override {
     return test_driver_ ? RequirementAnswer{} : requirements_.check(requirement);
   }
@@ -59,7 +64,6 @@ class LibvirtCompute : public ComputeDriver {
  private:
   [[nodiscard]] std::string identity_of(const Instance& instance) const;
   void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
-  void maintain_ports(const std::vector<DomainRow>& rows, HostPoll& poll);
   void write_metadata(const DomainFound& domain, const VmMetadata& metadata);
   void require_no_domain(const InstanceName& name);
   void resume_cpus(const DomainFound& domain);
@@ -79,6 +83,7 @@ class LibvirtCompute : public ComputeDriver {
   const LibvirtConsole& console_;
   LibvirtReplication& replication_;
   Firewall& firewall_;
+  Ports ports_;
   // The value of Link::opened() when libvirt was found to support live migration.
   std::atomic<unsigned> migration_checked_at_ = 0;
   HostMemory memory_;

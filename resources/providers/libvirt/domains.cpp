@@ -137,6 +137,13 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
       fresh.vcpus = std::max(virDomainGetVcpusFlags(domain, VIR_DOMAIN_AFFECT_LIVE), 0);
       const Text xml(fresh.metadata ? virDomainGetXMLDesc(domain, 0) : nullptr);
       if (xml) fresh.plugs = bridge_ports(xml.get());
+      if (fresh.metadata) {
+        // A guest can eject a DIMM or a vCPU, and gets it back with its next resize or start.
+        fresh.memory_kib = std::max(fresh.memory_kib, fresh.metadata->spec.memory_kib);
+        fresh.vcpus = std::max(fresh.vcpus, fresh.metadata->spec.vcpus);
+        const std::vector<BridgePort>& tagged = fresh.metadata->tagged_ports;
+        fresh.plugs.insert(fresh.plugs.end(), tagged.begin(), tagged.end());
+      }
       fresh.bypasses_filter = xml && has_unfiltered_interface(xml.get());
       known = known_.insert_or_assign(name, Known{{}, {}, std::move(fresh)}).first;
     }

@@ -5,12 +5,13 @@
 #include <set>
 
 #include "resources/model/cloud/view.hpp"
+#include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/outputs.hpp"
 
 namespace cierzo::reconciler {
 
 bool is_ready(const Subject& s, std::size_t i) {
-  if (!s.vm || s.vm->run != RunState::running) return false;
+  if (!s.vm || s.vm->run != RunState::running || !has_address(s.instance, *s.vm)) return false;
   const RoleType& role = s.role(i);
   const bool configured =
       s.vm->network_digest == s.wanted.network_digest || !needs_guest(s.desired, s.instance);
@@ -52,10 +53,11 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
   const Observed& vm = *s.vm;
   const RoleObserved& seen = role_of(vm, role);
   const auto fails = [](const Failure& failure) { return failure.count >= failures_before_failed; };
-  const bool boots = vm.network_digest.empty() && ctx.cluster.now - vm.since < usual_boot_time;
+  const bool boots =
+      vm.readiness != Readiness::unresponsive && ctx.cluster.now - vm.since < usual_boot_time;
   const auto breaker = ctx.cluster.breakers.find({s.name, role});
   const HostView* host = ctx.index.host(vm.host);  // A cloud instance has none.
-  return (host && host->maintenance) || (!vm.guest_answers && !boots) ||
+  return (host && host->maintenance) || (!vm.takes_commands() && !boots) || seen.unchecked ||
          seen.health == Health::failing || fails(seen.start) || fails(vm.configure) ||
          fails(vm.resume) || (breaker != ctx.cluster.breakers.end() && !breaker->second.reset);
 }
@@ -71,7 +73,29 @@ Decision Dependencies::await(const Subject& s, const RoleType& role) {
   return Decision::pass();
 }
 
-// A stalled instance of an `allow_partial` role is not awaited as long as another one is ready.
+// Only its shallowest roles count. A deeper one may wait for a VM that waits for this one.
+Decision Dependencies::await_boot(const Subject& s) {
+  const bool is_closed =
+      s.instance.access == GuestAccess::none || has_host_check(s.desired, s.instance);
+  if (!is_closed || needs_guest(s.desired, s.instance)) return Decision::pass();
+  // A role that must share a host with this VM cannot be placed before it.
+  const auto follows_it = [&](const auto& entry) {
+    return std::ranges::any_of(s.instance.roles, [&](const RoleName& own) {
+      return entry.second.rules.affinity.contains(own) &&
+             s.desired.type->starts_after({own}, {entry.first});
+    });
+  };
+  if (std::ranges::any_of(s.desired.resource->roles, follows_it)) return Decision::pass();
+  const int shallowest = depth(s.desired, s.instance);
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    if (depth(s.desired, s.instance.roles[i]) != shallowest) continue;
+    if (const Decision decision = await(s, s.role(i))) return decision;
+  }
+  return Decision::pass();
+}
+
+// A stopped instance, and a stalled one of an `allow_partial` role, are not awaited as long as
+// another one is ready.
 std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, const RoleName& role,
                                                          const std::string& seat) {
   const auto [found, added] = not_ready_.try_emplace({role, seat});
@@ -86,7 +110,8 @@ std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, c
     const Subject s = ctx_.subject(resource, which);
     if (is_ready(s, static_cast<std::size_t>(at - roles.begin()))) {
       one_is_ready = true;
-    } else if (!desired.type->role(role)->allow_partial || !is_stalled(ctx_, s, role)) {
+    } else if (s.ensure == Ensure::running &&
+               (!desired.type->role(role)->allow_partial || !is_stalled(ctx_, s, role))) {
       return first = which;
     } else if (!first) {
       first = which;

@@ -21,7 +21,7 @@ bool is_role_up(const DesiredResource& desired, std::size_t which, const Observe
                 const RoleType& role) {
   const auto& roles = desired.instances[which].roles;
   const auto i = static_cast<std::size_t>(std::ranges::find(roles, role.name) - roles.begin());
-  return vm.run == RunState::running && vm.guest_answers &&
+  return vm.run == RunState::running && vm.takes_commands() &&
          is_started(role, vm, desired.wanted[which].start_digests[i]);
 }
 
@@ -41,7 +41,8 @@ std::string join_digest(const DesiredDigests& wanted, const RoleName& role, cons
 // when that instance is not up in `role`, or has joined already.
 std::optional<std::string> owed_join(const Context& ctx, const Subject& s, const RoleName& on,
                                      const RoleType& role, std::size_t which) {
-  if (position_in(s.desired.instances[which], role.name) == 0) return std::nullopt;
+  const Instance& instance = s.desired.instances[which];
+  if (position_in(instance, role.name) == 0 || instance.address.empty()) return std::nullopt;
   const Subject member = ctx.subject(s.resource, which);
   if (!member.vm || member.vm->network_digest != member.wanted.network_digest ||
       !is_role_up(s.desired, which, *member.vm, role)) {

@@ -1,6 +1,7 @@
 #include "resources/reconciler/steps/provision.hpp"
 
 #include "resources/desired/desired.hpp"
+#include "resources/guest/hotplug.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/stop.hpp"
@@ -55,21 +56,42 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
       role_start_reason(seen, inputs));
 }
 
+Decision await_first_check(Context& ctx, const Subject& s) {
+  const RoleType* role = find_booting_role(s.desired, s.instance, *s.vm);
+  if (!role) return Decision::pass();
+  const std::string error = brief(role_of(*s.vm, role->name).error);
+  return ctx.wait(
+      s.name, ReasonCode::guest_booting,
+      "the " + check_of(role->name) + " has not passed yet" + (error.empty() ? "" : ": " + error));
+}
+
+// The guest may still be setting its agent up.
+Decision await_shell(Context& ctx, const Subject& s) {
+  const std::string text =
+      "its guest has booted but runs no commands, which its scripts or volumes need. Install the "
+      "QEMU guest agent and allow guest-exec; for a guest without /bin/sh, set `channel: none`";
+  const Time until = s.vm->since + std::min(usual_boot_time, s.instance.timeouts.boot);
+  if (ctx.cluster.now >= until) return ctx.block(s.name, ReasonCode::guest_unresponsive, text);
+  ctx.requeue(until);
+  return ctx.wait(s.name, ReasonCode::guest_booting, text);
+}
+
 }  // namespace
 
 Decision await_guest(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   // The only error of the guest agent is that the guest is frozen, which matters to every VM.
-  const bool is_frozen = !vm.guest_error.empty() && s.instance.ssh.user.empty();
-  if (!needs_guest(s.desired, s.instance) && !is_frozen) return Decision::pass();
+  const bool is_frozen = !vm.guest_error.empty() && s.instance.access != GuestAccess::ssh;
+  if (!needs_guest(s.desired, s.instance) && !is_frozen) return await_first_check(ctx, s);
   if (!vm.guest_error.empty())
     return ctx.block(s.name, ReasonCode::guest_unresponsive, vm.guest_error);
   const Duration silence = ctx.cluster.now - vm.since;
   const Duration timeout = s.instance.timeouts.boot;
   const std::string console =
       "virsh console " + s.name.value + " on " + ctx.index.host_name(vm.host);
-  const bool by_ssh = !s.instance.ssh.user.empty();
-  if (!vm.network_digest.empty()) {
+  const bool by_ssh = s.instance.access == GuestAccess::ssh;
+  if (vm.readiness == Readiness::up && !by_ssh) return await_shell(ctx, s);
+  if (vm.readiness == Readiness::unresponsive) {
     return ctx.wait(
         s.name, ReasonCode::guest_unresponsive,
         (by_ssh ? "its sshd" : "its guest agent") + std::string(" has not responded for ") +
@@ -96,22 +118,29 @@ Decision configure_network(Context& ctx, const Subject& s) {
   if (vm.network_digest == s.wanted.network_digest) return Decision::pass();
   // The guest keeps its old address until its restart, because the new one would reach nobody.
   const HostView* host = ctx.index.host(vm.host);
-  if (host && !outdated_network(*host, s.instance, vm).empty()) {
+  const bool has_other_interfaces = host && !has_same_interfaces(vm.spec, s.instance.spec);
+  if (has_other_interfaces || (host && !outdated_network(*host, s.instance, vm).empty())) {
     // A guest that has rebooted has neither that address nor its volumes, so no role may start.
     if (vm.network_digest.empty()) {
       return ctx.emit(s.name, vm.host, make_stop(s.instance, vm),
-                      "its guest has rebooted, and its address is on another network");
+                      has_other_interfaces
+                          ? "its guest has rebooted, and its interfaces have changed"
+                          : "its guest has rebooted, and its address is on another network");
     }
     if (!restart_reason(ctx.cluster, s.desired, s.instance, vm).empty()) return Decision::pass();
     return ctx.block(s.name, ReasonCode::update_blocked,
-                     "its address " + s.instance.address + " is on another network");
+                     has_other_interfaces
+                         ? "its interfaces have changed"
+                         : "its address " + s.instance.address + " is on another network");
   }
   const char* what = s.instance.volumes.empty() ? "guest network setup"
                                                 : "setup of the guest's volumes and network";
   if (const Decision decision = ctx.back_off(s.name, what, vm.configure)) return decision;
-  return ctx.emit(
-      s.name, vm.host, make_configure(s.desired, s.instance, vm.incarnation),
-      vm.network_digest.empty() ? "the guest has booted" : "the resource's members changed");
+  return ctx.emit(s.name, vm.host, make_configure(s.desired, s.instance, vm.incarnation),
+                  vm.network_digest.empty() ? "the guest has booted"
+                  : differs_by_resize(vm.network_digest, s.wanted.network_digest)
+                      ? "the VM was resized"
+                      : "the resource's members changed");
 }
 
 Decision set_health_checks(Context& ctx, const Subject& s) {

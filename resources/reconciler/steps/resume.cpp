@@ -1,5 +1,6 @@
 #include "resources/reconciler/steps/resume.hpp"
 
+#include "resources/desired/interfaces.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 
@@ -25,8 +26,9 @@ Decision resume_vm(Context& ctx, const Subject& s) {
     if (const Decision decision = await_disk(ctx, s)) return decision;
   }
   if (const Decision decision = back_off_resume(ctx, vm)) return decision;
-  return run_vm(ctx, s, vm.host, Resume{vm.incarnation, {}, vm.paused_under},
-                "the VM is paused and was not replaced");
+  Resume work{vm.incarnation, {}, vm.paused_under};
+  work.leases = recorded_leases(*s.desired.resource, s.instance);
+  return run_vm(ctx, s, vm.host, std::move(work), "the VM is paused and was not replaced");
 }
 
 Decision back_off_resume(Context& ctx, const Observed& vm) {

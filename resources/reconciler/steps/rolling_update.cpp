@@ -27,7 +27,8 @@ bool is_broken(const Observed& vm) {
 // True when the other members already know the VM by an address that it gets with its restart.
 bool changes_network(const Context& ctx, const Subject& s) {
   const HostView* host = ctx.index.host(s.vm->host);
-  return host && !outdated_network(*host, s.instance, *s.vm).empty();
+  return host && (!outdated_network(*host, s.instance, *s.vm).empty() ||
+                  !has_same_interfaces(s.vm->spec, s.instance.spec));
 }
 
 // Returns what the VM's host has free for it once it has been stopped.
@@ -49,15 +50,6 @@ std::string obstacle_besides_image(Context& ctx, const Subject& s) {
   if (!pool_rank(s.instance, home)) why = "is not in its pool";
   if (home.maintenance) why = "is in maintenance";
   return why.empty() ? why : home.name + " " + why;
-}
-
-// Returns why the host could not restart the VM. The other instances do not wait for such a VM.
-std::string restart_obstacle(Context& ctx, const Subject& s) {
-  if (s.copies.launch || needs_cloud(*s.desired.resource, s.instance)) return {};
-  std::string why = obstacle_besides_image(ctx, s);
-  if (!why.empty()) return why;
-  why = cannot_take(capacity_without(ctx, *s.vm), s.instance).text;
-  return why.empty() ? why : ctx.index.host_name(s.vm->host) + " " + why;
 }
 
 bool lacks_only_image(Context& ctx, const Subject& s) {
@@ -101,7 +93,7 @@ std::string await_health(Context& ctx, const Subject& s) {
   // A command may already be stopping the VM, as in an evacuation, before its host reports that.
   if (command && ends_service(command->action.work)) return "stopping";
   if (needs_guest(s.desired, s.instance)) {
-    if (!vm.guest_answers) return "its guest is not responding";
+    if (!vm.takes_commands()) return "its guest is not responding";
     if (vm.network_digest != s.wanted.network_digest) return "configuring";
   }
   Time healthy_since = vm.since;
@@ -130,6 +122,15 @@ std::string await_health(Context& ctx, const Subject& s) {
 
 }  // namespace
 
+// The other instances do not wait for such a VM.
+std::string restart_obstacle(Context& ctx, const Subject& s) {
+  if (s.copies.launch || needs_cloud(*s.desired.resource, s.instance)) return {};
+  std::string why = obstacle_besides_image(ctx, s);
+  if (!why.empty()) return why;
+  why = cannot_take(capacity_without(ctx, *s.vm), s.instance).text;
+  return why.empty() ? why : ctx.index.host_name(s.vm->host) + " " + why;
+}
+
 const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
   if (turn_) return *turn_;
   Turn& turn = turn_.emplace(Turn{});
@@ -137,8 +138,9 @@ const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
   bool one_is_down = false;
   for (std::size_t which = 0; which < ctx_.cluster.desired[resource].instances.size(); ++which) {
     const Subject s = ctx_.subject(resource, which);
+    if (s.ensure != Ensure::running) continue;
     if (!s.vm || s.vm->run != RunState::running || update_reason(ctx_, s).empty()) {
-      const bool is_down = !s.vm || s.vm->run != RunState::running || !s.vm->guest_answers;
+      const bool is_down = !s.vm || s.vm->run != RunState::running || !s.vm->is_up();
       const std::string why = turn.waits_for.empty() || is_down ? await_health(ctx_, s) : "";
       if (why.empty()) continue;
       one_is_down |= is_down;

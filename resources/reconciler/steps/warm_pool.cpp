@@ -55,7 +55,7 @@ bool has_starting_instance(const Context& ctx, std::size_t resource) {
 // After a restart of its agent, a VM that is draining looks warm until its guest has answered.
 bool is_certainly_warm(const DesiredResource& desired, const Instance& instance,
                        const Observed& vm) {
-  return vm.run == RunState::paused || vm.guest_answers || !needs_guest(desired, instance);
+  return vm.run == RunState::paused || vm.takes_commands() || !needs_guest(desired, instance);
 }
 
 Decision start_warm_vm(Context& ctx, std::size_t resource, const Instance& instance,
@@ -104,17 +104,18 @@ Decision prepare_warm_vm(Context& ctx, std::size_t resource, const Instance& ins
   const DesiredResource& desired = ctx.cluster.desired[resource];
   if (vm.run == RunState::paused) return Decision::pass();
   const Time until = vm.since + warm_boot_timeout(instance);
-  if (!vm.guest_answers && ctx.cluster.now < until) {
+  const bool has_booted = needs_guest(desired, instance) ? vm.takes_commands() : vm.is_up();
+  if (!has_booted && ctx.cluster.now < until) {
     ctx.requeue(until);
     return ctx.wait(instance.name, ReasonCode::guest_booting, "booting for the warm pool");
   }
-  if (vm.guest_answers && vm.network_digest.empty()) {
+  if (vm.takes_commands() && vm.network_digest.empty()) {
     if (const Decision decision = ctx.back_off(instance.name, "guest network setup", vm.configure))
       return decision;
     return ctx.emit(instance.name, vm.host, make_configure(desired, instance, vm.incarnation),
                     "the guest has booted");
   }
-  if (vm.guest_answers) {
+  if (vm.takes_commands()) {
     if (const Decision decision = start_warm_roles(ctx, resource, instance, vm)) return decision;
   }
   // After a restart of its agent, a VM that has served can look like one that has not.
@@ -139,14 +140,15 @@ bool is_kept_warm(const Context& ctx, const DesiredResource& desired, const Obse
   const Instance& instance = desired.surplus.at(vm.name);
   const HostView& host = *ctx.index.host(vm.host);
   // A scale-out would resume the VM where no client can reach it.
-  if (!state_of_network(host.network_states, instance.address).fault.empty()) return false;
+  if (!state_of_network(host.network_states, instance.address, instance.interfaces).fault.empty())
+    return false;
   const Copies copies = ctx.index.copies(instance);
   // A VM that the guard has paused may have been serving, and may have been replaced.
   const bool is_usable = !copies.live.empty() && copies.live.front() == &vm &&
                          vm.paused_under == 0 && vm.spec == instance.spec &&
                          host.drain == HostDrain::no && pool_rank(instance, host);
   if (!is_usable || vm.run == RunState::paused) return is_usable;
-  const bool hangs = !vm.guest_answers && needs_guest(desired, instance) &&
+  const bool hangs = !vm.takes_commands() && needs_guest(desired, instance) &&
                      ctx.cluster.now >= vm.since + warm_boot_timeout(instance);
   return vm.run == RunState::running && !hangs;
 }

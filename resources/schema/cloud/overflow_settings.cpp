@@ -4,6 +4,7 @@
 
 #include "manifests/ascii.hpp"
 #include "resources/cloud/user_data.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/type_fields.hpp"
 
@@ -80,6 +81,10 @@ std::string overflow_obstacle(const Resource& resource, const RoleName& role, co
   if (vm.stateful) {
     return "a stateful role cannot run in a cloud, because a cloud instance's disk is deleted with "
            "it; if the disks have no data to keep, set stateful: false";
+  }
+  if (!vm.interfaces.empty() || is_ipv6(vm.address)) {
+    return "a cloud instance has one interface with a static IPv4 address, so the role cannot have "
+           "`interfaces`, DHCP or IPv6";
   }
   if (vm.disk != Disk::local || !vm.volumes.empty() || !vm.external_disks.empty()) {
     return "a cloud instance has only the disk of its image, so the role needs `disk: local` and "

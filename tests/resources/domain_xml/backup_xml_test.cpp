@@ -50,14 +50,15 @@ TEST(BackupTargets, AreTheRootDiskAndTheVolumesWhereverTheyAre) {
   EXPECT_THROW((void)backup_targets(xml, metadata, "/own.raw"), std::invalid_argument);
 }
 
-TEST(IsolatedDomain, KeepsTheInterfaceThatHasTheAddress) {
+TEST(IsolatedDomain, ConnectsOnlyTheInterfaceThatHasTheAddress) {
   const std::string original = R"(<domain><devices>
     <interface><mac address="52:54:00:00:00:01"/><address slot="0x03"/></interface>
     <interface><mac address="52:54:00:00:00:02"/><address slot="0x04"/></interface>
     </devices></domain>)";
   const std::string xml = isolated_xml(original, {"verify.db", {}, 1, 2, "52:54:00:00:00:02"});
-  EXPECT_EQ(xml.find("0x03"), xml.npos) << xml;
-  EXPECT_NE(xml.find("0x04"), xml.npos) << xml;
+  EXPECT_LT(xml.find("0x03"), xml.find(R"(port="0")")) << xml;
+  EXPECT_LT(xml.find(R"(port="0")"), xml.find("0x04")) << xml;
+  EXPECT_NE(xml.find(R"(port="1")", xml.find("0x04")), xml.npos) << xml;
 }
 
 }  // namespace

@@ -44,12 +44,12 @@ DomainInput plain() {
   i.image = "web.qcow2";
   i.memory_kib = 163840;
   i.vcpus = 2;
-  i.spec = {"web.qcow2", 163840, 2, Disk::local, true, {{"channel", "ssh as root"}}};
+  i.spec = {"web.qcow2", 163840, 2, Disk::local, GuestAccess::ssh, {{"channel", "ssh as root"}}};
   input.incarnation = {{7, HostId{2}}, 31};
   input.disk_path = "/var/lib/cierzo/disks/myweb-server-1.qcow2";
   input.disk_format = "qcow2";
   input.nvram_path = "/var/lib/cierzo/nvram/myweb-server-1.fd";
-  input.bridge = "br0";
+  input.attachments = {{"br0"}};
   input.virtualization = "qemu";
   input.console_log = "/var/log/cierzo/myweb-server-1.log";
   return input;
@@ -59,7 +59,7 @@ TEST(DomainXml, BuiltInTemplate) { expect_golden("built-in.xml", domain_xml(plai
 
 TEST(DomainXml, FailsWithoutABridgeUnlessTheTemplateHasAnInterface) {
   DomainInput input = plain();
-  input.bridge.clear();
+  input.attachments.clear();
   EXPECT_THROW((void)domain_xml(input), std::invalid_argument);
   input.instance.domain_template =
       "<domain><devices><interface type='network'/></devices></domain>";
@@ -184,7 +184,7 @@ TEST(DomainXml, NoValueBecomesMarkup) {
     i.spec.settings["channel"] += nasty;
     input.disk_path += nasty;
     input.disk_format += nasty;
-    input.bridge += nasty;
+    for (Attachment& one : input.attachments) one.bridge += nasty;
     input.virtualization += nasty;
     input.console_log += nasty;
     input.kernel = DirectKernel{nasty, nasty, nasty};
@@ -275,7 +275,7 @@ TEST(DomainXml, MigrationKeepsTheHardwareAndUsesTheDestinationsFiles) {
   destination.kernel = DirectKernel{"/there/vmlinuz", "/there/initrd", "as it would be booted now"};
   destination.disk_path = "/there/myweb-server-1.qcow2";
   destination.console_log = "/there/console.log";
-  destination.bridge = "br-there";
+  destination.attachments = {{"br-there"}};
   const std::string moved = migrated_xml(running, domain_xml(destination), "myweb-server-1-7f");
   expect_golden("moved.xml", moved);
   EXPECT_EQ(moved.find("/here/"), std::string::npos) << "no path of the source remains";

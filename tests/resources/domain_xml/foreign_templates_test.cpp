@@ -23,7 +23,7 @@ DomainInput with_template(const std::string& devices, const std::string& others 
       "<domain type='qemu'>" + others + "<devices>" + devices + "</devices></domain>";
   input.identity = "a-n-1-0123456789abcdef";
   input.disk_format = "qcow2";
-  input.bridge = "br0";
+  input.attachments = {{"br0"}};
   input.virtualization = "qemu";
   return input;
 }
@@ -127,8 +127,8 @@ TEST(ForeignTemplates, SettingsThatFitTheNetworkStay) {
       on_bridge("br0",
                 "<mtu size='9000'/><vlan><tag id='7'/></vlan><filterref filter='clean-traffic'>"
                 "<parameter name='IP' value='192.168.122.9'/></filterref>"));
-  input.bridge_mtu = 9000;
-  input.open_vswitch = true;
+  input.attachments[0].mtu = 9000;
+  input.attachments[0].open_vswitch = true;
   EXPECT_EQ(found_in(input, "(9000|tag id|value=\"[0-9.]+|openvswitch)"),
             (Texts{"9000", "tag id", "value=\"10.77.2.1", "openvswitch"}));
 }
@@ -136,7 +136,7 @@ TEST(ForeignTemplates, SettingsThatFitTheNetworkStay) {
 TEST(ForeignTemplates, TheInterfaceGetsTheMtuOfItsBridge) {
   for (const char* own : {"", "<mtu size='9000'/>"}) {
     DomainInput input = with_template(on_bridge("br0", own));
-    input.bridge_mtu = 1400;
+    input.attachments[0].mtu = 1400;
     EXPECT_EQ(found_in(input, "<mtu size=\"(\\d+)"), Texts{"1400"});
   }
 }

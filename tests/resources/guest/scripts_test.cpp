@@ -360,8 +360,12 @@ TEST_P(Sandbox, the_cpu_time_is_the_average_of_the_guests_cpus) {
 TEST_P(Sandbox, a_guest_gets_its_address_and_names) {
   const Configure configure{
       {}, "10.77.1.11", "", "web-server-1", "127.0.0.1 localhost\n10.1 a'$b\n", "n1"};
-  const GuestNetwork network{16, "10.77.0.1", {"10.77.0.2", "10.77.0.3"}};
-  EXPECT_EQ(run(configure_script(configure, network, "52:54:00:AA:BB:01")), 0) << printed_;
+  const GuestInterface interface {
+    "52:54:00:AA:BB:01", Addressing::fixed, {{"10.77.1.11", 16, "10.77.0.1"}}, {
+      "10.77.0.2", "10.77.0.3"
+    }
+  };
+  EXPECT_EQ(run(configure_script(configure, {interface})), 0) << printed_;
   EXPECT_NE(read("addresses").find("inet 10.77.1.11/16 brd 10.77.255.255"), std::string::npos);
   EXPECT_NE(read("routes").find("default via 10.77.0.1 dev eth7"), std::string::npos);
   EXPECT_EQ(read("hostname"), "web-server-1\n");
@@ -375,7 +379,7 @@ TEST_P(Sandbox, a_guest_gets_its_address_and_names) {
 
 TEST_P(Sandbox, a_missing_interface_is_reported) {
   const Configure configure{{}, "10.77.1.11", "", "web-server-1", "", "n1"};
-  EXPECT_EQ(run(configure_script(configure, {}, "52:54:00:00:00:99")), 1);
+  EXPECT_EQ(run(configure_script(configure, {GuestInterface{"52:54:00:00:00:99"}})), 1);
   EXPECT_NE(printed_.find("52:54:00:00:00:99"), std::string::npos) << printed_;
   EXPECT_EQ(probe().network_digest, "");
 }
@@ -384,7 +388,8 @@ TEST_P(Sandbox, a_missing_interface_is_reported) {
 TEST_P(Sandbox, a_guest_with_cloud_init_gets_only_its_hosts_file) {
   const Configure configure{{},   "10.77.1.11",         "", "web-server-1", "10.1 other\n",
                             "n1", NetworkBy::cloud_init};
-  const std::string script = configure_script(configure, {16, "10.77.0.1", {"10.77.0.2"}}, "");
+  const std::string script = configure_script(
+      configure, {GuestInterface{{}, Addressing::fixed, {{"10.77.1.11", 16}}, {"10.77.0.2"}}});
   const std::string install_cloud_init =
       "mkdir -p /run/bin; PATH=/run/bin:$PATH\n"
       "printf '#!/bin/sh\\necho \"$@\" >/run/asked\\nexit 1\\n' >/run/bin/cloud-init\n"
@@ -406,7 +411,7 @@ TEST_P(Sandbox, a_guest_with_cloud_init_gets_only_its_hosts_file) {
 TEST_P(Sandbox, network_image_changes_nothing) {
   const Configure configure{{},   "10.77.1.11",    "", "web-server-1", "10.1 other\n",
                             "n1", NetworkBy::image};
-  EXPECT_EQ(run(configure_script(configure, {}, "")), 0) << printed_;
+  EXPECT_EQ(run(configure_script(configure, {})), 0) << printed_;
   EXPECT_TRUE(fs::is_empty(directory_ / "etc"));
   EXPECT_EQ(read("addresses"), "");
   EXPECT_EQ(probe().network_digest, "n1");
@@ -549,7 +554,7 @@ TEST(Guest, every_script_states_its_purpose) {
   EXPECT_EQ(script_purpose(metrics_script(check)).kind, Kind::metrics);
   Configure configure;
   configure.digest = "n1";
-  purpose = script_purpose(configure_script(configure, {}, ""));
+  purpose = script_purpose(configure_script(configure, {}));
   EXPECT_EQ(purpose.kind, Kind::configure);
   EXPECT_EQ(purpose.digest, "n1");
   EXPECT_EQ(script_purpose("echo hello").kind, Kind::other);

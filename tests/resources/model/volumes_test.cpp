@@ -95,7 +95,7 @@ TEST(DeclaredVolumes, ARoleReplacesThoseOfTheResourceAndRolesOfOneVmAddUp) {
 TEST(DeclaredVolumes, AreAttachedWithASerialNumberAndKeptInTheMetadata) {
   DomainInput input;
   input.instance = one_vm(volume_field("1G")).instances[0];
-  input.bridge = "br0";
+  input.attachments = {{"br0"}};
   input.seed_path = "/seed.img";
   input.volumes = {{"data", "/disks/data.qcow2", "qcow2"}};
   const std::string xml = domain_xml(input);

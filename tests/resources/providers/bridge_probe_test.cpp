@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "resources/os/subprocess.hpp"
+#include "resources/os/vlans.hpp"
 #include "resources/providers/bridge/probe.hpp"
 
 namespace cierzo::test {
@@ -63,6 +64,14 @@ TEST_F(BridgeProbeTest, AGatewayThatAnswersWithoutAnUplinkIsNoEvidenceAgainstOth
   const auto found = probe_after("veth peer name container", "ip link set up0 down");
   EXPECT_EQ(found.uplink_fault, "") << "the gateway's port may be the real uplink";
   EXPECT_FALSE(found.gateway_answers.has_value());
+}
+
+TEST(VlanTable, IsReadFromTheListingOfIproute2) {
+  const VlanTable table = parse_vlan_table(
+      "port              vlan-id  \neth0              1 PVID Egress Untagged\n"
+      "                  20-29\nczv012345678900   20 PVID Egress Untagged\n");
+  EXPECT_EQ(table.at("eth0"), (std::vector<VlanRange>{{1, 1, true}, {20, 29, false}}));
+  EXPECT_EQ(table.at("czv012345678900"), (std::vector<VlanRange>{{20, 20, true}}));
 }
 
 }  // namespace

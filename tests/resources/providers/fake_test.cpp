@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/model/network/network.hpp"
 #include "tests/resources/providers/fixture.hpp"
@@ -99,13 +100,12 @@ TEST(Networks, the_narrowest_matching_network_is_chosen) {
   EXPECT_EQ(network_of(networks, "10.78.1.2")->bridge, "br0");
   EXPECT_EQ(network_of(networks, "11.0.0.1"), nullptr);
   EXPECT_EQ(network_of(networks, "10.77.1"), nullptr);
-  EXPECT_EQ(guest_network(networks[1]).prefix, 16);
   for (const auto* wrong : {"", "1.2.3.4", "1.2.3.4/33", "1.2.3/8", "01.2.3.4/8", "1.2.3.256/8",
                             "1.2.3.4.5/8", "1.2.3.4/", "1.2.3.4/08"}) {
-    EXPECT_FALSE(read_cidr(wrong)) << wrong;
+    EXPECT_FALSE(parse_cidr(wrong)) << wrong;
   }
-  EXPECT_EQ(read_cidr("10.77.9.9/16")->address, parse_ipv4("10.77.0.0"));
-  EXPECT_EQ(read_cidr("1.2.3.4/0")->address, 0U);
+  EXPECT_EQ(parse_cidr("10.77.9.9/16")->text(), "10.77.0.0/16");
+  EXPECT_EQ(parse_cidr("1.2.3.4/0")->text(), "0.0.0.0/0");
 }
 
 }  // namespace

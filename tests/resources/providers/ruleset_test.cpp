@@ -11,10 +11,20 @@ namespace {
 
 FilterInput example_cluster() {
   FilterInput input;
-  input.vms[{"web"}] =
+  input.vms[{"web"}][0] =
       PortFilter{"52:54:00:00:00:01", "10.0.0.5", {}, {"10.0.0.0/29", "fd00::/64"}};
-  input.vms[{"seat"}] = PortFilter{"52:54:00:00:00:02", "10.0.0.6", {{"10.0.0.1"}, {"10.0.0.7"}}};
-  input.vms[{"router"}] = std::nullopt;
+  input.vms[{"seat"}][0] =
+      PortFilter{"52:54:00:00:00:02", "10.0.0.6", {{"10.0.0.1"}, {"10.0.0.7"}}};
+  input.vms[{"router"}] = {};
+  const std::vector<NetworkConfig> networks{
+      {"lan", "10.0.0.0/24", "br0", {}, {}, true, 0, {"10.0.0.2"}},
+      {"v6", "fd01::/64", "br0", {}, {}}};
+  const DeclaredInterfaces two{{{"lan", Addressing::dhcp, {}, "52:54:00:00:00:03"},
+                                {{}, Addressing::fixed, {"fd01::5"}, "52:54:00:00:00:04"}}};
+  input.vms[{"two"}] = port_filters({}, two, networks);
+  input.dhcp_servers = {"10.0.0.2"};
+  input.leases["52:54:00:00:00:03"] = {"10.0.0.99", 60};
+  input.holds_new_leases = true;
   input.trusted = {{"router"}};
   input.cluster.hosts[{1}] = {{"node1"}, {"10.0.0.11", "fe80::1", "02:00:00:00:00:11"}};
   input.cluster.ports = {7400, 7701, 8000};
@@ -25,7 +35,7 @@ FilterInput example_cluster() {
 TEST(Ruleset, IsAcceptedByTheKernel) {
   FilterInput largest = example_cluster();
   for (int i = 0; i < 5000; ++i)
-    largest.vms[{"web"}]->further.push_back("10." + std::to_string(i % 200) + ".0.0/16");
+    largest.vms[{"web"}][0].further.push_back("10." + std::to_string(i % 200) + ".0.0/16");
   for (const FilterInput& input : {example_cluster(), largest, FilterInput{}}) {
     const ProgramResult result =
         run_program({"unshare", "--map-root-user", "--net", "/usr/sbin/nft", "-f", "-"},
@@ -45,7 +55,8 @@ std::string listing_after(const std::vector<std::string>& texts) {
       R"(for text; do echo "$text" | /usr/sbin/nft -f -; done; /usr/sbin/nft list ruleset)",
       "sh"};
   command.insert(command.end(), texts.begin(), texts.end());
-  const ProgramResult result = run_program(command, std::chrono::seconds(30));
+  const ProgramResult result =
+      run_program(command, std::chrono::seconds(30), {}, {.output_max = 1 << 20});
   EXPECT_TRUE(result.ok) << result.output;
   return result.output;
 }
@@ -56,7 +67,7 @@ TEST(Ruleset, KeepsTheCountersOfTheVmsThatRemain) {
   FilterInput after = before;
   after.own_addresses = {"fe80::2"};
   after.vms.erase({"seat"});
-  after.vms[{"web"}]->further.clear();
+  after.vms[{"web"}][0].further.clear();
   std::string counted = filter_ruleset(before);
   const std::string counter = drop_counter_name({"web"}) + " {";
   counted.insert(counted.find(counter) + counter.size(), " packets 7 bytes 700");
@@ -74,8 +85,9 @@ TEST(Ruleset, KeepsTheCountersOfTheVmsThatRemain) {
 TEST(Ruleset, RepeatsNoTextThatIsNotAnAddress) {
   const std::string attack = "1.2.3.4 }; include \"/etc/shadow\"";
   FilterInput input = example_cluster();
-  input.vms[{attack}] = PortFilter{attack, attack};
-  input.vms[{"web"}]->further.push_back(attack);
+  input.leases["52:54:00:00:00:03"].address = attack;
+  input.vms[{attack}][0] = PortFilter{attack, attack};
+  input.vms[{"web"}][0].further.push_back(attack);
   input.cluster.hosts[{1}].reported.push_back(attack);
   input.own_addresses = {attack};
   const std::string rules = filter_ruleset(input);

@@ -56,8 +56,10 @@ Instance server() {
 }
 
 TEST(Seed, SetsTheHostNameAndMatchesTheInterfaceByMac) {
+  const std::vector<NetworkConfig> networks{
+      {"lan", "10.77.0.0/16", "br0", "10.77.0.1", {"10.77.0.2", "10.77.0.3"}}};
   const auto files =
-      seed_files(server(), {16, "10.77.0.1", {"10.77.0.2", "10.77.0.3"}}, "shop-server-1-5f");
+      seed_files(server(), guest_interfaces(interfaces_of(server()), networks), "shop-server-1-5f");
   EXPECT_EQ(files.at("meta-data"),
             "instance-id: \"shop-server-1-5f\"\nlocal-hostname: \"shop-server-1\"\n");
   EXPECT_EQ(files.at("network-config"), R"(version: 2
@@ -73,7 +75,8 @@ ethernets:
 }
 
 TEST(Seed, OmitsAMissingGatewayAndNameServers) {
-  const std::string text = seed_files(server(), {24, "", {}}, "x").at("network-config");
+  const std::string text =
+      seed_files(server(), guest_interfaces(interfaces_of(server()), {}), "x").at("network-config");
   EXPECT_EQ(text.find("routes"), text.npos);
   EXPECT_EQ(text.find("nameservers"), text.npos);
 }
@@ -113,8 +116,8 @@ TEST(Ssh, RequiresAnAddressAndAKey) {
   ASSERT_TRUE(plain.resource);
   const Instance instance = expand(*plain.resource, built_in("web")).front();
   EXPECT_EQ(instance.ssh, (Ssh{"root", ""}));
-  EXPECT_TRUE(instance.spec.uses_ssh);
-  EXPECT_EQ(instance.spec.settings.at("channel"), "ssh as root");
+  EXPECT_EQ(instance.spec.access, GuestAccess::ssh);
+  EXPECT_EQ(instance.spec.settings.at("ssh_user"), "root");
 
   const Read own = read_with("channel: ssh, network: image, ssh_user: admin, ssh_key: /key");
   EXPECT_EQ(own.messages, Lines{});
@@ -147,6 +150,7 @@ TEST(Ssh, MessagesNeverQuoteTheKey) {
 
 TEST(Ssh, TheSeedAuthorizesTheHostKey) {
   Instance instance = server();
+  instance.access = GuestAccess::ssh;
   instance.ssh.user = "root";
   const std::string key = "ssh-ed25519 AAAA host's";
   auto files = seed_files(instance, {}, "x", key);

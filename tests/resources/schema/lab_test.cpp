@@ -202,7 +202,11 @@ TEST(Lab, ExpiryNeedsAValidDateAndAnOffset) {
 TEST(Lab, MalformedFilterGetsNoRules) {
   PortFilter filter{
       "52:54:00:00:00:01", "10.0.0.1", {{"10.0.0.1"}, {"10.0.0.1-10.0.0.9", "10.0.0.5-10.0.0.12"}}};
-  const auto rules = [&] { return filter_ruleset({{{{"a"}, filter}}}); };
+  const auto rules = [&] {
+    FilterInput input;
+    input.vms[{"a"}][0] = filter;
+    return filter_ruleset(input);
+  };
   EXPECT_NE(rules().find("{ 10.0.0.1-10.0.0.12 }"), std::string::npos);
   filter.isolation.allowed = {"10.0.0.1 }; flush ruleset"};
   EXPECT_EQ(rules().find("flush"), std::string::npos);
@@ -212,7 +216,7 @@ TEST(Lab, MalformedFilterGetsNoRules) {
 TEST(Lab, TemplateCannotBypassTheFilter) {
   DomainInput input;
   input.instance = admitted(read_class("a\n")).instances.front();
-  input.bridge = "br0";
+  input.attachments = {{"br0"}};
   EXPECT_NE(domain_xml(input).find(tap_name(input.instance.name, 0, true)), std::string::npos);
   const std::string interface = R"(<interface type="bridge"><source bridge="br0"/></interface>)";
   input.instance.domain_template =

@@ -4,8 +4,10 @@
 #include <sstream>
 #include <utility>
 
+#include "resources/common/ipv4.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/error.hpp"
+#include "tests/support/ceph/fake_ceph.hpp"
 #include "tests/support/drivers/call.hpp"
 #include "tests/support/drivers/migration.hpp"
 #include "tests/support/drivers/replication.hpp"
@@ -26,13 +28,10 @@ FakeProvider::FakeProvider(FakeConfig config, std::function<Time()> now)
 FakeProvider::~FakeProvider() = default;
 
 HostDrivers FakeProvider::drivers() {
-  return {*this,
-          *this,
-          images_,
-          *this,
-          migration_.get(),
-          this,
-          config_.reach_replica ? replication_.get() : nullptr};
+  HostDrivers all{*this, *this, images_, *this, migration_.get(), this};
+  all.replication = config_.reach_replica ? replication_.get() : nullptr;
+  all.checks = this;
+  return all;
 }
 
 // ---- Time
@@ -163,7 +162,20 @@ FakeProvider::Vm* FakeProvider::find(const InstanceName& name, const Incarnation
 bool FakeProvider::answers(const InstanceName& name, const Vm& vm) const {
   const auto faults = faults_.find(name);
   const bool silent = faults != faults_.end() && faults->second.silent;
-  return vm.connected && !vm.paused && !vm.stopped && !silent;
+  return vm.connected && !vm.paused && !vm.stopped && !silent && !vm.guest.hangs;
+}
+
+// A booted guest gets an address that follows from its MAC address, as most servers arrange it.
+std::vector<ObservedInterface> FakeProvider::learn_leases(Vm& vm) const {
+  const bool asks = vm.asks_for_leases && vm.answers_from && *vm.answers_from <= now_();
+  std::vector<ObservedInterface> all;
+  for (const Interface& one : vm.metadata.interfaces.all) {
+    const auto last = static_cast<std::uint32_t>(parse_mac(one.mac).value_or(0) & 0xfff);
+    if (asks && one.addressing == Addressing::dhcp)
+      vm.leases[one.mac] = {print_ipv4(0x0a018000 | last), 3600};
+    all.push_back({one.mac, value_or(vm.leases, one.mac)});
+  }
+  return all;
 }
 
 HostPoll FakeProvider::poll() {
@@ -183,7 +195,7 @@ HostPoll FakeProvider::poll() {
   poll.host.capacity.cpus_total = config_.cpus_total;
   poll.memory_used_kib = foreign_memory_kib_;
   poll.cpus_used = foreign_vcpus_;
-  for (const auto& [name, vm] : vms_) {
+  for (auto& [name, vm] : vms_) {
     const auto run = vm.gone_at  ? RunState::stopping
                      : vm.paused ? RunState::paused
                                  : RunState::running;
@@ -191,6 +203,7 @@ HostPoll FakeProvider::poll() {
     const bool disk_fails = faults != faults_.end() && faults->second.disk_fails;
     poll.vms.push_back({vm.metadata, run, vm.memory_kib, vm.vcpus, vm.process, vm.arrival,
                         vm.paused && (disk_fails || vm.write_failed)});
+    poll.vms.back().interfaces = learn_leases(vm);
     poll.memory_used_kib += vm.memory_kib;
     poll.cpus_used += vm.vcpus;
   }
@@ -237,6 +250,9 @@ Outcome FakeProvider::create(const StartVm& start) {
                  fails_over_with_external_disks(instance)};
   vm.metadata.disk_bytes = instance.disk_bytes;
   vm.metadata.volumes = instance.volumes;
+  if (instance.interfaces.empty()) vm.metadata.address = instance.address;
+  vm.metadata.interfaces = declared_interfaces(instance);
+  vm.asks_for_leases = true;
   vm.memory_kib = instance.memory_kib;
   vm.vcpus = instance.vcpus;
   vm.process.pid = next_process_++;
@@ -315,6 +331,7 @@ Outcome FakeProvider::renew(const InstanceName& name, const Resume& resume) {
   if (disks_.is_expected(name) && storage_traits(vm->metadata.disk).replicated)
     replication_->hand_over(name, resume.replicas);
   vm->metadata.incarnation = resume.incarnation;
+  vm->leases.insert(resume.leases.begin(), resume.leases.end());
   vm->arrival = Arrival::no;
   disks_.arriving.erase(name);
   disks_.note_use(name, resume.incarnation);
@@ -360,6 +377,61 @@ Outcome FakeProvider::reset(const InstanceName& name, const Incarnation& incarna
   Outcome outcome;
   if (Vm* const vm = find(name, incarnation, outcome); vm != nullptr) boot(*vm);
   return outcome;
+}
+
+Outcome FakeProvider::note_reset(const InstanceName& name, const ResetVm& reset) {
+  const Call call(*this, "note_reset", name.value);
+  if (call.failed()) return call.failure();
+  if (Vm* const vm = find(name)) vm->metadata.last_reset = reset.request;
+  return {};
+}
+
+Outcome FakeProvider::resize(const InstanceName& name, const ResizeVm& sizes) {
+  const Call call(*this, "resize", name.value);
+  if (call.failed()) return call.failure();
+  Outcome outcome;
+  Vm* const vm = find(name, sizes.incarnation, outcome);
+  if (vm == nullptr) return outcome;
+  const auto grows = [](const auto& size) { return size.second != 0; };
+  if (std::ranges::any_of(sizes.disk_sizes, grows) && !vm->links.empty())
+    return {FailureKind::other, "a replica is still attached to " + name.value};
+  const auto* client = static_cast<const test::FakeCeph::Client*>(vm->pool_client.get());
+  if (client != nullptr && client->ceph->blocklist.contains(client->address))
+    return {FailureKind::other, "Ceph has fenced " + name.value};
+  for (const auto& [volume, bytes] : sizes.disk_sizes) {
+    if (volume.empty()) continue;  // The size of a root disk is not simulated.
+    std::uint64_t& size = client != nullptr ? client->ceph->images[client->images.at(volume)]
+                                            : disks_.overlays.at(name).volumes[volume].bytes;
+    size = std::max(size, bytes);
+  }
+  note_resize(vm->metadata, sizes);
+  vm->memory_kib = vm->metadata.spec.memory_kib;
+  vm->vcpus = vm->metadata.spec.vcpus;
+  ++changes_;
+  return {};
+}
+
+Outcome FakeProvider::mark_booted(const InstanceName& name, const Incarnation& incarnation,
+                                  bool booted) {
+  const Call call(*this, "mark_booted", name.value);
+  if (call.failed()) return call.failure();
+  Outcome outcome;
+  if (Vm* const vm = find(name, incarnation, outcome); vm != nullptr) vm->metadata.booted = booted;
+  return outcome;
+}
+
+// The network works without the hypervisor, and a missing reply takes no time.
+void FakeProvider::send(const CheckRequest& request, std::function<void(const CheckReply&)> done) {
+  CheckReply reply{CheckReply::Kind::no_reply, request.address + " did not reply"};
+  {
+    const Call call(*this);
+    const Vm* const vm = find(request.instance);
+    const bool is_up = vm != nullptr && vm->answers_from && *vm->answers_from <= now_() &&
+                       !vm->paused && !vm->stopped && !vm->guest.hangs;
+    const CheckReply& set = faults_[request.instance].check_reply;
+    if (is_up || set.kind == CheckReply::Kind::not_sent) reply = set;
+  }
+  done(reply);
 }
 
 std::optional<GuestActivity> FakeProvider::read_activity(const InstanceName& name) {
@@ -469,8 +541,8 @@ std::vector<std::uint64_t> FakeProvider::data(const InstanceName& name) const {
 Outcome FakeProvider::ping(const InstanceName& name) {
   const Call call(*this, "ping", name.value);
   const Vm* const vm = find(name);
-  if (!call.failed() && vm != nullptr && answers(name, *vm)) return {};
-  return {FailureKind::unreachable, {}};
+  if (call.failed() || vm == nullptr || !answers(name, *vm)) return {FailureKind::unreachable, {}};
+  return faults_[name].frozen ? Outcome{FailureKind::frozen, "the guest is frozen"} : Outcome{};
 }
 
 ScriptResult FakeProvider::result_of(const InstanceName& name, const ScriptPurpose& purpose) const {
@@ -492,6 +564,8 @@ Outcome FakeProvider::start_command(const InstanceName& name, const GuestCommand
   if (!answers(name, *vm)) {
     return {FailureKind::unreachable, "the guest agent of " + name.value + " does not respond"};
   }
+  if (faults_[name].lacks_shell || faults_[name].frozen)
+    return {FailureKind::other, "the command guest-exec has been disabled"};
   Command started{command, script_purpose(command.script), {}, {}, false};
   started.result = result_of(name, started.purpose);
   if (started.result.takes > command.timeout) {
@@ -689,6 +763,26 @@ void FakeProvider::reboot_guest(const InstanceName& name) {
 void FakeProvider::set_guest_silent(const InstanceName& name, bool is) {
   const Call call(*this);
   faults_[name].silent = is;
+}
+
+void FakeProvider::set_lacks_shell(const InstanceName& name, bool is) {
+  const Call call(*this);
+  faults_[name].lacks_shell = is;
+}
+
+void FakeProvider::set_frozen(const InstanceName& name, bool is) {
+  const Call call(*this);
+  faults_[name].frozen = is;
+}
+
+void FakeProvider::set_check_reply(const InstanceName& name, CheckReply reply) {
+  const Call call(*this);
+  faults_[name].check_reply = std::move(reply);
+}
+
+void FakeProvider::hang_guest(const InstanceName& name) {
+  const Call call(*this);
+  if (Vm* const vm = find(name); vm != nullptr) vm->guest.hangs = true;
 }
 
 void FakeProvider::set_ignores_shutdown(const InstanceName& name, bool is) {

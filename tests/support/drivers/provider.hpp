@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "resources/guest/scripts.hpp"
+#include "resources/providers/check_probe.hpp"
 #include "resources/providers/drivers.hpp"
 #include "tests/support/drivers/disks.hpp"
 #include "tests/support/drivers/images.hpp"
@@ -63,6 +64,7 @@ struct FakeConfig {
 
 class FakeProvider : public ComputeDriver,
                      public GuestChannel,
+                     private CheckProbe,
                      private Console,
                      private HostStorage {
  public:
@@ -88,7 +90,11 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
+  [[nodiscard]] Outcome note_reset(const InstanceName& name, const ResetVm& reset) override;
+  [[nodiscard]] Outcome resize(const InstanceName& name, const ResizeVm& sizes) override;
   [[nodiscard]] std::optional<GuestActivity> read_activity(const InstanceName& name) override;
+  [[nodiscard]] Outcome mark_booted(const InstanceName& name, const Incarnation& incarnation,
+                                    bool booted) override;
   // The fake has no originals of imported VMs, packet filter or requirements.
   [[nodiscard]] std::vector<OriginalVm> hold_originals(
       const std::vector<std::string>& uuids) override {
@@ -96,6 +102,7 @@ class FakeProvider : public ComputeDriver,
     for (const std::string& uuid : uuids) absent.push_back({uuid});
     return absent;
   }
+  std::optional<ClaimedAddresses> read_guest_addresses(const InstanceName&) override { return {}; }
   void protect_hosts(const ProtectedHosts&) override {}
   Outcome pin_address(const InstanceName&, const Incarnation&, const std::string&) override {
     return {};
@@ -146,6 +153,11 @@ class FakeProvider : public ComputeDriver,
   void pause(const InstanceName& name);         // Pauses its CPUs, like `virsh suspend`.
   void reboot_guest(const InstanceName& name);  // From inside; the guest's state is lost.
   void set_guest_silent(const InstanceName& name, bool is);  // Its guest agent hangs.
+  void set_lacks_shell(const InstanceName& name, bool is);   // Its guest agent refuses commands.
+  void set_frozen(const InstanceName& name, bool is);        // As for a backup.
+  // Sets the reply to the checks from the host of a guest that has booted. They pass by default.
+  void set_check_reply(const InstanceName& name, CheckReply reply);
+  void hang_guest(const InstanceName& name);  // Nothing in it answers until its next boot.
   void set_ignores_shutdown(const InstanceName& name, bool is);
   void set_disk_fails(const InstanceName& name, bool is);  // It pauses again on each run().
   void roll_back_disk(const InstanceName& name);           // It loses the later half of its writes.
@@ -202,6 +214,7 @@ class FakeProvider : public ComputeDriver,
     std::string boot;
     std::string network_digest;
     Time booted{};
+    bool hangs = false;
     std::map<RoleName, std::string> facts;    // Role -> "start ROLE DIGEST", and the like.
     std::map<RoleName, std::string> outputs;  // The output of each role's last start.
     // "DIGEST NAME ROLE ADDRESS INDEX", by role, member name and member role. Unlike a real guest,
@@ -233,11 +246,13 @@ class FakeProvider : public ComputeDriver,
     std::optional<Time> gone_at;       // Set by shutdown().
     Guest guest;
     Arrival arrival = Arrival::no;
+    Leases leases;                 // Those that this host knows.
+    bool asks_for_leases = false;  // It has booted here, and has not just migrated here.
     bool source_kept_running = false;
-    std::shared_ptr<bool> active;  // For an incoming VM: the source is still sending.
-    std::map<std::uint64_t, Link> links;    // By generation.
-    std::optional<PrimaryState> known;      // What the agent has last read.
-    bool write_failed = false;              // It is paused because of its replica.
+    std::shared_ptr<bool> active;         // For an incoming VM: the source is still sending.
+    std::map<std::uint64_t, Link> links;  // By generation.
+    std::optional<PrimaryState> known;    // What the agent has last read.
+    bool write_failed = false;            // It is paused because of its replica.
     std::shared_ptr<void> pool_client;
 
     [[nodiscard]] bool is_stalled() const {
@@ -248,6 +263,8 @@ class FakeProvider : public ComputeDriver,
   };
   struct Faults {
     bool silent = false, ignores_shutdown = false, disk_fails = false;
+    bool lacks_shell = false, frozen = false;
+    CheckReply check_reply{CheckReply::Kind::passed};
   };
   class Call;
   friend class FakeMigration;
@@ -256,6 +273,7 @@ class FakeProvider : public ComputeDriver,
   // True for its own images, and for any file below /shared/, which all hosts have mounted.
   [[nodiscard]] bool has(const std::string& image) const;
   void advance();
+  void send(const CheckRequest& request, std::function<void(const CheckReply&)> done) override;
   [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id) override;
   void store_retention_ages(const RetentionAges& ages) override;
   [[nodiscard]] std::string identify(const std::string& source, bool mark) override;
@@ -266,6 +284,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome claim_disks(const InstanceName& name, const Incarnation& incarnation,
                                     Claim claim);
   void boot(Vm& vm);
+  [[nodiscard]] std::vector<ObservedInterface> learn_leases(Vm& vm) const;
   void end_command(Guest& guest, Command& command);
   void queue_event(VmEvent::What what, const InstanceName& name,
                    const Incarnation& incarnation = {});

@@ -1,12 +1,16 @@
 #include "resources/providers/libvirt/backup/sandbox.hpp"
 
+#include "resources/common/ip_address.hpp"
+#include "resources/common/ipv4.hpp"
 #include "resources/domain_xml/backup.hpp"
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/routes.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/providers/libvirt/backup/capture.hpp"
 #include "resources/providers/libvirt/backup/frame_switch.hpp"
+#include "resources/providers/libvirt/backup/sandbox_host.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
@@ -14,6 +18,10 @@
 
 namespace cierzo::libvirt {
 namespace {
+
+// For a DHCP guest whose lease the backup does not record: 198.18.0.0/15 (RFC 2544).
+constexpr std::uint32_t spare_network = 0xc6120000;
+constexpr int spare_prefix = 15;
 
 class LibvirtSandbox final : public Sandbox {
  public:
@@ -37,7 +45,7 @@ class LibvirtSandbox final : public Sandbox {
     input.instance.isolation = {};  // It gets no tap device.
     // The bridge only selects the interface that has the address. isolated_xml() removes it.
     const NetworkConfig* network = cierzo::network_of(config_.networks, instance.address);
-    input.bridge = network && !network->bridge.empty() ? network->bridge : "none";
+    input.attachments.assign(interfaces_of(instance).size(), {network ? network->bridge : "none"});
     input.virtualization =
         config_.virtualization == "auto" ? detect_virtualization() : config_.virtualization;
     input.kernel = image.kernel;
@@ -55,6 +63,7 @@ class LibvirtSandbox final : public Sandbox {
     isolation.mac = instance.mac;
     for (const VolumeDisk& volume : input.volumes) isolation.disks.insert(volume.path);
     const std::string xml = isolated_xml(domain_xml(input), isolation);
+    assign_address(instance);
     // libvirt destroys the domain when the connection closes, as it does when the agent dies.
     Domain made(virDomainCreateXML(connection_.get(), xml.c_str(), VIR_DOMAIN_START_AUTODESTROY));
     if (!made)
@@ -76,16 +85,70 @@ class LibvirtSandbox final : public Sandbox {
     });
   }
 
+  void run_in_network(const Instance& instance,
+                      const std::function<void(const std::string&)>& work) override {
+    const TestAddress& assigned = addresses_.at(instance.name);
+    connect(assigned);
+    host_->enter([&] { work(assigned.address); });
+  }
+
   std::string console(const InstanceName& name) const override {
     return file_text(file_of(name, "log"));
   }
 
-  GuestNetwork network_of(const Instance& instance) const override {
-    const NetworkConfig* network = cierzo::network_of(config_.networks, instance.address);
-    return network ? guest_network(*network) : GuestNetwork{};
+  std::vector<GuestInterface> network_of(const Instance& instance) const override {
+    return guest_interfaces(interfaces_of(instance), config_.networks);
   }
 
  private:
+  struct TestAddress {
+    std::string address;
+    int prefix = 0;
+  };
+
+  void assign_address(const Instance& instance) {
+    const std::vector<Interface> interfaces = interfaces_of(instance);
+    const Interface* main = main_interface(interfaces);
+    if (main == nullptr) return;
+    const NetworkConfig* network = cierzo::network_of(config_.networks, instance.address);
+    const auto cidr = parse_cidr(network ? network->cidr : "");
+    TestAddress assigned{instance.address, cidr ? cidr->length : 24};
+    if (assigned.address.empty()) {
+      const auto number = static_cast<std::uint32_t>(addresses_.size());
+      assigned = {print_ipv4(spare_network + 1 + number), spare_prefix};
+    }
+    addresses_[instance.name] = assigned;
+    if (main->addressing != Addressing::dhcp) return;
+    const std::string server = connect(assigned);
+    host_->offer({instance.mac, assigned.address, server, assigned.prefix});
+  }
+
+  // Returns the address that the sandbox's host has for a test VM. It is created on first use.
+  std::string connect(const TestAddress& to) {
+    if (!host_) host_.emplace(switch_.add_port(), switch_.port());
+    std::string& source = sources_[to.address];
+    if (source.empty()) {
+      source = choose_source(to);
+      host_->add_route(to.address, source);
+    }
+    return source;
+  }
+
+  // The guest's firewall may admit only the hosts, so this host's own address is the best. Another
+  // cluster may lack the network, and takes the last free address near that of the VM.
+  [[nodiscard]] std::string choose_source(const TestAddress& to) const {
+    const HostRoute route = find_host_route(to.address);
+    if (route.kind == HostRoute::Kind::direct && !route.source.empty()) return route.source;
+    IpPrefix source = parse_address(to.address).value_or(IpPrefix{});
+    unsigned char& last = source.bytes[source.is_v6 ? 15 : 3];
+    last |= static_cast<unsigned char>((1 << std::clamp(source.bits() - to.prefix, 2, 8)) - 1);
+    const auto is_taken = [&](const auto& vm) { return vm.second.address == source.text(); };
+    do {
+      --last;
+    } while (last > 1 && std::ranges::any_of(addresses_, is_taken));
+    return source.text();
+  }
+
   // No instance has a dot in its name.
   [[nodiscard]] InstanceName domain_of(const InstanceName& name) const {
     return {"verify." + id_ + "." + name.value};
@@ -125,6 +188,9 @@ class LibvirtSandbox final : public Sandbox {
   TaskControl& control_;
   const Connection connection_;
   FrameSwitch switch_;
+  std::optional<SandboxHost> host_;
+  std::map<InstanceName, TestAddress> addresses_;
+  std::map<std::string, std::string> sources_;  // By the address of a test VM.
   AgentChannel guests_{hypervisor_, AgentChannel::Reach::any_domain};
   std::vector<Domain> domains_;
 };

@@ -39,7 +39,7 @@ Text ask_despite_pause(const DomainFound& domain, const std::string& request, in
   }
 }
 
-bool guest_answers(const DomainFound& domain) {
+bool agent_responds(const DomainFound& domain) {
   const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
   if (xml && !guest_agent_connected(xml.get())) return false;
   return ask(domain, R"({"execute":"guest-ping"})", ping_seconds) != nullptr;
@@ -59,6 +59,12 @@ bool set_guest_clock(const DomainFound& domain) {
 void request_power_off(const DomainFound& domain) {
   (void)ask(domain, R"({"execute":"guest-shutdown","arguments":{"mode":"powerdown"}})",
             power_off_seconds);
+}
+
+// virDomainInterfaceAddresses has no timeout.
+std::optional<ClaimedAddresses> list_guest_addresses(const DomainFound& domain) {
+  const Text answer = ask(domain, R"({"execute":"guest-network-get-interfaces"})", status_seconds);
+  return answer ? read_interface_addresses(answer.get()) : std::nullopt;
 }
 
 std::optional<bool> is_guest_frozen(const DomainFound& domain) {
@@ -94,7 +100,7 @@ Outcome AgentChannel::ping(const InstanceName& name) {
   Outcome outcome{FailureKind::unreachable, {}};  // Also if libvirtd is unreachable.
   (void)guarded([&] {
     const DomainFound domain = require_guest(name);
-    if (!guest_answers(domain)) return;
+    if (!agent_responds(domain)) return;
     outcome = {};
     if (is_guest_frozen(domain) == true) outcome = {FailureKind::frozen, frozen_guest_error(name)};
   });
@@ -126,7 +132,7 @@ GuestProgress AgentChannel::command_progress(const InstanceName& name, const Gue
       // If the agent still responds to a ping, it does not know the command, because the guest has
       // rebooted. This avoids parsing its error text.
       if (failure.kind == FailureKind::other) {
-        failure.kind = guest_answers(domain) ? FailureKind::not_found : FailureKind::unreachable;
+        failure.kind = agent_responds(domain) ? FailureKind::not_found : FailureKind::unreachable;
       }
       throw Refused{failure};
     }

@@ -28,6 +28,9 @@ class AgentChannel : public GuestChannel {
 // Asks the guest agent to power off. It takes at most about a second and reports no result.
 void request_power_off(const DomainFound& domain);
 
+// Returns none if the guest agent does not answer.
+[[nodiscard]] std::optional<ClaimedAddresses> list_guest_addresses(const DomainFound& domain);
+
 // Returns whether the guest's file systems are frozen, or none if its agent does not say.
 [[nodiscard]] std::optional<bool> is_guest_frozen(const DomainFound& domain);
 [[nodiscard]] std::string frozen_guest_error(const InstanceName& name);

@@ -4,8 +4,8 @@
 #include <sstream>
 
 #include "manifests/join.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/text.hpp"
-#include "resources/model/network/ip_prefix.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
@@ -47,6 +47,10 @@ Firewall::Firewall(const LibvirtConfig& config)
       stored_(file_text(file_)) {
   read_filter_state(stored_, input_);
   for (const std::string& name : config.trusted_vms) input_.trusted.insert({name});
+  for (const NetworkConfig& network : config.networks) {
+    const std::vector<std::string>& servers = network.dhcp_servers;
+    input_.dhcp_servers.insert(input_.dhcp_servers.end(), servers.begin(), servers.end());
+  }
   input_.first_port = config.replication.first_port;
   input_.last_port = config.replication.last_port;
 }
@@ -57,6 +61,17 @@ void Firewall::set_hosts(ProtectedHosts cluster) {
     if (host.reported.empty()) host.reported = input_.cluster.hosts[id].reported;
   }
   input_.cluster = std::move(cluster);
+}
+
+void Firewall::set_leases(Leases leases) {
+  for (auto& [mac, lease] : leases) lease.seconds = 0;  // A renewal must not reload the rules.
+  const std::lock_guard lock(input_mutex_);
+  input_.leases = std::move(leases);
+}
+
+void Firewall::hold_new_leases() {
+  const std::lock_guard lock(input_mutex_);
+  input_.holds_new_leases = true;
 }
 
 void Firewall::keep_replicas(const std::set<std::uint16_t>& ports) {
@@ -97,7 +112,7 @@ std::string Firewall::load() {
   refresh_own_addresses();
   std::unique_lock lock(input_mutex_);
   FilterInput input = input_;
-  for (const auto& [instance, vm] : vms_) input.vms[instance] = vm.filter;
+  for (const auto& [instance, vm] : vms_) input.vms[instance] = vm.filters;
   lock.unlock();
   was_used_ = was_used_ || !input.vms.empty() || !input.replicas.empty();
   // One run serves all starts that have waited for it.
@@ -127,7 +142,8 @@ void Firewall::admit(const InstanceName& instance, const Vm& vm) {
     admitted_[instance] = Clock::now();
   }
   const std::lock_guard lock(nft_mutex_);
-  if (const std::string error = load(); !error.empty() && vm.filter && vm.filter->isolates()) {
+  const bool is_seat = !vm.filters.empty() && vm.filters.begin()->second.isolates();
+  if (const std::string error = load(); !error.empty() && is_seat) {
     refuse("cannot isolate the seat: " + error +
            "; install nftables on this host, or set isolate_seats: false");
   }

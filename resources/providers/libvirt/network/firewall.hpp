@@ -20,7 +20,7 @@ class Firewall {
  public:
   struct Vm {
     Incarnation incarnation;
-    std::optional<PortFilter> filter;  // None if it is not pinned.
+    PortFilters filters;
   };
   using Vms = std::map<InstanceName, Vm>;
 
@@ -33,8 +33,10 @@ class Firewall {
   void admit(const InstanceName& instance, const Vm& vm);
   void admit_replica(std::uint16_t port, const std::string& peer);
 
-  // These two do not block, and take effect with the next call that does.
+  // These do not block, and take effect with the next call that does.
   void set_hosts(ProtectedHosts cluster);
+  void set_leases(Leases leases);
+  void hold_new_leases();  // FilterInput::holds_new_leases
   void keep_replicas(const std::set<std::uint16_t>& ports);
 
   struct State {

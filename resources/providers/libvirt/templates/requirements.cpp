@@ -4,8 +4,11 @@
 #include <filesystem>
 #include <fstream>
 
+#include "resources/common/ip_address.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/routes.hpp"
+#include "resources/providers/libvirt/network/ports.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -136,6 +139,26 @@ RequirementAnswer check_cpu_features(const Connection& connection, const Require
   return unmet_if(!feature.empty(), "lacks the CPU feature " + feature);
 }
 
+// The lease is not known yet, so another address of its network stands in for it. The host itself
+// may have that one.
+RequirementAnswer check_route(const Requirement& need, const std::vector<NetworkConfig>& networks) {
+  std::string address = need.name, target = need.name;
+  if (need.declared) {
+    const NetworkConfig* network = network_of(networks, *need.declared);
+    if (network == nullptr || network->dhcp_servers.empty()) return {};
+    target = "the network " + network->name;
+    address = network->dhcp_servers.front();
+    if (auto first = parse_cidr(network->cidr); first && !first->is_v6) {
+      first->bytes[3] |= 1;
+      first->length = first->bits();
+      address = first->text();
+    }
+  }
+  const HostRoute route = find_host_route(address);
+  const std::string problem = describe_route_problem(route, target);
+  return unmet_if(!problem.empty() && route.kind != HostRoute::Kind::own_address, problem);
+}
+
 // Any other failure of a lookup leaves the answer unknown.
 RequirementAnswer unless_found(bool found, std::initializer_list<int> absent, std::string problem) {
   return unmet_if(!found && std::ranges::count(absent, last_error().code) > 0, std::move(problem));
@@ -195,6 +218,7 @@ RequirementAnswer RequirementChecker::check(const Requirement& requirement) {
 }
 
 RequirementAnswer RequirementChecker::evaluate(Requirement need) {
+  if (need.kind == Need::route) return check_route(need, networks_);
   if (need.kind == Need::first_interface || need.kind == Need::first_network) {
     const bool is_network = need.kind == Need::first_network;
     if (!first_interface_stays(need, networks_)) {
@@ -225,7 +249,8 @@ RequirementAnswer RequirementChecker::evaluate(Requirement need) {
   if (const auto cached = answers_.find(need); cached != answers_.end())
     return cached->second.answer;
   lock.unlock();
-  const RequirementAnswer answer = ask_libvirt(need);
+  const RequirementAnswer answer =
+      need.declared ? check_guest_network(networks_, *need.declared) : ask_libvirt(need);
   lock.lock();
   answers_[need] = {answer,
                     now + (answer.verdict == Verdict::unmet ? unmet_lifetime : met_lifetime)};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/desired/interfaces.hpp"
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
@@ -19,6 +20,11 @@ constexpr Duration arrival_timeout = std::chrono::seconds(10);
 // After so many failures the VM is stopped and started elsewhere, if its disk allows that.
 constexpr int migrations_max = 3;
 
+// A user's request is tried at once, whatever has failed before.
+const InstanceRequest* find_migration_request(const Context& ctx, const Subject& s) {
+  return ctx.cluster.find_request(s.name, InstanceRequest::Kind::migrate);
+}
+
 // Returns why the VM cannot be live-migrated to any host, or none. The text may be empty.
 std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
@@ -30,10 +36,11 @@ std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   if (is_taken_down(vm)) return "its services are being stopped";
   const std::string differs = outdated_settings(home, s.instance, vm);
   if (!differs.empty()) return "the VM is outdated: " + differs;
-  if (s.instance.ssh != Ssh{}) return "the VM uses channel: ssh, which ties it to its host";
+  if (s.instance.access == GuestAccess::ssh)
+    return "the VM uses channel: ssh, which ties it to its host";
   // A VM that has no other way to leave is retried forever, with a growing backoff.
   const Failure& failure = vm.leave.failure;
-  if (failure.count >= migrations_max &&
+  if (failure.count >= migrations_max && !find_migration_request(ctx, s) &&
       (why_disk_binds(ctx, s, vm).empty() || can_restart_on_replica(ctx, s))) {
     return "it failed " + counted(failure.count, "time") + ": " + brief(failure.error);
   }
@@ -118,11 +125,23 @@ void accept_replica(Context& ctx, const Subject& s, const Observed& arrival) {
   }
 }
 
+// Only the source knows that a migration has failed. The VM may since have been moved or restarted,
+// and may not run.
+std::string describe_leftover(const Context& ctx, const Observed& vm, const Observed& arrival) {
+  const char* state = vm.run == RunState::running  ? "runs"
+                      : vm.run == RunState::paused ? "is paused"
+                                                   : "is stopping";
+  const bool has_failed = vm.leave.to == arrival.host && vm.leave.failure.count > 0;
+  return std::string("left over from ") + (has_failed ? "a failed" : "an earlier") +
+         " live migration; the VM " + state + " on " + ctx.index.host_name(vm.host);
+}
+
 }  // namespace
 
 bool can_migrate(const HostView& home, const Instance& instance, const Observed& vm) {
-  return home.supports(Capability::live_migration) && !is_taken_down(vm) && instance.ssh == Ssh{} &&
-         vm.leave.failure.count < migrations_max && outdated_settings(home, instance, vm).empty();
+  return home.supports(Capability::live_migration) && !is_taken_down(vm) &&
+         instance.access != GuestAccess::ssh && vm.leave.failure.count < migrations_max &&
+         outdated_settings(home, instance, vm).empty();
 }
 
 std::string describe_migration(const Context& ctx, const Subject& s, const MigrateVm& migrate) {
@@ -152,11 +171,11 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   };
   const auto resume = [&](const std::string& why) {
     Resume work{arrival.incarnation, {}, arrival.paused_under};
+    work.leases = recorded_leases(*s.desired.resource, s.instance);
     work.replicas = replicas_handed_over(ctx.record(s), arrival.host);
     return run_vm(ctx, s, arrival.host, std::move(work), why, true);
   };
-  if (s.vm)
-    return discard("live migration failed; the VM is still on " + ctx.index.host_name(s.vm->host));
+  if (s.vm) return discard(describe_leftover(ctx, *s.vm, arrival));
   const bool has_left = copies.left && copies.left->leave.copy == arrival.incarnation;
   const bool confirmed = has_left && copies.left->leave.to == arrival.host;
   // The result of an earlier attempt has the same incarnation, but lacks everything written since.
@@ -209,7 +228,7 @@ std::map<HostId, InstanceName>& LiveMigration::migrating() {
 std::string LiveMigration::await_turn(const Subject& s, const HostView& to) {
   if (std::string why = why_unsafe_to_move(ctx_, s); !why.empty()) return why;
   const Leave& last = s.vm->leave;
-  if (ctx_.requeue_retry(last.failure)) {
+  if (!find_migration_request(ctx_, s) && ctx_.requeue_retry(last.failure)) {
     return ctx_.describe_retry("live migration to " + ctx_.index.host_name(last.to), last.failure);
   }
   if (needs_standby_host(s.instance)) {
@@ -228,6 +247,10 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
   PlacementRequest request = placement_request(ctx_, s);
   request.live_from = ctx_.index.host(vm.host);
   if (vm.leave.failure.count > 0) request.avoid = vm.leave.to;
+  if (const InstanceRequest* asked = find_migration_request(ctx_, s)) {
+    request.leaves = vm.host;
+    if (asked->to != HostId{}) request.only = asked->to;
+  }
   if (needs_standby_host(s.instance)) prefer_replica(ctx_, s, request);
   const Placement there = place(request, ctx_.ledger());
   if (there.host && needs_standby_host(s.instance)) {
@@ -250,7 +273,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     ctx_.ledger().take(to.id, s.instance);
     migrating().emplace(vm.host, s.name);
     migrating().emplace(to.id, s.name);
-    MigrateVm work{s.instance, vm.incarnation, to.id, to.name};
+    MigrateVm work{with_sizes_of(s.instance, vm.spec), vm.incarnation, to.id, to.name};
     if (const RecordedReplica* replica = replica_on(ctx_.record(s).replication, to.id))
       work.replica = replica->generation;
     decision = ctx_.emit(s.name, vm.host, std::move(work), reason);

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "resources/model/spec.hpp"
+#include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 
 namespace cierzo::reconciler {
@@ -20,7 +21,8 @@ HostId bridging_host(const ClusterState& cluster, const Observed& vm) {
 const NetworkState& network_on_host(const StateIndex& index, const Instance& instance, HostId id) {
   static const std::vector<NetworkState> none;
   const HostView* host = index.host(id);
-  return state_of_network(host ? host->network_states : none, instance.address);
+  return state_of_network(host ? host->network_states : none, instance.address,
+                          instance.interfaces);
 }
 
 // Returns when the VM last migrated from a host whose network is still faulty or suspect.
@@ -40,7 +42,7 @@ std::optional<Time> left_faulty_network_at(const Context& ctx, const Subject& s)
 
 // Returns the first instance whose network may have made a role of `s` fail, or nullptr. It
 // requeues the plan if only time ends the suspicion.
-const Instance* find_suspect(Context& ctx, const Subject& s) {
+const Instance* find_suspect(Context& ctx, const Subject& s, bool is_from_host) {
   for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
     const Subject other = ctx.subject(s.resource, which);
     const std::optional<Time> left_at = left_faulty_network_at(ctx, other);
@@ -56,9 +58,9 @@ const Instance* find_suspect(Context& ctx, const Subject& s) {
     if (probed.address != other.instance.address) continue;
     // A hung guest fails its probes until it is reset, which says nothing about the network. Over
     // SSH, a network fault looks the same.
-    const bool is_silent = !other.vm->guest_answers && !other.vm->network_digest.empty();
-    if (is_silent && !other.vm->spec.uses_ssh) continue;
-    if (!probed.suspect) continue;
+    const bool is_silent = other.vm->readiness == Readiness::unresponsive;
+    if (is_silent && other.vm->spec.access != GuestAccess::ssh) continue;
+    if (!probed.suspect || (is_from_host && which == s.which)) continue;
     if (which == s.which || s.desired.type->starts_after(s.instance.roles, other.instance.roles))
       return &other.instance;
   }
@@ -74,6 +76,8 @@ std::string describe_network_fault(const ClusterState& cluster, const StateIndex
     return "unreachable for clients: on " + index.host_name(host) + ", " + fault +
            ". Repair the network of that host";
   }
+  if (const std::string fault = describe_interface_fault(cluster, instance, vm); !fault.empty())
+    return "unreachable for clients: " + fault;
   const Reachability& probed = vm.reachability;
   if (probed.fault.empty() || probed.address != instance.address) return {};
   if (probed.booting && cluster.now - vm.since < instance.timeouts.boot) return {};
@@ -97,8 +101,9 @@ Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Sub
   return Decision::pass();
 }
 
-Decision await_network(Context& ctx, const Subject& s, const std::string& failure) {
-  const Instance* suspect = find_suspect(ctx, s);
+Decision await_network(Context& ctx, const Subject& s, const std::string& failure,
+                       bool is_from_host) {
+  const Instance* suspect = find_suspect(ctx, s, is_from_host);
   if (suspect == nullptr) return Decision::pass();
   return ctx.wait(s.name, ReasonCode::health_check_failed,
                   failure + "; it is not restarted while the network of " + suspect->name.value +

@@ -128,7 +128,10 @@ Decision await_storage_reports(Context& ctx, const Subject& s) {
     ctx.requeue(until);
     return ctx.wait(s.name, ReasonCode::waiting_for_report,
                     host.name + " has not reported on " +
-                        (disk ? disk->source : "the needs of its template") + " yet");
+                        (disk                  ? disk->source
+                         : unchecked->declared ? "its networks"
+                                               : "the needs of its template") +
+                        " yet");
   }
   return Decision::pass();
 }

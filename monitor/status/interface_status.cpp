@@ -1,0 +1,27 @@
+#include "monitor/status/interface_status.hpp"
+
+#include <algorithm>
+
+#include "resources/common/lookup.hpp"
+
+namespace cierzo {
+
+std::vector<InterfaceStatus> interface_status(const Instance& instance, const Observed* vm) {
+  std::vector<InterfaceStatus> all;
+  for (const Interface& one : interfaces_of(instance)) all.push_back({one, one.addresses});
+  if (vm == nullptr) return all;
+  for (const ObservedInterface& seen : vm->interfaces) {
+    InterfaceStatus* row = find_by(
+        all, [](const InterfaceStatus& one) -> auto& { return one.declared.mac; }, seen.mac);
+    if (row == nullptr)
+      row = &all.emplace_back(InterfaceStatus{{{}, Addressing::unmanaged, {}, seen.mac}});
+    if (!seen.lease.address.empty()) row->addresses.push_back(seen.lease.address);
+    for (const std::string& address : seen.claimed) {
+      if (std::ranges::count(row->addresses, address) == 0) row->claimed.push_back(address);
+    }
+    row->problem = seen.problem;
+  }
+  return all;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,144 @@
+#include "resources/filter/lease_tracker.hpp"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "resources/common/ip_address.hpp"
+#include "resources/common/ipv4.hpp"
+#include "resources/common/lookup.hpp"
+#include "resources/model/network/network.hpp"
+
+namespace cierzo {
+namespace {
+
+enum class DhcpType : std::uint64_t { discover = 1, request = 3, ack = 5, nak = 6, inform = 8 };
+enum class DhcpOption : unsigned char { seconds = 51, overload = 52, type = 53, client_id = 61 };
+
+std::uint64_t big_endian(std::string_view bytes) {
+  std::uint64_t value = 0;
+  for (const char byte : bytes) value = value << 8 | static_cast<unsigned char>(byte);
+  return value;
+}
+
+std::string ipv4_text(std::string_view bytes) {
+  return print_ipv4(static_cast<std::uint32_t>(big_endian(bytes)));
+}
+
+struct DhcpMessage {
+  std::string source, transaction, offered;
+  bool is_reply = false;
+  std::map<DhcpOption, std::string> options{};  // Repeated ones are concatenated. (RFC 3396)
+
+  void read_options(std::string_view bytes) {
+    while (bytes.size() >= 2 && bytes[0] != '\xff') {
+      const std::size_t size = static_cast<unsigned char>(bytes[1]);
+      if (bytes[0] != 0) options[static_cast<DhcpOption>(bytes[0])] += bytes.substr(2, size);
+      bytes.remove_prefix(bytes[0] == 0 ? 1 : std::min(bytes.size(), 2 + size));
+    }
+  }
+  [[nodiscard]] bool is(DhcpType type) const {
+    const std::string value = value_or(options, DhcpOption::type);
+    return value.size() == 1 && static_cast<DhcpType>(big_endian(value)) == type;
+  }
+};
+
+// Returns none for a fragment, and for anything that is truncated or is not DHCP.
+std::optional<DhcpMessage> read_dhcp(std::string_view frame) {
+  constexpr std::size_t ethernet = 14, udp = 8, fixed = 240, magic_cookie = 0x63825363;
+  if (frame.size() < ethernet + 20) return std::nullopt;
+  std::string_view ip = frame.substr(ethernet);
+  const std::size_t header = (big_endian(ip.substr(0, 1)) & 0xf) * 4;
+  const std::size_t total = big_endian(ip.substr(2, 2));
+  const bool is_fragment = (big_endian(ip.substr(6, 2)) & 0x3fff) != 0;
+  if (big_endian(ip.substr(0, 1)) >> 4 != 4 || header < 20) return std::nullopt;
+  if (is_fragment || total > ip.size() || total < header + udp + fixed) return std::nullopt;
+  const std::string_view body = ip.substr(header + udp, total - header - udp);
+  if (big_endian(body.substr(236, 4)) != magic_cookie) return std::nullopt;
+  DhcpMessage message{ipv4_text(ip.substr(12, 4)), std::string(body.substr(4, 4)),
+                      ipv4_text(body.substr(16, 4)), body[0] == 2};
+  message.read_options(body.substr(fixed));
+  const std::uint64_t overload = big_endian(value_or(message.options, DhcpOption::overload));
+  if ((overload & 1) != 0) message.read_options(body.substr(108, 128));
+  if ((overload & 2) != 0) message.read_options(body.substr(44, 64));
+  return message;
+}
+
+}  // namespace
+
+// The server may read anything but the three harmless messages as a release, and give the address
+// to another system.
+void LeaseTracker::see_request(std::string_view frame) {
+  const auto message = read_dhcp(frame);
+  if (message && message->is(DhcpType::inform)) return;
+  if (!message || !(message->is(DhcpType::discover) || message->is(DhcpType::request)))
+    return end();
+  transaction_ = message->transaction;
+  const std::string id = value_or(message->options, DhcpOption::client_id);
+  poses_as_other_ =
+      id.size() == 7 && id[0] == 1 && print_mac(big_endian(id.substr(1))) != rules_.mac;
+}
+
+void LeaseTracker::see_reply(std::string_view frame, Time now) {
+  const auto message = read_dhcp(frame);
+  if (!message || !message->is_reply || message->transaction != transaction_ ||
+      std::ranges::count(rules_.servers, message->source) == 0) {
+    return;
+  }
+  if (message->is(DhcpType::nak)) return end();
+  const std::string seconds = value_or(message->options, DhcpOption::seconds);
+  if (!message->is(DhcpType::ack) || seconds.size() != 4) return;
+  const Lease lease{message->offered, static_cast<std::uint32_t>(big_endian(seconds))};
+  if (poses_as_other_)
+    return reject(lease.address, "was requested with the client ID of another system");
+  if (const std::string why = objection_to(lease.address); !why.empty())
+    return reject(lease.address, why);
+  if (lease.address == state_.lease.address) return grant(lease, now);
+  unchecked_ = lease;
+}
+
+std::string LeaseTracker::objection_to(const std::string& address) const {
+  const auto number = parse_ipv4(address);
+  if (!number) return "is not an IPv4 address";
+  if (const std::string_view why = unusable_address(*number); !why.empty()) return std::string(why);
+  if (address == rules_.gateway) return "is the gateway";
+  if (std::ranges::count(rules_.servers, address) > 0) return "is that of a DHCP server";
+  return rules_.cidr.empty() || in_network(address, rules_.cidr) ? "" : "is not in " + rules_.cidr;
+}
+
+void LeaseTracker::adopt(const Lease& lease, Time now) {
+  if (!state_.lease.address.empty() || unchecked_ || !objection_to(lease.address).empty()) return;
+  grant(lease, now);
+  unchecked_ = lease;
+}
+
+void LeaseTracker::settle(const std::string& address, const std::string& other_user, Time now) {
+  if (!unchecked_ || unchecked_->address != address) return;
+  const Lease lease = *std::exchange(unchecked_, std::nullopt);
+  if (other_user.empty()) return grant(lease, now);
+  reject(address, "is in use by " + other_user);
+}
+
+void LeaseTracker::grant(const Lease& lease, Time now) {
+  state_ = {rules_.mac, lease};
+  expires_ = now + std::chrono::seconds(lease.seconds);
+}
+
+// The guest now has the refused address instead of its previous one.
+void LeaseTracker::reject(const std::string& address, const std::string& why) {
+  end();
+  state_.problem = "its DHCP lease was refused, because " + address + " " + why +
+                   ". Check the DHCP server, then restart the VM";
+}
+
+void LeaseTracker::expire(Time now) {
+  if (!state_.lease.address.empty() && now >= expires_ && !unchecked_) end();
+}
+
+void LeaseTracker::end() {
+  unchecked_.reset();
+  state_.lease_ended = state_.lease_ended || !state_.lease.address.empty();
+  state_.lease = {};
+}
+
+}  // namespace cierzo

@@ -1,0 +1,20 @@
+// The parts of the configure script (scripts.hpp) that concern a guest's interfaces. They work with
+// busybox or iproute2. Pure.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "resources/model/network/network.hpp"
+
+namespace cierzo {
+
+// Gives each static interface its addresses and default routes, and starts a DHCP client for each
+// interface that the guest does not configure itself. It does not wait for a lease. It selects an
+// interface by its MAC address. If there is only one, it takes the first device without a MAC
+// address, and the only device with an unknown one.
+[[nodiscard]] std::string set_addresses_part(const std::vector<GuestInterface>& interfaces);
+
+// Fails unless the guest has all static addresses, which cloud-init should have set.
+[[nodiscard]] std::string check_addresses_part(const std::vector<GuestInterface>& interfaces);
+
+}  // namespace cierzo

@@ -1,0 +1,226 @@
+#include "resources/providers/bridge/lease_watch.hpp"
+
+#include <fmt/core.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+
+#include <array>
+#include <chrono>
+#include <sstream>
+
+#include "resources/common/ipv4.hpp"
+#include "resources/common/lookup.hpp"
+#include "resources/os/bridges.hpp"
+#include "resources/os/files.hpp"
+#include "resources/providers/bridge/neighbors.hpp"
+#include "resources/providers/bridge/packet_socket.hpp"
+
+namespace cierzo::bridge {
+namespace {
+
+constexpr int expiry_check_ms = 1000;
+constexpr int frames_per_turn = 64;  // One guest's flood must not delay the leases of the others.
+constexpr std::uint32_t dhcp_frame_max = 2048;
+
+Time lease_clock() { return std::chrono::steady_clock::now().time_since_epoch(); }
+
+// Accepts the guest's requests to a server, and the replies to it, if they are about its MAC.
+std::vector<sock_filter> dhcp_filter(std::uint64_t mac) {
+  const auto high = static_cast<std::uint32_t>(mac >> 16);
+  const auto low = static_cast<std::uint32_t>(mac & 0xffff);
+  constexpr auto direction = static_cast<std::uint32_t>(SKF_AD_OFF + SKF_AD_PKTTYPE);
+  return {BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 12),
+          BPF_JUMP(BPF_JMP | BPF_JEQ, ETH_P_IP, 0, 16),
+          BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 23),
+          BPF_JUMP(BPF_JMP | BPF_JEQ, IPPROTO_UDP, 0, 14),
+          BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 20),
+          BPF_JUMP(BPF_JMP | BPF_JSET, 0x1fff, 12, 0),  // A later fragment has no ports.
+          BPF_STMT(BPF_LDX | BPF_B | BPF_MSH, 14),      // The size of the IP header.
+          BPF_STMT(BPF_LD | BPF_W | BPF_IND, 50),       // chaddr
+          BPF_JUMP(BPF_JMP | BPF_JEQ, high, 0, 9),
+          BPF_STMT(BPF_LD | BPF_H | BPF_IND, 54),
+          BPF_JUMP(BPF_JMP | BPF_JEQ, low, 0, 7),
+          BPF_STMT(BPF_LD | BPF_W | BPF_ABS, direction),
+          BPF_JUMP(BPF_JMP | BPF_JEQ, PACKET_OUTGOING, 0, 2),
+          BPF_STMT(BPF_LD | BPF_H | BPF_IND, 16),  // The destination port.
+          BPF_JUMP(BPF_JMP | BPF_JEQ, 68, 2, 3),
+          BPF_STMT(BPF_LD | BPF_H | BPF_IND, 16),
+          BPF_JUMP(BPF_JMP | BPF_JEQ, 67, 0, 1),
+          BPF_STMT(BPF_RET, dhcp_frame_max),
+          BPF_STMT(BPF_RET, 0)};
+}
+
+}  // namespace
+
+// Each tap has a socket of its own, so that a guest can overflow only its own buffer.
+struct LeaseWatch::Tap {
+  BridgePort port;
+  unsigned index = 0;
+  std::string cidr;
+  bool may_probe = true;
+  std::vector<std::string> own_macs;  // Those of all interfaces of its VM.
+  UniqueFd socket;
+  LeaseTracker tracker;
+
+  void read_frames() {
+    std::array<char, dhcp_frame_max> buffer{};
+    for (int count = 0; count < frames_per_turn; ++count) {
+      sockaddr_ll from{};
+      socklen_t size = sizeof from;
+      const ssize_t received = ::recvfrom(socket.get(), buffer.data(), buffer.size(), 0,
+                                          reinterpret_cast<sockaddr*>(&from), &size);
+      if (received < 0) break;
+      const std::string_view frame(buffer.data(), static_cast<std::size_t>(received));
+      from.sll_pkttype == PACKET_OUTGOING ? tracker.see_reply(frame, lease_clock())
+                                          : tracker.see_request(frame);
+    }
+    // A flood could hide the release of the lease.
+    tpacket_stats counts{};
+    socklen_t size = sizeof counts;
+    ::getsockopt(socket.get(), SOL_PACKET, PACKET_STATISTICS, &counts, &size);
+    if (counts.tp_drops > 0) tracker.end();
+  }
+};
+
+LeaseWatch::LeaseWatch(std::string file, std::function<void(const Leases&)> changed)
+    : file_(std::move(file)),
+      changed_(std::move(changed)),
+      written_(file_text(file_)),
+      wakeup_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
+  std::istringstream in(written_);
+  std::string name;
+  for (Stored one; in >> name >> one.index >> one.mac >> one.lease.address >> one.lease.seconds;)
+    stored_[name] = one;
+  publish();
+}
+
+LeaseWatch::~LeaseWatch() {
+  {
+    const std::lock_guard lock(mutex_);
+    stops_ = true;
+  }
+  ::eventfd_write(wakeup_.get(), 1);
+  if (thread_.joinable()) thread_.join();
+}
+
+void LeaseWatch::watch(const BridgePort& port, const NetworkConfig& network,
+                       const std::vector<std::string>& own_macs, const Lease& known) {
+  {
+    const std::lock_guard lock(mutex_);
+    const unsigned index = ::if_nametoindex(port.interface.c_str());
+    std::shared_ptr<Tap> tap = value_or(taps_, port.interface);
+    if (index == 0 || (tap && tap->index == index && known.address.empty())) return;
+    if (!tap || tap->index != index) {
+      UniqueFd opened =
+          open_packet_socket(port.interface, dhcp_filter(parse_mac(port.mac).value_or(0)));
+      if (!opened) return;
+      // The network's addresses are not those of another VLAN on its bridge.
+      const std::string cidr =
+          port.vlan == network.vlan && !is_ipv6(network.cidr) ? network.cidr : "";
+      tap = taps_[port.interface] = std::make_shared<Tap>(
+          Tap{port, index, cidr, network.probe, own_macs, std::move(opened),
+              LeaseTracker({port.mac, network.dhcp_servers, cidr, network.gateway})});
+      const Stored stored = value_or(stored_, port.interface);
+      if (stored.index == index) tap->tracker.adopt(stored.lease, lease_clock());
+      stored_.erase(port.interface);
+    }
+    tap->tracker.adopt(known, lease_clock());
+    if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+  }
+  publish();
+  ::eventfd_write(wakeup_.get(), 1);
+}
+
+ObservedInterface LeaseWatch::state(const BridgePort& port) const {
+  const std::lock_guard lock(mutex_);
+  const std::shared_ptr<Tap> tap = value_or(taps_, port.interface);
+  return tap && tap->port.mac == port.mac ? tap->tracker.state() : ObservedInterface{port.mac};
+}
+
+bool LeaseWatch::is_used() const {
+  const std::lock_guard lock(mutex_);
+  return !taps_.empty();
+}
+
+void LeaseWatch::run() {
+  for (bool stops = false; !stops;) {
+    std::vector<pollfd> readable{{wakeup_.get(), POLLIN, 0}};
+    std::unique_lock lock(mutex_);
+    const auto taps = taps_;  // It keeps the sockets open.
+    lock.unlock();
+    for (const auto& [name, tap] : taps) readable.push_back({tap->socket.get(), POLLIN, 0});
+    ::poll(readable.data(), readable.size(), expiry_check_ms);
+    eventfd_t ignored = 0;
+    ::eventfd_read(wakeup_.get(), &ignored);
+    lock.lock();
+    stops = stops_;
+    std::size_t at = 0;
+    for (const auto& [name, tap] : taps) {
+      if (readable[++at].revents != 0) tap->read_frames();
+      tap->tracker.expire(lease_clock());
+    }
+    lock.unlock();
+    check_new_leases();
+    publish();
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));  // It bounds the cost of a flood.
+  }
+}
+
+// A server gives out the address of a system that it does not know, and the lease of any client
+// whose ID a guest sends. That system answers for the address, and the guest cannot yet.
+void LeaseWatch::check_new_leases() {
+  std::vector<std::pair<std::shared_ptr<Tap>, Neighbor>> pending;
+  NeighborRequests requests;
+  std::unique_lock lock(mutex_);
+  for (const auto& [name, tap] : taps_) {
+    const std::optional<Lease>& lease = tap->tracker.unchecked();
+    if (!lease) continue;
+    const Neighbor target{tap->port.bridge, tap->port.vlan, parse_address(lease->address).value()};
+    pending.emplace_back(tap, target);
+    if (tap->may_probe) requests[target] = unused_senders(tap->cidr);
+  }
+  lock.unlock();
+  if (pending.empty()) return;
+  const NeighborReplies replies = NeighborProbe().ask(requests, 1);
+  lock.lock();
+  for (const auto& [tap, target] : pending) {
+    std::set<std::uint64_t> macs = value_or(replies, target);
+    // Another interface of the same guest answers too, if it is on the same link.
+    for (const std::string& own : tap->own_macs) macs.erase(parse_mac(own).value_or(0));
+    const std::string address = target.address.text();
+    const std::string other = !macs.empty() ? print_mac(*macs.begin())
+                              : target.vlan == 0 && is_own_address(address) ? "its host"
+                                                                            : "";
+    tap->tracker.settle(address, other, lease_clock());
+  }
+}
+
+void LeaseWatch::publish() {
+  const std::lock_guard publishing(publish_mutex_);
+  std::unique_lock lock(mutex_);
+  const auto is_gone = [](const std::string& name, unsigned index) {
+    return ::if_nametoindex(name.c_str()) != index;
+  };
+  std::erase_if(taps_, [&](const auto& one) { return is_gone(one.first, one.second->index); });
+  std::erase_if(stored_, [&](const auto& one) { return is_gone(one.first, one.second.index); });
+  std::map<std::string, Stored> all = stored_;
+  std::map<std::string, ObservedInterface> states;
+  for (const auto& [name, tap] : taps_) {
+    states[name] = tap->tracker.state();
+    all[name] = {tap->index, tap->port.mac, states[name].lease};
+  }
+  lock.unlock();
+  std::string text;
+  Leases leases;
+  for (const auto& [name, one] : all) {
+    if (one.lease.address.empty()) continue;
+    states.try_emplace(name, ObservedInterface{one.mac, one.lease});
+    leases[one.mac] = one.lease;
+    text += fmt::format("{} {} {} {} {}\n", name, one.index, one.mac, one.lease.address,
+                        one.lease.seconds);
+  }
+  if (std::exchange(published_, states) != states) changed_(leases);
+  if (text != written_ && guarded([&] { write_whole_file(file_, text); }).ok()) written_ = text;
+}
+
+}  // namespace cierzo::bridge

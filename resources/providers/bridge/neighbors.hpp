@@ -1,0 +1,58 @@
+// Asks who has an address, with ARP or IPv6 neighbor solicitations. The host needs no address in
+// the network. One thread at a time may use an object.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "resources/common/ip_address.hpp"
+#include "resources/os/unique_fd.hpp"
+
+namespace cierzo::bridge {
+
+struct Neighbor {
+  std::string bridge;
+  int vlan = 0;
+  IpPrefix address;
+  auto operator<=>(const Neighbor&) const = default;
+};
+
+// The sender addresses of the ARP requests for each IPv4 target. The sender 0.0.0.0 makes it a
+// probe (RFC 5227, section 2.1.1), which changes no ARP cache.
+using NeighborRequests = std::map<Neighbor, std::vector<std::uint32_t>>;
+using NeighborReplies = std::map<Neighbor, std::set<std::uint64_t>>;  // The MACs that replied.
+
+// Returns senders that nobody has, for a guest that would take a probe of its address for a
+// conflict. Guests differ in which they accept. `cidr` may be empty.
+[[nodiscard]] std::vector<std::uint32_t> unused_senders(const std::string& cidr);
+
+class NeighborProbe {
+ public:
+  // Repeats the requests without a reply. It waits 0.2 s if all targets reply, and otherwise 0.2 s
+  // for each attempt. A target has no entry if its request could not be sent, for example without
+  // CAP_NET_RAW.
+  [[nodiscard]] NeighborReplies ask(const NeighborRequests& requests, int attempts = 5);
+
+ private:
+  // A descriptor that carries Ethernet frames: a packet socket on the bridge, or a tap device in a
+  // VLAN. A tap does not expose the host to that VLAN, and disappears with its descriptor.
+  struct Wire {
+    UniqueFd fd{};
+    std::uint64_t mac = 0;
+    std::string tap{};
+  };
+  using Link = std::pair<std::string, int>;
+
+  [[nodiscard]] static Wire open_bridge(const std::string& bridge);
+  [[nodiscard]] static Wire open_vlan(const Link& link);
+  void open_wires(const NeighborRequests& requests);
+  void receive(NeighborReplies& replies) const;
+
+  // Taps stay open, because a new port of a bridge with STP forwards nothing for half a minute.
+  std::map<Link, Wire> wires_;
+};
+
+}  // namespace cierzo::bridge
