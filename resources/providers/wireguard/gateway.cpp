@@ -20,6 +20,7 @@
 #include "resources/os/error.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/os/vlans.hpp"
 
 namespace cierzo::wireguard {
 namespace {
@@ -197,13 +198,21 @@ class Router {
   // the local route, packets for that address are forwarded.
   void add_port(int number, const GatewayPeer& peer, const NetworkConfig& network) {
     if (!is_interface(network.bridge)) refuse("bridge " + network.bridge + " does not exist");
+    const long mtu = read_interface_number(network.bridge, "mtu");
+    if (mtu <= 0) refuse("cannot read the MTU of the bridge " + network.bridge);
+    if (network.vlan != 0) {
+      if (std::string why = vlan_filtering_problem(network.bridge); !why.empty()) refuse(why);
+    }
     // A bridge takes the lowest MAC and the lowest MTU of its ports, and must keep both.
-    on_host(
-        fmt::format("link add {0} address fe:ff{5} mtu {6} type veth peer name peer{1} address {2} "
-                    "mtu {6} netns {3}\n"
-                    "link set {0} master {4} up\n",
-                    interface(number), number, peer.mac, holder_.pid(), network.bridge,
-                    peer.mac.substr(5), read_mtu(network.bridge)));
+    on_host(fmt::format(
+        "link add {0} address fe:ff{4} mtu {5} type veth peer name peer{1} address {2} mtu {5} "
+        "netns {3}\n",
+        interface(number), number, peer.mac, holder_.pid(), peer.mac.substr(5), mtu));
+    if (network.vlan != 0) {
+      attach_with_tag({interface(number), network.bridge, peer.mac, network.vlan});
+    } else {
+      on_host(fmt::format("link set {} master {} up\n", interface(number), network.bridge));
+    }
     const int table = first_peer_table + number;
     std::string commands = fmt::format(
         "address add {0}/32 dev peer{1}\nlink set peer{1} up\n"
@@ -268,6 +277,7 @@ class Gateway final : public GatewayDriver, private GuestChannel {
         Instance login;
         login.name = peer.instance;
         login.address = peer.address;
+        login.access = GuestAccess::ssh;
         login.ssh = peer.ssh;
         state.ssh->prepare(login, peer.launch_id);
       }
