@@ -25,9 +25,9 @@ def arp(mac, address):
     return struct.pack(">HHHBBH", 0x0806, 1, 0x0800, 6, 4, 1) + mac + ip + bytes(6) + ip
 
 
-def ipv4(source, target, protocol, ports):
-    """A TCP or UDP packet without options, from its EtherType on."""
-    payload = struct.pack(">HH", *ports).ljust(20, b"\0")
+def ipv4(source, target, protocol, ports, rest=b""):
+    """A TCP or UDP packet without options, from its EtherType on. `rest` follows the ports."""
+    payload = (struct.pack(">HH", *ports) + rest).ljust(20, b"\0")
     header = struct.pack(">BBHIBBH4s4s", 0x45, 0, 20 + len(payload), 0, 64, protocol, 0,
                          socket.inet_aton(source), socket.inet_aton(target))
     total = sum(struct.unpack(">10H", header))
@@ -43,7 +43,7 @@ def advertisement(source, target):
     return struct.pack(">HIHBB", 0x86DD, 6 << 28, len(payload), 58, 255) + source + everyone + payload
 
 
-def passing(instance, mac, frames):
+def passing(instance, mac, frames, switch=SWITCH):
     """Broadcasts each value of `frames`, and returns the keys of those that reach the switch."""
     pid = qemu_pids()[instance]
     number = next(int(link.name) for link in pathlib.Path(f"/proc/{pid}/fd").iterdir()
@@ -53,7 +53,7 @@ def passing(instance, mac, frames):
     os.close(process)
     passed = set()
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL)) as capture:
-        capture.bind((SWITCH, 0))
+        capture.bind((switch, 0))
         capture.settimeout(0.5)
         # The bridge cuts off what follows an IP packet, so the destination tells the frames apart.
         names = {bytes([0x03, 0xC2, 0, 0, 0, index]): name for index, name in enumerate(frames)}
@@ -62,7 +62,7 @@ def passing(instance, mac, frames):
         os.close(tap)
         last = b"\x03\xc2\xff\0\0\0"
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as marker:
-            marker.sendto(last + bytes(58), (SWITCH, 0))
+            marker.sendto(last + bytes(58), (switch, 0))
         while (destination := capture.recv(2048)[:6]) != last:
             passed.add(names.get(destination))
     return passed - {None}

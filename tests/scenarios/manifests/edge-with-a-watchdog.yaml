@@ -1,0 +1,10 @@
+generic:
+  edge:
+    ensure: running
+    channel: none
+    watchdog: true
+    gate:
+      image: mini.qcow2
+      count: 2
+      interfaces: [{network: lan, ip: dhcp}, {network: lan, ip: unmanaged, vlan: 30}]
+      health_check: {tcp: 443}
