@@ -27,6 +27,7 @@
 #include "agent/store/sqlite_store.hpp"
 #include "agent/telemetry/event_hooks.hpp"
 #include "agent/worker/backup/performer.hpp"
+#include "agent/worker/checks/socket_probe.hpp"
 #include "agent/worker/jobs/scrub_task.hpp"
 #include "agent/worker/socket_tunnel.hpp"
 #include "resources/guest/ssh/session.hpp"
@@ -117,6 +118,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
         gateway_(wireguard::make_gateway(config.networks, config.state + "/cloud-ssh")),
         guard_(make_guard(config, boot_)),
         executor_(io),
+        check_probe_(io),
         hooks_(executor_, hook_directory(config.hooks)),
         agent_(config, boot_, dependencies()),
         transport_config_(transport_config(config)),
@@ -191,6 +193,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
     AgentDependencies made{executor_, store_,   *drivers_, *guard_, *this,
                            *this,     &tunnel_, &events_,  &hooks_, run_fence};
     made.clouds = {{{"ec2", &ec2_}}, wireguard::make_key_pair, make_ssh_key_pair};
+    made.drivers.checks = &check_probe_;
     made.gateway = gateway_.get();
     made.audit_archive = &audit_;
     made.tokens = &tokens_;
@@ -282,6 +285,7 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
   const std::unique_ptr<GatewayDriver> gateway_;
   const std::unique_ptr<Guard> guard_;
   AsioExecutor executor_;  // Declared after the drivers, so its threads end first.
+  SocketProbe check_probe_;
   EventHooks hooks_;
   Agent agent_;  // May precede the transport, since it sends nothing before start().
   TransportConfig transport_config_;

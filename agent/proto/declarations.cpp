@@ -19,11 +19,14 @@ api::ApplyRequest to_request(const Declarations& from) {
   for (const auto& [name, places] : from.places) {
     api::ManifestLocations& made = (*to.mutable_locations())[name];
     made.set_title(places.title);
+    made.mutable_sizes()->insert(places.sizes.begin(), places.sizes.end());
     made.set_first_mac(places.first_mac);
+    made.mutable_checks()->insert(places.checks.begin(), places.checks.end());
     made.mutable_addresses()->insert(places.addresses.begin(), places.addresses.end());
   }
   to.mutable_planned()->insert(from.planned.begin(), from.planned.end());
   to.set_new_disks(from.new_disks);
+  to.set_allow_restart(from.allow_restart);
   to.mutable_rollback()->insert(from.rollback.begin(), from.rollback.end());
   return to;
 }
@@ -43,9 +46,12 @@ std::optional<Declarations> read_declarations(const api::ApplyRequest& from, std
   for (const auto& [name, places] : from.locations()) {
     to.places[name] = {
         places.title(), places.first_mac(), {places.addresses().begin(), places.addresses().end()}};
+    to.places[name].checks.insert(places.checks().begin(), places.checks().end());
+    to.places[name].sizes.insert(places.sizes().begin(), places.sizes().end());
   }
   to.planned.insert(from.planned().begin(), from.planned().end());
   to.new_disks = from.new_disks();
+  to.allow_restart = from.allow_restart();
   to.rollback.insert(from.rollback().begin(), from.rollback().end());
   return to;
 }

@@ -67,6 +67,7 @@ function classify_vm(vm, resource, local) {
   if (vm.state === "failed") return ["bad", "failed"];
   if (vm.health === "failing") return ["bad", "unhealthy"];
   if (vm.health === "flapping") return ["bad", "flapping"];
+  if (vm.reason_code === "health_check_unknown") return ["warn", "health unknown"];
   if (vm.state === "running") return ["ok", "running"];
   if (transitional.includes(vm.state)) return ["busy", vm.state];
   if (vm.state === "paused") return ["warn", "paused"];

@@ -102,7 +102,9 @@ void CloudGateway::monitor(const std::vector<GatewayPeer>& peers) {
     endpoints_[peer.instance] = peer.endpoint;
     if (guest.watch) continue;
     guest.since = executor_.now();
-    guest.watch = std::make_shared<GuestMonitor>(executor_, driver_->guests(), peer.instance,
+    guest.address = peer.address;
+    guest.watch = std::make_shared<GuestMonitor>(executor_, driver_->guests(), send_check_,
+                                                 GuestMonitor::Vm{peer.instance, GuestAccess::ssh},
                                                  [this] { reports_.report_soon(); });
     guest.watch->start();
   }

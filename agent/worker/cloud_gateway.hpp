@@ -18,8 +18,13 @@ namespace cierzo {
 class CloudGateway {
  public:
   // Without a `driver` this host cannot be the gateway. All arguments must outlive this object.
-  CloudGateway(Executor& executor, GatewayDriver* driver, Guard& guard, ReportTrigger& reports)
-      : executor_(executor), driver_(driver), guard_(guard), reports_(reports) {}
+  CloudGateway(Executor& executor, GatewayDriver* driver, Guard& guard, ReportTrigger& reports,
+               GuestMonitor::SendCheck send_check)
+      : executor_(executor),
+        driver_(driver),
+        guard_(guard),
+        reports_(reports),
+        send_check_(std::move(send_check)) {}
   ~CloudGateway();
 
   // `may_begin` checks the command's term and lease (rule 17). `done` is called once.
@@ -47,6 +52,7 @@ class CloudGateway {
   GatewayDriver* const driver_;
   Guard& guard_;
   ReportTrigger& reports_;
+  const GuestMonitor::SendCheck send_check_;
   std::map<InstanceName, LocalInstance> guests_;
   std::map<InstanceName, std::string> endpoints_;  // GatewayReport::endpoints
   bool open_ = false, checking_ = false;

@@ -36,6 +36,12 @@ api::ApiResponse unresponsive(const InstanceName& name) {
       "check its output: agentctl logs " + name.value + ", or agentctl console " + name.value);
 }
 
+std::string why_no_commands(const GuestMonitor& guest) {
+  return guest.access() == GuestAccess::none
+             ? "it has `channel: none`"
+             : "its guest agent blocks guest-exec, or it has no /bin/sh";
+}
+
 api::ApiResponse session_lost(const InstanceName& name) {
   return api::refused("the console of " + name.value +
                           " was taken over by another session, or was idle for " +
@@ -90,6 +96,11 @@ void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& reque
   std::string why;
   const auto guest = worker_.guest(name, why);
   if (!guest) return answer(api::refused(name.value + " " + why, {}, "see: agentctl status"));
+  if (guest->access() == GuestAccess::none || (guest->agent_answers() && !guest->answers())) {
+    return answer(api::refused(
+        "the guest of " + name.value + " runs no commands, because " + why_no_commands(*guest), {},
+        "use its console: agentctl console " + name.value));
+  }
   if (guest->is_booting()) {  // The client repeats the request.
     return answer(api::failure(429, "the guest of " + name.value + " is still booting",
                                "if it has booted, check that it runs the QEMU guest agent: "
@@ -170,7 +181,13 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
   std::string why;
   const auto guest = worker_.guest(name, why);
   if (!guest || !guest->answers()) {
-    add_missing_scripts(view, guest ? "the guest is not responding" : name.value + " " + why);
+    if (!guest) {
+      add_missing_scripts(view, name.value + " " + why);
+    } else if (guest->access() != GuestAccess::none || !request.role().empty()) {
+      const bool is_closed = guest->access() == GuestAccess::none || guest->agent_answers();
+      add_missing_scripts(view,
+                          is_closed ? why_no_commands(*guest) : "the guest is not responding");
+    }
     return answer(ok(api::to_json(view)));
   }
   LogQuery wanted;

@@ -12,6 +12,12 @@ namespace {
 
 // The restart policy resumes 20 s after a network fault, and must find a newer result by then.
 constexpr Duration failing_check_interval_max = std::chrono::seconds(10);
+// Dependent roles wait for the end of a boot, which only a check from the host can show.
+constexpr Duration booting_check_interval_max = std::chrono::seconds(2);
+
+Duration grace_of(const RoleCheck& check) {
+  return check.from_host ? check.timeouts.boot : startup_grace;
+}
 
 }  // namespace
 
@@ -35,11 +41,14 @@ void Checks::set_checks(const SetHealthChecks& action, Time now) {
   std::map<RoleName, Monitored> next;
   for (const RoleCheck& check : action.checks) {
     Monitored monitored;
-    if (const auto before = roles_.find(check.role); before != roles_.end()) {
-      monitored = before->second;
+    const Monitored* before = find_value(roles_, check.role);
+    if (before != nullptr && before->check.from_host == check.from_host) {
+      monitored = *before;
       monitored.in_progress = false;
+      if (monitored.grace_until != Time{})
+        monitored.grace_until += grace_of(check) - grace_of(before->check);
     } else if (check.without_start) {
-      monitored.grace_until = now + startup_grace;
+      monitored.grace_until = now + grace_of(check);
     }
     monitored.check = check;
     monitored.due = now;
@@ -49,10 +58,17 @@ void Checks::set_checks(const SetHealthChecks& action, Time now) {
   digest_ = action.digest;
 }
 
-void Checks::forget(Time now) {
+void Checks::limit_boot_grace(Time until) {
   for (auto& [role, monitored] : roles_) {
+    if (monitored.check.from_host) monitored.grace_until = std::min(monitored.grace_until, until);
+  }
+}
+
+void Checks::forget(Time now, const std::set<RoleName>& kept) {
+  for (auto& [role, monitored] : roles_) {
+    if (kept.contains(role)) continue;
     monitored = Monitored{.check = monitored.check, .restarts = monitored.restarts};
-    if (monitored.check.without_start) monitored.grace_until = now + startup_grace;
+    if (monitored.check.without_start) monitored.grace_until = now + grace_of(monitored.check);
     monitored.due = now;
   }
 }
@@ -99,6 +115,21 @@ std::set<RoleName> Checks::roles_without_start() const {
   return names;
 }
 
+std::set<RoleName> Checks::roles_from_host() const {
+  std::set<RoleName> names;
+  for (const auto& [role, monitored] : roles_) {
+    if (monitored.check.from_host) names.insert(role);
+  }
+  return names;
+}
+
+bool Checks::awaits_boot() const {
+  return std::ranges::any_of(roles_, [](const auto& entry) {
+    const Monitored& monitored = entry.second;
+    return monitored.check.from_host && monitored.check.without_start && !monitored.has_passed;
+  });
+}
+
 void Checks::finished(const RoleName& role, const Result& result, Time now) {
   const auto found = roles_.find(role);
   if (found == roles_.end() || !found->second.in_progress) return;
@@ -108,21 +139,34 @@ void Checks::finished(const RoleName& role, const Result& result, Time now) {
   evaluate(monitored, result, now);
   if (monitored.health == Health::failing) {
     monitored.due = std::min<Time>(monitored.due, now + failing_check_interval_max);
+  } else if (monitored.check.from_host && now < monitored.grace_until) {
+    monitored.due = std::min<Time>(monitored.due, now + booting_check_interval_max);
   }
 }
 
 void Checks::evaluate(Monitored& monitored, const Result& result, Time now) {
-  if (result.kind == Result::Kind::unanswered) {
+  const bool is_excused = result.kind == Result::Kind::excused;
+  const bool failed = result.kind == Result::Kind::failed;
+  const bool has_grace = now < monitored.grace_until;
+  monitored.excused = is_excused && !has_grace ? monitored.excused + 1 : 0;
+  const bool is_in_doubt = monitored.excused >= monitored.check.failures ||
+                           (is_excused && monitored.health == Health::failing) ||
+                           (is_excused && !has_grace && monitored.unchecked);
+  const bool is_unknown = result.kind == Result::Kind::unanswered || is_in_doubt;
+  monitored.unchecked = is_unknown && monitored.check.from_host;
+  if (is_unknown) {
     monitored.health = Health::unknown;
     monitored.error = result.text;
     monitored.passing_since.reset();
+    // The service gets its whole threshold once the host can tell again.
+    if (monitored.unchecked) monitored.failures = 0;
     return;
   }
-  const bool failed = result.kind == Result::Kind::failed;
-  if (failed && now < monitored.grace_until) {
+  if (is_excused || (failed && has_grace)) {
     monitored.error = result.text;
     return;
   }
+  monitored.has_passed = monitored.has_passed || !failed;
   monitored.grace_until = {};
   monitored.results.add(failed);
   if (failed) {
@@ -167,6 +211,7 @@ void Checks::describe(std::map<RoleName, RoleObserved>& roles) const {
     observed.failures = monitored.flapping ? 0 : monitored.failures;
     observed.restarts = monitored.restarts;
     observed.error = monitored.error;
+    observed.unchecked = monitored.unchecked;
     observed.passing_since = monitored.passing_since.value_or(Time{});
   }
 }

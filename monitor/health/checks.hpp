@@ -16,7 +16,8 @@ namespace cierzo {
 // results. It stops flapping after `results_alike` equal results in a row.
 inline constexpr int results_kept = 20, changes_max = 8, results_alike = 10;
 
-// A service that its guest starts has this long to pass its first check before failures count.
+// A service that its guest starts has this long to pass its first check before failures count. A
+// check from the host begins with the boot, and has GuestTimeouts::boot instead.
 inline constexpr Duration startup_grace = std::chrono::minutes(2);
 
 // The health checks of one instance. A role is failing after a threshold of consecutive failures,
@@ -25,14 +26,18 @@ inline constexpr Duration startup_grace = std::chrono::minutes(2);
 class Checks {
  public:
   struct Result {
-    enum class Kind { passed, failed, unanswered } kind = Kind::unanswered;
+    // `excused` is a failure that may not be the guest's. Enough of them make the role unknown.
+    enum class Kind { passed, failed, unanswered, excused } kind = Kind::unanswered;
     std::string text;  // The last lines of its output.
   };
 
   // Replaces the checks. A role that remains keeps its history. All checks are due at once.
   void set_checks(const SetHealthChecks& action, Time now);
-  // Clears the results, because the guest has restarted or is gone.
-  void forget(Time now);
+  // Clears the results of all roles but the `kept` ones, because the guest has restarted or is
+  // gone.
+  void forget(Time now, const std::set<RoleName>& kept = {});
+  // Ends the grace period of the checks from the host at that time at the latest.
+  void limit_boot_grace(Time until);
   // Notes that `start` has run. The role's health is unknown, and its check is due at once.
   void started(const RoleName& role, bool because_failing, Time now);
 
@@ -50,6 +55,9 @@ class Checks {
 
   // The roles that have no `start`. They count as configured whenever their guest runs.
   [[nodiscard]] std::set<RoleName> roles_without_start() const;
+  [[nodiscard]] std::set<RoleName> roles_from_host() const;  // Those with RoleCheck::from_host.
+  // True while a check from the host of a role without `start` has yet to pass in this boot.
+  [[nodiscard]] bool awaits_boot() const;
 
   [[nodiscard]] const std::string& digest() const { return digest_; }
   [[nodiscard]] bool has_checks() const { return !roles_.empty(); }
@@ -79,6 +87,8 @@ class Checks {
     std::optional<Time> passing_since{};
     Time grace_until{};   // The end of startup_grace; zero once the check has passed.
     std::string error{};  // The last error while the role is failing or flapping.
+    int excused = 0;      // Consecutive results of that kind.
+    bool unchecked = false, has_passed = false;
   };
   static void evaluate(Monitored& monitored, const Result& result, Time now);
 

@@ -28,6 +28,16 @@ constexpr Duration probe_timeout = 10s;
 constexpr Duration poll_first = 40ms, poll_slowest = 500ms;
 constexpr Duration poll_grace = 10s;   // Added to the timeout that the guest enforces.
 constexpr int metrics_missed_max = 3;  // Metrics expire after this many intervals.
+// A guest agent that refuses so many probes has no shell. An administrator may still allow them.
+constexpr int refused_probes_max = 3;
+constexpr Backoff refused_probe_backoff{2s, 30s};
+// The grace period of a guest that had booted before it was paused or came to this process.
+constexpr Duration booted_grace = 20s;
+// A guest agent answers nothing while it flushes the file systems for a backup.
+constexpr Duration agent_flush_limit = 35s;
+// A guest whose service still works this long after its agent has ended is not shutting down.
+constexpr Duration shutdown_ruled_out_after = 10s;
+constexpr Duration host_turn_every = 1s;  // At least, so that a role that has started is noticed.
 
 GuestProgress failed(Outcome outcome) {
   GuestProgress progress;
@@ -57,11 +67,14 @@ bool same_facts(const ProbeResult& one, const ProbeResult& other) {
 
 }  // namespace
 
-GuestMonitor::GuestMonitor(Executor& executor, GuestChannel& channel, InstanceName name,
+GuestMonitor::GuestMonitor(Executor& executor, GuestChannel& channel, SendCheck send_check, Vm vm,
                            std::function<void()> changed)
     : executor_(executor),
       channel_(channel),
-      name_(std::move(name)),
+      send_check_(std::move(send_check)),
+      name_(std::move(vm.name)),
+      access_(vm.access),
+      booted_(vm.booted),
       changed_(std::move(changed)),
       answers_since_(executor.now()) {}
 
@@ -70,6 +83,11 @@ auto GuestMonitor::while_running(Call call) {
   return [weak = weak_from_this(), call](const auto&... result) {
     if (const auto self = weak.lock(); self && !self->stopped_) call(result...);
   };
+}
+
+void GuestMonitor::note_agent_connection(bool is_open) {
+  agent_has_ended_ = !is_open;
+  probe_now();
 }
 
 void GuestMonitor::probe_now() {
@@ -91,12 +109,11 @@ void GuestMonitor::turn() {
   if (!answers_) return ping();
   if (commands_ > 0) return;  // The last command to end schedules the next turn.
   if (probe_due_ <= now) return probe();
-  for (const RoleCheck& check : checks_.take_due(configured_roles(), now)) run_check(check);
+  for (const RoleCheck& check : checks_.take_due(checked_roles(false), now)) run_check(check);
   for (const RoleCheck& one : metrics_.take_due(configured_roles(), now)) run_metrics(one);
   Time next = probe_due_;
-  for (const Checks* due : {&checks_, &metrics_}) {
-    if (const auto at = due->next_due(configured_roles())) next = std::min(next, *at);
-  }
+  next = std::min(next, checks_.next_due(checked_roles(false)).value_or(next));
+  next = std::min(next, metrics_.next_due(configured_roles()).value_or(next));
   turn_after(std::max<Duration>(next - now, 20ms));
 }
 
@@ -116,10 +133,13 @@ void GuestMonitor::ping() {
         if (answers) last_answer_ = asked;
         slow_ = !answers && took >= slow_ping;
         const bool is_lasting = outcome && outcome->kind == FailureKind::other;
-        const bool is_frozen = outcome && outcome->kind == FailureKind::frozen;
-        const std::string error = is_lasting || is_frozen ? outcome->text : "";
+        is_frozen_ = outcome && outcome->kind == FailureKind::frozen;
+        const std::string error = is_lasting || is_frozen_ ? outcome->text : "";
         if (std::exchange(error_, error) != error) changed_();
-        if (answers) return probe();
+        answered_without_shell(lacks_shell() && (answers || is_frozen_));
+        const bool may_probe =
+            access_ != GuestAccess::none && (!lacks_shell() || now >= probe_due_);
+        if (answers) return may_probe ? probe() : turn_after(ping_every_slow);
         if (is_lasting) return turn_after(ping_every_refused);
         const bool booting = now - answers_since_ < slow_ping_after;
         turn_after(std::max(booting ? ping_every : ping_every_slow, 2 * took));
@@ -146,11 +166,20 @@ void GuestMonitor::take_probe(const GuestProgress& progress, unsigned changes) {
   ProbeResult knowledge;
   if (progress.outcome.ok() && progress.finished) knowledge = read_probe(progress.last_lines);
   if (knowledge.boot.empty()) {
+    const bool is_refused = progress.finished || progress.outcome.kind == FailureKind::other;
+    if (is_refused && knowledge_.boot.empty() && access_ == GuestAccess::qemu_agent)
+      ++refused_probes_;
+    probe_due_ = now + refused_probe_backoff.after(refused_probes_ - refused_probes_max + 1);
     answered(false);
     return turn_after(ping_every);
   }
+  refused_probes_ = 0;
+  answers_without_shell_ = had_agent_without_shell_ = false;
   const bool rebooted = !knowledge_.boot.empty() && knowledge_.boot != knowledge.boot;
-  if (rebooted) forget_results();
+  if (rebooted) {
+    booted_ = false;
+    forget_results({});
+  }
   const bool same = answers_ && !rebooted && same_facts(knowledge_, knowledge);
   knowledge_ = std::move(knowledge);
   known_at_ = now;
@@ -164,12 +193,25 @@ void GuestMonitor::answered(bool answers) {
   if (answers == answers_) return;
   answers_ = answers;
   answers_since_ = executor_.now();
-  if (!answers) forget_results();
+  outlives_agent_ = false;
+  if (!answers) forget_results(checks_.roles_from_host());
   changed_();
 }
 
-void GuestMonitor::forget_results() {
-  checks_.forget(executor_.now());
+bool GuestMonitor::lacks_shell() const {
+  return access_ == GuestAccess::none || refused_probes_ >= refused_probes_max;
+}
+
+void GuestMonitor::answered_without_shell(bool answers) {
+  if (std::exchange(answers_without_shell_, answers) == answers) return;
+  had_agent_without_shell_ = true;
+  answers_since_ = executor_.now();
+  outlives_agent_ = false;
+  changed_();
+}
+
+void GuestMonitor::forget_results(const std::set<RoleName>& kept) {
+  checks_.forget(executor_.now(), kept);
   metrics_.forget(executor_.now());
   samples_.clear();
 }
@@ -205,11 +247,62 @@ void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progres
       result.text = "exit status " + std::to_string(progress.exit_code) + ", no output";
     }
   }
+  finish_check(role, result);
+}
+
+// These checks have a cycle of their own, because they must go on while the guest agent hangs.
+void GuestMonitor::send_host_checks() {
+  const unsigned number = ++host_turns_;
+  if (checks_.roles_from_host().empty()) return;
+  const Time now = executor_.now();
+  const std::set<RoleName> roles = commands_ > 0 ? std::set<RoleName>{} : checked_roles(true);
+  const std::vector<RoleCheck> due = checks_.take_due(roles, now);
+  const Duration delay = checks_.next_due(roles).value_or(now + host_turn_every) - now;
+  executor_.after(std::clamp<Duration>(delay, 20ms, host_turn_every), while_running([this, number] {
+                    if (host_turns_ == number) send_host_checks();
+                  }));
+  for (const RoleCheck& check : due) {
+    const auto take = [this, check, changes = changes_,
+                       sets = check_sets_](const Checks::Result& result) {
+      if (sets != check_sets_) return;
+      if (changes != changes_) return checks_.overtaken(check.role, executor_.now());
+      take_host_check(check, result);
+      send_host_checks();
+    };
+    send_check_(name_, check, while_running(take));
+  }
+}
+
+void GuestMonitor::take_host_check(const RoleCheck& check, Checks::Result result) {
+  using Kind = Checks::Result::Kind;
+  if (result.kind == Kind::failed) {
+    if (const std::string why = excuse_by_agent(check); !why.empty())
+      result = {Kind::excused, result.text + ", but " + why};
+    if (answers_) probe_now();  // The guest may be frozen or shutting down.
+  }
+  finish_check(check.role, result);
+  if (result.kind != Kind::passed) return;
+  outlives_agent_ = executor_.now() - answers_since_ >= shutdown_ruled_out_after;
+  if (!checks_.awaits_boot() && !std::exchange(booted_, true)) changed_();
+}
+
+// Returns why the guest agent suggests that a service is down on purpose, or an empty string. A
+// guest that hangs meanwhile is reset for its silence (hang_detector.hpp).
+std::string GuestMonitor::excuse_by_agent(const RoleCheck& check) const {
+  if (is_frozen_) return "the file systems of the guest are frozen";
+  if (readiness() != Readiness::unresponsive || outlives_agent_) return {};
+  const Duration limit = agent_has_ended_ ? check.timeouts.shutdown : agent_flush_limit;
+  if (executor_.now() - answers_since_ >= limit) return {};
+  return "the guest has ceased to answer, and may be shutting down. See: agentctl logs " +
+         name_.value;
+}
+
+void GuestMonitor::finish_check(const RoleName& role, const Checks::Result& result) {
   const auto reported = [this, &role] {
     std::map<RoleName, RoleObserved> roles;
     checks_.describe(roles);
     const RoleObserved& seen = roles[role];
-    return std::tuple(seen.health, seen.failures, seen.restarts, all_settled());
+    return std::tuple(seen.health, seen.failures, seen.restarts, seen.unchecked, all_settled());
   };
   const auto before = reported();
   checks_.finished(role, result, executor_.now());
@@ -338,6 +431,9 @@ void GuestMonitor::learn(const std::string& log, Duration took, bool at_first_qu
 void GuestMonitor::set_checks(const SetHealthChecks& action) {
   checks_.set_checks(action, executor_.now());
   metrics_.set_checks({action.incarnation, action.metrics, action.digest, {}}, executor_.now());
+  if (booted_) checks_.limit_boot_grace(executor_.now() + booted_grace);
+  ++check_sets_;
+  send_host_checks();
   turn_after(0ms);
 }
 
@@ -391,20 +487,35 @@ void GuestMonitor::role_stopped(const RoleName& role, const std::string& digest)
   knowledge_.stopped[role] = digest;
 }
 
-void GuestMonitor::was_reset() {
+void GuestMonitor::was_reset(bool by_itself) {
   ++changes_;
   knowledge_ = ProbeResult{};
   answered(false);
+  const bool is_same_boot = by_itself && !booted_;
+  forget_results(is_same_boot ? checks_.roles_without_start() : std::set<RoleName>{});
+  booted_ = answers_without_shell_ = had_agent_without_shell_ = agent_has_ended_ = false;
+  refused_probes_ = 0;
   answers_since_ = executor_.now();  // Also if the guest was already unresponsive.
   turn_after(ping_every);
 }
 
+Readiness GuestMonitor::readiness() const {
+  if (answers_) return Readiness::ready;
+  // A guest agent starts before the services do, so a check that has yet to pass knows better.
+  if (answers_without_shell_)
+    return booted_ || !checks_.awaits_boot() ? Readiness::up : Readiness::booting;
+  if (is_configured() || had_agent_without_shell_) return Readiness::unresponsive;
+  return booted_ ? Readiness::up : Readiness::booting;
+}
+
 bool GuestMonitor::is_booting() const {
-  return !answers_ && knowledge_.boot.empty() && error_.empty() &&
+  return !agent_answers() && knowledge_.boot.empty() && error_.empty() &&
          executor_.now() - answers_since_ < usual_boot_time;
 }
 
-bool GuestMonitor::all_settled() const { return answers_ && checks_.all_settled(executor_.now()); }
+bool GuestMonitor::all_settled() const {
+  return (answers_ || (booted_ && checks_.has_checks())) && checks_.all_settled(executor_.now());
+}
 
 bool GuestMonitor::role_failing(const RoleName& role) const {
   std::map<RoleName, RoleObserved> roles;
@@ -419,8 +530,15 @@ std::set<RoleName> GuestMonitor::configured_roles() const {
   return roles;
 }
 
+std::set<RoleName> GuestMonitor::checked_roles(bool from_host) const {
+  std::set<RoleName> roles = configured_roles();
+  const std::set<RoleName> of_host = checks_.roles_from_host();
+  std::erase_if(roles, [&](const RoleName& role) { return of_host.contains(role) != from_host; });
+  return roles;
+}
+
 void GuestMonitor::describe(Observed& observed) const {
-  observed.guest_answers = answers_;
+  observed.readiness = readiness();
   observed.guest_error = error_;
   observed.network_digest = knowledge_.network_digest;
   observed.checks_digest = checks_.digest();

@@ -18,15 +18,24 @@ namespace cierzo {
 
 class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
  public:
+  // Sends a check from the host, and calls its last argument once.
+  using SendCheck = std::function<void(const InstanceName&, const RoleCheck&,
+                                       std::function<void(const Checks::Result&)>)>;
+  struct Vm {
+    InstanceName name;
+    GuestAccess access = GuestAccess::qemu_agent;
+    bool booted = false;  // VmMetadata::booted
+  };
+
   // `changed` is called when any reported value changes.
-  GuestMonitor(Executor& executor, GuestChannel& channel, InstanceName name,
+  GuestMonitor(Executor& executor, GuestChannel& channel, SendCheck send_check, Vm vm,
                std::function<void()> changed);
 
   void start() { turn(); }
   void stop() { stopped_ = true; }  // The VM is gone. Pending results are discarded.
 
   // Probes the guest at once, because its agent has connected or disconnected.
-  void probe_now();
+  void note_agent_connection(bool is_open);
 
   // Runs a command in the guest to its end. Health checks wait meanwhile, so that a starting
   // service is not found dead. A failed outcome means that the guest did not respond.
@@ -46,11 +55,18 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void refresh_outputs();  // Probes at once for the outputs of a `start`.
   void role_drained(const RoleName& role, bool done);
   void member_script_ended(const RunScript& run, bool ok);  // For `join` and `leave`.
-  void was_reset();
+  // A guest that reboots `by_itself` again and again gets no further time for its boot.
+  void was_reset(bool by_itself = false);
   void forget_restarts(const RoleName& role) { checks_.forget_restarts(role); }
 
+  [[nodiscard]] Readiness readiness() const;
+  [[nodiscard]] GuestAccess access() const { return access_; }
+  // True when the guest runs commands.
   [[nodiscard]] bool answers() const { return answers_; }
-  // Returns when answers() last changed.
+  // True also for a guest agent that answers but runs no commands, as on Windows.
+  [[nodiscard]] bool agent_answers() const { return answers_ || answers_without_shell_; }
+  [[nodiscard]] bool has_booted() const { return booted_; }  // As VmMetadata::booted.
+  // Returns when agent_answers() last changed.
   [[nodiscard]] Time answers_since() const { return answers_since_; }
   // True when the guest refuses commands, because it is frozen or rejects the login.
   [[nodiscard]] bool refuses() const { return !error_.empty(); }
@@ -78,7 +94,14 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void run_check(const RoleCheck& check);
   void run_metrics(const RoleCheck& metrics);
   void take_metrics(const RoleCheck& metrics, const GuestProgress& progress);
-  void forget_results();
+  void forget_results(const std::set<RoleName>& kept);
+  void send_host_checks();
+  void take_host_check(const RoleCheck& check, Checks::Result result);
+  [[nodiscard]] std::string excuse_by_agent(const RoleCheck& check) const;
+  void finish_check(const RoleName& role, const Checks::Result& result);
+  void probe_now();
+  [[nodiscard]] bool lacks_shell() const;
+  void answered_without_shell(bool answers);
   // A running command and its polling schedule.
   struct Asking {
     GuestHandle handle;
@@ -93,10 +116,14 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void learn(const std::string& log, Duration took, bool at_first_question);
   void answered(bool answers);
   [[nodiscard]] std::set<RoleName> configured_roles() const;
+  [[nodiscard]] std::set<RoleName> checked_roles(bool from_host) const;
 
   Executor& executor_;
   GuestChannel& channel_;
+  const SendCheck send_check_;
   InstanceName name_;
+  const GuestAccess access_;
+  bool booted_;
   std::function<void()> changed_;
   Checks checks_;
   Checks metrics_;  // Only schedules the metrics scripts. Their results are in `samples_`.
@@ -109,7 +136,12 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   std::map<RoleName, Sample> samples_;
   ProbeResult knowledge_;
   Time known_at_{};  // When `knowledge_` and its uptime were read.
-  bool answers_ = false;
+  bool answers_ = false, answers_without_shell_ = false;
+  bool had_agent_without_shell_ = false;  // In this boot.
+  int refused_probes_ = 0;  // Consecutive ones, in a boot in which no command has run.
+  bool is_frozen_ = false;
+  bool agent_has_ended_ = false;  // It has closed its channel, as it does during a shutdown.
+  bool outlives_agent_ = false;   // A check has passed well after the agent's last answer.
   bool stopped_ = false;
   bool asking_ = false;  // A ping or probe is in progress.
   std::string error_;    // Why the guest refuses the login. (Observed::guest_error)
@@ -119,7 +151,8 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   unsigned changes_ = 0;
   Time answers_since_{}, probe_due_{};
   std::optional<Time> last_answer_;
-  unsigned turns_ = 0;  // Numbers the timers, so that only the newest one counts.
+  unsigned turns_ = 0, host_turns_ = 0;  // Number the timers, so that only the newest ones count.
+  unsigned check_sets_ = 0;              // Counts set_checks(), which discards pending results.
   // The recent durations of probes and checks. They avoid polling a command before it can have
   // ended.
   std::map<std::string, Duration> usual_;

@@ -42,7 +42,11 @@ VmSettings vm_settings_of(const std::vector<RoleName>& roles, const Resource& re
   }
   // A rollback can leave secrets that the settings do not use.
   if (settings.network != NetworkBy::cloud_init) settings.cloud_init = {};
-  if (settings.ssh.user.empty()) settings.ssh = {};
+  if (settings.access != GuestAccess::ssh) {
+    settings.ssh = {};
+  } else if (settings.ssh.user.empty()) {  // Another role of the VM has turned SSH off.
+    settings.ssh = resource.ssh;
+  }
   return settings;
 }
 

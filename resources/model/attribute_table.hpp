@@ -33,7 +33,6 @@ enum class ShownAs {
   value,    // "vm_ncpu: 1 -> 2"
   list,     // Like `value`, for a text with one element per line.
   changed,  // "vm_domain: changed", for a long text. The VmSpec has its hash.
-  nothing,
 };
 
 struct BuiltInAttribute {
@@ -49,7 +48,8 @@ struct BuiltInAttribute {
   bool secret = false;  // It is never shown and not kept in revisions. Only for VM attributes.
   ShownAs shown_as = ShownAs::value;
   std::string_view if_empty{};  // Stands for the empty text in `plan` and in the VmSpec.
-  // If set, a change restarts the VM, and this is the attribute's name in the VmSpec.
+  // If set, this is the attribute's name in the VmSpec. A change restarts the VM, unless
+  // grown_spec() covers it.
   std::string_view restart_key{};
 
   [[nodiscard]] bool is_vm_attribute() const { return vm.print != nullptr; }

@@ -26,6 +26,7 @@ enum class ReasonCode {
   live_migration,
   replica_sync,  // The disk is being copied to its replica.
   rolling_update,
+  resize_pending,  // The running VM is about to get its new sizes.
   evacuation,  // The instance is to leave a drained host.
   draining,  // The guest is finishing its work before it is stopped.
   scale_in,
@@ -57,11 +58,13 @@ enum class ReasonCode {
 
   // The text ends with what the administrator can do: see includes_advice().
   network_fault,  // Clients cannot reach the VM.
+  health_check_unknown,  // The host cannot check a role, for example for lack of a route.
   image_unusable,  // A host has the file, but no VM can boot from it.
   storage_mismatch,  // A host has other storage than the instance has written to.
   disk_unavailable,  // A stateful instance waits for the disk that has its data.
   original_active,  // The VM that it was imported from runs, or can start by itself.
   data_in_use,  // A surplus instance keeps its disk, because another one may need the data.
+  resize_blocked,  // The VM serves, but cannot get its new sizes.
   circuit_breaker_open,
   mass_failure,  // Mass-failure protection prevents the failover. (rule 19)
   boot_grace_period,  // A host that is off and may have the disk is awaited.
@@ -72,6 +75,7 @@ enum class ReasonCode {
   outdated,  // Its settings or its host differ from what is declared now.
   new_disk,
 
+  stopped_by_user,  // A remark on an instance that `agentctl stop` has stopped by itself.
   forced_off,  // A remark on a stopped VM: its guest did not shut down in time.
 
   count  // The number of codes.

@@ -7,6 +7,9 @@
 // cleared only after the role has been healthy for a while, because one passing check after a
 // restart means little.
 //
+// A role with a check from the host whose `start` is missing or cannot run has only its VM reset,
+// with the same backoff and the same limit.
+//
 // A flapping role is reported but not repaired, because it serves some of the time.
 #pragma once
 

@@ -37,12 +37,23 @@ struct Program {
   Duration timeout = std::chrono::seconds(120);
 };
 
-// A periodic health check. Exit status 0 means healthy.
+// A health check that the VM's host sends to the instance's own address. `tcp` passes if the port
+// accepts a connection, and `http` if a GET has a status from 200 to 399.
+struct HostCheck {
+  enum class Kind { tcp, http, ping };
+  Kind kind = Kind::tcp;
+  std::uint16_t port = 0;
+  std::string path{};  // For `http`. It begins with a slash, and is printable ASCII without spaces.
+  bool operator==(const HostCheck&) const = default;
+};
+
+// A periodic health check: a script whose exit status 0 means healthy, or a check from the host.
 struct Check {
-  std::string script;
+  std::string script;  // Empty with `from_host`.
   Duration every = std::chrono::seconds(5);
   Duration timeout = std::chrono::seconds(3);
   int failures = 3;  // The consecutive failures that make the role failing.
+  std::optional<HostCheck> from_host{};
 };
 
 // A script that checks whether a guest has finished its work. It is repeated until it exits with 0
@@ -103,6 +114,8 @@ struct RoleType {
   bool warm_start = false;
   // These run before and after the instant at which a backup captures the disks.
   std::optional<Program> pre_backup{}, post_backup{};
+
+  [[nodiscard]] bool has_host_check() const { return check && check->from_host; }
 };
 
 struct Type {
@@ -136,5 +149,8 @@ struct Type {
 };
 
 inline constexpr const char* roles_file = "roles.yaml";  // See Type::roles_in_manifest.
+// The health checks that a manifest gives to the roles of any other type. Its resource then has a
+// type of its own, with this further file.
+inline constexpr const char* checks_file = "manifest-checks.yaml";
 
 }  // namespace cierzo

@@ -17,6 +17,7 @@
 namespace cierzo {
 
 class BackupDriver;
+class CheckProbe;
 class NetworkProbe;
 class ScrubDriver;
 class SnapshotDriver;
@@ -34,6 +35,7 @@ struct HostDrivers {
   NetworkProbe* network = nullptr;      // See network_probe.hpp.
   ScrubDriver* scrub = nullptr;         // See scrub.hpp.
   SnapshotDriver* snapshots = nullptr;  // See snapshots.hpp.
+  CheckProbe* checks = nullptr;         // See check_probe.hpp.
 };
 
 }  // namespace cierzo

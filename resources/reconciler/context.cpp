@@ -63,7 +63,7 @@ void Context::count_starting() {
   }
   for (const Observed& seen : cluster.observed) {
     const bool boots = seen.presence == Presence::present && seen.run == RunState::running &&
-                       !seen.guest_answers && seen.network_digest.empty();
+                       seen.readiness == Readiness::booting;
     if (!boots || cluster.now - seen.since >= usual_boot_time) continue;
     ++starting_;
     requeue(seen.since + usual_boot_time);
@@ -79,7 +79,8 @@ Subject Context::subject(std::size_t resource, std::size_t which) const {
           instance,
           instance.name,
           desired.wanted[which],
-          index.copies(resource, which)};
+          index.copies(resource, which),
+          cluster.ensure_of(desired, instance.name)};
 }
 
 Reason Context::obstacle(const InstanceName& instance, HostId on, const ActionSpec& work,

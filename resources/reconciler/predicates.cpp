@@ -6,6 +6,13 @@
 #include "resources/model/spec.hpp"
 
 namespace cierzo {
+namespace {
+
+std::string outdated_spec(const Instance& instance, const Observed& vm) {
+  return needs_restart(vm.spec, instance.spec) ? spec_difference(vm.spec, instance.spec) : "";
+}
+
+}  // namespace
 
 const RoleObserved& role_of(const Observed& vm, const RoleName& role) {
   static const RoleObserved nothing;
@@ -13,12 +20,18 @@ const RoleObserved& role_of(const Observed& vm, const RoleName& role) {
   return found == vm.roles.end() ? nothing : found->second;
 }
 
-bool needs_guest(const DesiredResource& desired, const Instance& instance) {
-  if (!instance.volumes.empty()) return true;  // The guest mounts them.
-  return std::ranges::any_of(instance.roles, [&](const RoleName& name) {
+const RoleType* find_booting_role(const DesiredResource& desired, const Instance& instance,
+                                  const Observed& vm) {
+  if (vm.readiness != Readiness::booting) return nullptr;
+  const RoleType* booting = nullptr;
+  for (const RoleName& name : instance.roles) {
     const RoleType* role = desired.type->role(name);
-    return role && (role->start || role->check || role->stop);
-  });
+    if (!role || !role->has_host_check()) continue;
+    const RoleObserved& seen = role_of(vm, name);
+    if (seen.health == Health::failing || seen.unchecked) return nullptr;
+    if (!booting && seen.health == Health::unknown) booting = role;
+  }
+  return booting;
 }
 
 bool is_started(const RoleType& role, const Observed& vm, const std::string& inputs) {
@@ -46,7 +59,7 @@ bool ends_service(const ActionSpec& work) {
 }
 
 std::string outdated_settings(const HostView& host, const Instance& instance, const Observed& vm) {
-  const std::string spec = spec_difference(vm.spec, instance.spec);
+  const std::string spec = outdated_spec(instance, vm);
   const std::string network = outdated_network(host, instance, vm);
   return spec + (spec.empty() || network.empty() ? "" : ", ") + network;
 }
@@ -61,7 +74,7 @@ std::string outdated_settings(const ClusterState& cluster, const DesiredResource
   if (overflow && overflow->only) return "its role runs only in the cloud";
   // The search for the host would be the largest part of this frequent call.
   if (vm.started_with_address.empty() || vm.started_with_address == instance.address)
-    return spec_difference(vm.spec, instance.spec);
+    return outdated_spec(instance, vm);
   const auto host = std::ranges::find(cluster.hosts, vm.host, &HostView::id);
   return outdated_settings(host == cluster.hosts.end() ? HostView{} : *host, instance, vm);
 }

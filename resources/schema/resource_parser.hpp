@@ -13,7 +13,8 @@ struct ResourceRead {
   std::vector<manifests::Diagnostic> diagnostics;
   Resource draft;  // The possibly invalid result. Use it only to find conflicts.
   Places places;
-  // The resource's own type, if its roles are written in the manifest (Type::roles_in_manifest).
+  // The resource's own type, if the manifest defines its roles or health checks (see roles_file and
+  // checks_file).
   std::optional<Type> own_type;
 };
 

@@ -12,6 +12,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/attributes.hpp"
+#include "resources/schema/checks/host_checks.hpp"
 #include "resources/schema/type_fields.hpp"
 
 namespace cierzo {
@@ -175,6 +176,17 @@ void read_script(const YamlNode& parent, const std::string& path, const std::str
   if (fields.has_script(script.script, node->at, where)) to = std::move(script);
 }
 
+// Returns false if the node is no check from the host.
+bool read_check_from_host(const YamlNode* node, RoleType& role, TypeFields& fields) {
+  if (!node) return false;
+  std::vector<manifests::Diagnostic> ignored;  // An invalid number is reported as a wrong value.
+  const manifests::Value value = manifests::yaml_value(*node, ignored);
+  if (!is_host_check(value)) return false;
+  role.check =
+      read_host_check(value, {"roles." + role.name.value + ".health_check", fields.diagnostics});
+  return true;
+}
+
 std::vector<Edge> read_edges(const YamlNode& node, const std::string& where, TypeFields& fields) {
   std::vector<Edge> edges;
   for (const YamlEntry& entry : fields.entries(node, where)) {
@@ -254,7 +266,8 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   for (const RoleName& name : fields.roles(node, where, "subscribe")) role.subscribe.insert(name);
   read_script(node, where, "start", role.start, fields);
   read_script(node, where, "stop", role.stop, fields);
-  read_script(node, where, "health_check", role.check, fields);
+  if (!read_check_from_host(node.find("health_check"), role, fields))
+    read_script(node, where, "health_check", role.check, fields);
   read_script(node, where, "drain", role.drain, fields);
   read_script(node, where, "metrics", role.metrics, fields);
   read_script(node, where, "pre_backup", role.pre_backup, fields);
@@ -430,6 +443,9 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
                      "has the same name as an attribute of the type");
       }
     }
+    const auto checks = manifests::parse_yaml_tree(value_or(files, checks_file), checks_file);
+    for (RoleType& role : type.roles)
+      read_check_from_host(checks.root.find(role.name.value), role, fields);
     read_relations(root, type, fields);
     reject_cycles(type, *roles, fields);
   }

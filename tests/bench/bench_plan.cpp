@@ -85,7 +85,7 @@ Observed running(const DesiredResource& desired, std::size_t which, HostId on) {
   seen.resource = instance.resource;
   seen.presence = Presence::present;
   seen.overlay = true;
-  seen.guest_answers = true;
+  seen.readiness = Readiness::ready;
   seen.incarnation = {{1, HostId{1}}, which + 1};
   seen.spec = instance.spec;
   seen.network_digest = wanted.network_digest;

@@ -178,8 +178,11 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
   if (is_unhealthy(instance)) return true;
   // An instance that only waits, for other instances or for a host to delete its disk, is fine.
   const ReasonCode code = parse_reason_code(instance.reason_code());
-  if (code == ReasonCode::cloud_error) return true;
-  if (code == ReasonCode::guest_unresponsive && instance.has_cloud()) return true;
+  if (code == ReasonCode::resize_blocked) return true;
+  if (code == ReasonCode::cloud_error || code == ReasonCode::guest_unresponsive ||
+      code == ReasonCode::health_check_unknown) {
+    return true;
+  }
   const bool waits =
       code == ReasonCode::waiting_for_dependency || code == ReasonCode::cloud_launch ||
       (code == ReasonCode::host_unreachable && resource.ensure() == api::DesiredState::absent);

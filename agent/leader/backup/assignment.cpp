@@ -255,8 +255,8 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
                     progress_of(command->action.work, index.host_name(command->action.on)));
   }
   if (const Observed* vm = copies.right()) {
-    const bool boots = !vm->guest_answers && vm->network_digest.empty() &&
-                       vm->guest_error.empty() && cluster.now - vm->since < usual_boot_time;
+    const bool boots = vm->readiness == Readiness::booting && vm->guest_error.empty() &&
+                       cluster.now - vm->since < usual_boot_time;
     if (vm->run != RunState::running) return wait_for(name + " is not running");
     if (boots && needs_guest(desired, instance)) return wait_for(name + " is booting");
     if (syncing_replica(record.replication) || !vm->primary.is_settled()) {
@@ -266,12 +266,13 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
     part.set_running(true);
     return {{part}};
   }
-  if (desired.resource->ensure == Ensure::running) return wait_for(name + " is not running");
+  if (cluster.ensure_of(desired, instance.name) == Ensure::running)
+    return wait_for(name + " is not running");
   if (storage_traits(instance.disk).survives_host_loss) {
     return give_up(name +
                    " is stopped, and a shared or RBD disk is backed up only while its VM "
                    "runs; start it first: agentctl start " +
-                   instance.resource.value);
+                   (desired.resource->ensure == Ensure::running ? name : instance.resource.value));
   }
   if (const auto awaited = find_awaited_disk(cluster, index, desired, instance, record, copies))
     return give_up(name + ": " + awaited->where);

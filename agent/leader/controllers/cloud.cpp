@@ -70,7 +70,7 @@ class CloudController final : public Controller {
   void after_plan(const ClusterState& cluster, const Plan& plan) override {
     if (stored_.clouds.empty()) return;
     for (const auto& [name, vm] : cluster.cloud.vms) {
-      if (vm.guest_answers) answered_.insert(cluster.cloud.launches.at(name).request.token);
+      if (vm.takes_commands()) answered_.insert(cluster.cloud.launches.at(name).request.token);
     }
     for (const InstanceName& name : plan.cloud.finished) {
       if (find_unchanged(name)) changes_[name] = {};

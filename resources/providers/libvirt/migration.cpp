@@ -245,7 +245,7 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
     if (!is_file_name(instance.name.value) || hypervisor_.find(instance.name, connection)) {
       refuse(FailureKind::already_exists, "a VM named " + instance.name.value + " already exists");
     }
-    if (!instance.ssh.user.empty()) {
+    if (instance.access == GuestAccess::ssh) {
       refuse("VMs with `channel: ssh` cannot be live-migrated: only the source can log in");
     }
     StorageDriver& storage = storage_.of(instance.disk);

@@ -13,10 +13,10 @@ bool is_role_healthy(const Subject& s, std::size_t i) {
          (!role.check || role_of(*s.vm, role.name).health == Health::passing);
 }
 
-// The hangs of the guest count as failures of its first role.
+// The hangs of the guest count as failures of its first role, and repeated resets as those of all.
 bool has_failures(const Instance& instance, const Observed& vm, const RoleName& role) {
   const RoleObserved& seen = role_of(vm, role);
-  return seen.start.count != 0 || seen.restarts != 0 ||
+  return seen.start.count != 0 || seen.restarts != 0 || vm.resets > resets_max ||
          (vm.hangs.count != 0 && role == instance.roles.front());
 }
 
@@ -59,7 +59,7 @@ void close_breakers(Context& ctx) {
     const Subject s = ctx.subject(found->second.first, found->second.second);
     // Stopping and starting a resource retries it. Until then the reset entry records that the host
     // must forget the failures first.
-    if (s.desired.resource->ensure == Ensure::stopped) {
+    if (s.ensure == Ensure::stopped) {
       if (!breaker.reset) ctx.plan.opened.emplace_back(breaker).reset = true;
       continue;
     }

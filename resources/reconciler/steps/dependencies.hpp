@@ -26,6 +26,9 @@ class Dependencies {
 
   // Makes the instance wait until the roles that `role` starts after are ready.
   Decision await(const Subject& s, const RoleType& role);
+  // Makes an instance without a VM wait likewise if its boot is what starts its services: it has no
+  // scripts, and has `channel: none` or a check from the host.
+  Decision await_boot(const Subject& s);
   // Returns the index of the instance that the dependents of `role` wait for, if any. In a lab,
   // only the instances of their own seat count.
   std::optional<std::size_t> first_not_ready(std::size_t resource, const RoleName& role,

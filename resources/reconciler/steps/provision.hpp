@@ -6,14 +6,14 @@
 
 namespace cierzo::reconciler {
 
-// Waits for a guest that does not answer, unless no role needs it. Silence is not failure, so
-// nothing is done to the VM. (rule 18)
+// Waits for a guest that takes no commands if a role needs them, or else for its first check from
+// the host. Silence is not failure, so nothing is done to the VM. (rule 18)
 Decision await_guest(Context& ctx, const Subject& s);
 
 // Gives the guest its address, host name and /etc/hosts.
 Decision configure_network(Context& ctx, const Subject& s);
 
-// Gives the host the health checks that it is to run in the guest.
+// Gives the host the health checks that it is to run.
 Decision set_health_checks(Context& ctx, const Subject& s);
 
 // Runs `start` of the first role that needs it and whose circuit breaker is not open.

@@ -1,13 +1,30 @@
 #include "resources/reconciler/steps/remediation.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
+#include "resources/reconciler/steps/provision.hpp"
 
 namespace cierzo::reconciler {
 namespace {
+
+// The disk of an appliance has its configuration, so the VM is never replaced.
+Decision reset_until_healthy(Context& ctx, const Subject& s, std::size_t i,
+                             const std::string& failing) {
+  const Observed& vm = *s.vm;
+  const std::string text =
+      vm.resets == 0 ? failing : failing + "; reset " + counted(vm.resets, "time");
+  if (vm.resets >= std::max(s.role(i).max_attempts, resets_max + 1))
+    return trip_breaker(ctx, s, i, text + " without success");
+  const Time next = vm.since + restart_backoff.after(vm.resets);
+  if (next <= ctx.cluster.now) return ctx.emit(s.name, vm.host, ResetVm{vm.incarnation}, text);
+  ctx.requeue(next);
+  return ctx.wait(s.name, ReasonCode::health_check_failed,
+                  text + ", retrying in " + format_duration(next - ctx.cluster.now));
+}
 
 Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Subject& s,
                               std::size_t i) {
@@ -21,7 +38,10 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   const std::string detail = brief(seen.error);
   const std::string failing = check_of(role.name) + " failed " + counted(seen.failures, "time") +
                               (detail.empty() ? "" : ": " + detail);
-  if (const Decision decision = await_network(ctx, s, failing)) return decision;
+  if (const Decision decision = await_network(ctx, s, failing, role.has_host_check()))
+    return decision;
+  if (role.has_host_check() && !s.copies.launch && !(role.start && vm.takes_commands()))
+    return reset_until_healthy(ctx, s, i, failing);
   const std::string restarted = failing + "; restarted " + counted(seen.restarts, "time");
   const char* const on_new_disk = vm.new_disk ? ", also on a new disk" : "";
   const bool restarts_left = role.start && seen.restarts < restarts_max;
@@ -65,6 +85,20 @@ Decision repair_roles(Context& ctx, Dependencies& dependencies, const Subject& s
       return apply_restart_policy(ctx, dependencies, s, i);
   }
   return Decision::pass();
+}
+
+Decision monitor_from_host(Context& ctx, Dependencies& dependencies, const Subject& s) {
+  // A cloud instance that stays silent is terminated instead.
+  if (s.copies.launch) return Decision::pass();
+  if (!has_host_check(s.desired, s.instance)) {
+    const bool had_one = !s.vm->checks_digest.empty() && !needs_guest(s.desired, s.instance);
+    return had_one ? set_health_checks(ctx, s) : Decision::pass();
+  }
+  if (const Decision decision = set_health_checks(ctx, s)) return decision;
+  if (const Decision decision = forget_failures(ctx, s)) return decision;
+  if (const Decision decision = repair_roles(ctx, dependencies, s)) return decision;
+  if (const Decision decision = report_open_breaker(ctx, s)) return decision;
+  return report_flapping(ctx, s);
 }
 
 Decision report_flapping(Context& ctx, const Subject& s) {

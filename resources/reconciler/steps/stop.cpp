@@ -11,7 +11,7 @@ namespace {
 // failures of a script, the shutdown of the VM has to do.
 const RoleType* next_role_to_stop(const DesiredResource& desired, const Instance& instance,
                                   const Observed& vm) {
-  if (vm.run != RunState::running || !vm.guest_answers) return nullptr;
+  if (vm.run != RunState::running || !vm.takes_commands()) return nullptr;
   for (auto name = instance.roles.rbegin(); name != instance.roles.rend(); ++name) {
     const RoleType* role = desired.type->role(*name);
     const RoleObserved& seen = role_of(vm, *name);
@@ -54,7 +54,7 @@ std::optional<Time> drain_deadline(const RoleType& role, const Observed& vm, Tim
   if (seen.draining == Draining::done || !seen.stopped_digest.empty()) return std::nullopt;
   if (seen.draining == Draining::asked) return seen.drain_since + role.drain->deadline;
   // A silent guest may still have work, so it gets the same time to answer.
-  if (!vm.guest_answers) return vm.since + role.drain->deadline;
+  if (!vm.takes_commands()) return vm.since + role.drain->deadline;
   if (seen.configured_digest.empty()) return std::nullopt;  // The role was never started.
   return now + role.drain->deadline;
 }
@@ -68,7 +68,7 @@ Decision drain_roles(Context& ctx, const DesiredResource& desired, const Instanc
     if (!until || *until <= now) continue;
     ctx.requeue(*until);
     const std::string left = "; drain deadline in " + format_duration(*until - now);
-    if (!vm.guest_answers) {
+    if (!vm.takes_commands()) {
       return ctx.wait(instance.name, ReasonCode::draining,
                       "cannot drain: its guest has not responded for " +
                           format_duration(now - vm.since) + left);
@@ -157,7 +157,7 @@ const Instance* Shutdown::find_running_dependent(const Subject& s, const RoleNam
       const Subject other = ctx_.subject(s.resource, which);
       if (!other.vm && other.copies.unknown.empty()) continue;
       const RoleObserved* seen = other.vm ? &role_of(*other.vm, name) : nullptr;
-      const bool script_runs = dependent.stop && seen && other.vm->guest_answers &&
+      const bool script_runs = dependent.stop && seen && other.vm->takes_commands() &&
                                !seen->configured_digest.empty() && seen->stop.count < stops_max;
       const bool is_up = script_runs ? seen->stopped_digest.empty()
                                      : dependencies_.depth(s.desired, instance) > own_depth;

@@ -146,7 +146,7 @@ class BackupReader : FieldReport {
     bool covers_any = false, uses_ssh = false;
     std::set<std::string> left_out;
     for (const Instance& instance : expand(whole, context_.type)) {
-      uses_ssh = uses_ssh || !instance.ssh.user.empty();
+      uses_ssh = uses_ssh || instance.access == GuestAccess::ssh;
       if (!is_backed_up(instance, policy_.roles)) continue;
       covers_any = true;
       for (const ExternalDisk& disk : instance.external_disks) {

@@ -120,7 +120,7 @@ void LocalStorage::adopt(const Instance& instance, const std::string& id, const 
   DiskOwner owner;
   // With the same ID, cloud-init does not set the guest up again. It must do that to authorize the
   // SSH key of another host.
-  const bool needs_new_key = !instance.ssh.user.empty() && instance.ssh.key.empty();
+  const bool needs_new_key = instance.access == GuestAccess::ssh && instance.ssh.key.empty();
   owner.id = disks.disk_id.empty() || needs_new_key ? new_disk_id() : disks.disk_id;
   owner.image = instance.image;
   owner.stateful = true;

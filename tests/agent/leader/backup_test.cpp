@@ -46,7 +46,8 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     vm.host = host_.id;
     vm.presence = Presence::present;
     vm.incarnation = {{1, {1}}, 1};
-    vm.guest_answers = vm.overlay = true;
+    vm.readiness = Readiness::ready;
+    vm.overlay = true;
   }
   void declare() {
     catalog_.entries[resource_key(resource_.name)] = encode_record(resource_);

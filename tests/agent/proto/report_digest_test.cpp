@@ -72,7 +72,7 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
       [](Report& r) { r.instances[0].paused_under = 1; },
       [](Report& r) { r.instances[0].overlay = true; },
       [](Report& r) { r.instances[0].new_disk = true; },
-      [](Report& r) { r.instances[0].guest_answers = true; },
+      [](Report& r) { r.instances[0].readiness = Readiness::ready; },
       [](Report& r) { r.instances[0].guest_error = "nobody is let in"; },
       [](Report& r) { r.instances[0].incarnation.sequence = 1; },
       [](Report& r) { r.instances[0].spec.image = "x"; },

@@ -11,7 +11,7 @@ const Term term = test::worker_term;
 
 TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
   worker_->command(command(1, start_vm(1)));
-  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   Configure configure;
   configure.incarnation = {term, 1};
   configure.address = "10.0.0.11";
@@ -49,7 +49,7 @@ TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
 TEST_F(WorkerTest, ReportsLoads) {
   const RoleName app{"app"};
   worker_->command(command(1, start_vm(1)));
-  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   SetHealthChecks order{{term, 1}, {}, "checks", {{app, "", {}, 2s, 1s, 1}}};
   worker_->command(command(2, order));
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app, {0, "jobs=2\nload=4", 10ms});
@@ -81,7 +81,7 @@ TEST_F(WorkerTest, ReportsLoads) {
 TEST_F(WorkerTest, ReportsRatesUntilALongScriptMakesThemStale) {
   const RoleName app{"app"};
   worker_->command(command(1, start_vm(1)));
-  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app,
                        {0, "", 10ms, {{"hits_total", 50}}});
   worker_->command(
@@ -97,7 +97,7 @@ TEST_F(WorkerTest, ReportsRatesUntilALongScriptMakesThemStale) {
 // A role's failures are kept until a command clears them.
 TEST_F(WorkerTest, ClearsFailuresOnCommand) {
   worker_->command(command(1, start_vm(1)));
-  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   provider_.set_script(app1, ScriptPurpose::Kind::start, RoleName{"app"}, {1, "no license", 10ms});
   RunScript run;
   run.incarnation = {term, 1};
@@ -123,7 +123,7 @@ TEST_F(WorkerTest, ClearsFailuresOnCommand) {
 TEST_F(WorkerTest, ReportsDrainsAndMembers) {
   const RoleName app{"app"};
   worker_->command(command(1, start_vm(1)));
-  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   std::uint64_t number = 1;
   const auto digests = [this] {
     const auto now = seen();
@@ -173,23 +173,23 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
 // A hanging guest is probed on a separate strand, and the report shows for how long it has hung.
 TEST_F(WorkerTest, ProbesAHangingGuestOnItsOwnStrand) {
   worker_->command(command(1, start_vm(1)));
-  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   executor_.hanging = {guest_strand(app1), unresponsive_guest_strand(app1)};
-  ASSERT_TRUE(executor_.run_until([this] { return !seen()->guest_answers; }, 30s));
+  ASSERT_TRUE(executor_.run_until([this] { return !seen()->takes_commands(); }, 30s));
   executor_.run_for(60s);
   EXPECT_NEAR(std::chrono::duration<double>(seen()->since).count(), 60, 1);
   executor_.hanging = {unresponsive_guest_strand(app1)};
   executor_.run_for(60s);
-  EXPECT_FALSE(seen()->guest_answers) << "the guest is probed on the separate strand";
+  EXPECT_FALSE(seen()->takes_commands()) << "the guest is probed on the separate strand";
   executor_.hanging.clear();
-  EXPECT_TRUE(executor_.run_until([this] { return seen()->guest_answers; }, 30s));
+  EXPECT_TRUE(executor_.run_until([this] { return seen()->takes_commands(); }, 30s));
   EXPECT_LT(seen()->since, 1s);
 }
 
 // After a probe times out, the next one waits twice as long.
 TEST_F(WorkerTest, ProbesAHangingGuestWithBackoff) {
   worker_->command(command(1, start_vm(1)));
-  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   executor_.hanging = {guest_strand(app1), unresponsive_guest_strand(app1)};
   executor_.run_for(30s);
   const int before = executor_.hung;
@@ -200,7 +200,7 @@ TEST_F(WorkerTest, ProbesAHangingGuestWithBackoff) {
 // A guest that reboots by itself loses its configuration, and the report shows that.
 TEST_F(WorkerTest, NoticesAGuestThatRebooted) {
   worker_->command(command(1, start_vm(1)));
-  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   Configure configure;
   configure.incarnation = {term, 1};
   configure.address = "10.0.0.11";
@@ -209,13 +209,13 @@ TEST_F(WorkerTest, NoticesAGuestThatRebooted) {
   ASSERT_TRUE(executor_.run_until([this] { return seen()->network_digest == "d"; }, 10s));
   provider_.reboot_guest(app1);
   EXPECT_TRUE(executor_.run_until(
-      [this] { return seen()->guest_answers && seen()->network_digest.empty(); }, 30s));
+      [this] { return seen()->takes_commands() && seen()->network_digest.empty(); }, 30s));
 }
 
 // Without a VM event, the unanswered health check reveals the reboot long before the next probe.
 TEST_F(WorkerTest, NoticesARebootByAnUnansweredHealthCheck) {
   worker_->command(command(1, start_vm(1)));
-  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+  ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
   RunScript run;
   run.incarnation = {term, 1};
   run.role = RoleName{"app"};

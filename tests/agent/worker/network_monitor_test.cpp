@@ -22,9 +22,9 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
     worker_->start();
     executor_.run_for(100ms);
     StartVm start = start_vm(1);
-    start.instance.spec.uses_ssh = uses_ssh_;
+    start.instance.spec.access = access_;
     worker_->command(command(1, start));
-    ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
+    ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->takes_commands(); }, 10s));
     Configure configure;
     configure.incarnation = {test::worker_term, 1};
     configure.address = "10.0.0.11";
@@ -43,16 +43,16 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
   }
 
   std::string fault_;
-  bool uses_ssh_ = false;
+  GuestAccess access_ = GuestAccess::qemu_agent;
 };
 
 struct SshNetworkMonitorTest : NetworkMonitorTest {
-  SshNetworkMonitorTest() { uses_ssh_ = true; }
+  SshNetworkMonitorTest() { access_ = GuestAccess::ssh; }
 };
 
 TEST_F(SshNetworkMonitorTest, AFaultThatBreaksSshIsReportedAtOnce) {
   provider_.set_guest_silent(app1, true);
-  ASSERT_TRUE(executor_.run_until([this] { return !seen()->guest_answers; }, 2min));
+  ASSERT_TRUE(executor_.run_until([this] { return !seen()->takes_commands(); }, 2min));
   fault_ = "another system uses its address";
   executor_.run_for(20s);
   EXPECT_EQ(seen()->reachability.fault, fault_);
@@ -61,7 +61,7 @@ TEST_F(SshNetworkMonitorTest, AFaultThatBreaksSshIsReportedAtOnce) {
 // The planner reports the fault once the guest's boot_timeout has passed.
 TEST_F(NetworkMonitorTest, AGuestWithoutItsAgentAndItsAddressMayBeRebooting) {
   provider_.set_guest_silent(app1, true);
-  ASSERT_TRUE(executor_.run_until([this] { return !seen()->guest_answers; }, 2min));
+  ASSERT_TRUE(executor_.run_until([this] { return !seen()->takes_commands(); }, 2min));
   fault_ = "it does not answer";
   executor_.run_for(20s);
   EXPECT_EQ(seen()->reachability, (Reachability{"10.0.0.11", fault_, false, true}));

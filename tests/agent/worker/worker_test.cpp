@@ -20,9 +20,9 @@ TEST_F(WorkerTest, StartsAVmAndReportsWhenItsGuestAnswers) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(1s);
   ASSERT_TRUE(running());
-  EXPECT_FALSE(seen()->guest_answers);
+  EXPECT_FALSE(seen()->takes_commands());
   EXPECT_EQ(seen()->incarnation, (Incarnation{term, 1}));
-  EXPECT_TRUE(executor_.run_until([this] { return seen()->guest_answers; }, 10s));
+  EXPECT_TRUE(executor_.run_until([this] { return seen()->takes_commands(); }, 10s));
   ASSERT_EQ(answers_.size(), 1U);
   EXPECT_TRUE(answers_[0].ok);
 }

@@ -84,6 +84,7 @@ class SshTest : public testing::Test {
                     .ok);
   }
   void boot(const std::string& user) {
+    instance_.access = GuestAccess::ssh;
     instance_.ssh.user = user;
     guests_->prepare(instance_, "disk-1");
     const std::string key = guests_->public_key(instance_.ssh);

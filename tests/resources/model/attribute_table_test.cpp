@@ -7,6 +7,7 @@
 #include <fstream>
 #include <iterator>
 #include <memory>
+#include <set>
 
 #include "resources/common/digest.hpp"
 #include "resources/model/spec.hpp"
@@ -26,6 +27,7 @@ Resource resource_without_defaults() {
   resource.on_isolation = OnIsolation::ignore;
   resource.network = NetworkBy::cloud_init;
   resource.cloud_init = {"#cloud-config\n", {"ssh-ed25519 AAAA"}};
+  resource.access = GuestAccess::ssh;
   resource.ssh = {"admin", "private"};
   resource.timeouts = {Duration::zero(), std::chrono::seconds(90), std::chrono::hours(1)};
   resource.first_mac = "52:54:00:01:00:00";
@@ -64,16 +66,19 @@ TEST(AttributeTable, KeepsTheFormatOfTheSpec) {
   const VmSpec plain = spec_with({}), full = spec_with(resource_without_defaults());
   const std::string hash = sha256("<domain/>").substr(0, 16);
   EXPECT_EQ(plain, (VmSpec{"a|b.qcow2", 1048576, 1, Disk::local}));
-  EXPECT_EQ(full,
-            (VmSpec{"a|b.qcow2",
-                    2097152,
-                    4,
-                    Disk::shared,
-                    true,
-                    {{"template", hash}, {"network", "cloud-init"}, {"channel", "ssh as admin"}}}));
+  EXPECT_EQ(full, (VmSpec{"a|b.qcow2",
+                          2097152,
+                          4,
+                          Disk::shared,
+                          GuestAccess::ssh,
+                          {{"template", hash},
+                           {"network", "cloud-init"},
+                           {"channel", "ssh"},
+                           {"ssh_user", "admin"}}}));
   EXPECT_EQ(spec_difference(plain, full),
             "memory 1 GiB -> 2 GiB, vcpus 1 -> 4, disk local -> shared, template built-in -> " +
-                hash + ", network agent -> cloud-init, channel agent -> ssh as admin");
+                hash +
+                ", network agent -> cloud-init, channel agent -> ssh, ssh_user none -> admin");
 }
 
 TEST(AttributeTable, ShowsEveryChangeButNoSecret) {
@@ -87,7 +92,8 @@ TEST(AttributeTable, ShowsEveryChangeButNoSecret) {
       "network: agent -> cloud-init",
       "user_data: changed",
       "ssh_authorized_keys: changed",
-      "channel: agent -> ssh as admin",
+      "channel: agent -> ssh",
+      "ssh_user: none -> admin",
       "ssh_key: changed",
       "vm_domain: changed",
       "pool: all hosts -> node1, node2",
@@ -124,7 +130,12 @@ std::string markdown_table() {
     if (fallback.empty()) fallback = attribute.if_empty;
     if (fallback.empty() && !value.empty()) fallback = "`" + value + "`";
     std::string notes = attribute.is_vm_attribute() ? "Per role" : "";
-    if (!attribute.restart_key.empty()) notes += ", restart";
+    const std::set<std::string_view> growing{"vm_mem", "vm_ncpu", "disk_size", "volumes"};
+    if (growing.contains(attribute.name)) {
+      notes += ", [can grow live](../guides/single-vms.md#resize-a-running-vm)";
+    } else if (!attribute.restart_key.empty()) {
+      notes += ", restart";
+    }
     table += "| `" + std::string(attribute.name) + "` | " + std::string(attribute.summary) + " | " +
              fallback + " | " + notes + " |\n";
   }

@@ -276,7 +276,7 @@ Observed* FakeCluster::present(const InstanceName& name, HostId on) {
 
 void FakeCluster::reboot_guest(Observed& copy) {
   copy.network_digest.clear();
-  copy.guest_answers = guests_boot_at_once;
+  set_answers(copy, guests_boot_at_once);
   copy.silence = {};
   copy.since = now;
   for (auto& [role, seen] : copy.roles) {
@@ -339,7 +339,7 @@ void FakeCluster::stop(const InstanceName& name, const StopVm& work, HostId on) 
   Observed* copy = present(name, on);
   if (!copy || copy->incarnation != work.incarnation) return;
   copy->presence = Presence::absent;
-  copy->guest_answers = false;
+  set_answers(*copy, false);
   copy->checks_digest.clear();
   copy->primary = {};
   if (work.remove_disk) copies_.erase({name.value, on.value});
@@ -455,7 +455,7 @@ void FakeCluster::migrate(Observed& copy, const MigrateVm& work) {
   there.arrival = Arrival::whole;
   there.leave = {};
   copy.presence = Presence::absent;
-  copy.guest_answers = false;
+  set_answers(copy, false);
   copy.since = now;
   copy.leave = {Leave::State::left, work.to, copy.incarnation, 0, 0, {}, work.replica};
 }
@@ -561,6 +561,11 @@ void FakeCluster::perform(const Action& action) {
     reboot_guest(*copy);
   } else if (const auto* migration = std::get_if<MigrateVm>(&action.work)) {
     migrate(*copy, *migration);
+  } else if (const auto* resize = std::get_if<ResizeVm>(&action.work)) {
+    copy->spec.memory_kib += resize->added_memory_kib;
+    copy->spec.vcpus += resize->added_vcpus;
+    for (const auto& [volume, bytes] : resize->disk_sizes) copy->spec.disk_sizes[volume] = bytes;
+    std::erase_if(copy->spec.disk_sizes, [](const auto& size) { return size.second == 0; });
   } else if (std::get_if<PauseVm>(&action.work)) {
     copy->run = RunState::paused;
   } else if (std::get_if<Resume>(&action.work)) {

@@ -27,6 +27,13 @@ std::shared_ptr<const Type> talk_type();
 // One role, `vm`, without any script.
 std::shared_ptr<const Type> plain_type();
 
+// Sets the readiness that a host derives when a guest begins or ceases to take commands.
+inline void set_answers(Observed& vm, bool answers) {
+  vm.readiness = answers                     ? Readiness::ready
+                 : vm.network_digest.empty() ? Readiness::booting
+                                             : Readiness::unresponsive;
+}
+
 class FakeCluster {
  public:
   HostView& add_host(const std::string& name, std::uint64_t memory_mib, int cpus);

@@ -551,7 +551,7 @@ class Scenario {
                                                      {"running", Phase::running},
                                                      {"shutdown", Phase::shutdown}};
         copy.silence = {phases.at(value), 1, cluster_.now, cluster_.now};
-        copy.guest_answers = false;
+        set_answers(copy, false);
       } else if (name == "suspect") {
         copy.reachability = {value, "", true};
       } else if (name == "used") {
@@ -560,7 +560,7 @@ class Scenario {
         copy.paused_under = std::stoull(value);
       } else if (name == "gone") {
         copy.presence = Presence::absent;
-        copy.guest_answers = false;
+        set_answers(copy, false);
       } else if (name == "overlay") {
         copy.overlay = value == "yes";
       } else if (name == "owner") {
@@ -579,7 +579,7 @@ class Scenario {
       } else if (name == "unchecked") {
         copy.roles[RoleName{value}].health = Health::unknown;
       } else if (name == "answers") {
-        copy.guest_answers = value == "yes";
+        set_answers(copy, value == "yes");
         copy.since = cluster_.now;
       } else if (name == "refuses") {
         copy.guest_error = value == "yes" ? "ssh to 10.0.0.10: permission denied for root" : "";

@@ -68,6 +68,23 @@ void expect_round_trip(const std::string& manifest) {
   }
 }
 
+TEST(Export, KeepsChannelsAndChecksFromTheHost) {
+  expect_round_trip(R"(generic:
+  a:
+    ensure: running
+    channel: none
+    fw: {ip: 10.0.0.1, image: a, health_check: {ping: true, interval: 1s}}
+    app: {ip: 10.0.0.2, image: a, channel: agent, health_check: {http: {port: 81, path: "/#"}}}
+)");
+  expect_round_trip(R"(web:
+  a:
+    ensure: running
+    server: {ip: 10.0.0.2, image: a, health_check: {http: {}, failure_threshold: 5}}
+    balancer: {ip: 10.0.0.1, image: a, health_check: {tcp: 80}}
+    database: [10.0.0.3, a]
+)");
+}
+
 TEST(Export, ShowsOnlyWhatDiffersFromTheDefaults) {
   Stored web = stored(R"(web:
   shop:

@@ -21,7 +21,9 @@ Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Sub
 
 // Makes a role wait whose health check or start has failed, if the cause may be the network: its
 // own, or that of another instance of the resource, which it may depend on. `failure` says what
-// failed.
-Decision await_network(Context& ctx, const Subject& s, const std::string& failure);
+// failed. A check that `is_from_host` does not wait for the VM's own address: that of a hung guest
+// is silent too, and the host has ruled out the other causes (monitor/health/reply_judge.hpp).
+Decision await_network(Context& ctx, const Subject& s, const std::string& failure,
+                       bool is_from_host = false);
 
 }  // namespace cierzo::reconciler

@@ -1,0 +1,56 @@
+// Sends the checks from the host for the guest monitors of this host's VMs, and stores in each VM
+// whether it has booted. monitor/health/reply_judge.hpp has the rules. Main loop only.
+#pragma once
+#include <functional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "agent/runtime/lifetime.hpp"
+#include "agent/worker/instance_state.hpp"
+#include "monitor/health/network_health.hpp"
+#include "monitor/health/reply_judge.hpp"
+#include "resources/providers/drivers.hpp"
+
+namespace cierzo {
+
+class CheckSender {
+ public:
+  struct Subject {
+    const LocalInstance* local = nullptr;  // Null if the instance has no state any more.
+    std::string interruption{};            // As in ReplyJudge::Circumstances.
+  };
+  using Find = std::function<Subject(const InstanceName&)>;
+
+  CheckSender(Executor& executor, const HostDrivers& drivers, const NetworkHealth& network,
+              Find find)
+      : executor_(executor),
+        compute_(drivers.compute),
+        probe_(drivers.checks),
+        network_(network),
+        find_(std::move(find)) {}
+
+  // Returns the function for a GuestMonitor. This object must outlive the monitor's work.
+  [[nodiscard]] GuestMonitor::SendCheck function() {
+    return std::bind_front(&CheckSender::send, this);
+  }
+
+  // Brings VmMetadata::booted up to date. Call it before each report.
+  void update(const LocalInstance& local);
+
+ private:
+  using Done = std::function<void(const Checks::Result&)>;
+  void send(const InstanceName& name, const RoleCheck& check, Done done);
+  void add_network_facts(const CheckRequest& request, ReplyJudge::Circumstances& to) const;
+
+  Executor& executor_;
+  ComputeDriver& compute_;
+  CheckProbe* const probe_;
+  const NetworkHealth& network_;
+  const Find find_;
+  ReplyJudge judge_;
+  std::set<InstanceName> marking_;  // A call is in progress, or no poll has shown its effect yet.
+  Lifetime lifetime_;
+};
+
+}  // namespace cierzo

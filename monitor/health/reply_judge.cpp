@@ -1,0 +1,77 @@
+#include "monitor/health/reply_judge.hpp"
+
+#include <algorithm>
+
+#include "resources/common/lookup.hpp"
+
+namespace cierzo {
+namespace {
+
+// A guest that fell silent this long before another has had a fault of its own.
+constexpr Duration common_cause_window = std::chrono::minutes(1);
+constexpr Duration trial_after = std::chrono::minutes(2);
+constexpr Duration next_result_slack = std::chrono::seconds(5);
+
+}  // namespace
+
+// A firewall on the host looks like a firewall in the guest, except that it silences all guests.
+// One reply from any other service shows that the host's path works.
+bool ReplyJudge::have_all_fallen_silent(const Witness& own) const {
+  if (!own.silent_since) return false;
+  bool has_company = false;
+  for (const auto& [key, other] : witnesses_) {
+    if (&other == &own || other.network != own.network) continue;
+    if (other.last_reply > *own.silent_since) return false;
+    const Time fell_silent = other.silent_since.value_or(*own.silent_since);
+    has_company = has_company || fell_silent + common_cause_window >= own.last_reply;
+  }
+  return has_company;
+}
+
+// Guests that do not even answer ARP may all hang. The failure of one of them counts in the end. If
+// its reset helps, its replies make the failures of the others count too.
+bool ReplyJudge::is_tried_first(const Witness& own, Time now) const {
+  const auto first = std::ranges::find_if(witnesses_, [&](const auto& entry) {
+    const Witness& one = entry.second;
+    return one.network == own.network && !one.address_answers && one.silent_since &&
+           *one.silent_since + common_cause_window >= own.last_reply;
+  });
+  return first != witnesses_.end() && &first->second == &own &&
+         now >= *own.silent_since + trial_after;
+}
+
+Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& check,
+                                 const CheckReply& reply, const Circumstances& circumstances,
+                                 Time now) {
+  using Reply = CheckReply::Kind;
+  using Kind = Checks::Result::Kind;
+  if (reply.kind == Reply::not_sent) return {Kind::unanswered, reply.text};
+  const RoleKey key{instance, check.role};
+  const bool is_silent = reply.kind == Reply::no_reply;
+  if (!is_silent) witnesses_[key] = {circumstances.network, circumstances.sent};
+  Witness* own = find_value(witnesses_, key);
+  if (own != nullptr) {
+    if (is_silent && !own->silent_since) own->silent_since = circumstances.sent;
+    own->address_answers = circumstances.address_answers;
+    own->expires = now + check.every + check.timeout + next_result_slack;
+  }
+  if (reply.kind == Reply::passed) return {Kind::passed, {}};
+  std::erase_if(witnesses_, [now](const auto& entry) { return entry.second.expires < now; });
+
+  const auto excuse = [&](const std::string& why) {
+    return Checks::Result{Kind::excused, reply.text + ", but " + why};
+  };
+  if (!circumstances.interruption.empty()) return excuse(circumstances.interruption);
+  if (circumstances.address_is_contested)
+    return excuse("another system may have its address. Give one of the two another address");
+  if (is_silent && circumstances.network_is_suspect)
+    return excuse("the network of its host may be the cause. See: agentctl hosts");
+  if (is_silent && own != nullptr && have_all_fallen_silent(*own) && !is_tried_first(*own, now)) {
+    return excuse(
+        "no other guest in its network replies to its host either. Check the firewall and the "
+        "bridge of that host");
+  }
+  return {Kind::failed, reply.text};
+}
+
+}  // namespace cierzo

@@ -1,0 +1,46 @@
+// Decides whether a check from the host that did not pass counts against the guest. Such a check
+// also fails for reasons outside the guest, and a reset would then only do harm. One object serves
+// all VMs of a host. Pure; times are on the host's clock.
+#pragma once
+#include <map>
+#include <optional>
+#include <string>
+
+#include "monitor/health/checks.hpp"
+#include "resources/providers/check_probe.hpp"
+
+namespace cierzo {
+
+class ReplyJudge {
+ public:
+  // What the host knows besides the reply.
+  struct Circumstances {
+    Time sent{};
+    // What the host has been doing to the VM, such as "the VM is being migrated"; usually empty.
+    std::string interruption{};
+    std::string network{};  // The bridge that has the address.
+    bool network_is_suspect = false;
+    bool address_is_contested = false;  // Another system may answer at the address.
+    bool address_answers = false;       // The guest's kernel answers ARP or neighbor discovery.
+  };
+
+  [[nodiscard]] Checks::Result judge(const InstanceName& instance, const RoleCheck& check,
+                                     const CheckReply& reply, const Circumstances& circumstances,
+                                     Time now);
+
+ private:
+  // A check that has had a reply, and is still being sent.
+  struct Witness {
+    std::string network;
+    Time last_reply{};                   // When the last answered check was sent.
+    std::optional<Time> silent_since{};  // When the first one without a reply after it was sent.
+    Time expires{};                      // Its next result is overdue then.
+    bool address_answers = false;
+  };
+  [[nodiscard]] bool have_all_fallen_silent(const Witness& own) const;
+  [[nodiscard]] bool is_tried_first(const Witness& own, Time now) const;
+
+  std::map<RoleKey, Witness> witnesses_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,40 @@
+// The interface that sends health checks from a host to its guests. Unlike the other drivers it
+// does not block, because any number of guests may hang at once. Main loop only.
+#pragma once
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "resources/model/network/network.hpp"
+#include "resources/model/type.hpp"
+
+namespace cierzo {
+
+struct CheckRequest {
+  InstanceName instance;
+  HostCheck check;
+  std::string address;              // The instance's own, IPv4 or IPv6.
+  Duration timeout{};               // For the whole check.
+  std::vector<BridgePort> ports{};  // Those of the VM, if it has any on this host.
+};
+
+struct CheckReply {
+  enum class Kind {
+    passed,
+    failed,    // The guest has answered, but not as a working service does.
+    no_reply,  // Nothing has come back, which may also be the network's fault.
+    not_sent,  // The host has a problem of its own, such as a missing route.
+  };
+  Kind kind = Kind::not_sent;
+  std::string text{};  // Why it did not pass. It never quotes the guest.
+};
+
+class CheckProbe {
+ public:
+  virtual ~CheckProbe() = default;
+
+  // Calls `done` once, at the latest soon after the timeout, and perhaps before it returns.
+  virtual void send(const CheckRequest& request, std::function<void(const CheckReply&)> done) = 0;
+};
+
+}  // namespace cierzo
