@@ -1,7 +1,7 @@
 // The network of a sandbox: an Ethernet switch in user space. QEMU sends each frame as a UDP
 // datagram on the loopback interface, and the switch passes it to the other VMs. No frame reaches a
 // network interface of the host, so neither routing nor a firewall rule can connect the sandbox to
-// anything. It has a thread of its own.
+// anything but the namespace of a SandboxHost. It has a thread of its own.
 #pragma once
 #include <array>
 #include <atomic>
