@@ -1,0 +1,118 @@
+// Sends checks from the host to servers on the loopback interface, of which some are hostile.
+#include "agent/worker/checks/socket_probe.hpp"
+
+#include <gtest/gtest.h>
+#include <sched.h>
+#include <unistd.h>
+
+#include <array>
+#include <thread>
+
+#include "resources/os/socket_address.hpp"
+#include "resources/os/subprocess.hpp"
+#include "resources/os/unique_fd.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+class SocketProbeTest : public ::testing::Test {
+ protected:
+  using Reply = CheckReply::Kind;
+
+  SocketProbeTest() {
+    SocketAddress own = socket_address("127.0.0.1", 0).value();
+    EXPECT_EQ(::bind(listener_.get(), own.get(), own.size), 0);
+    ::getsockname(listener_.get(), reinterpret_cast<sockaddr*>(&own.storage), &own.size);
+    port_ = ntohs(reinterpret_cast<sockaddr_in*>(&own.storage)->sin_port);
+  }
+
+  CheckReply send(HostCheck::Kind kind, Duration timeout = 20s) const {
+    return send_check_and_wait(
+        {{"vm"}, {kind, port_, "/up?x=1"}, "127.0.0.1", timeout},
+        [](const std::string&) { return HostRoute{HostRoute::Kind::direct}; });
+  }
+
+  // The server sends `head`, and then `endless` until the client has gone.
+  CheckReply get(const std::string& head, const std::string& endless = {}, Duration timeout = 20s) {
+    ::listen(listener_.get(), 1);
+    const std::jthread server([&] {
+      const UniqueFd client(::accept(listener_.get(), nullptr, nullptr));
+      std::array<char, 2048> request{};
+      if (::read(client.get(), request.data(), request.size() - 1) > 0) request_ = request.data();
+      for (const std::string* text = &head;
+           !text->empty() && ::send(client.get(), text->data(), text->size(), MSG_NOSIGNAL) > 0;) {
+        text = &endless;
+      }
+    });
+    return send(HostCheck::Kind::http, timeout);
+  }
+
+  const UniqueFd listener_{::socket(AF_INET, SOCK_STREAM, 0)};
+  std::uint16_t port_ = 0;
+  std::string request_;
+};
+
+TEST_F(SocketProbeTest, APortPassesOnlyWhileItListens) {
+  EXPECT_EQ(send(HostCheck::Kind::tcp).kind, Reply::failed);
+  ::listen(listener_.get(), 1);
+  EXPECT_EQ(send(HostCheck::Kind::tcp).kind, Reply::passed);
+}
+
+TEST_F(SocketProbeTest, TheFinalStatusDecides) {
+  EXPECT_EQ(get("HTTP/1.1 204 No Content\r\n\r\n").kind, Reply::passed);
+  EXPECT_TRUE(request_.starts_with(
+      "GET /up?x=1 HTTP/1.1\r\nHost: 127.0.0.1:" + std::to_string(port_) + "\r\n"));
+  EXPECT_EQ(get("HTTP/1.0 200\nno header\n\n").kind, Reply::passed);
+  EXPECT_EQ(get("HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\n\r\n").kind, Reply::passed);
+  const CheckReply busy = get("HTTP/1.1 103 Early\r\nLink: a\r\n\r\nHTTP/1.1 503 \x1b[2J\r\n\r\n");
+  EXPECT_EQ(busy.kind, Reply::failed);
+  EXPECT_TRUE(busy.text.ends_with("/up?x=1 got the status 503")) << busy.text;
+  for (const char* other : {"", "SSH-2.0-x\r\n", "HTTP/1.1 2000 OK\r\n", "HTTP/1.1 -20 OK\r\n"})
+    EXPECT_EQ(get(other).kind, Reply::failed) << other;
+}
+
+TEST_F(SocketProbeTest, AnEndlessResponseIsCutOff) {
+  EXPECT_EQ(get("HTTP/1.1 200 OK\r\n\r\n", std::string(4096, 'x')).kind, Reply::passed);
+  for (const char* endless : {"xxxxxxxx", "HTTP/1.1 100 Continue\r\n\r\n"})
+    EXPECT_TRUE(get(endless, endless).text.ends_with("is not HTTP")) << endless;
+}
+
+TEST_F(SocketProbeTest, AServerThatOnlyAcceptsFailsAtTheDeadline) {
+  ::listen(listener_.get(), 1);
+  const CheckReply reply = send(HostCheck::Kind::http, 100ms);
+  EXPECT_EQ(reply.kind, Reply::failed);
+  EXPECT_NE(reply.text.find("got no response"), std::string::npos) << reply.text;
+}
+
+// The namespace has the route 10.0.0.0/24 to nobody, and a default route through a router there.
+TEST_F(SocketProbeTest, SendsOnlyOverADirectRoute) {
+  std::thread([] {
+    ASSERT_EQ(::unshare(CLONE_NEWNET), 0) << "the tests need root";
+    const auto result = [](const char* address, HostCheck::Kind kind = HostCheck::Kind::ping) {
+      return send_check_and_wait({{"vm"}, {kind, 80}, address, 100ms}).kind;
+    };
+    EXPECT_EQ(result("10.0.0.2"), Reply::not_sent);
+    ASSERT_TRUE(run_program({"ip", "-batch", "-"}, 10s,
+                            "link set lo up\nlink add v up type veth peer name w\nlink set w up\n"
+                            "address add 10.0.0.1/24 dev v\nroute add default via 10.0.0.254\n"
+                            "route add blackhole 10.0.0.3\naddress add fd00::1/64 dev v nodad\n")
+                    .ok);
+    EXPECT_EQ(find_host_route("10.0.0.2").source, "10.0.0.1");
+    for (const auto kind : {HostCheck::Kind::ping, HostCheck::Kind::tcp}) {
+      for (const char* silent : {"10.0.0.2", "fd00::2"})
+        EXPECT_EQ(result(silent, kind), Reply::no_reply) << silent;
+      for (const char* other : {"10.0.0.1", "10.0.0.3", "10.0.0.255", "10.9.0.1", "fd01::1", "x"})
+        EXPECT_EQ(result(other, kind), Reply::not_sent) << other;
+    }
+    for (const char* own : {"127.0.0.1", "::1"}) {
+      const auto direct = [](const std::string&) { return HostRoute{HostRoute::Kind::direct}; };
+      EXPECT_EQ(send_check_and_wait({{"vm"}, {HostCheck::Kind::ping}, own, 20s}, direct).kind,
+                Reply::passed);
+    }
+  }).join();
+}
+
+}  // namespace
+}  // namespace cierzo
