@@ -37,6 +37,11 @@ const DesiredResource* resource_of(const ClusterState& cluster, const InstanceNa
   return nullptr;
 }
 
+// Precondition: an instance of the resource is stopped.
+std::string describe_stop(const DesiredResource& desired) {
+  return desired.resource->ensure == Ensure::stopped ? "its resource is stopped" : "it is stopped";
+}
+
 api::EvacuationRow& add_evacuation(api::DrainView& view, const std::string& instance,
                                    api::Evacuation::Value state, const std::string& reason) {
   api::EvacuationRow& row = *view.add_instances();
@@ -52,10 +57,10 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
   row.set_instance(seen.name.value);
   row.set_state(api::Evacuation::in_progress);
   const DesiredResource* desired = resource_of(cluster, seen.name);
-  const bool stopped = desired && desired->resource->ensure == Ensure::stopped;
+  const bool stopped = desired && cluster.ensure_of(*desired, seen.name) == Ensure::stopped;
   if (stopped && seen.presence == Presence::absent) {
     row.set_state(api::Evacuation::disk_only);
-    row.set_reason("its resource is stopped, so its disk stays on this host");
+    row.set_reason(describe_stop(*desired) + ", so its disk stays on this host");
     return row;
   }
   for (const Blocked& blocked : plan.blocked) {
@@ -77,6 +82,7 @@ void add_snapshot_warnings(const ClusterState& cluster, HostId host, api::DrainV
   for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->ensure != Ensure::running) continue;
     for (const Instance& instance : desired.instances) {
+      if (cluster.stopped.contains(instance.name)) continue;
       const SnapshotsOnHost found = find_snapshots_on(
           cluster, find_snapshot_copies(cluster, index, instance, records.of(instance)), host);
       const std::string& name = instance.name.value;
@@ -92,17 +98,6 @@ void add_snapshot_warnings(const ClusterState& cluster, HostId host, api::DrainV
       }
     }
   }
-}
-
-std::vector<std::string> find_snapshots_left_behind(const ClusterState& cluster, const Move& move) {
-  const DesiredResource* desired = resource_of(cluster, move.instance);
-  if (!cluster.snapshots || cluster.snapshots->names.empty() || desired == nullptr) return {};
-  const Instance& instance = *find_by(desired->instances, &Instance::name, move.instance);
-  const StateIndex index(cluster);
-  const DiskRecords records(cluster, index);
-  const SnapshotCopies copies =
-      find_snapshot_copies(cluster, index, instance, records.of(instance));
-  return find_snapshots_on(cluster, copies, move.from, move.to).only_there;
 }
 
 // Adds what a drain must know about the replicated disks. It has no memory of where they were, so
@@ -178,7 +173,7 @@ class DrainedDisks {
   // The state of the result is `unknown` if the disk does not concern the drain.
   [[nodiscard]] api::EvacuationRow describe(const DiskRedundancy& disk) const {
     const DesiredResource& desired = *resource_of(cluster_, disk.instance);
-    const bool stopped = desired.resource->ensure == Ensure::stopped;
+    const bool stopped = cluster_.ensure_of(desired, disk.instance) == Ensure::stopped;
     if (disk.state == ReplicationState::promoting && disk.replica == host_.id) {
       return make_row(api::Evacuation::in_progress, "its replica is being promoted on this host");
     }
@@ -187,7 +182,8 @@ class DrainedDisks {
                       "its replica on this host is the only current copy, because its disk on " +
                           index_.host_name(disk.primary) + " is unavailable");
     }
-    if (disk.primary == host_.id) return stopped ? describe_stopped(disk) : api::EvacuationRow{};
+    if (disk.primary == host_.id)
+      return stopped ? describe_stopped(disk, describe_stop(desired)) : api::EvacuationRow{};
     if (disk.target == host_.id || std::ranges::count(disk.in_sync, host_.id) > 0) {
       if (!stopped && !disk.blocked &&
           (disk.target != HostId{} || !disk.reason.empty() ||
@@ -195,7 +191,7 @@ class DrainedDisks {
         return make_row(api::Evacuation::syncing,
                         disk.reason.empty() ? "moving its replica" : disk.reason);
       }
-      return make_row(api::Evacuation::replica_only, stopped        ? "its resource is stopped"
+      return make_row(api::Evacuation::replica_only, stopped        ? describe_stop(desired)
                                                      : disk.blocked ? disk.reason
                                                                     : "no other host can take it");
     }
@@ -210,17 +206,16 @@ class DrainedDisks {
                     disk.reason.empty() ? "preparing a replica" : disk.reason);
   }
 
-  [[nodiscard]] api::EvacuationRow describe_stopped(const DiskRedundancy& disk) const {
+  [[nodiscard]] api::EvacuationRow describe_stopped(const DiskRedundancy& disk,
+                                                    const std::string& why) const {
     const HostView* other = index_.host(disk.replica);
     if (disk.in_sync.empty() || !other || !StateIndex::answers(*other)) {
-      return make_row(
-          api::Evacuation::blocked,
-          "this host has the only current copy of its disk, and its resource is stopped");
+      return make_row(api::Evacuation::blocked,
+                      "this host has the only current copy of its disk, and " + why);
     }
-    return make_row(
-        api::Evacuation::disk_only,
-        "keeps its disk on this host, because its resource is stopped; its replica on " +
-            other->name + " is in sync");
+    return make_row(api::Evacuation::disk_only, "keeps its disk on this host, because " + why +
+                                                    "; its replica on " + other->name +
+                                                    " is in sync");
   }
 
   const ClusterState& cluster_;
@@ -299,6 +294,18 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   return view;
 }
 
+std::vector<std::string> find_snapshots_left_behind(const ClusterState& cluster, const Move& move) {
+  const DesiredResource* desired = resource_of(cluster, move.instance);
+  if (!cluster.snapshots || cluster.snapshots->names.empty() || desired == nullptr) return {};
+  const Instance& instance = *find_by(desired->instances, &Instance::name, move.instance);
+  const StateIndex index(cluster);
+  const DiskRecords records(cluster, index);
+  const SnapshotCopies copies =
+      find_snapshot_copies(cluster, index, instance, records.of(instance));
+  const auto to = move.to == HostId{} ? std::nullopt : std::optional(move.to);
+  return find_snapshots_on(cluster, copies, move.from, to).only_there;
+}
+
 api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
                                   const std::vector<RebalanceMove>& better) {
   const auto name_of = [&](HostId id) {
@@ -330,12 +337,14 @@ api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
 }
 
 std::map<std::string, std::string> disks_on_drained_hosts(const ClusterState& cluster,
-                                                          const ResourceName& resource) {
+                                                          const ResourceName& resource,
+                                                          const std::set<InstanceName>& starting) {
   std::map<std::string, std::string> left;
   for (const Observed& seen : cluster.observed) {
     const DesiredResource* desired = resource_of(cluster, seen.name);
-    const bool stopped = desired && desired->resource->name == resource &&
-                         desired->resource->ensure == Ensure::stopped;
+    const bool stopped =
+        desired && desired->resource->name == resource &&
+        (desired->resource->ensure == Ensure::stopped || starting.contains(seen.name));
     if (!stopped || seen.presence != Presence::absent || !seen.overlay) continue;
     // Such an instance does not depend on this disk.
     const auto instance = std::ranges::find(desired->instances, seen.name, &Instance::name);

@@ -1,5 +1,6 @@
 // Converts drains, maintenance and rebalancing to the rows of the API. Pure.
 #pragma once
+#include <set>
 #include <string>
 
 #include "agent/cluster/catalog_view.hpp"
@@ -28,11 +29,18 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
                                                 const std::vector<RebalanceMove>& better);
 
 // Maps each drained host that has a disk of the stopped resource to one such instance. If the
-// resource were started now, that instance would get an empty disk on another host.
+// resource were started now, that instance would get an empty disk on another host. Of a
+// resource that is to run, only the stopped instances in `starting` count.
 [[nodiscard]] std::map<std::string, std::string> disks_on_drained_hosts(
-    const ClusterState& cluster, const ResourceName& resource);
+    const ClusterState& cluster, const ResourceName& resource,
+    const std::set<InstanceName>& starting = {});
 
 // Returns the refusal to start these instances.
 [[nodiscard]] api::ApiResponse would_lose_disks(const std::map<std::string, std::string>& left);
+
+// Returns the names of the snapshots whose only current copy would stay on the host that is left.
+// `move.to` is zero if the destination is not chosen yet.
+[[nodiscard]] std::vector<std::string> find_snapshots_left_behind(const ClusterState& cluster,
+                                                                  const Move& move);
 
 }  // namespace cierzo

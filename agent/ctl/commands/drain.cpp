@@ -105,6 +105,11 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
   do {
     const auto polled =
         waiting.poll<api::DrainView>("POST", "/v1/hosts/drain", body_of(options, true));
+    if (polled && polled->not_drained()) {
+      throw Refusal{exit_failed,
+                    view.host() + " was undrained in the meantime, and takes VMs again",
+                    "see: agentctl events " + quote_argument(view.host())};
+    }
     if (polled) {
       view = *polled;
       waiting.report_problem(view.unreported() ? view.host() + " has not reported its VMs; waiting"
