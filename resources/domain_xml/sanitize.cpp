@@ -1,5 +1,6 @@
 #include "resources/domain_xml/sanitize.hpp"
 
+#include <algorithm>
 #include <pugixml.hpp>
 #include <string_view>
 #include <utility>
@@ -138,13 +139,33 @@ void set_size(xml_node domain, const Instance& instance) {
   for (const pugi::xml_attribute level : domain.child("cpu").child("topology").attributes()) {
     in_topology *= level.as_uint();
   }
-  if (in_topology != static_cast<unsigned>(instance.vcpus))
+  if (in_topology != static_cast<unsigned>(std::max(instance.vcpus, instance.vcpus_max)))
     domain.child("cpu").remove_child("topology");
   remove_numa(domain);
   // QEMU refuses a memory size below one page.
   xml_node backing = domain.child("memoryBacking");
   const std::uint64_t page_kib = page_size_kib(backing.child("hugepages").child("page"));
   if (std::cmp_less(instance.memory_kib, page_kib)) backing.remove_child("hugepages");
+}
+
+// A balloon or virtio-mem would leave it to the guest to stay below its size. Memory that has not
+// been plugged in does not exist, so no guest can use it.
+void allow_growth(xml_node domain, const Instance& instance) {
+  constexpr int memory_slots = 32;  // Each increase takes one until the next start.
+  const int most_vcpus = std::max(instance.vcpus, instance.vcpus_max);
+  if (most_vcpus > instance.vcpus) {
+    set_text(domain, "vcpu", std::to_string(most_vcpus));
+    set_attribute(domain.child("vcpu"), "current", std::to_string(instance.vcpus));
+  }
+  if (instance.memory_max_kib < instance.memory_kib + memory_step_kib(instance.spec)) return;
+  set_text(domain, "maxMemory", std::to_string(instance.memory_max_kib));
+  set_attribute(domain.child("maxMemory"), "slots", std::to_string(memory_slots));
+  set_attribute(domain.child("maxMemory"), "unit", "KiB");
+  add_child(child(child(domain, "cpu"), "numa"), "cell",
+            {{"id", "0"},
+             {"cpus", "0-" + std::to_string(most_vcpus - 1)},
+             {"memory", std::to_string(instance.memory_kib)},
+             {"unit", "KiB"}});
 }
 
 void remove_kvm_features(xml_node domain) {

@@ -17,6 +17,9 @@ void remove_original_settings(pugi::xml_node domain);
 // cells, memory modules and limits, and the states and pinning of single vCPUs.
 void set_size(pugi::xml_node domain, const Instance& instance);
 
+// Prepares the VM for more memory and vCPUs, up to its maximum. The <cpu> must be final.
+void allow_growth(pugi::xml_node domain, const Instance& instance);
+
 // Removes the features that need KVM. Without KVM, QEMU would not start with them.
 void remove_kvm_features(pugi::xml_node domain);
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "resources/guest/hotplug.hpp"
 #include "resources/model/resource.hpp"
 
 namespace cierzo {
@@ -13,6 +14,7 @@ namespace cierzo {
 struct GuestDisks {
   bool grows_root = false;  // The VM has a `disk_size`.
   Volumes volumes{};
+  Hotplug hotplug{};
 };
 
 // Formats the volumes that are new, copies to them what their mount points contain, mounts all of

@@ -9,6 +9,7 @@
 #include "resources/common/units.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
+#include "resources/reconciler/instances/size_changes.hpp"
 #include "resources/scheduler/placement.hpp"
 
 namespace cierzo {
@@ -44,21 +45,22 @@ bool may_be_unfilled(const Instance& instance, const std::string& volume,
 }
 
 void check_volume_change(const Instance& was, const Instance& now, const ClusterState& cluster,
-                         bool new_disks, std::vector<std::string>& errors) {
+                         bool new_disks, const Places& places, std::vector<std::string>& errors) {
   const std::string& vm = now.name.value;
-  const auto check_size = [&](const std::string& what, std::uint64_t from, std::uint64_t to) {
+  const auto check_size = [&](const std::string& field, const std::string& what, std::uint64_t from,
+                              std::uint64_t to) {
     if (to >= from) return;
-    errors.push_back(fmt::format("{}: {} cannot shrink from {} to {}; declare {} or more", vm, what,
-                                 print_disk_size(from), print_disk_size(to),
-                                 print_disk_size(from)));
+    errors.push_back(fmt::format("{}{}: {} cannot shrink from {} to {}; declare {} or more",
+                                 place_of_size(places, now, field), vm, what, print_disk_size(from),
+                                 print_disk_size(to), print_disk_size(from)));
   };
   if (now.disk_bytes != 0 && was.image == now.image) {
-    check_size("the root disk", was.disk_bytes, now.disk_bytes);
+    check_size("disk_size", "the root disk", was.disk_bytes, now.disk_bytes);
   }
   for (const auto& [name, volume] : was.volumes) {
     const auto kept = now.volumes.find(name);
     if (kept != now.volumes.end())
-      check_size("the volume " + name, volume.bytes, kept->second.bytes);
+      check_size("volumes." + name, "the volume " + name, volume.bytes, kept->second.bytes);
     if (new_disks || !was.stateful) continue;
     if (kept == now.volumes.end()) {
       errors.push_back(fmt::format(
@@ -85,6 +87,14 @@ void check_volume_change(const Instance& was, const Instance& now, const Cluster
   }
 }
 
+// Returns the key of Places::sizes for a disk that is to be larger than it was.
+std::string grown_field(const Instance* was, const Instance& now) {
+  for (const auto& [name, volume] : now.volumes) {
+    if (!was || volume.bytes > value_or(was->volumes, name).bytes) return "volumes." + name;
+  }
+  return "disk_size";
+}
+
 // Takes the space that the change needs for one instance. Returns why it is not there.
 std::string take_disk_space(const Instance* was, const Instance& now, const StateIndex& index,
                             CapacityLedger& ledger) {
@@ -94,13 +104,17 @@ std::string take_disk_space(const Instance* was, const Instance& now, const Stat
   const Copies copies = index.copies(now);
   if (copies.launch) return {};
   if (!copies.live.empty() || !copies.disks.empty()) {
-    FreeCapacity& home = *ledger.of((copies.live.empty() ? copies.disks : copies.live)[0]->host);
-    if (!disk_space_problem(home, after - before).empty()) {
-      return fmt::format("its disks would grow by {}, but {} has {} of free disk space",
-                         print_disk_space(after - before), home.host->name,
-                         print_disk_space(home.disk_free_bytes));
+    std::vector<HostId> hosts = ledger.standby_hosts(now, nullptr);
+    hosts.insert(hosts.begin(), (copies.live.empty() ? copies.disks : copies.live)[0]->host);
+    for (const HostId host : hosts) {
+      FreeCapacity& home = *ledger.of(host);
+      if (!disk_space_problem(home, after - before).empty()) {
+        return fmt::format("its disks would grow by {}, but {} has {} of free disk space",
+                           print_disk_space(after - before), home.host->name,
+                           print_disk_space(home.disk_free_bytes));
+      }
+      home.disk_free_bytes -= std::min(home.disk_free_bytes, after - before);
     }
-    home.disk_free_bytes -= std::min(home.disk_free_bytes, after - before);
     return {};
   }
   const FreeCapacity* best = nullptr;
@@ -131,7 +145,8 @@ bool has_data_on_volumes(const Instance& before, const Instance& after,
 
 std::vector<std::string> find_unsafe_volume_changes(const DesiredResource& before,
                                                     const DesiredResource& after,
-                                                    const ClusterState& cluster, bool new_disks) {
+                                                    const ClusterState& cluster, bool new_disks,
+                                                    const Places& places) {
   std::vector<std::string> errors;
   if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent) {
     return errors;
@@ -139,7 +154,7 @@ std::vector<std::string> find_unsafe_volume_changes(const DesiredResource& befor
   const auto check = [&](const Instance& was) {
     const Instance* now = find_declared(after, was.name);
     if (!now || now->spec == was.spec || !may_have_disk(was.name, cluster)) return;
-    check_volume_change(was, *now, cluster, new_disks, errors);
+    check_volume_change(was, *now, cluster, new_disks, places, errors);
   };
   for (const Instance& instance : before.instances) check(instance);
   for (const auto& [name, instance] : before.surplus) check(instance);
@@ -147,7 +162,8 @@ std::vector<std::string> find_unsafe_volume_changes(const DesiredResource& befor
 }
 
 std::vector<std::string> find_space_shortages(const std::vector<DesiredResource>& changed,
-                                              const ClusterState& cluster) {
+                                              const ClusterState& cluster,
+                                              const std::map<std::string, Places>& places) {
   std::vector<std::string> errors;
   const StateIndex index(cluster);
   CapacityLedger ledger(cluster, index);
@@ -160,8 +176,10 @@ std::vector<std::string> find_space_shortages(const std::vector<DesiredResource>
       const Instance* was = before ? find_declared(*before, now.name) : nullptr;
       const std::string why = take_disk_space(was, now, index, ledger);
       if (why.empty() || !reported.insert(now.roles.front()).second) continue;
-      errors.push_back(now.name.value + ": " + why +
-                       ". Declare smaller sizes, or free space; see: agentctl hosts");
+      errors.push_back(
+          place_of_size(value_or(places, after.resource->name.value), now, grown_field(was, now)) +
+          now.name.value + ": " + why +
+          ". Declare smaller sizes, or free space; see: agentctl hosts");
     }
   }
   return errors;

@@ -2,6 +2,7 @@
 // (docs/design/STORAGE.md, "Volumes")
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -20,12 +21,14 @@ namespace cierzo {
 [[nodiscard]] std::vector<std::string> find_unsafe_volume_changes(const DesiredResource& before,
                                                                   const DesiredResource& after,
                                                                   const ClusterState& cluster,
-                                                                  bool new_disks);
+                                                                  bool new_disks,
+                                                                  const Places& places = {});
 
-// One error for each role whose declared sizes exceed the free space: of its host for a disk that
+// One error for each role whose declared sizes exceed the free space: of its hosts for a disk that
 // grows, and of every host in its pool for a new disk. A host that has not reported may have the
 // space. `changed` are the resources of one request, which compete for the space.
 [[nodiscard]] std::vector<std::string> find_space_shortages(
-    const std::vector<DesiredResource>& changed, const ClusterState& cluster);
+    const std::vector<DesiredResource>& changed, const ClusterState& cluster,
+    const std::map<std::string, Places>& places = {});
 
 }  // namespace cierzo

@@ -105,7 +105,8 @@ class HostStorage {
 
 // A storage driver provides the root disks of one or more kinds (storage_traits.hpp) to a compute
 // driver. The methods declared here throw Refused (resources/os/error.hpp) when they fail. Those
-// that change a disk require that no VM has it, except for note_use() and arrived().
+// that change a disk require that no VM has it, except for note_use(), promise_root_size() and
+// arrived().
 class StorageDriver : public HostStorage {
  public:
   // Adds this driver's disks. It fails rather than omit one, because a missing disk is replaced.
@@ -134,6 +135,8 @@ class StorageDriver : public HostStorage {
   }
   // Records durably that this incarnation is about to write to the disk.
   virtual void note_use(const InstanceName& name, const Incarnation& incarnation) = 0;
+  // Called when a running VM has got or lost its `disk_size`. See DiskInventory::promised_bytes.
+  virtual void promise_root_size(const InstanceName& /*name*/, bool /*is_promised*/) {}
   // Called when the instance's VM has just been stopped. It does not throw.
   virtual void note_stop(const InstanceName& /*name*/) {}
 

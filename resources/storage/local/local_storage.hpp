@@ -82,6 +82,9 @@ class LocalStorage : public StorageDriver {
     disks_.note_use(name, incarnation);
     (void)guarded([&] { restamp_disk(disks_, name); });  // A file without a stamp is still usable.
   }
+  void promise_root_size(const InstanceName& name, bool is_promised) override {
+    disks_.promise_root_size(name, is_promised);
+  }
   void note_stop(const InstanceName& name) override {
     (void)guarded([&] { seal_disk(disks_, name); });  // An unsealed disk is only checked further.
   }

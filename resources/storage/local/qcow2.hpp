@@ -72,6 +72,8 @@ class Disks {
   // Records durably that this incarnation is about to run on the overlay. Does nothing if a later
   // one is recorded, or if there is no overlay.
   void note_use(const InstanceName& name, const Incarnation& incarnation) const;
+  // Sets DiskOwner::sized.
+  void promise_root_size(const InstanceName& name, bool is_promised) const;
 
   // Records durably that a rollback is about to change the files, or that the one with this ID has
   // finished. In between, require_complete() and prepare() refuse.

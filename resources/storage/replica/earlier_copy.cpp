@@ -51,10 +51,12 @@ void plant_seed(const ReplicaDirectory& replica, const std::string& volume,
 }  // namespace
 
 bool has_layout(const EarlierCopy& copy, const DiskLayout& layout, const Image& image) {
-  std::map<std::string, std::uint64_t> sizes;
-  for (const auto& [volume, path] : copy.files) sizes[volume] = virtual_size(path);
-  return copy.disk_id == layout.id && sizes == layout.sizes &&
-         backing_file(copy.files.at("")) == image.path;
+  const auto fits = [&](const auto& file) {
+    return layout.sizes.contains(file.first) &&
+           virtual_size(file.second) <= layout.sizes.at(file.first);
+  };
+  return copy.disk_id == layout.id && copy.files.size() == layout.sizes.size() &&
+         std::ranges::all_of(copy.files, fits) && backing_file(copy.files.at("")) == image.path;
 }
 
 bool is_intact(const ReplicaDirectory& replica) {

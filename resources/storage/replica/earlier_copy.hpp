@@ -18,7 +18,7 @@ struct EarlierCopy {
   std::string disk_id;  // DiskLayout::id
 };
 
-// True when the copy has the disk's identity, image, volumes and sizes.
+// True when the copy has the disk's identity, image and volumes, and none of them is larger.
 [[nodiscard]] bool has_layout(const EarlierCopy& copy, const DiskLayout& layout,
                               const Image& image);
 

@@ -215,16 +215,19 @@ bool ReplicaStore::reuse_copy(const InstanceName& name, const Replicate& step, c
   // With the snapshot, each block that is sent takes new space.
   marker.reverts = !step.lacks_space;
   for (const auto& [volume, path] : replica.files()) {
-    SnapshotChange(replica.file("")).run([&, &file = path] {
+    SnapshotChange(replica.file("")).run([&, &file = path, bytes = step.layout.sizes.at(volume)] {
       delete_snapshot(file, outdated_snapshot);
+      grow_disk(file, bytes);  // The bitmap has grown with the disk, whose new part began as zeros.
       if (marker.reverts) create_snapshot(file, outdated_snapshot);
     });
     const std::string digests = digests_path(replica.path, volume);
     remove_file(digests);  // A scrub of the old generation may still have it open.
     clear_digests(digests, virtual_size(path));
     if (!path_exists(replica.changes_path(volume))) continue;
+    const std::uintmax_t digest_bytes = fs::file_size(digests);
     run_checked({"cp", "--", replica.changes_path(volume), digests}, qemu_img_limit,
                 "cannot list the changed blocks");
+    fs::resize_file(digests, digest_bytes);  // The list may be from before the disk has grown.
   }
   marker.port = 0;
   marker.reserved_bytes = step.layout.used_bytes;

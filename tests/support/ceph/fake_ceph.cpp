@@ -16,6 +16,7 @@ std::shared_ptr<FakeCeph::Client> FakeCeph::open(const RootDisk& disk) {
   client->images[""] = image_of(disk.path);
   for (const VolumeDisk& volume : disk.volumes) client->images[volume.name] = image_of(volume.path);
   clients.push_back(client);
+  client->ceph = this;
   return client;
 }
 

@@ -21,6 +21,7 @@ struct FakeCeph {
   struct Client {
     std::string address;
     std::map<std::string, std::string> images;  // By volume. The root disk has the empty name.
+    FakeCeph* ceph = nullptr;
   };
   [[nodiscard]] std::shared_ptr<Client> open(const RootDisk& disk);
 

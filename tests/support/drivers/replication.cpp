@@ -286,10 +286,9 @@ void FakeReplication::remember(const InstanceName& name, Vm& vm) {
     state.layout.image_sample = host_.images_.all()[disk->image];
     for (const auto& [generation, first] : disk->bitmaps) state.bitmaps.insert(generation);
   }
-  state.layout.sizes[""] = state.layout.used_bytes = fake_disk_bytes;
-  for (const auto& [volume, settings] : vm.metadata.volumes) {
-    state.layout.sizes[volume] = fake_disk_bytes;
-  }
+  state.layout.used_bytes = fake_disk_bytes;
+  state.layout.sizes = vm.metadata.spec.disk_sizes;
+  state.layout.sizes.emplace("", 1);  // Any `disk_size` is larger than the image.
   vm.known = std::move(state);
 }
 

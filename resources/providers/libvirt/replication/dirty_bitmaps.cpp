@@ -137,6 +137,14 @@ void remove_bitmap(BlockNodes& nodes, std::uint64_t generation) {
   }
 }
 
+void remove_inconsistent_bitmaps(BlockNodes& nodes) {
+  for (GraphDisk& disk : nodes.disks) {
+    for (const auto& [name, bitmap] : std::map(disk.bitmaps)) {
+      if (bitmap.is_inconsistent) drop_bitmap(nodes, disk, name);
+    }
+  }
+}
+
 void shrink_bitmap(BlockNodes& nodes, std::uint64_t generation,
                    const std::function<void()>& secure) {
   const std::string name = replica_bitmap(generation);

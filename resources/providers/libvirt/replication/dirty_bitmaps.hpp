@@ -32,6 +32,9 @@ void begin_empty_bitmap(BlockNodes& nodes, GraphDisk& disk, std::uint64_t genera
 // Removes the bitmap of that generation, those that are not valid, and the oldest of too many.
 void remove_bitmap(BlockNodes& nodes, std::uint64_t generation);
 
+// QEMU resizes no file that has such a bitmap. All others grow with their disk.
+void remove_inconsistent_bitmaps(BlockNodes& nodes);
+
 // Clears the bits of all writes so far. `secure` runs after those writes have ended. It must make
 // sure that the replica has them on its disk, or throw.
 void shrink_bitmap(BlockNodes& nodes, std::uint64_t generation,

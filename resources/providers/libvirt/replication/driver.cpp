@@ -117,6 +117,20 @@ void LibvirtReplication::without_quorums(const DomainFound& domain,
   require_ok(outcome);
 }
 
+void LibvirtReplication::resize_files(const DomainFound& domain,
+                                      const std::function<void()>& work) {
+  const auto no_step = exclude_steps(domain.metadata->instance);
+  const VolumePaths paths = paths_of(*domain.metadata);
+  BlockGraph graph(domain.handle.get(), paths);
+  if (!graph.state().primary.links.empty())
+    refuse("a replica is still attached to " + domain.name.domain);
+  remove_inconsistent_bitmaps(graph.nodes());
+  const Outcome outcome = guarded(work);
+  if (storage_traits(domain.metadata->disk).replicated)
+    remember(domain, BlockGraph(domain.handle.get(), paths).state());
+  require_ok(outcome);
+}
+
 Outcome LibvirtReplication::perform(const InstanceName& name, const Replicate& step) {
   const std::lock_guard no_snapshot(step_mutex(name));
   return guarded([&] {

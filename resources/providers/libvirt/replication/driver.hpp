@@ -47,6 +47,10 @@ class LibvirtReplication : public Replication {
   void without_quorums(const DomainFound& domain, const std::set<std::uint64_t>& replicas,
                        const std::function<void(BlockNodes&)>& work);
 
+  // Calls `work`, which may grow the files of a VM's local disks. Refuses while the VM has a
+  // replica, because neither a quorum nor an NBD export can change its size.
+  void resize_files(const DomainFound& domain, const std::function<void()>& work);
+
   // Adds the replicas and the links to a poll that began at that time, and fails the links that are
   // broken or have stalled. It never calls the hypervisor. Throws Refused.
   void fill(HostPoll& poll, Clock::time_point began);

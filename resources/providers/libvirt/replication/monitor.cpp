@@ -73,7 +73,8 @@ BlockNodes::BlockNodes(virDomainPtr of, const VolumePaths& paths) : domain(of) {
     for (const Json& bitmap : chain.back().value("dirty-bitmaps", Json::array())) {
       const bool is_valid = bitmap.value("persistent", false) && bitmap.value("recording", false) &&
                             !bitmap.value("inconsistent", false);
-      disks.back().bitmaps[bitmap.value("name", "")] = {is_valid, bitmap.at("count")};
+      disks.back().bitmaps[bitmap.value("name", "")] = {is_valid, bitmap.at("count"),
+                                                        bitmap.value("inconsistent", false)};
     }
   }
 }

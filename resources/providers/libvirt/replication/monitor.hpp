@@ -27,6 +27,7 @@ struct GraphDisk {
   struct Bitmap {
     bool is_valid = false;  // It is persistent, and has recorded every write.
     std::uint64_t dirty_bytes = 0;
+    bool is_inconsistent = false;  // An earlier process has ended without storing it.
   };
   std::string volume;
   std::string node;      // libvirt's node when the first link was made. It names our nodes.

@@ -1,0 +1,30 @@
+// Gives running VMs more memory, vCPUs and disk space. (docs/design/INSTANCES.md, "Resizing")
+#pragma once
+#include <optional>
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo {
+
+// Returns the spec that a VM on a host is to get while it runs. It is none if the VM has all the
+// sizes that it can get so, or is about to be restarted anyway.
+[[nodiscard]] std::optional<VmSpec> pending_growth(const ClusterState& cluster,
+                                                   const DesiredResource& desired,
+                                                   const Instance& instance, const Observed& vm);
+
+// Returns what the host lacks for a growth of memory and vCPUs, such as "node1 has 1 GiB of free
+// memory, but 2 GiB more are needed". The result is empty if it lacks nothing.
+[[nodiscard]] std::string growth_shortage(const FreeCapacity& capacity, std::uint64_t memory_kib,
+                                          int vcpus);
+
+namespace reconciler {
+
+// It passes while the VM has to wait, so that the VM is still maintained.
+Decision grow_vm(Context& ctx, const Subject& s);
+
+// Reports what the growth of the VM waits for.
+Decision report_growth(Context& ctx, const Subject& s);
+
+}  // namespace reconciler
+}  // namespace cierzo

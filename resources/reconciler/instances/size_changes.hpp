@@ -1,0 +1,25 @@
+// Decides whether the running VMs can follow a change of `vm_mem` and `vm_ncpu`. Pure.
+// (docs/design/INSTANCES.md, "Resizing")
+#pragma once
+#include <map>
+#include <string>
+#include <vector>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+// Returns "FILE:LINE:COLUMN: " of the value that gives the instance a size, or else of its
+// resource. `field` is a key of Places::sizes without a role. The result is empty without a
+// manifest.
+[[nodiscard]] std::string place_of_size(const Places& places, const Instance& instance,
+                                        const std::string& field);
+
+// One error for each role whose VMs would grow beyond the capacity of their hosts. Without
+// `allow_restart`, also one for each that declares a maximum, and would be restarted for a size all
+// the same. `changed` are the resources of one request, and `places` is by their names.
+[[nodiscard]] std::vector<std::string> find_resize_errors(
+    const std::vector<DesiredResource>& changed, const ClusterState& cluster,
+    const std::map<std::string, Places>& places, bool allow_restart);
+
+}  // namespace cierzo
