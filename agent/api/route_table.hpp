@@ -137,6 +137,13 @@ void create_snapshot(const Call&, Leader&, const SnapshotRequest&);
 void roll_back_snapshot(const Call&, Leader&, const SnapshotRequest&);
 void delete_snapshot(const Call&, Leader&, const SnapshotRequest&);
 
+// ../jobs/instance_jobs.cpp
+void start_instance(const Call&, Leader&, const InstanceJobRequest&);
+void stop_instance(const Call&, Leader&, const InstanceJobRequest&);
+void restart_instance(const Call&, Leader&, const InstanceJobRequest&);
+void reset_instance(const Call&, Leader&, const InstanceJobRequest&);
+void migrate_instance(const Call&, Leader&, const InstanceJobRequest&);
+
 // ../jobs/scrub_job.cpp
 void begin_scrub(const Call&, Leader&, const ScrubRequest&);
 
@@ -216,6 +223,16 @@ inline constexpr Route route_table[] = {
      Role::operating, ServedBy::leader, Mutates::no, adapt<list_seats>},
     {"POST", "/v1/resources/{resource}/reset", "Give seats of a lab new disks.", Role::operating,
      ServedBy::leader, Mutates::yes, adapt<reset_seats>},
+    {"POST", "/v1/instances/{instance}/start", "Start a stopped instance.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<start_instance, Body::optional>},
+    {"POST", "/v1/instances/{instance}/stop", "Stop one instance until it is started.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<stop_instance, Body::optional>},
+    {"POST", "/v1/instances/{instance}/restart", "Shut an instance down and start it.",
+     Role::operating, ServedBy::leader, Mutates::yes, adapt<restart_instance, Body::optional>},
+    {"POST", "/v1/instances/{instance}/reset", "Reset the VM of an instance.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<reset_instance, Body::optional>},
+    {"POST", "/v1/instances/{instance}/migrate", "Live-migrate an instance.", Role::operating,
+     ServedBy::leader, Mutates::yes, adapt<migrate_instance, Body::optional>},
     {"POST", "/v1/instances/{instance}/exec", "Run a command in the guest.", Role::operating,
      ServedBy::instance_host, Mutates::yes, adapt<exec_in_guest, Body::optional>, Query::wait,
      locate_running_vm},

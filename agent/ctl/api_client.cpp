@@ -53,6 +53,7 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
     api::strip_texts(*error);
     Refusal refusal = to_refusal(exit_code_for(response.status), *error);
     refusal.is_busy = response.status == 429;
+    refusal.is_uncertain = response.status == api::status_outcome_unknown;
     return refusal;
   }
   return Refusal{exit_failed,

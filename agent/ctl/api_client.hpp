@@ -21,6 +21,7 @@ struct Refusal {
   std::string hint{};                  // What to do about it, as a command where possible.
   std::vector<std::string> details{};  // The individual errors, if there are several.
   bool is_busy = false;                // Status 429: nothing was done, so a retry is safe.
+  bool is_uncertain = false;           // Status 504: the request may have taken effect.
 };
 
 // Thrown when the user answers a confirmation with no.

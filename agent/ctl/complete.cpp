@@ -14,7 +14,10 @@ std::vector<std::string> values_of(const Option& option, const NameSource& list_
   if (!option.choices.empty()) return option.choices;
   if (option.completion == Completion::file) return {file_candidates};
   if (option.completion == Completion::none) return {};
-  return list_names(option.completion);
+  if (option.completion != Completion::resource_or_instance) return list_names(option.completion);
+  std::vector<std::string> names = list_names(Completion::resource);
+  for (std::string& name : list_names(Completion::instance)) names.push_back(std::move(name));
+  return names;
 }
 
 // Returns the positional argument at an index, or null. A repeated last one takes all further

@@ -39,6 +39,11 @@ Option new_disks_option(bool& new_disks) {
           "Allow stateful VMs to restart on empty disks; the old disks are retained"};
 }
 
+Option allow_restart_option(bool& allow_restart) {
+  return {"--allow-restart", &allow_restart,
+          "Restart VMs with a declared maximum for a size that they cannot get live"};
+}
+
 Stored store_declarations(Context& context, const ChangeOptions& options, Declarations request,
                           const std::string& command) {
   bool shown = false;

@@ -13,12 +13,14 @@
 namespace cierzo::ctl {
 
 struct ChangeOptions : WaitOptions {
-  bool yes = false;        // Skips the confirmation.
-  bool snapshot = false;   // Each changed resource gets a snapshot first.
-  bool new_disks = false;  // The caller passes this on as ApplyRequest's `new_disks`.
+  bool yes = false;            // Skips the confirmation.
+  bool snapshot = false;       // Each changed resource gets a snapshot first.
+  bool new_disks = false;      // The caller passes this on as ApplyRequest's `new_disks`.
+  bool allow_restart = false;  // The same.
 };
 
 [[nodiscard]] Option new_disks_option(bool& new_disks);
+[[nodiscard]] Option allow_restart_option(bool& allow_restart);
 
 // What was stored, and the states to wait for.
 struct Stored {

@@ -13,8 +13,8 @@ const std::vector<Category> categories = {
     {"Deploy from manifests",
      {"apply", "plan", "validate", "get", "convert", "types", "puppet-module", "import"}},
     {"Manage resources",
-     {"start", "stop", "scale", "autoscale simulate", "retry", "history", "rollback", "delete",
-      "lab cards", "lab reset"}},
+     {"start", "stop", "restart", "reset", "migrate", "scale", "autoscale simulate", "retry",
+      "history", "rollback", "delete", "lab cards", "lab reset"}},
     {"Monitor the cluster",
      {"status", "hosts", "describe", "events", "audit", "graph", "outputs", "images", "inventory",
       "jobs", "job show", "job wait", "job cancel"}},
@@ -144,7 +144,11 @@ Option resource_argument(std::string& name, std::string help) {
 }
 
 std::vector<Option> declare_resource_name(std::string& name) {
-  return {resource_argument(name).require()};
+  return {resource_or_instance_argument(name).require()};
+}
+
+Option resource_or_instance_argument(std::string& name, std::string help) {
+  return Option("NAME", &name, std::move(help)).complete(Completion::resource_or_instance);
 }
 
 Option instance_argument(std::string& name) {

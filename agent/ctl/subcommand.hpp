@@ -22,7 +22,7 @@
 namespace cierzo::ctl {
 
 // What the shell offers as the value of an option.
-enum class Completion { none, file, resource, instance, host };
+enum class Completion { none, file, resource, instance, host, resource_or_instance };
 
 // A flag, an option with a value, or a positional argument.
 struct Option {
@@ -144,10 +144,12 @@ class Registration {
 
 // Options that many subcommands share.
 [[nodiscard]] Option resource_argument(std::string& name, std::string help = "Resource name");
+[[nodiscard]] Option resource_or_instance_argument(std::string& name,
+                                                   std::string help = "Resource or instance");
 [[nodiscard]] Option instance_argument(std::string& name);
 [[nodiscard]] Option dry_run_option(bool& dry_run);
 [[nodiscard]] Option yes_option(bool& yes);
-// Declares NAME as the only argument.
+// Declares NAME, a resource or an instance, as the only argument.
 [[nodiscard]] std::vector<Option> declare_resource_name(std::string& name);
 
 }  // namespace cierzo::ctl

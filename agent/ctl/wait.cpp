@@ -57,11 +57,6 @@ Option timeout_option(WaitOptions& options) {
       .show_default("10m");
 }
 
-std::vector<Option> declare_resource_options(ResourceOptions& options) {
-  return {resource_argument(options.name).require(), no_wait_option(options),
-          timeout_option(options)};
-}
-
 void Waiting::clear() {
   if (overwritten_) out_ << "\r\x1b[K" << std::flush;
   overwritten_ = false;
@@ -115,7 +110,9 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
   if (answer.outcome() == api::ApplyOutcome::converged) {
     const auto s = std::chrono::duration_cast<std::chrono::seconds>(waited).count();
     std::string text;
-    for (const auto& [name, goal] : goals) text += name + ": " + reached_text(goal) + "\n";
+    for (const auto& [name, goal] : goals)
+      text +=
+          name + ": " + reached_text(progress.stays_stopped(name) ? Ensure::stopped : goal) + "\n";
     return print_answer(context, answer, text + "done in " + std::to_string(s) + " s\n");
   }
   for (const std::string& line : progress.open()) context.err << line << "\n";

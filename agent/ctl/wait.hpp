@@ -28,9 +28,6 @@ struct ResourceOptions : WaitOptions {
   std::string name;
 };
 
-// Declares the argument NAME, --no-wait and --timeout.
-[[nodiscard]] std::vector<Option> declare_resource_options(ResourceOptions& options);
-
 // The state of a polling loop with a timeout:
 //
 //     Waiting waiting(context, options.timeout);

@@ -28,6 +28,8 @@ struct Declarations {
   bool new_disks = false;
   // Resources to roll back, which are not in `resources`. Revision 0 means the previous one.
   std::map<std::string, std::uint32_t> rollback{};
+  // The administrator's consent to a restart of VMs that are declared to be resized without one.
+  bool allow_restart = false;
 };
 
 [[nodiscard]] api::ApplyRequest to_request(const Declarations& declarations);

@@ -43,6 +43,8 @@ struct ActionContext {
   std::function<std::shared_ptr<GuestMonitor>()> watch;
   // Returns for how long its guest has shown no sign of life.
   std::function<Silence()> silence;
+  // True when the next command for the instance destroys its VM. May be empty.
+  std::function<bool()> is_destroyed_next;
   // Starts to copy an image from another host.
   std::function<Outcome(const CopyImage&)> copy_image;
   // Live-migrates the VM, and calls back when the migration has ended.

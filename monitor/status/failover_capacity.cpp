@@ -171,7 +171,7 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
   const DesiredResource& desired = cluster_.desired[resource];
   const std::size_t which = static_cast<std::size_t>(&instance - desired.instances.data());
   const Copies copies = index_.copies(resource, which);
-  if (desired.resource->ensure != Ensure::running) {
+  if (cluster_.ensure_of(desired, instance.name) != Ensure::running) {
     for (const Observed* going : copies.live) ledger_.give_back(going->host, instance);
     return;
   }
@@ -413,7 +413,8 @@ std::vector<LossEffect> LossSimulation::lose_for_good(const std::set<HostId>& lo
       if (gone == record.replicas.end()) continue;
       effect.kind = LossEffect::Kind::degraded;
       effect.reason = "its replica is on " + index_.host_name(gone->host);
-    } else if (cluster_.desired[placed.resource].resource->ensure != Ensure::running) {
+    } else if (cluster_.ensure_of(cluster_.desired[placed.resource], instance.name) !=
+               Ensure::running) {
       if (!has_local_data(instance) || find_surviving_replica(record)) continue;
       effect.kind = LossEffect::Kind::unavailable;
       effect.reason = "it is stopped, and no other host has a current copy of its disk";

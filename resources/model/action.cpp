@@ -84,6 +84,10 @@ struct ActionWording {
   ActionTexts operator()(const ResetVm&) const {
     return {"reset", "resetting the VM", "reset " + vm_on_host};
   }
+  ActionTexts operator()(const ResizeVm& resize) const {
+    const std::string what = resize.disk_sizes.empty() ? "" : "the disks of ";
+    return {"resize", "resizing " + what + "the VM", "resize " + what + vm_on_host};
+  }
   ActionTexts operator()(const PauseVm&) const {
     return {"pause", "pausing the VM", "pause " + vm_on_host};
   }
@@ -139,6 +143,11 @@ std::string key_detail(const ActionSpec& work) {
   if (const auto* run = std::get_if<RunScript>(&work)) {
     return std::string(to_string(run->kind)) + " " + run->role.value + " " +
            run->member.name.value + " " + run->input.digest;
+  }
+  if (const auto* resize = std::get_if<ResizeVm>(&work)) {
+    std::string sizes = std::to_string(resize->memory_kib) + " " + std::to_string(resize->vcpus);
+    for (const auto& [volume, bytes] : resize->disk_sizes) sizes += " " + std::to_string(bytes);
+    return sizes;
   }
   if (const auto* restore = std::get_if<RestoreDisk>(&work)) return restore->id;
   if (const auto* deletion = std::get_if<DeleteSnapshot>(&work)) return deletion->id;

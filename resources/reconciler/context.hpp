@@ -42,6 +42,7 @@ struct Subject {
   const InstanceName& name;
   const DesiredDigests& wanted;
   Copies copies;
+  Ensure ensure;                        // ClusterState::ensure_of()
   const Observed* vm = copies.right();  // The current VM; nullptr when none is known to exist.
 
   // Returns the type of the instance's i-th role.

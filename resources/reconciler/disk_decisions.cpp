@@ -334,8 +334,8 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
             advice};
   }
   // The VM must not be shut down if it could not start again.
-  const bool needs_capacity =
-      found.desired->resource->ensure == Ensure::running && (!vm || vm->host != host->id);
+  const bool needs_capacity = cluster.ensure_of(*found.desired, instance.name) == Ensure::running &&
+                              (!vm || vm->host != host->id);
   Reason problem = ledger.storage_problem(instance, *host);
   if (problem.empty() && needs_capacity) {
     problem = cannot_take(for_return(*ledger.of(host->id)), instance);

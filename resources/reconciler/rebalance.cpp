@@ -93,6 +93,7 @@ class Balance {
   void add(std::size_t resource, std::size_t which) {
     const DesiredResource& desired = cluster_.desired[resource];
     const Instance& instance = desired.instances[which];
+    if (cluster_.stopped.contains(instance.name)) return;
     const auto on = current_host(index_, desired, resource, which);
     if (!on || !ledger_.of(*on)) return;
     const Copies copies = index_.copies(resource, which);
@@ -101,11 +102,11 @@ class Balance {
     ++siblings_[{instance.resource, placed.role()}][*on];
     if (copy) {
       const HostView& host = *ledger_.of(*on)->host;
-      const bool healthy = copy->run == RunState::running && copies.unknown.empty() &&
-                           copies.disks.empty() && !index_.in_flight(instance.name) &&
-                           std::ranges::none_of(copy->roles, [](const auto& role) {
-                             return role.second.health == Health::failing;
-                           });
+      const bool healthy =
+          copy->run == RunState::running && copies.unknown.empty() && copies.disks.empty() &&
+          !index_.in_flight(instance.name) && !cluster_.requests.contains(instance.name) &&
+          std::ranges::none_of(
+              copy->roles, [](const auto& role) { return role.second.health == Health::failing; });
       const bool free = !has_local_data(instance);
       placed.copy = copy->incarnation;
       if (reconciler::can_migrate(host, instance, *copy)) placed.live_from = &host;

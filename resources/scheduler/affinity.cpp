@@ -70,7 +70,9 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& instance = desired.instances[which];
       // The disk of a stopped instance excludes no other instance.
-      if (desired.resource->ensure != Ensure::running && !index.may_run(instance.name)) continue;
+      if (cluster.ensure_of(desired, instance.name) != Ensure::running &&
+          !index.may_run(instance.name))
+        continue;
       if (const auto on = current_host(index, desired, i, which)) put(*on, instance);
     }
     for (const auto& [name, surplus] : desired.surplus) {

@@ -102,6 +102,7 @@ struct PlacementRequest {
   std::optional<HostId> towards{};                      // Preferred to all others.
   const HostView* live_from = nullptr;                  // The source of a live migration.
   bool beside_kept = false;                             // It must not use kept capacity.
+  std::optional<HostId> only{};                         // No other is eligible.
 };
 
 struct Placement {

@@ -11,8 +11,7 @@ namespace {
 constexpr std::string_view routes_for_any_scope[] = {
     "/v1/status", "/v1/apply", "/v1/version", "/v1/health", "/health", "/v1/types", page_path};
 
-bool has_instance_in_scope(const Call& call, const Leader& leader) {
-  const InstanceName name{call.target.name};
+bool has_instance_in_scope(const Call& call, const Leader& leader, const InstanceName& name) {
   return std::ranges::any_of(leader.desired().resources(), [&](const auto& entry) {
     return is_in_scope(call.request.identity, entry.first.value) &&
            find_instance_or_surplus(entry.second, name);
@@ -22,6 +21,8 @@ bool has_instance_in_scope(const Call& call, const Leader& leader) {
 // A token can follow the jobs that it may begin.
 bool has_job_in_scope(const Call& call, const Leader& leader) {
   const jobs::Job* job = find_value(leader.jobs().records(), call.target.name);
+  if (job && job->has_request())
+    return has_instance_in_scope(call, leader, {job->request().instance()});
   return job && is_snapshot_job(*job) && is_in_scope(call.request.identity, job->resource());
 }
 
@@ -37,7 +38,8 @@ std::optional<ApiResponse> refuse_outside_scope(const Call& call, const Leader* 
   if (identity.resources.empty() || std::ranges::count(routes_for_any_scope, path) > 0 ||
       (path.find("{resource}") != path.npos && is_in_scope(identity, call.target.name)) ||
       (path == "/v1/jobs/{job}" && leader && has_job_in_scope(call, *leader)) ||
-      (path.find("{instance}") != path.npos && leader && has_instance_in_scope(call, *leader))) {
+      (path.find("{instance}") != path.npos && leader &&
+       has_instance_in_scope(call, *leader, {call.target.name}))) {
     return std::nullopt;
   }
   return failure(403,

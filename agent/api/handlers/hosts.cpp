@@ -50,7 +50,9 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   there->drain = request.undo()         ? HostDrain::no
                  : request.keep_disks() ? HostDrain::keep_disks
                                         : HostDrain::all;
-  const std::string text = to_json(drain_view(cluster, cierzo::plan(cluster), host->id));
+  DrainView view = drain_view(cluster, cierzo::plan(cluster), host->id);
+  view.set_not_drained(request.dry_run() && before == HostDrain::no);
+  const std::string text = to_json(view);
   if (request.dry_run() || (there->drain == before && !ends_shutdown))
     return call.answer({200, text});
   std::optional<std::string> mark;

@@ -37,6 +37,7 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   row.set_kind(kind_name(job.kind()));
   row.set_subject(job.image().empty() ? job.resource() : job.image());
   if (job.has_scrub()) row.set_subject(job.scrub().instance());
+  if (job.has_request()) row.set_subject(job.request().instance());
   if (job.scrub().has_result()) {
     const jobs::ScrubResult& found = job.scrub().result();
     row.mutable_scrub()->set_result(found.result());
@@ -71,15 +72,16 @@ jobs::Job make_user_job(const Call& call, const Leader& leader, jobs::Kind kind)
 }
 
 void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,
-                const std::function<std::string(const JobRow&)>& make_body) {
+                const std::function<std::string(const JobRow&)>& make_body,
+                std::vector<election::CatalogChange> changes) {
   const JobRecords& records = leader.jobs().records();
   if (const auto known = records.find(job.id()); known != records.end())
     return call.answer({200, make_body(job_row(leader, known->second))});
   const auto is_open = [](const auto& entry) { return !has_ended(entry.second.state()); };
   if (std::ranges::count_if(records, is_open) >= open_jobs_max)
     return call.answer(refused("too many jobs are waiting", {}, "see: agentctl jobs"));
-  store_changes(call, {{job_key(job.id()), job.SerializeAsString()}},
-                make_body(job_row(leader, job)));
+  changes.push_back({job_key(job.id()), job.SerializeAsString()});
+  store_changes(call, std::move(changes), make_body(job_row(leader, job)));
 }
 
 void list_jobs(const Call& call, Leader& leader) {

@@ -2,6 +2,7 @@
 #pragma once
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "agent/api/call.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
@@ -18,7 +19,9 @@ class JobRow;
 
 // Stores the job unless one has its ID, and then answers the call. `make_body` is called at once,
 // and turns the job's row into the response. The call is refused if too many jobs are open.
+// `changes` are stored in the same write as a new job.
 void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,
-                const std::function<std::string(const JobRow&)>& make_body);
+                const std::function<std::string(const JobRow&)>& make_body,
+                std::vector<election::CatalogChange> changes = {});
 
 }  // namespace cierzo::api

@@ -56,12 +56,14 @@ int apply_keeping_disks(Context& context, const ApplyOptions& options, Declarati
 
 int run_apply(Context& context, const ApplyOptions& options) {
   if (options.dry_run) {
-    return run_plan(context, {options.files, {}, options.new_disks, options.keep_disks});
+    return run_plan(
+        context, {options.files, {}, options.new_disks, options.keep_disks, options.allow_restart});
   }
   if (!options.plan_file.empty()) return apply_plan(context, options);
   LoadedManifests declared = load_manifests(context, options.files);
   require_valid(context, declared);
   declared.request.new_disks = options.new_disks;
+  declared.request.allow_restart = options.allow_restart;
   if (options.keep_disks) return apply_keeping_disks(context, options, std::move(declared.request));
   return apply_declarations(context, options, std::move(declared.request));
 }
@@ -75,6 +77,7 @@ std::vector<Option> declare_apply(ApplyOptions& options) {
               .exclude({"FILE", "--dry-run"}),
           yes_option(options.yes),
           new_disks_option(options.new_disks),
+          allow_restart_option(options.allow_restart),
           keep_disks_option(options.keep_disks),
           Option("--snapshot", &options.snapshot, "Take a snapshot of each changed resource first"),
           no_wait_option(options),
@@ -89,7 +92,8 @@ converged. On a terminal it shows the changes and asks first. Without a terminal
 it never asks, even for `ensure: absent`, which deletes disks. Use --keep-disks
 in unattended runs.
 
-A change of memory, CPUs or image restarts the VMs one at a time (rolling
+Disks grow while their VMs run, and so do memory and CPUs up to `vm_mem_max` and
+`vm_ncpu_max`. Other changes of a VM restart the VMs one at a time (rolling
 update), unless the manifest sets `update: manual`. A new image means a new
 disk; the old disk is retained.
 )",

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "agent/ctl/backup/file_receiver.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
@@ -121,16 +122,24 @@ std::string show_backups(const api::BackupAnswer& answer) {
 
 // ---- Backups
 
+// A backup has all instances of its resource.
+BackupOptions with_whole_resource(const Context& context, BackupOptions options) {
+  options.resource = whole_resource(context, options.resource);
+  return options;
+}
+
 int run_backup_create(Context& context, const BackupOptions& options) {
-  return run_job(context, options, "create");
+  return run_job(context, with_whole_resource(context, options), "create");
 }
 
 int run_backup_verify(Context& context, const BackupOptions& options) {
-  return run_job(context, options, "verify");
+  return run_job(context, with_whole_resource(context, options), "verify");
 }
 
 int run_backup_list(Context& context, const BackupOptions& options) {
-  const api::BackupAnswer answer = ask_until_answered(context, "list", backup_request(options));
+  api::BackupRequest request = backup_request(options);
+  request.set_resource(look_up_name(context, options.resource).resource);
+  const api::BackupAnswer answer = ask_until_answered(context, "list", request);
   print_warnings(context, answer.warnings());
   print(context, answer,
         answer.backups().empty()
@@ -140,7 +149,7 @@ int run_backup_list(Context& context, const BackupOptions& options) {
 }
 
 int run_backup_restore(Context& context, const BackupOptions& options) {
-  api::BackupRequest request = backup_request(options);
+  api::BackupRequest request = backup_request(with_whole_resource(context, options));
   request.set_dry_run(true);
   const api::BackupAnswer preview = ask_until_answered(context, "restore", request);
   print_warnings(context, preview.warnings());
@@ -164,6 +173,9 @@ int run_backup_extract(Context& context, const BackupOptions& options) {
   }
   if (options.destination.empty()) throw Refusal{exit_usage, "DESTINATION must not be empty"};
   api::BackupRequest request = backup_request(options);
+  const Named named = look_up_name(context, options.resource);
+  request.set_resource(named.resource);
+  request.set_instance(named.instance);
   if (slash > 0) request.set_instance(options.source.substr(0, slash - 1));
   request.set_path(options.source.substr(slash));
   request.set_volume(options.volume);

@@ -125,6 +125,7 @@ int run_catalog_import(Context& context, const CatalogOptions& options) {
                   << counted(parts[i].resources.size(), "resource") << "\n";
     }
     parts[i].new_disks = options.new_disks;
+    parts[i].allow_restart = options.allow_restart;
     try {
       auto [answer, goals] =
           store_declarations(context, options, std::move(parts[i]),
@@ -163,7 +164,10 @@ the role admin.
 
 std::vector<Option> declare_catalog_import(CatalogOptions& options) {
   return {Option("FILE", &options.file, "Exported catalog, or - for standard input").require(),
-          yes_option(options.yes), new_disks_option(options.new_disks), no_wait_option(options),
+          yes_option(options.yes),
+          new_disks_option(options.new_disks),
+          allow_restart_option(options.allow_restart),
+          no_wait_option(options),
           timeout_option(options)};
 }
 

@@ -3,6 +3,7 @@
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/commands/stored.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "manifests/print.hpp"
@@ -82,8 +83,10 @@ void warn_of_differences(const Context& context, const std::string& manifest) {
 int run_get(Context& context, const GetOptions& options) {
   std::vector<manifests::Declaration> declarations;
   std::string comments;
-  for (const std::string& name :
-       options.names.empty() ? list_resource_names(context) : options.names) {
+  std::vector<std::string> names;
+  for (const std::string& given : options.names)
+    names.push_back(look_up_name(context, given).resource);
+  for (const std::string& name : names.empty() ? list_resource_names(context) : names) {
     if (std::ranges::count(declarations, name, &manifests::Declaration::title) > 0) continue;
     const StoredResource stored = fetch_resource(context, name);
     // Applying the manifest would turn the VM of an image build into a permanent one.
@@ -105,7 +108,7 @@ int run_get(Context& context, const GetOptions& options) {
 }
 
 std::vector<Option> declare_get(GetOptions& options) {
-  return {Option("NAME", &options.names, "Resource name (default: all resources)")
+  return {Option("NAME", &options.names, "Resource, or an instance of it (default: all resources)")
               .complete(Completion::resource),
           Option("--to SYNTAX", &options.syntax, "Syntax of the manifest: yaml or puppet")
               .accept({"yaml", "puppet"})

@@ -1,14 +1,15 @@
 // agentctl graph NAME: draws the roles and instances of a resource, as text or for Graphviz.
 #include "agent/ctl/output/graph.hpp"
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
 int run_graph(Context& context, const std::string& name) {
-  const auto view =
-      api_get<api::DescribeView>(context, "/v1/describe/" + encode_path_segment(name));
+  const auto view = api_get<api::DescribeView>(
+      context, "/v1/describe/" + encode_path_segment(look_up_name(context, name).resource));
   if (view.kind() != "resource") {
     throw Refusal{
         exit_failed,

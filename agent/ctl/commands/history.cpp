@@ -1,5 +1,6 @@
 // agentctl history NAME: shows the revisions of a resource.
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/output/table.hpp"
 #include "agent/ctl/subcommand.hpp"
 
@@ -16,7 +17,8 @@ std::string show_history(const api::HistoryView& view) {
 }
 
 int run_history(Context& context, const std::string& name) {
-  const auto answer = api_get<api::HistoryView>(context, resource_path(name) + "/history");
+  const auto answer = api_get<api::HistoryView>(
+      context, resource_path(look_up_name(context, name).resource) + "/history");
   return print_answer(context, answer, show_history);
 }
 

@@ -1,5 +1,6 @@
 // agentctl outputs NAME: shows the outputs that the roles of a resource have published.
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/output/table.hpp"
 #include "agent/ctl/subcommand.hpp"
 
@@ -7,7 +8,7 @@ namespace cierzo::ctl {
 namespace {
 
 std::string show_outputs(const api::OutputsView& view) {
-  if (view.outputs().empty()) return "the resource has no outputs\n";
+  if (view.outputs().empty()) return "there are no outputs\n";
   std::vector<Row> rows;
   for (const api::OutputRow& output : view.outputs()) {
     rows.push_back({{output.instance()},
@@ -19,7 +20,11 @@ std::string show_outputs(const api::OutputsView& view) {
 }
 
 int run_outputs(Context& context, const std::string& name) {
-  const auto answer = api_get<api::OutputsView>(context, resource_path(name) + "/outputs");
+  const Named named = look_up_name(context, name);
+  auto answer = api_get<api::OutputsView>(context, resource_path(named.resource) + "/outputs");
+  erase_rows(*answer.mutable_outputs(), [&](const api::OutputRow& row) {
+    return !named.instance.empty() && row.instance() != named.instance;
+  });
   return print_answer(context, answer, show_outputs);
 }
 

@@ -57,6 +57,7 @@ int run_plan(Context& context, const PlanOptions& options) {
     require_valid(context, declared);
     request = std::move(declared.request);
     request.new_disks = options.new_disks;
+    request.allow_restart = options.allow_restart;
     if (options.keep_disks) require_disks_kept(context, request);
   }
   const auto view = value_or_throw(ask_view<api::PlanView>(
@@ -81,7 +82,9 @@ std::vector<Option> declare_plan(PlanOptions& options) {
           Option("--out FILE", &options.out_file,
                  "Save the plan for `agentctl apply --plan`, with mode 0600")
               .need("FILE"),
-          new_disks_option(options.new_disks), keep_disks_option(options.keep_disks),
+          new_disks_option(options.new_disks),
+          keep_disks_option(options.keep_disks),
+          allow_restart_option(options.allow_restart),
           Option("--assume-lost HOST", &options.assume_lost,
                  "Show what would happen if this host and those named after it failed")
               .exclude({"--out", "--new-disks"})};

@@ -13,6 +13,7 @@ struct PlanOptions {
   std::string out_file;
   bool new_disks = false;
   bool keep_disks = false;
+  bool allow_restart = false;
   std::vector<std::string> assume_lost{};  // Names of hosts.
 };
 

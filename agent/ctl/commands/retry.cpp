@@ -1,6 +1,7 @@
-// agentctl retry NAME[/INSTANCE]: retries failed services now, from the first step of the restart
-// policy.
+// agentctl retry NAME: retries the failed services of a resource or an instance now, from the first
+// step of the restart policy.
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/subcommand.hpp"
 
@@ -9,16 +10,13 @@ namespace {
 
 int run_retry(Context& context, const std::string& name) {
   const std::size_t slash = name.find('/');
+  const Named named = slash == std::string::npos
+                          ? look_up_name(context, name)
+                          : Named{name.substr(0, slash), name.substr(slash + 1)};
   api::RetryRequest request;
-  if (slash != std::string::npos) request.set_instance(name.substr(slash + 1));
-  const std::string path = resource_path(name.substr(0, slash)) + "/retry";
-  const auto answer = api_post(context, path, request);
+  request.set_instance(named.instance);
+  const auto answer = api_post(context, resource_path(named.resource) + "/retry", request);
   return print_answer(context, answer, show_changes);
-}
-
-std::vector<Option> declare_retry(std::string& name) {
-  return {
-      resource_argument(name, "Resource name, or RESOURCE/INSTANCE for one instance").require()};
 }
 
 const Registration retry_subcommand({.name = "retry",
@@ -27,8 +25,8 @@ const Registration retry_subcommand({.name = "retry",
 Closes their circuit breakers and resets the backoff. The restart policy begins
 again at its first step.
 )",
-                                     .examples = {"agentctl retry myweb/myweb-server-1"}},
-                                    declare_retry, run_retry);
+                                     .examples = {"agentctl retry myweb-server-1"}},
+                                    declare_resource_name, run_retry);
 
 }  // namespace
 }  // namespace cierzo::ctl

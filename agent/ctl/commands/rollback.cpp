@@ -14,9 +14,11 @@ int run_rollback(Context& context, const RollbackOptions& options) {
   Declarations request;
   request.rollback[options.name] = options.revision;
   request.new_disks = options.new_disks;
+  request.allow_restart = options.allow_restart;
   std::string command = "rollback --yes " + quote_argument(options.name);
   if (options.revision != 0) command += " --to " + std::to_string(options.revision);
   if (options.new_disks) command += " --new-disks";
+  if (options.allow_restart) command += " --allow-restart";
   return apply_declarations(context, options, std::move(request), command);
 }
 
@@ -26,6 +28,7 @@ std::vector<Option> declare_rollback(RollbackOptions& options) {
               .accept_positive(),
           yes_option(options.yes),
           new_disks_option(options.new_disks),
+          allow_restart_option(options.allow_restart),
           no_wait_option(options),
           timeout_option(options)};
 }

@@ -2,6 +2,7 @@
 // changes are jobs of the cluster, so they continue when agentctl is interrupted.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/backup/snapshots.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/job_follower.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/output/table.hpp"
@@ -46,7 +47,14 @@ api::SnapshotAnswer confirm_and_run(Context& context, const SnapshotOptions& opt
   return run_snapshot_job(context, options, path, request);
 }
 
-int run_snapshot_create(Context& context, const SnapshotOptions& options) {
+// A snapshot has all instances of its resource.
+SnapshotOptions for_whole_resource(const Context& context, SnapshotOptions options) {
+  options.resource = whole_resource(context, options.resource);
+  return options;
+}
+
+int run_snapshot_create(Context& context, const SnapshotOptions& given) {
+  const SnapshotOptions options = for_whole_resource(context, given);
   api::SnapshotRequest request;
   request.set_name(options.name);
   request.set_description(options.description);
@@ -57,7 +65,9 @@ int run_snapshot_create(Context& context, const SnapshotOptions& options) {
 
 int run_snapshot_list(Context& context, const SnapshotOptions& options) {
   const auto view = api_get<api::SnapshotsView>(
-      context, options.resource.empty() ? "/v1/snapshots" : snapshots_path(options.resource));
+      context, options.resource.empty()
+                   ? "/v1/snapshots"
+                   : snapshots_path(look_up_name(context, options.resource).resource));
   std::vector<Row> rows;
   for (const api::SnapshotRow& one : view.snapshots()) {
     rows.push_back({{one.resource()},
@@ -84,14 +94,16 @@ int run_snapshot_list(Context& context, const SnapshotOptions& options) {
                             rows));
 }
 
-int run_snapshot_rollback(Context& context, const SnapshotOptions& options) {
+int run_snapshot_rollback(Context& context, const SnapshotOptions& given) {
+  const SnapshotOptions options = for_whole_resource(context, given);
   const api::SnapshotAnswer answer = confirm_and_run(context, options, "rollback", "Roll it back?");
   if (!options.dry_run && !options.no_wait)
     await_health_after(context, options, options.resource, answer.message());
   return print_snapshot_answer(context, answer);
 }
 
-int run_snapshot_delete(Context& context, const SnapshotOptions& options) {
+int run_snapshot_delete(Context& context, const SnapshotOptions& given) {
+  const SnapshotOptions options = for_whole_resource(context, given);
   return print_snapshot_answer(context, confirm_and_run(context, options, "delete", "Delete it?"));
 }
 

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/guests/names.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/output/watch.hpp"
 #include "agent/ctl/subcommand.hpp"
@@ -25,7 +26,10 @@ constexpr Duration status_deadline = std::chrono::seconds(10);
 
 Refusal unknown_name(const std::string& name, const api::StatusView& view) {
   std::vector<std::string> known;
-  for (const api::ResourceRow& resource : view.resources()) known.push_back(resource.name());
+  for (const api::ResourceRow& resource : view.resources()) {
+    known.push_back(resource.name());
+    for (const api::InstanceRow& instance : resource.instances()) known.push_back(instance.name());
+  }
   return {exit_failed, "no resource '" + name + "'",
           manifests::did_you_mean(name, known, "to list all resources, run: agentctl status")};
 }
@@ -35,9 +39,13 @@ std::variant<api::StatusView, Refusal> fetch_status(const Context& context,
   auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status", {}, status_deadline);
   if (options.name.empty() || std::holds_alternative<Refusal>(answer)) return answer;
   auto& view = std::get<api::StatusView>(answer);
-  if (!find_named(view.resources(), options.name)) return unknown_name(options.name, view);
+  const Named named = resolve_name(view, options.name);
+  if (!find_named(view.resources(), named.resource)) return unknown_name(options.name, view);
   erase_rows(*view.mutable_resources(),
-             [&](const auto& row) { return row.name() != options.name; });
+             [&](const auto& row) { return row.name() != named.resource; });
+  erase_rows(*view.mutable_resources(0)->mutable_instances(), [&](const auto& row) {
+    return !named.instance.empty() && row.name() != named.instance;
+  });
   return answer;
 }
 
@@ -115,7 +123,7 @@ int run_status(Context& context, const StatusOptions& options) {
 }
 
 std::vector<Option> declare_status(StatusOptions& options) {
-  return {resource_argument(options.name, "Show only this resource"),
+  return {resource_or_instance_argument(options.name, "Show only this resource or instance"),
           Option("--watch", &options.watch, "Keep showing changes and progress")};
 }
 

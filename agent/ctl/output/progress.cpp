@@ -4,6 +4,7 @@
 
 #include "agent/ctl/output/format.hpp"
 #include "agent/proto/json.hpp"
+#include "resources/model/reason.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -15,9 +16,19 @@ bool has_goal(const api::ResourceRow& resource, Ensure goal) {
 }
 
 bool has_reached(const api::ResourceRow& resource, Ensure goal) {
+  // A resource that is to run is stopped if a user has stopped each of its instances.
   return goal != Ensure::absent && has_goal(resource, goal) &&
-         resource.state() ==
-             (goal == Ensure::running ? api::ResourceState::running : api::ResourceState::stopped);
+         (resource.state() == api::ResourceState::stopped ||
+          (goal == Ensure::running && resource.state() == api::ResourceState::running));
+}
+
+bool awaits_resize(const api::InstanceRow& instance) {
+  const ReasonCode code = parse_reason_code(instance.reason_code());
+  return code == ReasonCode::resize_pending || code == ReasonCode::resize_blocked;
+}
+
+bool is_stopped_by_user(const api::InstanceRow& instance) {
+  return parse_reason_code(instance.reason_code()) == ReasonCode::stopped_by_user;
 }
 
 // True when nothing is left to wait for but replicas that cannot be made.
@@ -26,8 +37,11 @@ bool lacks_only_replicas(const api::ResourceRow& resource) {
   const auto syncs = [](const api::InstanceRow& one) {
     return one.replication().state() == api::SyncState::syncing;
   };
+  const auto is_done = [](const api::InstanceRow& one) {
+    return is_serving(one) || is_stopped_by_user(one);
+  };
   const auto& all = resource.instances();
-  return std::ranges::any_of(all, is_blocked) && std::ranges::all_of(all, is_serving) &&
+  return std::ranges::any_of(all, is_blocked) && std::ranges::all_of(all, is_done) &&
          std::ranges::none_of(all, syncs);
 }
 
@@ -45,7 +59,8 @@ bool is_at_goal(const api::InstanceRow& instance, Ensure goal) {
   // A deleted instance may still wait for a host to report that its disk is gone.
   if (goal == Ensure::absent && !instance.reason().empty()) return false;
   if (goal != Ensure::running) return is_down(instance);
-  return is_serving(instance) &&
+  if (is_stopped_by_user(instance)) return true;
+  return is_serving(instance) && !awaits_resize(instance) &&
          (!instance.has_replication() || instance.replication().state() == api::SyncState::in_sync);
 }
 
@@ -88,13 +103,18 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     // The first state is no transition if it is the goal, or if the VM is just about to be started.
     const bool unremarkable = is_at_goal(instance, goal) ||
                               (instance.state() == api::InstanceState::absent && reason.empty());
-    if (last != api::word(instance.state()) && !(last.empty() && unremarkable))
+    const std::string state =
+        awaits_resize(instance) ? instance.reason_code() : api::word(instance.state());
+    if (last != state && !(last.empty() && unremarkable))
       lines.push_back(progress_line(instance, reason));
-    last = api::word(instance.state());
+    last = state;
     if (goal == Ensure::running) update_disk(instance, lines);
     ++total_;
     done_ += is_at_goal(instance, goal) ? 1 : 0;
   }
+  if (resource.state() != api::ResourceState::stopped) stopped_.erase(resource.name());
+  if (resource.state() == api::ResourceState::stopped && goal == Ensure::running)
+    stopped_.insert(resource.name());
   // The resource's state decides, because it also covers health checks, drains and stray VMs.
   if (has_reached(resource, goal) || (!needs_replicas_ && lacks_only_replicas(resource))) return;
   open_[resource.name()] = {api::word(resource.state()), resource.instances()};

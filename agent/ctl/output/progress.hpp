@@ -39,6 +39,10 @@ class Progress {
   [[nodiscard]] std::string summary() const;
   // Returns one line for each instance or resource that has not reached its goal.
   [[nodiscard]] std::vector<std::string> open() const;
+  // True when the resource is to run, but a user has stopped each of its instances.
+  [[nodiscard]] bool stays_stopped(const std::string& name) const {
+    return stopped_.contains(name);
+  }
 
  private:
   struct Pending {
@@ -59,6 +63,7 @@ class Progress {
   std::size_t done_ = 0, total_ = 0;      // Counts of instances.
   std::set<std::string> goal_was_shown_;  // An earlier status may be older than the change.
   std::string failure_, superseded_;
+  std::set<std::string> stopped_;
 };
 
 }  // namespace cierzo::ctl

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/jobs/instance.hpp"
 #include "agent/leader/jobs/kinds.hpp"
 #include "agent/leader/jobs/scrubs.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
@@ -24,6 +25,7 @@ void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& obser
   // A mistyped path of an extraction is no reason for an alarm.
   if (job.kind() == jobs::EXTRACT || is_snapshot_job(job))
     return events.add("job", job.resource(), job.message());
+  if (job.has_request()) return events.add("job", job.request().instance(), job.message());
   if (job.kind() == jobs::SCRUB) {
     const std::string& name = job.scrub().instance();
     const char* outcome = job.scrub().has_result() ? ": scrub: " : ": scrub did not finish: ";
@@ -40,6 +42,14 @@ void announce_end(const jobs::Job& job, EventSink& events, LeaderObserver& obser
 }
 
 }  // namespace
+
+const InstanceStatus* JobRound::status_of(const InstanceName& name) {
+  if (!reported) reported = status(cluster(), plan());
+  for (const ResourceStatus& resource : *reported) {
+    if (const auto* found = find_by(resource.instances, &InstanceStatus::name, name)) return found;
+  }
+  return nullptr;
+}
 
 void JobRound::put(const jobs::Job& job) {
   changes[job_key(job.id())] = job.SerializeAsString();
@@ -82,12 +92,19 @@ void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
 void JobCoordinator::observe(ClusterState& cluster) const {
   cluster.snapshots = snapshots_->for_planner();
   cluster.scrubs = scrubs_->records();
+  cluster.requests = open_requests(records_);
+  cluster.backing_up.clear();
+  for (const auto& [id, job] : records_) {
+    if (job.kind() == jobs::BACKUP && job.state() == jobs::RUNNING)
+      cluster.backing_up.insert({job.resource()});
+  }
 }
 
 void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
   operations_ = find_operations(cluster, plan);
   backups_->after_plan(cluster, plan);
   scrubs_->after_plan(cluster, plan);
+  if (!plan.requests.empty()) advance_soon();  // A VM may be down until its job has gone on.
   for (const auto& [id, job] : records_) {
     for (int i = 0; job.state() == jobs::RUNNING && i < job.parts_size(); ++i) {
       const HostView* host = find_by(cluster.hosts, &HostView::id, HostId{job.parts(i).host()});
@@ -220,6 +237,7 @@ jobs::Status JobCoordinator::progress(const jobs::Job& job) const {
   const auto live = live_.find(job.id());
   if (live != live_.end() && (sum.message().empty() || live->second.yields))
     sum.set_message(live->second.note);
+  if (live != live_.end() && sum.progress().empty()) sum.set_progress(live->second.progress);
   return sum;
 }
 

@@ -7,6 +7,7 @@ namespace cierzo {
 
 void advance_rebalance(JobRound& round, jobs::Job job);  // rebalance.cpp
 void advance_image_job(JobRound& round, jobs::Job job);  // image.cpp
+void advance_request(JobRound& round, jobs::Job job);    // instance.cpp
 // Deletes each temporary resource that no running build uses.
 void delete_unused_build_vms(JobRound& round);
 
@@ -18,9 +19,10 @@ struct JobKind {
 };
 
 inline constexpr JobKind job_kinds[] = {
-    {jobs::REBALANCE, advance_rebalance},
-    {jobs::IMPORT, advance_image_job},
-    {jobs::BUILD, advance_image_job},
+    {jobs::REBALANCE, advance_rebalance}, {jobs::IMPORT, advance_image_job},
+    {jobs::BUILD, advance_image_job},     {jobs::START, advance_request},
+    {jobs::STOP, advance_request},        {jobs::RESTART, advance_request},
+    {jobs::RESET, advance_request},       {jobs::MIGRATE, advance_request},
 };
 
 }  // namespace cierzo

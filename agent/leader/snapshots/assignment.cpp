@@ -110,8 +110,8 @@ Assignment assign_snapshot(const ClusterState& cluster, const DesiredResource& d
   Assignment all;
   for (const Instance& instance : desired.instances) {
     if (!instances.contains(instance.name)) continue;
-    Assignment one =
-        assign_instance(cluster, index, desired, instance, records.of(instance), stopped);
+    Assignment one = assign_instance(cluster, index, desired, instance, records.of(instance),
+                                     stopped || cluster.stopped.contains(instance.name));
     if (!one.wait_reason.empty()) return one;
     all.parts.insert(all.parts.end(), one.parts.begin(), one.parts.end());
     all.warnings.insert(all.warnings.end(), one.warnings.begin(), one.warnings.end());

@@ -36,6 +36,11 @@ using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
          job.kind() == jobs::SNAPSHOT_DELETE;
 }
 
+// True for a job of `agentctl start`, `stop`, `restart`, `reset` or `migrate` that has not ended.
+[[nodiscard]] inline bool is_open_request(const jobs::Job& job) {
+  return job.has_request() && !has_ended(job.state());
+}
+
 // Returns "backup", "verify" and so on.
 [[nodiscard]] std::string kind_name(jobs::Kind kind);
 

@@ -38,7 +38,7 @@ Decision tidy_current_replica(Context& ctx, const Subject& s, const HostedReplic
   if (in_sync && !current.replica->complete) {
     return try_on_replica(ctx, current, Replicate::Step::confirm, "it is in sync");
   }
-  const bool stopped = s.desired.resource->ensure == Ensure::stopped;
+  const bool stopped = s.ensure == Ensure::stopped;
   if (!stopped || !s.copies.unknown.empty() || !is_at_rest(ctx, s.name)) return Decision::pass();
   return close_replica(ctx, current, "its VM is stopped");
 }

@@ -17,12 +17,17 @@ bool is_in_sync(const Context& ctx, const ReplicationRecord& record) {
          (has_replica(record) && ignores_clause(ctx.cluster, 3));
 }
 
+bool is_requested(const Context& ctx, const Subject& s, const HostedReplica& replica) {
+  const InstanceRequest* start = ctx.cluster.find_request(s.name, InstanceRequest::Kind::start);
+  return start != nullptr && start->to == replica.host->id;
+}
+
 // Returns the best of these replicas, or nullptr: one whose host can run the VM and is not drained.
 const HostedReplica* choose_replica(Context& ctx, const Subject& s,
                                     const std::vector<const HostedReplica*>& replicas) {
   const auto best = std::ranges::min_element(replicas, {}, [&](const HostedReplica* one) {
-    return std::tuple(!why_cannot_start(ctx, s, *one->host).empty(), one->replica->unverified,
-                      one->host->drain);
+    return std::tuple(!why_cannot_start(ctx, s, *one->host).empty(), !is_requested(ctx, s, *one),
+                      one->replica->unverified, one->host->drain);
   });
   return best == replicas.end() ? nullptr : *best;
 }
@@ -56,7 +61,7 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
   if (s.vm && !has_superseded_vm(ctx, s)) {
     return s.vm->primary.own_disk_fails ? "its disk on " + name + " is failing" : "";
   }
-  if (!s.copies.unknown.empty() || s.desired.resource->ensure != Ensure::running) return {};
+  if (!s.copies.unknown.empty() || s.ensure != Ensure::running) return {};
   const HostView* primary = ctx.index.host(record.host);
   if (!primary) return "host " + name + " is lost";
   if (primary->state == HostState::lost) return "host " + name + " is " + describe_loss(*primary);
@@ -65,6 +70,7 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
       find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance, record, s.copies);
   if (awaited) return awaited->retained ? "" : awaited->where;
   if (!can_restart_on_replica(ctx, s)) return {};
+  if (is_requested(ctx, s, *find_promotable(ctx, s))) return "it is to start on another host";
   if (primary->drain != HostDrain::no) return "host " + name + " " + describe_drain(*primary);
   // The capacity that is reserved for the instance on the primary is its own.
   if (ctx.reservations.has_home(s.name)) return {};
@@ -77,8 +83,7 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
 const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.record(s);
   if (record.replication.state != ReplicationState::degraded || !s.copies.live.empty() ||
-      !s.copies.unknown.empty() || s.copies.disks.empty() ||
-      s.desired.resource->ensure != Ensure::running) {
+      !s.copies.unknown.empty() || s.copies.disks.empty() || s.ensure != Ensure::running) {
     return nullptr;
   }
   const Observed& disk = *s.copies.disks.front();

@@ -187,6 +187,7 @@ std::vector<Subject> find_failovers(const Context& ctx) {
     if (desired.resource->ensure != Ensure::running) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       Subject s = ctx.subject(resource, which);
+      if (s.ensure != Ensure::running) continue;
       if (s.copies.lost && s.copies.lost->maintenance) continue;  // Its failover is suspended.
       const bool is_down = s.copies.live.empty() && (s.copies.lost || s.copies.on_unreachable_host);
       const bool needs_host = !s.copies.launch && !needs_cloud(*desired.resource, s.instance) &&
@@ -550,7 +551,7 @@ void Redundancy::finish(const Subject& s) {
   const ReplicationRecord& replication = record.replication;
   const bool lacks_replica = replication.state != ReplicationState::promoting &&
                              !syncing_replica(replication) && missing_replicas(s) > 0 &&
-                             s.desired.resource->ensure == Ensure::running;
+                             s.ensure == Ensure::running;
   // Another step may have come before rebuild(). The status must not change with every command.
   Reason& pending = current_.pending;
   if (pending.empty() && lacks_replica && s.vm && wants_replica(s) &&

@@ -53,7 +53,7 @@ bool is_disk_at_ease(const Context& ctx, const Subject& s) {
       syncing_replica(record.replication)) {
     return false;
   }
-  if (!s.vm) return s.desired.resource->ensure == Ensure::stopped;
+  if (!s.vm) return s.ensure == Ensure::stopped;
   return s.vm->run == RunState::running && s.vm->primary.is_settled();
 }
 

@@ -66,8 +66,8 @@ Decision report_hung_guest(Context& ctx, const Subject& s) {
   if (silence.phase == Silence::Phase::none || may_boot || (boots && !at)) return Decision::pass();
   if (!at) {
     return ctx.block(s.name, ReasonCode::guest_unresponsive,
-                     describe_hang(ctx, s) + ", and hang_timeout is off. To reset it, run on " +
-                         ctx.index.host_name(s.vm->host) + ": virsh reset " + s.name.value);
+                     describe_hang(ctx, s) + ", and hang_timeout is off. To reset it, run: " +
+                         "agentctl reset " + s.name.value);
   }
   if (const CircuitBreaker* breaker = find_open_breaker(ctx, s, 0))
     return block_on_breaker(ctx, s, *breaker);

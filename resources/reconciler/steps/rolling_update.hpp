@@ -13,6 +13,9 @@
 
 namespace cierzo::reconciler {
 
+// Returns why the host of the instance's VM could not start it again; empty when it could.
+[[nodiscard]] std::string restart_obstacle(Context& ctx, const Subject& s);
+
 // An object serves one resource in one plan.
 class RollingUpdate {
  public:

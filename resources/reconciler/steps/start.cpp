@@ -318,6 +318,8 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
   const DiskRecord* stored = find_value(ctx.cluster.disk_records, s.name);
   if (stored && stored->next_host != HostId{} && !failed_start(s.copies.tried, stored->next_host))
     request.towards = stored->next_host;
+  const InstanceRequest* start = ctx.cluster.find_request(s.name, InstanceRequest::Kind::start);
+  if (start && start->to != HostId{}) request.towards = start->to;
   const auto& move = ctx.cluster.move;
   if (!move || move->instance != s.name) return request;
   // A new start on the source host would destroy the disk that the instance may have to return to.
@@ -339,7 +341,8 @@ void reserve_homes(Context& ctx, std::optional<int> priority) {
     if (desired.resource->ensure != Ensure::running) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& instance = desired.instances[which];
-      if (!returning.contains(instance.name.value)) continue;
+      if (!returning.contains(instance.name.value) || ctx.cluster.stopped.contains(instance.name))
+        continue;
       const auto home = find_home_to_reserve(ctx, ctx.subject(resource, which));
       if (home) ctx.reservations.reserve_home(*home, instance);
     }

@@ -78,6 +78,31 @@ TEST_F(AccessTest, TheLeaderDecidesWhatATokenMayDo) {
   EXPECT_EQ(ask_as(token, "POST", "/v1/resources/shop/start").status, 401);
 }
 
+TEST_F(AccessTest, RequestsForOneInstanceRespectRolesAndScopesAndAreAudited) {
+  store(plain("shop", "10.0.0.11"));
+  store(plain("bank", "10.0.0.12"));
+  for (const HostFacts& host : leader_hosts_) reported(host.id);
+  const auto created = ask_as(root_, "POST", "/v1/tokens",
+                              R"({"name": "ci", "role": "operator", "resources": ["shop"]})");
+  const std::string secret =
+      std::get<api::ApiTokenRow>(api::from_json<api::ApiTokenRow>(created.body)).secret();
+  const api::Identity token{api::Role::operating, "token ci", "10.0.0.1", sha256(secret)};
+  for (const std::string verb : {"start", "stop", "restart", "reset", "migrate"}) {
+    const std::string path = "/v1/instances/{instance}/" + verb;
+    EXPECT_EQ(std::ranges::find(api::route_table, path, &api::Route::path)->role,
+              api::Role::operating);
+    EXPECT_EQ(ask_as(token, "POST", "/v1/instances/bank-app-1/" + verb).status, 403) << verb;
+  }
+  const auto stop = [&](const api::Identity& who, const std::string& instance) {
+    const auto answer = ask_as(who, "POST", "/v1/instances/" + instance + "/stop");
+    EXPECT_EQ(answer.status, 200) << answer.body;
+    return "/v1/jobs/" + std::get<api::JobRow>(api::from_json<api::JobRow>(answer.body)).id();
+  };
+  EXPECT_EQ(ask_as(token, "GET", stop(token, "shop-app-1")).status, 200);
+  EXPECT_EQ(ask_as(token, "GET", stop(ana_, "bank-app-1")).status, 403);
+  EXPECT_EQ(std::ranges::count(actions(), "POST /v1/instances/bank-app-1/stop: done"), 1);
+}
+
 TEST_F(AccessTest, RepeatedRequestsCannotPushOthersOutOfTheAuditLog) {
   store(plain("shop", "10.0.0.11"));
   for (int i = 0; i < 50; ++i) ask_as(ana_, "POST", "/v1/resources/shop/stop");

@@ -47,7 +47,8 @@ TEST(RouteTable, SuggestsValidPathsAndMethods) {
             "history, seats, reset, snapshots, snapshots/create, snapshots/rollback, "
             "snapshots/delete");
   EXPECT_EQ(refusal("POST", "/v1/instances/a"),
-            "/v1/instances/a: no such path|valid endings: exec, logs, console");
+            "/v1/instances/a: no such path|valid endings: start, stop, restart, reset, migrate, "
+            "exec, logs, console");
   EXPECT_EQ(refusal("GET", "/v1/resources/a/stop"),
             "GET /v1/resources/a/stop: method not allowed|use POST");
   EXPECT_EQ(refusal("POST", "/v1/instances//exec"),

@@ -379,10 +379,12 @@ TEST_F(Ctl, StopAndStartWaitForTheNewState) {
   script("POST /v1/resources/mine/start", api::ApplyAnswer{});
   // The first poll still returns the old state, which must not end the wait.
   script("GET /v1/status", {{200, api::to_json(cluster("running", "running", "running"))},
+                            {200, api::to_json(cluster("running", "running", "running"))},
                             {200, api::to_json(cluster("stopped", "absent", "absent"))}});
   EXPECT_EQ(run({"stop", "mine"}), exit_done);
   EXPECT_NE(out_.find("mine-one-1: absent"), std::string::npos) << out_;
   script("GET /v1/status", {{200, api::to_json(cluster("stopped", "absent", "absent"))},
+                            {200, api::to_json(cluster("stopped", "absent", "absent"))},
                             {200, api::to_json(cluster("running", "running", "running"))}});
   EXPECT_EQ(run({"start", "mine"}), exit_done);
   EXPECT_NE(out_.find("mine-one-1: running"), std::string::npos) << out_;

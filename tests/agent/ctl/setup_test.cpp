@@ -158,6 +158,7 @@ TEST_F(CtlSetup, AClusterMemberCannotJoinAnotherCluster) {
 std::vector<std::string> candidates(const std::vector<std::string>& words) {
   return complete(command_table(), words, [](Completion kind) -> std::vector<std::string> {
     if (kind == Completion::host) return {"node1", "node2"};
+    if (kind == Completion::instance) return {"myweb-server-1"};
     return kind == Completion::resource ? std::vector<std::string>{"myweb"}
                                         : std::vector<std::string>{};
   });
@@ -169,7 +170,7 @@ TEST(CompletionTest, OffersSubcommandsOptionsValuesAndNames) {
   EXPECT_EQ(candidates({"host", "in"}), Words{"invite"});
   EXPECT_EQ(candidates({"--output", ""}), (Words{"dot", "json", "table", "yaml"}));
   EXPECT_EQ(candidates({"--output", "=", "j"}), Words{"json"}) << "bash splits at '='";
-  EXPECT_EQ(candidates({"--output", "json", "stop", ""}), Words{"myweb"});
+  EXPECT_EQ(candidates({"--output", "json", "stop", ""}), (Words{"myweb", "myweb-server-1"}));
   EXPECT_EQ(candidates({"host", "set", "node2", "--vo"}), Words{"--voter"});
   EXPECT_EQ(candidates({"host", "set", "node2", "--voter", ""}), (Words{"no", "yes"}));
   EXPECT_EQ(candidates({"host", "remove", ""}), (Words{"node1", "node2"}));

@@ -68,6 +68,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(RemoveDisk{});
   add_work(ResetVm{});
   add_work(PauseVm{});
+  add_work(ResizeVm{});
   add_work(SetGateway{});
   add_work(Resume{});
   add_work(Configure{});
@@ -80,7 +81,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(Replicate{});
   add_work(DeleteSnapshot{});
   add_work(RollBackDisk{});
-  static_assert(std::variant_size_v<ActionSpec> == 17, "a new kind of action: add it above");
+  static_assert(std::variant_size_v<ActionSpec> == 18, "a new kind of action: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});

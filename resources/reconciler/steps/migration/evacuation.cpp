@@ -21,6 +21,7 @@ bool keeps_failing(const Subject& s, const Placement& there) {
 
 // Returns true when the instance is being evacuated, and reserves a destination if it needs one.
 bool reserve_evacuation(Context& ctx, const Subject& s) {
+  if (s.ensure != Ensure::running) return false;
   const Observed* vm = s.vm;
   const auto& disks = s.copies.disks;
   const auto must_leave = [&](const Observed* there) {
@@ -46,7 +47,7 @@ bool reserve_evacuation(Context& ctx, const Subject& s) {
 }
 
 bool has_finished_move(const Context& ctx, const Subject& s) {
-  if (s.desired.resource->ensure != Ensure::running) return true;
+  if (s.ensure != Ensure::running) return true;
   if (!s.copies.unknown.empty() || !s.vm) return false;
   // The VM has arrived or returned. Nothing else moves until it serves.
   if (evacuation_reason(ctx, s, *s.vm).empty()) return is_ready(s);
@@ -68,6 +69,9 @@ std::string evacuation_reason(const Context& ctx, const Subject& s, const Observ
   const HostView* host = ctx.index.host(there.host);
   if (host != nullptr && host->drain != HostDrain::no)
     return "host " + host->name + " " + describe_drain(*host);
+  const InstanceRequest* asked = ctx.cluster.find_request(s.name, InstanceRequest::Kind::migrate);
+  if (asked && asked->from == there.host && there.presence == Presence::present)
+    return "requested by " + asked->user;
   // A VM that had to return has another incarnation, and stays. A disk alone has no incarnation.
   const auto& move = ctx.cluster.move;
   const bool is_moved = move && move->instance == s.name && move->from == there.host &&
@@ -166,6 +170,8 @@ Decision Evacuation::evacuate(const Subject& s) {
   const std::string why = evacuation_reason(ctx_, s, vm);
   // The VMs of a host that is shutting down have a step of their own (host_shutdown.hpp).
   if (why.empty() || ctx_.index.host(vm.host)->shutdown_at) return Decision::pass();
+  // So do those that a user has asked to migrate, and they are never restarted for it.
+  if (ctx_.cluster.find_request(s.name, InstanceRequest::Kind::migrate)) return Decision::pass();
   const LiveMigration::Attempt live = migrations_.migrate(s, why);
   if (live.decision) return *live.decision;
   Leaving leaving{s.name, vm.host, Leaving::State::blocked,
@@ -258,6 +264,7 @@ const InstanceName* Evacuation::find_other_unready(const Subject& s) {
     for (std::size_t which = 0; which < s.desired.instances.size() && unready_->size() < 2;
          ++which) {
       const Subject other = ctx_.subject(s.resource, which);
+      if (other.ensure != Ensure::running) continue;
       const InFlight* command = ctx_.index.in_flight(other.name);
       const bool stops = command && ends_service(command->action.work);
       if (stops || !is_ready(other)) unready_->push_back(&other.name);

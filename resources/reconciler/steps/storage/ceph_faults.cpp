@@ -64,6 +64,7 @@ void reserve_ceph_failovers(Context& ctx, ImageDistribution& images) {
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       if (!storage_traits(desired.instances[which].disk).pooled) continue;
       const Subject s = ctx.subject(resource, which);
+      if (s.ensure != Ensure::running) continue;
       const HostId from = s.vm ? s.vm->host : ctx.record(s).host;
       const bool is_moving = s.vm ? ctx.index.in_flight<StopVm>(s.name) != nullptr
                                   : ctx.index.in_flight<StartVm>(s.name) == nullptr;

@@ -1,0 +1,151 @@
+// Creates the jobs that start, stop, restart, reset or migrate one instance.
+#include <algorithm>
+
+#include "agent/api/handlers/changes.hpp"
+#include "agent/api/jobs/submit.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/api/views/hosts_view.hpp"
+#include "agent/leader/jobs/instance.hpp"
+#include "manifests/join.hpp"
+#include "manifests/nearest.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/reconciler/instances/requests.hpp"
+
+namespace cierzo::api {
+namespace {
+
+// Returns the resource of the instance that the path names. Otherwise it answers the call.
+const DesiredResource* find_owning_resource(const Call& call, const Leader& leader) {
+  const InstanceName name{call.target.name};
+  std::vector<std::string> known;
+  for (const auto& [resource, desired] : leader.desired().resources()) {
+    if (find_by(desired.instances, &Instance::name, name)) return &desired;
+    if (desired.surplus.contains(name)) {
+      call.answer(refused(name.value + " is scaled in or was removed from its manifest", {},
+                          "see: agentctl status " + resource.value));
+      return nullptr;
+    }
+    for (const Instance& instance : desired.instances) known.push_back(instance.name.value);
+  }
+  call.answer(not_found(
+      "there is no instance " + name.value,
+      manifests::did_you_mean(name.value, known, "list the instances with: agentctl status")));
+  return nullptr;
+}
+
+// Returns the job, or answers the call.
+std::optional<jobs::Job> make_request_job(const Call& call, const Leader& leader,
+                                          const ClusterState& cluster, jobs::Kind kind,
+                                          const InstanceJobRequest& body) {
+  const bool takes_host = kind != jobs::STOP && kind != jobs::RESET;
+  if ((!body.host().empty() && !takes_host) || (body.force() && kind != jobs::STOP))
+    return call.finish(usage("only a stop takes `force`, and neither a stop nor a reset `host`"));
+  jobs::Job job = make_user_job(call, leader, kind);
+  if (!body.request_id().empty()) {
+    job.set_id(sha256_of({call.request.user, call.target.name, kind_name(kind), body.request_id()})
+                   .substr(0, 8));
+  }
+  job.set_state(jobs::RUNNING);
+  job.set_started_at(job.created_at());
+  job.mutable_request()->set_instance(call.target.name);
+  job.mutable_request()->set_force(body.force());
+  if (body.host().empty()) return job;
+  const HostView* host = find_by(cluster.hosts, &HostView::name, body.host());
+  if (host == nullptr) {
+    const std::vector<HostFacts> members = call.cluster.hosts();
+    return call.finish(
+        find_by(members, &HostFacts::name, body.host())
+            ? refused(body.host() + " is a witness and runs no VMs", {})
+            : not_found("there is no host " + body.host(), suggest_host(body.host(), members)));
+  }
+  job.mutable_request()->set_to(host->id.value);
+  return job;
+}
+
+// Returns the stored job that does what the new one asks for, or null. A restart or a reset that
+// has taken effect is another one, because the guest may hang again.
+const jobs::Job* find_equal_job(const JobRecords& records, const jobs::Job& job) {
+  if (const jobs::Job* repeated = find_value(records, job.id())) return repeated;
+  const jobs::Job* open = find_open_request(records, job.request().instance());
+  const bool is_equal = open != nullptr && open->kind() == job.kind() && open->canceled().empty() &&
+                        !open->request().has_taken_effect() &&
+                        open->request().to() == job.request().to() &&
+                        open->request().force() == job.request().force();
+  return is_equal ? open : nullptr;
+}
+
+// Returns the refusal of a request that would cost data.
+std::optional<ApiResponse> refuse_loss(const ClusterState& cluster, const DesiredResource& desired,
+                                       const InstanceName& name, const InstanceRequest& request,
+                                       const InstanceJobRequest& body) {
+  if (request.kind == InstanceRequest::Kind::start && cluster.stopped.contains(name)) {
+    const auto left = disks_on_drained_hosts(cluster, desired.resource->name, {name});
+    if (!left.empty()) return would_lose_disks(left);
+  }
+  if (request.from == HostId{} || body.leave_snapshots()) return std::nullopt;
+  const auto left = find_snapshots_left_behind(cluster, {name, {}, request.from, request.to});
+  if (left.empty()) return std::nullopt;
+  return refused(name.value + " would leave these snapshots behind, and they are lost when its " +
+                     "retained disk expires: " + manifests::join(left, ", "),
+                 {}, "to accept that, add --leave-snapshots");
+}
+
+void begin_request(const Call& call, Leader& leader, jobs::Kind kind,
+                   const InstanceJobRequest& body) {
+  const InstanceName name{call.target.name};
+  const DesiredResource* desired = find_owning_resource(call, leader);
+  if (desired == nullptr) return;
+  const ClusterState cluster = leader.cluster();
+  std::optional<jobs::Job> job = make_request_job(call, leader, cluster, kind, body);
+  if (!job) return;
+  if (const jobs::Job* equal = find_equal_job(leader.jobs().records(), *job))
+    return call.reply(job_row(leader, *equal));
+  // A new leader would refuse for lack of reports, which are about to arrive.
+  if (std::ranges::any_of(cluster.hosts, [](const HostView& host) {
+        return host.state == cierzo::HostState::online && !host.inventory_known &&
+               host.hypervisor_error.empty();
+      })) {
+    return call.answer(failure(429, "not all hosts have reported to the leader yet", "try again"));
+  }
+  InstanceRequest request = request_of(*job);
+  if (const RequestProblem problem = check_request(cluster, name, request); !problem.text.empty()) {
+    return call.answer(refused("cannot " + kind_name(kind) + " " + name.value + ": " + problem.text,
+                               {}, problem.hint));
+  }
+  if (const auto refusal = refuse_loss(cluster, *desired, name, request, body))
+    return call.answer(*refusal);
+  job->mutable_request()->set_from(request.from.value);
+  job->mutable_request()->set_failures(request.failures);
+  std::vector<election::CatalogChange> changes;
+  if (kind == jobs::START) changes.push_back({instance_stop_key(name), std::nullopt});
+  if (kind == jobs::STOP) {
+    changes.push_back(
+        {instance_stop_key(name), value_or(cluster.stopped, name, call.request.user)});
+  }
+  submit_job(
+      call, leader, *job, [](const JobRow& row) { return to_json(row); }, std::move(changes));
+}
+
+}  // namespace
+
+void start_instance(const Call& call, Leader& leader, const InstanceJobRequest& body) {
+  begin_request(call, leader, jobs::START, body);
+}
+
+void stop_instance(const Call& call, Leader& leader, const InstanceJobRequest& body) {
+  begin_request(call, leader, jobs::STOP, body);
+}
+
+void restart_instance(const Call& call, Leader& leader, const InstanceJobRequest& body) {
+  begin_request(call, leader, jobs::RESTART, body);
+}
+
+void reset_instance(const Call& call, Leader& leader, const InstanceJobRequest& body) {
+  begin_request(call, leader, jobs::RESET, body);
+}
+
+void migrate_instance(const Call& call, Leader& leader, const InstanceJobRequest& body) {
+  begin_request(call, leader, jobs::MIGRATE, body);
+}
+
+}  // namespace cierzo::api

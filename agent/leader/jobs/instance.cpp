@@ -1,0 +1,188 @@
+#include "agent/leader/jobs/instance.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "agent/leader/jobs/kinds.hpp"
+#include "resources/common/text.hpp"
+#include "resources/model/restart_policy.hpp"
+#include "resources/model/state_index.hpp"
+#include "resources/reconciler/predicates.hpp"
+
+namespace cierzo {
+namespace {
+
+// How long a job waits for an instance that has a fault, or for the replica of one that serves.
+constexpr Duration request_settle_limit = std::chrono::minutes(1);
+
+const DesiredResource* find_owner(const ClusterState& cluster, const InstanceName& name) {
+  for (const DesiredResource& desired : cluster.desired) {
+    if (find_by(desired.instances, &Instance::name, name)) return &desired;
+  }
+  return nullptr;
+}
+
+// One open job in one round.
+class RequestJob {
+ public:
+  RequestJob(JobRound& round, jobs::Job job)
+      : round_(round), job_(std::move(job)), name_{job_.request().instance()} {}
+
+  void advance() {
+    if (const std::string why = why_abandoned(); !why.empty()) return fail(why);
+    const StateIndex index(round_.cluster());
+    const InstanceStatus& vm = *round_.status_of(name_);
+    note_progress(index, vm);
+    if (job_.kind() == jobs::STOP) return await_stop(vm);
+    if (job_.kind() == jobs::START || job_.request().has_taken_effect())
+      return await_service(index, vm);
+    const RequestOutcome* outcome = find_value(round_.plan().requests, name_);
+    if (outcome == nullptr) return;
+    if (!outcome->error.empty())
+      return fail(outcome->error + "; it is " + describe_state(index, vm));
+    job_.mutable_request()->set_has_taken_effect(true);
+    if (job_.kind() == jobs::MIGRATE && job_.request().to() == 0)
+      job_.mutable_request()->set_to(vm.host.value_or(HostId{}).value);
+    round_.put(job_);
+  }
+
+ private:
+  static std::string describe_state(const StateIndex& index, const InstanceStatus& vm) {
+    return to_string(vm.state) + (vm.host ? " on " + index.host_name(*vm.host) : "");
+  }
+
+  void fail(const std::string& why) {
+    job_.set_hint("see: agentctl describe " + name_.value);
+    round_.finish(job_, jobs::FAILED, name_.value + ": " + why);
+  }
+
+  void succeed(const std::string& result) {
+    round_.finish(job_, jobs::SUCCEEDED, name_.value + " " + result);
+  }
+
+  // Returns why the job has no purpose any more; empty while it has one.
+  std::string why_abandoned() {
+    const char* remark = job_.kind() == jobs::STOP ? "; the instance stays stopped"
+                         : job_.kind() == jobs::MIGRATE
+                             ? "; a migration that has begun runs to its end"
+                             : "";
+    if (const std::string why = round_.coordinator.cancel_reason(job_); !why.empty())
+      return why + remark;
+    // The committed records decide, as they do for the planner.
+    const jobs::Job* newest = find_open_request(round_.coordinator.records(), name_.value);
+    if (newest->id() != job_.id())
+      return newest->user() + " has since asked for a " + kind_name(newest->kind());
+    const DesiredResource* desired = find_owner(round_.cluster(), name_);
+    if (!desired || desired->resource->ensure == Ensure::absent) return "it is no longer declared";
+    const bool is_stopped = round_.cluster().ensure_of(*desired, name_) == Ensure::stopped;
+    if (is_stopped == (job_.kind() == jobs::STOP)) return {};
+    return is_stopped ? "it was stopped in the meantime" : "it was started in the meantime";
+  }
+
+  void note_progress(const StateIndex& index, const InstanceStatus& vm) {
+    JobCoordinator::Live& live = round_.coordinator.live(job_);
+    live.note = name_.value + ": " + describe_state(index, vm);
+    live.progress = vm.reason.text;
+    const Action* migration = index.in_flight<MigrateVm>(name_);
+    if (migration == nullptr) return;
+    live.note = name_.value + ": " + progress_of(migration->work, index.host_name(migration->on));
+    live.progress.clear();
+    for (const Observed* seen : index.observed(name_)) {
+      const Leave& leave = seen->leave;
+      if (seen->host == migration->on && leave.bytes > 0)
+        live.progress = progress(std::min(leave.done, leave.bytes), leave.bytes);
+    }
+  }
+
+  void await_stop(const InstanceStatus& vm) {
+    if (vm.state != InstanceState::stopped) return;
+    const auto was_forced = [&](const Observed& seen) {
+      return seen.name == name_ && seen.forced_off;
+    };
+    if (std::ranges::any_of(round_.cluster().observed, was_forced))
+      job_.add_warnings(name_.value + ": " + forced_off_text);
+    succeed("is stopped");
+  }
+
+  // True once `condition` has held for the whole limit.
+  bool has_lasted(bool condition) {
+    std::optional<Time>& since = round_.coordinator.live(job_).waiting_since;
+    const Time now = round_.deps.executor.now();
+    since = condition ? since.value_or(now) : std::optional<Time>();
+    return since && now - *since >= request_settle_limit;
+  }
+
+  // A migration changes nothing in the guest, so it does not wait for the guest's health.
+  void await_service(const StateIndex& index, const InstanceStatus& vm) {
+    const bool migrates = job_.kind() == jobs::MIGRATE;
+    // An earlier request may be stopping the VM, which its host does not report yet.
+    const InFlight* command = index.in_flight(name_);
+    const bool is_ready = migrates ? vm.host && vm.state != InstanceState::paused
+                                   : vm.serves && !(command && ends_service(command->action.work));
+    if (!is_ready) {
+      if (!has_lasted(vm.is_faulty)) return;
+      return fail("it is " + describe_state(index, vm) + ", and does not become healthy" +
+                  (vm.reason.empty() ? "" : ": " + vm.reason.text));
+    }
+    const std::string host = vm.host ? index.host_name(*vm.host) : "a cloud";
+    if (const HostId to{job_.request().to()}; to != HostId{} && vm.host != to)
+      return fail("it runs on " + host + ", because " + index.host_name(to) + " could not take it");
+    if (vm.redundancy && vm.redundancy->state != ReplicationState::in_sync) {
+      if (!vm.redundancy->blocked && !has_lasted(true)) return;
+      const std::string& why = vm.redundancy->reason;
+      job_.add_warnings("the disk of " + name_.value + " is not in sync yet" +
+                        (why.empty() ? "" : ": " + why));
+    }
+    const bool has_moved = migrates && job_.request().from() != 0;
+    succeed((job_.kind() == jobs::RESTART ? "was restarted, and runs on "
+             : job_.kind() == jobs::RESET ? "was reset, and runs on "
+             : has_moved                  ? "was migrated to "
+             : migrates                   ? "already runs on "
+                                          : "runs on ") +
+            host);
+  }
+
+  JobRound& round_;
+  jobs::Job job_;
+  const InstanceName name_;
+};
+
+}  // namespace
+
+const jobs::Job* find_open_request(const JobRecords& records, const std::string& instance) {
+  const jobs::Job* newest = nullptr;
+  for (const auto& [id, job] : records) {
+    if (!is_open_request(job) || job.request().instance() != instance) continue;
+    if (newest == nullptr || job.number() >= newest->number()) newest = &job;
+  }
+  return newest;
+}
+
+InstanceRequest request_of(const jobs::Job& job) {
+  using Kind = InstanceRequest::Kind;
+  const jobs::Request& stored = job.request();
+  const Kind kind = stored.has_taken_effect()     ? Kind::start
+                    : job.kind() == jobs::STOP    ? Kind::stop
+                    : job.kind() == jobs::RESTART ? Kind::restart
+                    : job.kind() == jobs::RESET   ? Kind::reset
+                    : job.kind() == jobs::MIGRATE ? Kind::migrate
+                                                  : Kind::start;
+  return {kind,           job.id(),        job.user(),       {stored.to()},
+          stored.force(), {stored.from()}, stored.failures()};
+}
+
+std::map<InstanceName, InstanceRequest> open_requests(const JobRecords& records) {
+  std::map<InstanceName, InstanceRequest> requests;
+  for (const auto& [id, job] : records) {
+    const std::string& name = job.request().instance();
+    if (is_open_request(job) && job.canceled().empty() && find_open_request(records, name) == &job)
+      requests[{name}] = request_of(job);
+  }
+  return requests;
+}
+
+void advance_request(JobRound& round, jobs::Job job) {
+  RequestJob(round, std::move(job)).advance();
+}
+
+}  // namespace cierzo
