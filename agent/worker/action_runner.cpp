@@ -299,6 +299,8 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
 void ActionRunner::destroy(const StopVm& stop) {
   // During the grace period a new leader may have decided to keep the VM. (rule 17)
   if (!context_.may_begin()) return refuse();
+  if (context_.note_forced_off && stop.grace > Duration::zero())
+    context_.note_forced_off(forced_off_);
   call("destroying the VM", destroy_deadline, on_vm(&ComputeDriver::destroy, stop.incarnation),
        after_success(
            [this, stop] { stop.remove_disk ? remove_disk({stop.disposal}) : finish({}); }));

@@ -45,6 +45,9 @@ struct ActionContext {
   std::function<Silence()> silence;
   // True when the next command for the instance destroys its VM. May be empty.
   std::function<bool()> is_destroyed_next;
+  // Is told before a VM is destroyed whether its guest has failed to shut down. A poll may report
+  // the end of the VM before the action ends. May be empty.
+  std::function<void(bool)> note_forced_off;
   // Starts to copy an image from another host.
   std::function<Outcome(const CopyImage&)> copy_image;
   // Live-migrates the VM, and calls back when the migration has ended.

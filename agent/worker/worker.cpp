@@ -266,6 +266,9 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
     const ActionSpec& work = local->queue[1].command.action.work;
     return std::holds_alternative<StopVm>(work) && !is_graceful_stop(work);
   };
+  action_context.note_forced_off = [this, name](bool is_forced) {
+    if (LocalInstance* local = find_local(name)) local->forced_off = is_forced;
+  };
   action_context.may_begin = [this, command] {
     return election::check_at_begin(header(command), context(), config_.mutations) ==
            election::CommandVerdict::accepted;
@@ -308,10 +311,8 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
         .note_outcome(command.action, result.outcome, deps_.executor.now());
     if (result.outcome.ok() && supersedes_migration(command.action)) migrator_.forget(name);
   }
-  if (result.forced_off) {
-    local.forced_off = true;
+  if (result.forced_off)
     deps_.events.add("instance", name.value, name.value + ": " + forced_off_text);
-  }
   CommandResult answer;
   answer.id = command.id;
   answer.refused = result.refused;
