@@ -132,7 +132,7 @@ std::string markdown_table() {
     std::string notes = attribute.is_vm_attribute() ? "Per role" : "";
     const std::set<std::string_view> growing{"vm_mem", "vm_ncpu", "disk_size", "volumes"};
     if (growing.contains(attribute.name)) {
-      notes += ", [can grow live](../guides/single-vms.md#resize-a-running-vm)";
+      notes += ", can grow live";
     } else if (!attribute.restart_key.empty()) {
       notes += ", restart";
     }
