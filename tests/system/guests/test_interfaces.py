@@ -51,7 +51,11 @@ def test_the_lease_outlasts_a_live_migration_and_a_restart_of_the_agent(cluster)
     cluster.in_guest("a", "ip address add 10.99.0.7/24 dev eth2")
     cluster.agentctl(cluster.leader(), "migrate", VM, "--to", "node2")
     assert_connected(cluster)
-    cluster.restart_agent(cluster.host(2))
+    # One of two hosts has no quorum. Until it notices, it shows the state from before the restart.
+    cluster.host(2).stop("agentd")
+    cluster.wait_until(lambda: cluster.status(cluster.host(1))["local_view"], 30,
+                       "the leader has stepped down")
+    cluster.start_agent(cluster.host(2))
     cluster.wait_until_online()
     cluster.wait_until(lambda: cluster.instance("a")["interfaces"][2]["guest_addresses"], 30,
                        "the status shows what the guest says of its unmanaged interface")
