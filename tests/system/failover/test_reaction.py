@@ -32,13 +32,16 @@ def host_state(cluster, name):
 
 
 def all_run(cluster):
-    cluster.wait_until(
-        lambda: {row["state"] for row in instances(cluster).values()} == {"running"}
-        and sorted(qemu_pids()) == sorted(NODES), 60, "every VM is running")
+    """Waits until every VM is running, and returns the incarnations of that same status.
 
-
-def incarnations(cluster):
-    return {name: row["incarnation"] for name, row in instances(cluster).items()}
+    A second query could fall between the return of a restarted agent and its first report.
+    """
+    def incarnations():
+        rows = instances(cluster)
+        return ({row["state"] for row in rows.values()} == {"running"}
+                and sorted(qemu_pids()) == sorted(NODES)
+                and {name: row["incarnation"] for name, row in rows.items()})
+    return cluster.wait_until(incarnations, 60, "every VM is running")
 
 
 @pytest.fixture(scope="module")
@@ -54,8 +57,7 @@ def plain(cluster):
 @pytest.fixture(autouse=True)
 def before(plain):
     """Waits until all VMs are running, and returns their pids and incarnations."""
-    all_run(plain)
-    return {"pids": qemu_pids(), "incarnations": incarnations(plain)}
+    return {"incarnations": all_run(plain), "pids": qemu_pids()}
 
 
 def test_a_killed_vm_restarts_on_its_disk_and_no_other_vm_is_affected(
@@ -67,14 +69,14 @@ def test_a_killed_vm_restarts_on_its_disk_and_no_other_vm_is_affected(
     os.kill(before["pids"][victim], signal.SIGKILL)
     plain.wait_until(lambda: qemu_pids().get(victim, before["pids"][victim])
                      != before["pids"][victim], 20, "the VM has a new process", poll=0.02)
-    all_run(plain)
+    after = all_run(plain)
     assert disks(qemu_pids()[victim]) == disk
     assert instances(plain)[victim]["host"] == host
-    assert instances(plain)[victim]["incarnation"] != before["incarnations"][victim]
+    assert after[victim] != before["incarnations"][victim]
     for name in NODES:
         if name != victim:
             assert qemu_pids()[name] == before["pids"][name]
-            assert incarnations(plain)[name] == before["incarnations"][name]
+            assert after[name] == before["incarnations"][name]
 
 
 def test_a_killed_vm_is_detected_while_libvirtd_hangs(plain, before):
@@ -109,9 +111,8 @@ def test_killing_the_leader_agent_affects_no_vm(plain, before):
     plain.restart_agent(leader, signal.SIGKILL)
     plain.wait_until(lambda: plain.status()["leader"]["term"] > term, 10, "a new term begins")
     plain.wait_until(lambda: host_state(plain, leader.name) == "online", 10, "the host is online")
-    all_run(plain)
+    assert all_run(plain) == before["incarnations"]
     assert qemu_pids() == before["pids"]
-    assert incarnations(plain) == before["incarnations"]
 
 
 def test_killing_a_follower_agent_affects_neither_the_term_nor_any_vm(plain, before):
@@ -120,10 +121,9 @@ def test_killing_a_follower_agent_affects_neither_the_term_nor_any_vm(plain, bef
     other = next(host for host in plain.hosts if host is not leader)
     plain.restart_agent(other, signal.SIGKILL)
     plain.wait_until(lambda: host_state(plain, other.name) == "online", 10, "the host is online")
-    all_run(plain)
+    assert all_run(plain) == before["incarnations"]
     assert plain.status()["leader"]["term"] == term
     assert qemu_pids() == before["pids"]
-    assert incarnations(plain) == before["incarnations"]
 
 
 def test_a_stopped_leader_hands_over_and_its_vms_keep_running(plain, before):
@@ -136,6 +136,5 @@ def test_a_stopped_leader_hands_over_and_its_vms_keep_running(plain, before):
     assert qemu_pids() == before["pids"]
     plain.start_agent(leader)
     plain.wait_until(lambda: host_state(plain, leader.name) == "online", 30, "the host is online")
-    all_run(plain)
+    assert all_run(plain) == before["incarnations"]
     assert qemu_pids() == before["pids"]
-    assert incarnations(plain) == before["incarnations"]
