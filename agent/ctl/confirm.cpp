@@ -11,7 +11,7 @@
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/backup/snapshots.hpp"
-#include "agent/ctl/images/originals.hpp"
+#include "agent/ctl/images/pending_imports.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "resources/os/unique_fd.hpp"
 
@@ -30,6 +30,28 @@ Goals goals_of(const Changes& changes, const Declarations& request) {
                                                                           : Ensure::running);
   }
   return goals;
+}
+
+// One slow sync of a voter's disk is enough to end the leader's lease during the write. Storing the
+// same declarations twice does no harm, so the next leader is asked again. A rollback is relative
+// to the current revision, and a second one could undo the first.
+api::ApplyAnswer submit_declarations(const Context& context, const Declarations& request) {
+  const std::string body = api::to_request_json(to_request(request));
+  const auto ask = [&] { return ask_view<api::ApplyAnswer>(context, "POST", "/v1/apply", body); };
+  const auto first = ask();
+  const auto* uncertain = std::get_if<Refusal>(&first);
+  if (!uncertain || !uncertain->is_uncertain || !request.rollback.empty())
+    return value_or_throw(first);
+  Waiting waiting(context, answer_deadline);
+  waiting.report_problem("the leader changed during the write; repeating it");
+  while (waiting.again()) {
+    auto answer = ask();
+    const auto* refusal = std::get_if<Refusal>(&answer);
+    if (!refusal) return value_or_throw(std::move(answer));
+    // Another refusal may be due to the first attempt, so it does not show that nothing changed.
+    if (refusal->exit != exit_no_leader && !refusal->is_uncertain) break;
+  }
+  throw *uncertain;
 }
 
 }  // namespace
@@ -66,7 +88,7 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
     if (options.snapshot) snapshot_before_changes(context, view);
   }
   imports.copy_disks();
-  auto accepted = api_post(context, "/v1/apply", to_request(request));
+  auto accepted = submit_declarations(context, request);
   if (!shown) context.messages() << show_changes(accepted) << std::flush;
   Goals goals = goals_of(accepted.changes(), request);
   return Stored{std::move(accepted), std::move(goals)};

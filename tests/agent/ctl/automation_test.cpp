@@ -82,6 +82,24 @@ TEST_F(Automation, KeepDisksSendsNoChangeThatDeletesADisk) {
   EXPECT_EQ(run({"apply", "--keep-disks", "--no-wait", "-"}, two_stores_), exit_done) << err_;
 }
 
+TEST_F(Automation, ApplyIsRepeatedAfterALeaderChangeDuringTheWrite) {
+  const ApiResponse unknown = api::failure(api::status_outcome_unknown, "outcome unknown", "");
+  const ApiResponse electing = api::failure(api::status_unavailable, "no leader", "");
+  script("POST /v1/apply", std::vector<ApiResponse>{unknown, electing, {200, "{}"}});
+  EXPECT_EQ(run({"apply", "--no-wait", "-"}, two_stores_), exit_done) << err_;
+  script("POST /v1/apply",
+         std::vector<ApiResponse>{unknown, api::refused("changed since the plan", {})});
+  EXPECT_EQ(run({"apply", "--no-wait", "-"}, two_stores_), exit_failed);
+  EXPECT_NE(err_.find("apply failed: outcome unknown"), err_.npos) << err_;
+}
+
+TEST_F(Automation, ARollbackIsNotRepeated) {
+  const ApiResponse unknown = api::failure(api::status_outcome_unknown, "outcome unknown", "");
+  script("POST /v1/apply", std::vector<ApiResponse>{unknown, {200, "{}"}});
+  EXPECT_EQ(run({"rollback", "--yes", "--no-wait", "db"}), exit_failed);
+  EXPECT_NE(err_.find("outcome unknown"), err_.npos) << err_;
+}
+
 TEST_F(Automation, KeepDisksChecksAgainAfterAConcurrentChange) {
   store(two_stores_);
   const auto created = message<api::StatusView>("resources {name: 'db' ensure: running}");
