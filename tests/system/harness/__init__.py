@@ -15,9 +15,11 @@ inside an enclosure, an outer set of namespaces that the kernel removes however 
     logins          the cards of a lab, and SSH logins with them
     image           copies of the mini image with additional programs
     writers         clients that write numbered records; recorder.c is their server in a guest
+    disks           small guests that BIOS or UEFI boots from a disk, and an installer
     replication     an instance with a replicated disk, and faults of its storage
     thesis          the environment that the thesis' manifests expect
     virtualization  detects whether KVM works on the test machine
+    nesting         provides KVM in an outer VM if the test machine has none
     waiting         polls a condition with a timeout
 
 The harness uses only the standard library of Debian's /usr/bin/python3, because the quickstart runs
