@@ -24,13 +24,20 @@ class FrontCluster(Cluster):
         run("ip", "address", "add", f"{GATEWAY}/24", "dev", "front")
         run("ip", "link", "set", "front", "up")
         for host in self.hosts:
-            run("ip", "link", "add", f"front{host.number}", "type", "veth", "peer", "name", "up1",
-                "netns", str(host.pid))
-            run("ip", "link", "set", f"front{host.number}", "master", "front", "up")
-            host.run("sh", "-ec", "ip link add br1 type bridge forward_delay 0; "
-                     "ip link set up1 master br1 up; ip link set br1 up")
+            self.plug_front(host)
         self.start_agents()
         self.wait_until_online()
+
+    def plug_front(self, host):
+        """Connects a host that has just been powered on."""
+        name = f"front{host.number}"
+        # The port may be left from before a power cut.
+        subprocess.run(["ip", "link", "delete", name], capture_output=True, check=False)
+        run("ip", "link", "add", name, "type", "veth", "peer", "name", "up1", "netns",
+            str(host.pid))
+        run("ip", "link", "set", name, "master", "front", "up")
+        host.run("sh", "-ec", "ip link add br1 type bridge forward_delay 0; "
+                 "ip link set up1 master br1 up; ip link set br1 up")
 
     def close(self):
         super().close()
