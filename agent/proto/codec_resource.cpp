@@ -8,6 +8,8 @@ static_assert(has_same_order(Disk::rbd, wire::Disk_MAX));
 static_assert(has_same_order(Addressing::unmanaged, wire::Addressing_MAX));
 static_assert(has_same_order(NetworkBy::image, wire::NetworkBy_MAX));
 static_assert(has_same_order(ScsiDisks::all, wire::ScsiDisks_MAX));
+static_assert(has_same_order(Firmware::uefi_secure, wire::Firmware_MAX));
+static_assert(has_same_order(Display::vnc, wire::Display_MAX));
 static_assert(has_same_order(Ensure::absent, wire::Ensure_MAX));
 static_assert(has_same_order(Update::manual, wire::Update_MAX));
 static_assert(has_same_order(GuestAccess::none, wire::GuestAccess_MAX, 0));
@@ -26,6 +28,11 @@ void describe(Table<Ssh>& table) {
 void describe(Table<Volume>& table) {
   table.add("bytes", &Volume::bytes);
   table.add("mount", &Volume::mount);
+  table.add("target", &Volume::target);
+  table.add("bus", &Volume::bus);
+  table.add("serial", &Volume::serial);
+  table.add("order", &Volume::order);
+  table.add("thin", &Volume::thin);
 }
 
 void describe(Table<GuestTimeouts>& table) {
@@ -61,6 +68,10 @@ void describe(Table<VmSettings>& table) {
   table.add("memory_max_kib", &VmSettings::memory_max_kib);
   table.add("vcpus_max", &VmSettings::vcpus_max, not_negative);
   table.add("access", &VmSettings::access);
+  table.add("firmware", &VmSettings::firmware);
+  table.add("tpm", &VmSettings::tpm);
+  table.add("display", &VmSettings::display);
+  table.add("cdroms", &VmSettings::cdroms);
 }
 
 void describe(Table<Interface>& table) {

@@ -107,10 +107,11 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
       network_(deps_.executor, deps_.drivers.network, *this),
       claims_(deps_.executor, deps_.drivers.compute, *this,
               std::bind_front(&Worker::find_local, this)),
-      checks_(deps_.executor, deps_.drivers, network_.health(),
+      activity_(deps_.executor, deps_.drivers.compute),
+      checks_(deps_.executor, deps_.drivers, activity_, network_.health(),
               std::bind_front(&Worker::find_checked, this)),
       gateway_(deps_.executor, config_.gateway, deps_.guard, *this, checks_.function()),
-      hangs_(deps_.executor, deps_.drivers.compute, network_.health(), *this,
+      hangs_(deps_.executor, activity_, network_.health(), *this,
              std::bind_front(&Worker::find_local, this)) {
   // An earlier process's commands count as unfinished until a poll shows their effects.
   for (const Command& command : config_.unfinished) {
@@ -203,7 +204,7 @@ void Worker::command(const Command& command) {
 LocalInstance* Worker::find_local(const InstanceName& name) { return find_value(locals_, name); }
 
 CheckSender::Subject Worker::find_checked(const InstanceName& name) const {
-  if (const LocalInstance* in_cloud = gateway_.find(name)) return {in_cloud};
+  if (const LocalInstance* in_cloud = gateway_.find(name)) return {in_cloud, {}, true};
   const Local* local = find_value(locals_, name);
   if (local == nullptr) return {};
   const Leave* leave = migrator_.leave(name);
@@ -281,13 +282,19 @@ void Worker::run_next(const InstanceName& name, std::deque<Queued>& queue) {
   };
   if (subject.vm) {
     const VmMetadata& metadata = subject.vm->metadata;
-    action_context.disks = {metadata.disk_bytes != 0, metadata.volumes, hotplug_of(metadata)};
+    action_context.disks = {metadata.disk_bytes != 0, mounted_volumes(metadata.volumes),
+                            hotplug_of(metadata)};
     if (metadata.port_filter) action_context.pinned_address = metadata.port_filter->address;
   }
   action_context.copy_image = [this](const CopyImage& copy) { return copier_.begin(copy); };
-  action_context.migrate = [this, id = command.id, may_begin = action_context.may_begin](
+  action_context.migrate = [this, name, id = command.id, may_begin = action_context.may_begin](
                                const MigrateVm& migrate, Migrator::Done done) {
-    migrator_.begin(id, migrate, may_begin, std::move(done));
+    const auto is_canceled = [this, name] {
+      return std::ranges::any_of(locals_.at(name).queue, [](const Queued& one) {
+        return std::holds_alternative<CancelMigration>(one.command.action.work);
+      });
+    };
+    migrator_.begin(id, migrate, may_begin, is_canceled, std::move(done));
   };
   action_context.replicate = std::bind_front(&Replicator::perform, &replicator_, name);
   action_context.set_gateway = [this, may_begin = action_context.may_begin](
@@ -320,8 +327,10 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   answer.error = result.outcome.text;
   if (!answer.ok)
     deps_.log.info("failed to " + to_string(command.action, "this host") + ": " + answer.error);
-  if (loads_host(command.action.work)) {
-    // The command stays unfinished until a poll that begins after now shows its effect.
+  if (loads_host(command.action.work) ||
+      std::holds_alternative<CancelMigration>(command.action.work)) {
+    // The command stays unfinished until a poll that begins after now shows its effect. A
+    // cancellation would be sent again if it ended before its migration.
     ended_.push_back({command.id, polls_ + 1});
     poll_soon();
   } else {
@@ -632,8 +641,8 @@ bool Worker::awaits_volumes(const InstanceName& name) const {
   const auto found = locals_.find(name);
   if (found == locals_.end()) return false;
   const Local& local = found->second;
-  if (!local.vm || local.vm->metadata.volumes.empty() || local.configure.count > 0 ||
-      !local.watch || local.watch->is_configured()) {
+  if (!local.vm || mounted_volumes(local.vm->metadata.volumes).empty() ||
+      local.configure.count > 0 || !local.watch || local.watch->is_configured()) {
     return false;
   }
   const bool is_mounting = !local.queue.empty() && std::holds_alternative<Configure>(

@@ -36,10 +36,12 @@ std::string find_scale_command(const DesiredResource& target,
 }
 
 std::string describe_volumes(const Instance& instance) {
-  if (instance.volumes.empty()) return "no volumes";
-  return (instance.volumes.size() == 1 ? "only the volume " : "only the volumes ") +
-         manifests::join(instance.volumes, ", ", [](const auto& volume) {
-           return volume.first + " at " + volume.second.mount;
+  const Volumes volumes = declared_volumes(instance.volumes);
+  if (volumes.empty()) return "no volumes";
+  return (volumes.size() == 1 ? "only the volume " : "only the volumes ") +
+         manifests::join(volumes, ", ", [](const auto& volume) {
+           const std::string& mount = volume.second.mount;
+           return volume.first + (mount.empty() ? " without `mount`" : " at " + mount);
          });
 }
 
@@ -53,8 +55,13 @@ RestorePlan find_misfit(const Instance& was, const Instance& now) {
   const auto is_same = [](const auto& old, const auto& current) {
     return old.first == current.first && old.second.mount == current.second.mount;
   };
-  const bool needs_old_image = managed && was.image != now.image && was.volumes.empty();
-  if (!std::ranges::equal(was.volumes, now.volumes, is_same)) {
+  const bool needs_old_image =
+      managed && was.image != now.image && mounted_volumes(was.volumes).empty();
+  if (was.volumes.contains(firmware_volume) && !now.volumes.contains(firmware_volume)) {
+    return {name + " had UEFI or a TPM in the backup, but has neither now",
+            "give it the earlier `firmware`, `tpm` and `vm_domain` in the manifest, apply that"};
+  }
+  if (!std::ranges::equal(declared_volumes(was.volumes), declared_volumes(now.volumes), is_same)) {
     return {name + " has other volumes or mount points than in the backup",
             "give it " + describe_volumes(was) +
                 (needs_old_image ? " and the image " + was.image : "") +

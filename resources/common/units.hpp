@@ -15,7 +15,7 @@ namespace cierzo {
 
 // Like print_memory(), for a declared disk size.
 [[nodiscard]] inline std::string print_disk_size(std::uint64_t bytes) {
-  return print_memory(bytes / 1024);
+  return bytes % 1024 == 0 ? print_memory(bytes / 1024) : std::to_string(bytes) + " B";
 }
 
 // For a measured size, rounded down: "17.5 GiB", "300 MiB".

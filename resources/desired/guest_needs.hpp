@@ -8,7 +8,7 @@ namespace cierzo {
 
 // True when the instance cannot serve before its guest runs commands.
 [[nodiscard]] inline bool needs_guest(const DesiredResource& desired, const Instance& instance) {
-  if (!instance.volumes.empty()) return true;  // The guest mounts them.
+  if (!mounted_volumes(instance.volumes).empty()) return true;  // The guest mounts them.
   return std::ranges::any_of(instance.roles, [&](const RoleName& name) {
     const RoleType* role = desired.type->role(name);
     return role && (role->start || role->stop || (role->check && !role->check->from_host));

@@ -37,7 +37,7 @@ std::vector<std::string> find_discarded_disks(const Resource& stored, const Type
       removed.push_back(old.name.value);
     } else if (!now->stateful) {
       stateless.push_back(old.name.value);
-    } else if (now->image != old.image && !old.volumes.empty()) {
+    } else if (now->image != old.image && !mounted_volumes(old.volumes).empty()) {
       reimaged.push_back(old.name.value);  // Without volumes, the leader asks for --new-disks.
     }
   }

@@ -67,7 +67,7 @@ BackupTargets backup_targets(const std::string& xml, const VmMetadata& metadata,
   BackupTargets targets;
   for (const pugi::xml_node disk : document.document_element().child("devices").children("disk")) {
     const auto volume = std::ranges::find_if(metadata.volumes, [&](const auto& one) {
-      return volume_serial(one.first) == disk.child_value("serial");
+      return is_volume_disk(disk, one.first, one.second);
     });
     const std::string name = disk.child("source").attribute("name").value();
     const BackupTarget target{disk.child("target").attribute("dev").value(),

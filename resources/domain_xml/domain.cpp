@@ -6,7 +6,10 @@
 #include <stdexcept>
 
 #include "resources/common/digest.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/domain_xml/ceph.hpp"
+#include "resources/domain_xml/devices/display.hpp"
+#include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/domain_xml/interfaces.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/domain_xml/port_filter.hpp"
@@ -80,22 +83,27 @@ void set_backing_chain(xml_node disk, const std::vector<BackingFile>& chain) {
   }
 }
 
-// Points the boot disk at the instance's disk. Its guest-visible and driver settings stay, and the
-// settings of the template's medium are removed. Other disks are unchanged.
-void set_disk(xml_node devices, const DomainInput& input) {
-  xml_node disk = own_disk(devices);
-  if (!disk) disk = devices.append_child("disk");
+// Points a disk at a file. Its guest-visible and driver settings stay, and the settings of the
+// template's medium are removed.
+void set_medium(xml_node disk, const std::string& path, const std::string& format) {
   set_attribute(disk, "type", "file");
   set_attribute(disk, "device", "disk");
   for (const char* name : {"rawio", "sgio"}) disk.remove_attribute(name);
   for (const char* name : {"source", "auth", "encryption", "readonly", "shareable", "transient"}) {
     remove_all(disk, name);
   }
-  set_attribute(disk.prepend_child("source"), "file", input.disk_path);
+  set_attribute(disk.prepend_child("source"), "file", path);
   xml_node driver = child(disk, "driver");
   set_attribute(driver, "name", "qemu");
-  set_attribute(driver, "type", input.disk_format);
-  if (input.disk_format != "qcow2") remove_all(driver, "metadata_cache");
+  set_attribute(driver, "type", format);
+  if (format != "qcow2") remove_all(driver, "metadata_cache");
+}
+
+// Points the boot disk at the instance's disk. Other disks are unchanged.
+void set_disk(xml_node devices, const DomainInput& input) {
+  xml_node disk = own_disk(devices);
+  if (!disk) disk = devices.append_child("disk");
+  set_medium(disk, input.disk_path, input.disk_format);
   input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, input.backing);
   if (!disk.child("target")) add_child(disk, "target", {{"dev", "vda"}, {"bus", "virtio"}});
 }
@@ -188,14 +196,75 @@ void add_scsi_controllers(xml_node devices) {
   }
 }
 
+// True for a disk of the template that waits for the volume with its target.
+bool is_vacant_disk(xml_node disk) {
+  const std::string_view device = disk.attribute("device").as_string("disk");
+  return (device == "disk" || device == "lun") && !disk.child("source").first_attribute();
+}
+
+// Returns the disk of the template that has the volume's target, or else a new one.
+xml_node disk_at_target(xml_node devices, const std::string& name, const Volume& volume) {
+  const std::string subject = "the volume " + name + " has the target " + volume.target;
+  for (const xml_node disk : devices.children("disk")) {
+    if (!has_value(disk.child("target"), "dev", volume.target)) continue;
+    if (!is_vacant_disk(disk))
+      throw std::invalid_argument(subject + ", which another disk of the VM has");
+    if (!volume.bus.empty() && volume.bus != disk_bus(disk))
+      throw std::invalid_argument(subject + ", which the template has on " + disk_bus(disk));
+    return disk;
+  }
+  const xml_node disk = devices.append_child("disk");
+  const xml_node target = add_child(disk, "target", {{"dev", volume.target}});
+  const std::string bus = volume.bus.empty() ? disk_bus(disk) : volume.bus;
+  if (!volume.target.starts_with(bus == "virtio" ? "vd" : bus == "ide" ? "hd" : "sd"))
+    throw std::invalid_argument(subject + ", which is no name for a disk on " + bus);
+  set_attribute(target, "bus", bus);
+  set_text(disk, "serial", volume_serial(name));
+  return disk;
+}
+
 // Attaches a volume. Its bus does not follow that of the boot disk, because the guest must be able
 // to read its serial number without udev.
-void add_volume(xml_node devices, const VolumeDisk& volume, const DomainInput& input) {
-  const std::string bus = input.instance.scsi_disks == ScsiDisks::none ? "virtio" : "scsi";
-  const std::string target = next_target(devices, bus, "the volume " + volume.name);
-  xml_node disk = add_disk(devices, "disk", volume.format, volume.path, target, bus);
-  set_text(disk, "serial", volume_serial(volume.name));
+void add_volume(xml_node devices, const VolumeDisk& file, const DomainInput& input) {
+  const Volume declared = value_or(input.instance.volumes, file.name);
+  Volume placed = declared;
+  if (placed.target.empty()) {
+    const char* usual = input.instance.scsi_disks == ScsiDisks::none ? "virtio" : "scsi";
+    if (placed.bus.empty()) placed.bus = usual;
+    placed.target = next_target(devices, placed.bus, "the volume " + file.name);
+  }
+  const xml_node disk = disk_at_target(devices, file.name, placed);
+  const std::string machine = value_of(devices.parent().child("os").child("type"), "machine");
+  if (disk_bus(disk) == "ide" && machine.find("q35") != machine.npos)
+    throw std::invalid_argument("a Q35 machine has no IDE; put the volume " + file.name +
+                                " on sata");
+  set_medium(disk, file.path, file.format);
+  if (const std::string serial = volume_serial(file.name, declared); !serial.empty())
+    set_text(disk, "serial", serial);
   input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, {});
+}
+
+void add_volumes(xml_node devices, const DomainInput& input) {
+  const std::vector<std::string> order = attachment_order(input.instance.volumes);
+  std::vector<VolumeDisk> files = input.volumes;
+  std::erase_if(files, [](const VolumeDisk& file) { return file.name == firmware_volume; });
+  std::ranges::stable_sort(files, {}, [&](const VolumeDisk& file) {
+    return std::ranges::find(order, file.name) - order.begin();
+  });
+  for (const VolumeDisk& file : files) add_volume(devices, file, input);
+  std::vector<xml_node> vacant;  // Their volumes have been removed from the manifest.
+  for (const xml_node disk : devices.children("disk")) {
+    if (is_vacant_disk(disk)) vacant.push_back(disk);
+  }
+  for (const xml_node disk : vacant) devices.remove_child(disk);
+  for (const auto& [name, volume] : input.instance.volumes) {
+    int count = 0;
+    for (const xml_node disk : devices.children("disk"))
+      count += is_volume_disk(disk, name, volume) ? 1 : 0;
+    if (count > 1)
+      throw std::invalid_argument("another disk has the serial number of the volume " + name);
+    if (volume.bus == "scsi" || volume.target.starts_with("sd")) add_scsi_controllers(devices);
+  }
 }
 
 // Attaches the cloud-init seed on the boot disk's bus, because cloud kernels often support no
@@ -207,6 +276,40 @@ void set_seed(xml_node devices, const std::string& path) {
   const bool can_be_disk = bus == "virtio" || bus == "scsi";
   add_disk(devices, can_be_disk ? "disk" : "cdrom", "raw", path, target, bus)
       .append_child("readonly");
+}
+
+// The root disk stays first in the boot order. The firmware skips it while it is blank, so an
+// installer boots once, and the installed system from then on.
+void add_cdroms(xml_node domain, const std::vector<std::string>& paths) {
+  if (paths.empty()) return;
+  const xml_node devices = domain.child("devices"), root = own_disk(devices);
+  remove_all(domain.child("os"), "boot");  // libvirt refuses it beside the order of a device.
+  unsigned last = 0;
+  for (const xml_node device : devices.children())
+    last = std::max(last, device.child("boot").attribute("order").as_uint());
+  if (!root.child("boot")) add_child(root, "boot", {{"order", std::to_string(++last)}});
+  const bool is_q35 =
+      value_of(domain.child("os").child("type"), "machine").find("q35") != std::string::npos;
+  for (const std::string& path : paths) {
+    const std::string bus = is_q35 || free_target(devices, "ide").empty() ? "sata" : "ide";
+    xml_node disk =
+        add_disk(devices, "cdrom", "raw", path, next_target(devices, bus, "cdrom"), bus);
+    disk.append_child("readonly");
+    add_child(disk, "boot", {{"order", std::to_string(++last)}});
+  }
+}
+
+void attach_firmware_volume(xml_node domain, const DomainInput& input) {
+  const VolumeDisk* file = find_by(input.volumes, &VolumeDisk::name, std::string(firmware_volume));
+  if (file == nullptr) return;
+  const xml_node disk = add_firmware_disk(domain, input.firmware_monitor);
+  set_medium(disk, file->path, file->format);
+  input.ceph ? convert_to_rbd(disk, *input.ceph) : set_backing_chain(disk, {});
+  // libvirt judges by the cache mode whether shared storage is safe for a live migration.
+  if (const auto cache = own_disk(domain.child("devices")).child("driver").attribute("cache");
+      cache.value() == std::string_view("none")) {
+    set_attribute(disk.child("driver"), "cache", "none");
+  }
 }
 
 // Returns the root disk and the volumes, if they are files.
@@ -221,15 +324,36 @@ std::vector<xml_node> find_own_files(xml_node devices, const DomainInput& input)
   return found;
 }
 
+// Returns the ID that libvirt gives a SCSI disk at a fixed address, or "". A guest names a disk
+// without a serial number by it, in /dev/disk/by-id.
+std::string default_scsi_id(xml_node disk) {
+  const xml_node address = disk.child("address");
+  if (disk.child("serial") || !has_value(address, "type", "drive")) return {};
+  if (disk.child("alias")) return "drive-" + value_of(disk.child("alias"), "name");
+  const auto part = [&](const char* name) {
+    return std::to_string(address.attribute(name).as_int());
+  };
+  const bool is_parallel = disk.parent().find_child([&](xml_node node) {
+    return has_value(node, "type", "scsi") && has_value(node, "index", part("controller")) &&
+           has_value(node, "model", "lsilogic");
+  });
+  return "drive-scsi" + part("controller") + "-" + part("bus") +
+         (is_parallel ? "" : "-" + part("target")) + "-" + part("unit");
+}
+
 // The quorum of a replicated disk drops discards, but passes writes of zeros that may unmap. A
 // guest trims with those (WRITE SAME) if its SCSI disk does not support UNMAP.
 void disable_scsi_unmap(xml_node domain, xml_node disk) {
   const std::string alias = "ua-cierzo-" + value_of(disk.child("target"), "dev");
+  const std::string id = default_scsi_id(disk);  // The alias would change it.
   set_attribute(child(disk, "alias"), "name", alias);
   set_attribute(domain, "xmlns:qemu", "http://libvirt.org/schemas/domain/qemu/1.0");
   xml_node device = add_child(child(domain, "qemu:override"), "qemu:device", {{"alias", alias}});
-  add_child(device.append_child("qemu:frontend"), "qemu:property",
+  const xml_node frontend = device.append_child("qemu:frontend");
+  add_child(frontend, "qemu:property",
             {{"name", "max_unmap_size"}, {"type", "unsigned"}, {"value", "0"}});
+  if (id.empty()) return;
+  add_child(frontend, "qemu:property", {{"name", "device_id"}, {"type", "string"}, {"value", id}});
 }
 
 // Lets a trim free space. A replica's server always unmaps, so a template cannot turn that off for
@@ -320,17 +444,6 @@ void set_kernel(xml_node domain, const DirectKernel& kernel) {
   if (!kernel.cmdline.empty()) set_text(os, "cmdline", kernel.cmdline);
 }
 
-// Gives a UEFI VM its own file of variables. libvirt creates the file if it is missing.
-void set_nvram(xml_node domain, const std::string& path) {
-  xml_node os = domain.child("os");
-  const bool has_variables =
-      os.child("nvram") ||
-      (has_value(os, "firmware", "efi") && !os.child("loader").attribute("stateless").as_bool());
-  if (!has_variables) return;
-  set_text(os, "nvram", path);
-  os.child("nvram").remove_attribute("type");  // It described the removed <source>.
-}
-
 // Writes the metadata into an element. The caller sets the element's name and namespace.
 // The attribute names are a stored format: running VMs keep them across an upgrade.
 void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string& prefix) {
@@ -362,8 +475,11 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   if (metadata.port_filter) write_port_filter(node, *metadata.port_filter);
   write_interfaces(node, metadata, prefix);
   for (const auto& [name, volume] : metadata.volumes) {
-    add_child(node, (prefix + "volume").c_str(),
-              {{"name", name}, {"bytes", std::to_string(volume.bytes)}, {"mount", volume.mount}});
+    const xml_node entry = add_child(
+        node, (prefix + "volume").c_str(),
+        {{"name", name}, {"bytes", std::to_string(volume.bytes)}, {"mount", volume.mount}});
+    if (!volume.target.empty()) set_attribute(entry, "target", volume.target);
+    if (!volume.serial.empty()) set_attribute(entry, "serial", volume.serial);
   }
   for (const auto& [key, value] : metadata.spec.settings) {
     add_child(node, (prefix + "setting").c_str(), {{"key", key}, {"value", value}});
@@ -419,15 +535,19 @@ std::string domain_xml(const DomainInput& input) {
   set_virtualization(domain, input.virtualization);
   allow_growth(domain, input.instance);
   if (input.kernel) set_kernel(domain, *input.kernel);
-  set_nvram(domain, input.nvram_path);
+  set_firmware(domain, input.instance);
+  set_working_files(domain, input.nvram_path);
   xml_node devices = child(domain, "devices");
   set_disk(devices, input);
   if (input.instance.scsi_disks == ScsiDisks::all) move_to_scsi(devices, own_disk(devices));
-  for (const VolumeDisk& volume : input.volumes) add_volume(devices, volume, input);
+  add_volumes(devices, input);
   if (storage_traits(input.instance.disk).replicated) prepare_for_replica(devices, input);
   enable_discard(domain, input);
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
+  add_cdroms(domain, input.cdroms);
   if (input.instance.scsi_disks != ScsiDisks::none) add_scsi_controllers(devices);
+  set_display(devices, input.instance.display);
+  attach_firmware_volume(domain, input);
   set_interfaces(devices, input, uuid);
   name_taps(devices, input);
   leave_tagged_ports_detached(devices, input);
@@ -437,6 +557,24 @@ std::string domain_xml(const DomainInput& input) {
   set_console(devices, input.console_log);
   set_metadata(domain, input);
   return printed(domain);
+}
+
+std::string find_attachment_error(const VmSettings& vm) {
+  DomainInput input;
+  static_cast<VmSettings&>(input.instance) = vm;
+  if (vm.domain_template.empty()) input.instance.domain_template = built_in_template;
+  for (const auto& [name, volume] : vm.volumes) input.volumes.push_back({name, name, "qcow2"});
+  pugi::xml_document document;
+  if (!load_template(input.instance, document)) return {};
+  const xml_node devices = child(document.document_element(), "devices");
+  try {
+    set_disk(devices, input);
+    if (vm.scsi_disks == ScsiDisks::all) move_to_scsi(devices, own_disk(devices));
+    add_volumes(devices, input);
+  } catch (const std::invalid_argument& error) {
+    return error.what();
+  }
+  return {};
 }
 
 std::string metadata_xml(const VmMetadata& metadata) {
@@ -476,8 +614,11 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
     if (local_name(entry) == "setting")
       metadata.spec.settings[entry.attribute("key").value()] = entry.attribute("value").value();
     if (local_name(entry) != "volume") continue;
-    metadata.volumes[entry.attribute("name").value()] = {entry.attribute("bytes").as_ullong(),
-                                                         entry.attribute("mount").value()};
+    metadata.volumes[entry.attribute("name").value()] = {
+        .bytes = entry.attribute("bytes").as_ullong(),
+        .mount = value_of(entry, "mount"),
+        .target = value_of(entry, "target"),
+        .serial = value_of(entry, "serial")};
   }
   metadata.spec.memory_max_kib = node.attribute("memory_max_kib").as_ullong();
   metadata.spec.vcpus_max = node.attribute("vcpus_max").as_int();

@@ -27,7 +27,7 @@ struct DomainInput {
   bool new_disk = false;
   std::string disk_path,
       disk_format;         // The overlay (qcow2), or the shared image (qcow2 or raw).
-  std::string nvram_path;  // The UEFI variables, if the template uses UEFI.
+  std::string nvram_path;  // The working copy of the UEFI variables, if the VM has any.
   std::string seed_path;   // The cloud-init seed; empty if there is none.
   // Parallel to interfaces_of(instance). If it is empty, the template decides.
   std::vector<Attachment> attachments{};
@@ -41,6 +41,8 @@ struct DomainInput {
   std::optional<CephLogin> ceph{};     // With it, the paths of the disks are "POOL/IMAGE".
   std::vector<BackingFile> backing{};  // The files below `disk_path`, nearest first.
   MachineTypes machine_types{};        // If empty, the template's machine type stays.
+  std::vector<std::string> cdroms{};   // The paths of VmSettings::cdroms.
+  std::string firmware_monitor{};      // See add_firmware_disk().
 };
 
 // Cierzo's element in a domain's metadata. Domains without it are never touched.
@@ -50,6 +52,9 @@ inline constexpr const char* metadata_prefix = "cierzo";
 // Throws std::invalid_argument if the template is unusable. template_errors() finds such templates
 // when a manifest is applied.
 [[nodiscard]] std::string domain_xml(const DomainInput& input);
+
+// Returns why the volumes cannot be attached as they are declared, or an empty string.
+[[nodiscard]] std::string find_attachment_error(const VmSettings& vm);
 
 // Convert the metadata element to and from text. It is written without a namespace prefix, as
 // virDomainSetMetadata requires, and read with or without one.

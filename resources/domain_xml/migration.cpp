@@ -123,10 +123,10 @@ std::string disk_target(const std::string& xml, const std::string& path) {
   return {};
 }
 
-std::string volume_target(const std::string& xml, const std::string& volume) {
+std::string volume_target(const std::string& xml, const std::string& name, const Volume& volume) {
   const pugi::xml_document document = load(xml);
   for (const xml_node disk : document.document_element().child("devices").children("disk")) {
-    if (disk.child_value("serial") == volume_serial(volume)) return std::string(target_of(disk));
+    if (is_volume_disk(disk, name, volume)) return std::string(target_of(disk));
   }
   return {};
 }

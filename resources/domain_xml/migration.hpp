@@ -3,6 +3,8 @@
 #pragma once
 #include <string>
 
+#include "resources/model/resource.hpp"
+
 namespace cierzo {
 
 // Merges `running`, libvirt's XML on the source, with `destination`, the result of domain_xml() on
@@ -18,7 +20,8 @@ namespace cierzo {
 [[nodiscard]] std::string disk_target(const std::string& xml, const std::string& path);
 
 // Returns the target name of the volume's disk, or "".
-[[nodiscard]] std::string volume_target(const std::string& xml, const std::string& volume);
+[[nodiscard]] std::string volume_target(const std::string& xml, const std::string& name,
+                                        const Volume& volume = {});
 
 // True when the guest sees the host's CPU unchanged, so that it cannot move to a different one.
 [[nodiscard]] bool uses_host_passthrough(const std::string& xml);

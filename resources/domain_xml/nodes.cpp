@@ -71,6 +71,11 @@ pugi::xml_node own_disk(pugi::xml_node devices) {
   return own;
 }
 
+bool is_volume_disk(xml_node disk, const std::string& name, const Volume& volume) {
+  return volume.target.empty() ? volume_serial(name, volume) == disk.child_value("serial")
+                               : has_value(disk.child("target"), "dev", volume.target);
+}
+
 xml_node find_interface(xml_node devices, const std::string& mac) {
   for (const xml_node interface : devices.children("interface")) {
     if (!mac.empty() && has_value(interface.child("mac"), "address", mac)) return interface;

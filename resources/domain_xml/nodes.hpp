@@ -35,6 +35,10 @@ std::string printed(pugi::xml_node node);
 // the first that is no CD-ROM or floppy. A null node when there is none.
 pugi::xml_node own_disk(pugi::xml_node devices);
 
+// True if the disk of a running domain is that volume.
+[[nodiscard]] bool is_volume_disk(pugi::xml_node disk, const std::string& name,
+                                  const Volume& volume);
+
 // Returns the first interface with that MAC address, or a null node.
 pugi::xml_node find_interface(pugi::xml_node devices, const std::string& mac);
 

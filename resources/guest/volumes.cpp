@@ -150,7 +150,7 @@ done </proc/mounts
 // Calls a shell function for each volume. An outer mount point comes before those below it.
 std::string for_each_volume(const std::string& function, const Volumes& volumes) {
   std::map<std::string, std::string> by_mount;
-  for (const auto& [name, volume] : volumes) by_mount[volume.mount] = name;
+  for (const auto& [name, volume] : mounted_volumes(volumes)) by_mount[volume.mount] = name;
   std::string text;
   for (const auto& [mount, name] : by_mount) {
     text += function + " " + shell_quote(name) + " " + shell_quote(volume_serial(name)) + " " +

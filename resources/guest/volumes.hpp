@@ -13,7 +13,7 @@ namespace cierzo {
 // The disks of a running VM, from its metadata. They may differ from those that are declared now.
 struct GuestDisks {
   bool grows_root = false;  // The VM has a `disk_size`.
-  Volumes volumes{};
+  Volumes volumes{};        // Only the mounted_volumes().
   Hotplug hotplug{};
 };
 

@@ -10,6 +10,7 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
+#include "resources/model/image.hpp"
 
 namespace cierzo {
 namespace {
@@ -119,6 +120,18 @@ ValueError parse_vcpus_max(VmSettings& to, const std::string& text) {
   return {};
 }
 
+// An IDE controller has four slots, and the root disk takes one.
+ValueError parse_cdroms(VmSettings& to, const std::string& text) {
+  const std::vector<std::string> names = list_elements(text);
+  if (names.size() > 3) return "must be at most 3 images";
+  if (!std::ranges::all_of(names, is_iso_name)) {
+    return "must name files in the image directory that end in .iso; add one with: agentctl image "
+           "import FILE.iso";
+  }
+  to.cdroms = names;
+  return {};
+}
+
 std::string print_root_size(const VmSettings& from) {
   return from.disk_bytes == 0 ? "" : print_disk_size(from.disk_bytes);
 }
@@ -129,11 +142,17 @@ ValueError parse_root_size(VmSettings& to, const std::string& text) {
   return {};
 }
 
-// "data 20 GiB at /var/lib/mysql, logs 1 GiB at /srv/logs". Manifests have a mapping instead
+// "data 20 GiB at /var/lib/mysql, logs 1 GiB as sdb". Manifests have a mapping instead
 // (resources/schema/volumes.hpp).
 std::string print_volumes(const VmSettings& from) {
-  return manifests::join(from.volumes, ", ", [](const Volumes::value_type& volume) {
-    return volume.first + " " + print_disk_size(volume.second.bytes) + " at " + volume.second.mount;
+  return manifests::join(from.volumes, ", ", [](const Volumes::value_type& entry) {
+    const Volume& volume = entry.second;
+    const auto part = [](const char* word, const std::string& value) {
+      return value.empty() ? value : word + value;
+    };
+    return entry.first + " " + print_disk_size(volume.bytes) + (volume.thin ? " thin" : "") +
+           part(" at ", volume.mount) + part(" as ", volume.target) + part(" on ", volume.bus) +
+           part(" serial ", volume.serial);
   });
 }
 
@@ -162,8 +181,9 @@ ValueError parse_imported_from(Resource& to, const std::string& text) {
   std::string shape = text;
   std::ranges::replace_if(
       shape, [](char c) { return manifests::is_digit(c) || (c >= 'a' && c <= 'f'); }, '0');
-  if (!text.empty() && shape != "00000000-0000-0000-0000-000000000000")
-    return "must be the UUID of a libvirt VM, as `agentctl import` prints it";
+  const bool is_path = text.starts_with('/') && std::ranges::none_of(text, manifests::is_control);
+  if (!text.empty() && !is_path && shape != "00000000-0000-0000-0000-000000000000")
+    return "must be the UUID of a libvirt VM or the absolute path of an OVA";
   to.imported_from = text;
   return {};
 }
@@ -364,7 +384,7 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "backup", .summary = "Backup policy: `{to: REPOSITORY, every: 1h}`",
        .resource = {print_backup},
        .if_empty = "none"},
-      {.name = "imported_from", .summary = "UUID of the libvirt VM that `apply` copies",
+      {.name = "imported_from", .summary = "libvirt VM (UUID) or OVA that `apply` copies",
        .resource = {[](const Resource& resource) { return resource.imported_from; },
                     parse_imported_from},
        .if_empty = "none"},
@@ -401,6 +421,21 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
                                                  {"volumes", ScsiDisks::volumes},
                                                  {"all", ScsiDisks::all}}),
        .restart_key = "scsi_disks"},
+      {.name = "firmware", .summary = "`bios`, `uefi` or `uefi-secure` (Secure Boot)",
+       .vm = choice_of(&VmSettings::firmware, {{"bios", Firmware::bios},
+                                               {"uefi", Firmware::uefi},
+                                               {"uefi-secure", Firmware::uefi_secure}}),
+       .restart_key = "firmware"},
+      {.name = "tpm", .summary = "`true` adds an emulated TPM 2.0",
+       .vm = choice_of(&VmSettings::tpm, {{"false", false}, {"true", true}}),
+       .restart_key = "tpm"},
+      {.name = "display", .summary = "`none` or `vnc`",
+       .vm = choice_of(&VmSettings::display, {{"none", Display::none}, {"vnc", Display::vnc}}),
+       .restart_key = "display"},
+      {.name = "cdrom", .summary = "ISO images in the image directory",
+       .vm = {[](const VmSettings& vm) { return manifests::join(vm.cdroms, "\n"); }, parse_cdroms,
+              copy_of(&VmSettings::cdroms)},
+       .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "cdrom"},
   };
   // clang-format on
   return table;

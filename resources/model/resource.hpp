@@ -36,6 +36,13 @@ enum class NetworkBy { agent, cloud_init, image };
 // The disks that Cierzo attaches by virtio-scsi. Only there does a trim reach a replicated disk.
 enum class ScsiDisks { none, volumes, all };
 
+// With `bios`, the domain template decides. `uefi_secure` enforces Secure Boot.
+enum class Firmware { bios, uefi, uefi_secure };
+enum class Display { none, vnc };
+
+// The image of an empty root disk. Every host has it.
+inline constexpr const char* blank_image = "blank";
+
 // The settings for cloud-init, besides the address and the name. (NetworkBy::cloud_init)
 struct CloudInit {
   // Passed on unchanged. It may contain secrets, so it never appears in logs, status, events, plans
@@ -83,16 +90,37 @@ struct RoleRules {
   bool operator==(const RoleRules&) const = default;
 };
 
-// A data volume: a further disk of a VM, with a file system that outlives a change of the image.
+// A data volume: a further disk of a VM, which outlives a change of the image. Cierzo formats and
+// mounts it, unless it is a plain disk that the guest manages.
 struct Volume {
-  std::uint64_t bytes = 0;  // As the guest sees it; a multiple of 1 MiB.
-  std::string mount{};      // An absolute path in the guest.
+  std::uint64_t bytes = 0;  // As the guest sees it; a multiple of 512.
+  std::string mount{};      // An absolute path in the guest. A plain disk has none.
+  // Only a plain disk may have the next three. `target` is libvirt's name for it, such as "sdb".
+  std::string target{}, bus{}, serial{};
+  // The plain disks without a target are attached in this order, which starts at 1. It is 0 for all
+  // others. The leader keeps it when the manifest changes (keep_volume_order()).
+  int order = 0;
+  bool thin = false;  // No space is promised to it.
   bool operator==(const Volume&) const = default;
 };
 using Volumes = std::map<std::string, Volume>;  // By name.
 
 // The serial number of a volume's disk, by which the guest finds it. It has at most 20 characters.
-[[nodiscard]] std::string volume_serial(const std::string& name);
+// It is empty for a volume with only a `target`: if the template has that disk, its number stays.
+[[nodiscard]] std::string volume_serial(const std::string& name, const Volume& volume = {});
+
+// The volume with the UEFI variables and the TPM state. An instance that has either gets it when
+// its resource is expanded, and its guest cannot reach it. (docs/design/FIRMWARE.md)
+inline constexpr const char* firmware_volume = "firmware";
+inline constexpr std::uint64_t firmware_volume_bytes = 3 << 20;
+// Returns the volumes without that one.
+[[nodiscard]] Volumes declared_volumes(Volumes volumes);
+
+// Returns the volumes that Cierzo formats and mounts.
+[[nodiscard]] Volumes mounted_volumes(Volumes volumes);
+// Returns the names in the order in which the disks are attached: those with a target, the other
+// plain disks, and then the mounted volumes, which a guest finds by their serial numbers.
+[[nodiscard]] std::vector<std::string> attachment_order(const Volumes& volumes);
 
 // How long Cierzo waits for a guest. A change applies to running VMs at once.
 struct GuestTimeouts {
@@ -131,10 +159,14 @@ struct VmSettings {
   std::uint64_t memory_max_kib = 0;
   int vcpus_max = 0;
   GuestAccess access = GuestAccess::qemu_agent;  // The attribute `channel`.
+  Firmware firmware = Firmware::bios;
+  bool tpm = false;
+  Display display = Display::none;
+  std::vector<std::string> cdroms{};  // The names of ISO images in the image directory.
   bool operator==(const VmSettings&) const = default;
 };
 
-// The space that a VM is promised: its `disk_size` and its volumes.
+// The space that a VM is promised: its `disk_size` and its volumes that are not thin.
 [[nodiscard]] std::uint64_t declared_disk_bytes(const VmSettings& vm);
 
 // The VM attributes that a role sets for its own VMs. Scripts do not receive them.
@@ -198,7 +230,8 @@ struct Resource : VmSettings {
   // It is the VM of an image build. The leader deletes it unless a running build names it, and
   // keeps no history of it.
   bool temporary = false;
-  // The UUID of the libvirt domain that its VM is a copy of (OriginalVm). Usually empty.
+  // What its VM is a copy of: the UUID of a libvirt domain (OriginalVm), or the absolute path of an
+  // OVA. Usually empty.
   std::string imported_from{};
   // The slots of the VMs that were removed from the manifest, the latest last. Such a VM can
   // return, and no other gets its name.
@@ -219,6 +252,15 @@ struct Resource : VmSettings {
   }
   bool operator==(const Resource&) const = default;
 };
+
+// True if its VM is a copy of a libvirt domain, which must not run at the same time.
+[[nodiscard]] bool has_original_vm(const Resource& resource);
+// Returns the ID of the retained disk in which `apply` leaves the data of an imported VM.
+[[nodiscard]] std::string imported_disk_id(const Resource& resource, const std::string& image);
+
+// Gives the plain disks their stored order, and puts new ones last. A guest names its disks by
+// their order, so an edit of the manifest must not change it.
+void keep_volume_order(const Resource& stored, Resource& declared);
 
 // Returns the resource with every declared slot in use, as the largest scale-out would leave it.
 [[nodiscard]] Resource with_all_slots(Resource resource);
@@ -243,7 +285,7 @@ struct Places {
   std::string title, first_mac;
   std::map<std::string, std::string> addresses;  // By address.
   std::map<std::string, std::string> checks{};   // The health checks from the host, by role.
-  // By attribute: "vm_mem", "volumes.NAME", and the same after "ROLE." for those of a role.
+  // By attribute: "vm_mem", "tpm", "volumes.NAME", and the same after "ROLE." for those of a role.
   std::map<std::string, std::string> sizes{};
 };
 

@@ -52,7 +52,11 @@ VmSpec spec_of(const Instance& instance) {
   std::string mounts;
   for (const auto& [name, volume] : instance.volumes) {
     spec.disk_sizes[name] = volume.bytes;
-    mounts += name + " " + volume.mount + "\n";
+    if (name == firmware_volume) continue;  // It follows from other settings.
+    mounts += name + " " + volume.mount;
+    if (volume.mount.empty())
+      mounts += fmt::format("{} {} {} {}", volume.target, volume.bus, volume.serial, volume.order);
+    mounts += "\n";
   }
   if (!mounts.empty()) spec.settings["volumes"] = sha256(mounts).substr(0, 16);
   if (!instance.interfaces.empty()) {

@@ -44,6 +44,12 @@ bool may_be_unfilled(const Instance& instance, const std::string& volume,
   return !has_vm && record && record->host != HostId{};
 }
 
+// The plain disks without a target follow those with one.
+bool may_be_renamed(const Volume& was, const Volume& now, bool another_gains_target) {
+  return was.target != now.target || was.bus != now.bus || was.serial != now.serial ||
+         (was.target.empty() && another_gains_target);
+}
+
 void check_volume_change(const Instance& was, const Instance& now, const ClusterState& cluster,
                          bool new_disks, const Places& places, std::vector<std::string>& errors) {
   const std::string& vm = now.name.value;
@@ -57,16 +63,36 @@ void check_volume_change(const Instance& was, const Instance& now, const Cluster
   if (now.disk_bytes != 0 && was.image == now.image) {
     check_size("disk_size", "the root disk", was.disk_bytes, now.disk_bytes);
   }
+  const bool gains_target =
+      std::ranges::any_of(declared_volumes(now.volumes), [&](const auto& one) {
+        return !one.second.target.empty() && !was.volumes.contains(one.first);
+      });
   for (const auto& [name, volume] : was.volumes) {
     const auto kept = now.volumes.find(name);
     if (kept != now.volumes.end())
       check_size("volumes." + name, "the volume " + name, volume.bytes, kept->second.bytes);
     if (new_disks || !was.stateful) continue;
-    if (kept == now.volumes.end()) {
+    if (kept == now.volumes.end() && name == firmware_volume) {
+      errors.push_back(vm +
+                       ": it would lose its UEFI variables and its TPM state. To move them to the "
+                       "retention area, add --new-disks");
+    } else if (kept == now.volumes.end()) {
       errors.push_back(fmt::format(
           "{}: the volume {} would be removed, and {} would lose its data. A volume cannot be "
           "renamed. To move it to the retention area, add --new-disks",
-          vm, name, volume.mount));
+          vm, name, volume.mount.empty() ? "the guest" : volume.mount));
+    } else if (kept->second.mount.empty() != volume.mount.empty()) {
+      errors.push_back(fmt::format(
+          "{}: the volume {} would {}. To accept that, add --new-disks", vm, name,
+          volume.mount.empty()
+              ? "be mounted at " + kept->second.mount + ", and formatted if it begins with zeros"
+              : "no longer be mounted at " + volume.mount));
+    } else if (volume.mount.empty() && name != firmware_volume &&
+               may_be_renamed(volume, kept->second, gains_target)) {
+      errors.push_back(fmt::format(
+          "{}: the guest may find the volume {} under another name, because a target, a bus or a "
+          "serial number changes. To accept that, add --new-disks, which keeps its data",
+          vm, name));
     } else if (kept->second.mount != volume.mount) {
       errors.push_back(fmt::format(
           "{}: the data of the volume {} would move from {} to {}, and hide what is there. To "
@@ -76,11 +102,12 @@ void check_volume_change(const Instance& was, const Instance& now, const Cluster
   }
   // The host would refuse this start, because it cannot know of --new-disks.
   const bool lacks_volumes =
-      was.volumes.empty() || std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
+      declared_volumes(was.volumes).empty() ||
+      std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
         return seen.name == was.name && seen.spec.is_known() && has_same_volumes(seen.spec, {});
       });
   if (was.stateful && now.stateful && was.image != now.image && lacks_volumes &&
-      !now.volumes.empty()) {
+      !mounted_volumes(now.volumes).empty()) {
     errors.push_back(vm +
                      ": its data is not on volumes yet. Add the volumes first, and change the "
                      "image once the VM has restarted with them");
@@ -89,7 +116,7 @@ void check_volume_change(const Instance& was, const Instance& now, const Cluster
 
 // Returns the key of Places::sizes for a disk that is to be larger than it was.
 std::string grown_field(const Instance* was, const Instance& now) {
-  for (const auto& [name, volume] : now.volumes) {
+  for (const auto& [name, volume] : declared_volumes(now.volumes)) {
     if (!was || volume.bytes > value_or(was->volumes, name).bytes) return "volumes." + name;
   }
   return "disk_size";
@@ -138,8 +165,10 @@ std::string take_disk_space(const Instance* was, const Instance& now, const Stat
 
 bool has_data_on_volumes(const Instance& before, const Instance& after,
                          const ClusterState& cluster) {
-  return !after.volumes.empty() && std::ranges::all_of(after.volumes, [&](const auto& volume) {
-    return before.volumes.contains(volume.first) && !may_be_unfilled(before, volume.first, cluster);
+  // The root disk of a guest that manages its disks itself says how they are used.
+  const Volumes was = mounted_volumes(before.volumes), now = mounted_volumes(after.volumes);
+  return !now.empty() && std::ranges::all_of(now, [&](const auto& volume) {
+    return was.contains(volume.first) && !may_be_unfilled(before, volume.first, cluster);
   });
 }
 

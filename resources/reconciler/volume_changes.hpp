@@ -11,7 +11,7 @@
 namespace cierzo {
 
 // True when the instance's data is on volumes that a new root disk would find again: a VM has
-// mounted each of them, or no VM has run at all.
+// mounted each of them, or no VM has run at all. Plain disks do not count.
 [[nodiscard]] bool has_data_on_volumes(const Instance& before, const Instance& after,
                                        const ClusterState& cluster);
 

@@ -369,7 +369,13 @@ std::string CapacityLedger::why_storage_binds(const Instance& instance, HostId h
 }
 
 std::uint64_t CapacityLedger::disk_needed(const Instance& instance, HostId host) const {
-  const std::uint64_t bytes = declared_disk_bytes(instance);
+  std::uint64_t bytes = declared_disk_bytes(instance);
+  if (std::ranges::any_of(instance.volumes, [](const auto& one) { return one.second.thin; })) {
+    for (const Observed* seen : index_.observed(instance.name)) {
+      if (seen->presence == Presence::present)
+        bytes = std::max(bytes, seen->primary.layout.used_bytes);
+    }
+  }
   if (bytes == 0 || !storage_traits(instance.disk).copied_on_migration) return 0;
   const auto has_disk = [&](const Observed* seen) { return seen->host == host && seen->overlay; };
   const bool has_space = std::ranges::any_of(index_.observed(instance.name), has_disk) ||
@@ -416,6 +422,9 @@ Reason cannot_take(const FreeCapacity& capacity, const Instance& instance, bool 
   // Copying the image would not help a host that lacks something else.
   const bool may_run = state_problem(host).empty() && requirement_problem(host, instance).empty();
   Reason problem = may_run ? image_problem(host, instance.image) : Reason{};
+  for (const std::string& iso : instance.cdroms) {
+    if (may_run && problem.empty()) problem = image_problem(host, iso);
+  }
   if (!problem.empty()) return problem;
   return cannot_take_with_image(capacity, instance, beside_kept);
 }
@@ -432,14 +441,46 @@ Reason cannot_take_with_image(const FreeCapacity& capacity, const Instance& inst
 
 Reason requirement_problem(const HostView& host, const Instance& instance) {
   for (const Requirement& requirement : instance.requirements) {
-    const RequirementAnswer* answer = find_value(host.requirements, requirement);
-    if (!answer || answer->verdict != RequirementAnswer::Verdict::unmet) continue;
-    if (requirement.declared) return {ReasonCode::requirement_unmet, answer->text};
-    if (requirement.is_for_boot()) {
-      const auto content = host.contents.find(instance.image);
-      if (content == host.contents.end() || content->second.files.size() != 1) continue;
-    }
-    return {ReasonCode::requirement_unmet, answer->text + ", which the domain template needs"};
+    if (Reason lack = requirement_problem(host, instance, requirement); !lack.empty()) return lack;
+  }
+  return {};
+}
+
+Reason requirement_problem(const HostView& host, const Instance& instance,
+                           const Requirement& requirement) {
+  const RequirementAnswer* answer = find_value(host.requirements, requirement);
+  if (!answer || answer->verdict != RequirementAnswer::Verdict::unmet) return {};
+  if (requirement.declared) return {ReasonCode::requirement_unmet, answer->text};
+  const std::string attribute = firmware_attribute(instance, requirement);
+  if (attribute == "firmware" || attribute == "tpm")
+    return {ReasonCode::requirement_unmet, answer->text + ", which `" + attribute + "` needs"};
+  if (requirement.is_for_boot()) {
+    const auto content = host.contents.find(instance.image);
+    if (content == host.contents.end() || content->second.files.size() != 1) return {};
+  }
+  return {ReasonCode::requirement_unmet, answer->text + ", which the domain template needs"};
+}
+
+std::string firmware_attribute(const Instance& instance, const Requirement& requirement) {
+  if (!instance.volumes.contains(firmware_volume)) return {};
+  if (requirement.kind == Requirement::Kind::program && requirement.name.starts_with("swtpm"))
+    return instance.tpm ? "tpm" : "vm_domain";
+  if (requirement.kind == Requirement::Kind::firmware && instance.firmware != Firmware::bios)
+    return "firmware";
+  return requirement.is_for_boot() ? "vm_domain" : "";
+}
+
+std::vector<std::string> copied_images(const Instance& instance) {
+  std::vector<std::string> images = instance.cdroms;
+  if (storage_traits(instance.disk).managed && !instance.image.starts_with('/'))
+    images.insert(images.begin(), instance.image);
+  return images;
+}
+
+std::string next_image_to_copy(const HostView& host, const Instance& instance) {
+  for (const std::string& image : copied_images(instance)) {
+    if (host.images.contains(image)) continue;
+    return image == instance.image || host.images.contains(instance.image) ? image : "";
   }
   return {};
 }
@@ -544,18 +585,18 @@ const HostView* place_copy(const PlacementRequest& request, const CapacityLedger
   using Key = std::optional<std::tuple<bool, bool, int, Preference>>;
   return best_host(instance, ledger, [&](const FreeCapacity& capacity, std::size_t rank) -> Key {
     const HostView& host = *capacity.host;
-    if (host.images.contains(instance.image) || !unusable_image(host, instance.image).empty() ||
-        !closed(host, &request).empty() || !live_problem(request, host).empty() ||
-        !uplink_problem(request, host).empty() ||
+    const std::string image = next_image_to_copy(host, instance);
+    if (image.empty() || !unusable_image(host, image).empty() || !closed(host, &request).empty() ||
+        !live_problem(request, host).empty() || !uplink_problem(request, host).empty() ||
         !ledger.storage_problem(instance, host, request.live_from != nullptr).empty() ||
         !cannot_take_with_image(capacity, instance, request.beside_kept).empty() ||
         !space_problem(request, ledger, capacity).empty() ||
         !ledger.affinity().against(instance, host.id).empty()) {
       return std::nullopt;
     }
-    const ImageCopy* copy = copy_to(host, instance.image);
+    const ImageCopy* copy = copy_to(host, image);
     const bool busy = std::ranges::any_of(host.copies, [&](const ImageCopy& other) {
-      return other.in_progress && other.image != instance.image;
+      return other.in_progress && other.image != image;
     });
     return std::tuple(!copy || !copy->in_progress, busy, copy ? copy->failure.count : 0,
                       preference(request, capacity, rank));

@@ -27,7 +27,9 @@ std::string find_data_loss(const DiskSet& disks, const Instance& instance,
       return path + " is missing; restore it, or give up the data" + abandon;
   }
   const bool other_image = !disks.image.empty() && disks.image != instance.image;
-  if (other_image && disks.stateful && disks.volumes.empty() && !instance.volumes.empty()) {
+  const bool has_no_volumes = disks.volumes.size() == disks.volumes.count(firmware_volume);
+  if (other_image && disks.stateful && has_no_volumes &&
+      !mounted_volumes(instance.volumes).empty()) {
     return "the data is not on volumes yet; start the VM once with its volumes and the image " +
            disks.image + ", or give up the data" + abandon;
   }
@@ -68,6 +70,11 @@ StartPlan plan_start(const InstanceDisks& disks, const StartVm& start, const std
   if (earlier && is_predecessor(instance, earlier->last)) earlier = nullptr;
   plan.root = earlier ? StartPlan::Root::bring_back : StartPlan::Root::create;
   plan.fresh = !earlier;
+  // The TPM may have the keys of the volumes, so it stays with them if there are any.
+  plan.retains_firmware = current->volumes.contains(firmware_volume) &&
+                          declared_volumes(instance.volumes).empty() &&
+                          (!earlier || earlier->volumes.contains(firmware_volume));
+  if (plan.retains_firmware) plan.removed_volumes.erase(firmware_volume);
   if (earlier) plan.earlier = earlier->id;
   return plan;
 }

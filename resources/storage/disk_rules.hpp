@@ -61,6 +61,8 @@ struct StartPlan {
   std::string resumed{};  // The ID of a retained set that takes the place of a missing current one.
   std::optional<Supersession> superseded{};
   bool keeps_volumes = true;  // If false, they are retained with the superseded root disk.
+  // The firmware volume is retained with the root disk, and one that is brought back has its own.
+  bool retains_firmware = false;
   Root root = Root::keep;
   std::string earlier{};  // The ID of the retained set for `bring_back`.
   bool fresh = false;     // RootDisk::fresh, for `create`.

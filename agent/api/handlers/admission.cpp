@@ -109,6 +109,39 @@ void check_guest_networks(const DesiredResource& desired, const DesiredResource*
   }
 }
 
+// Adds an error for each role that newly needs UEFI firmware or swtpm, if no host of its pool has
+// that. A host that has not answered may have it.
+void check_firmware_needs(const DesiredResource& desired, const DesiredResource* before,
+                          const Places& places, const std::vector<HostView>& hosts,
+                          std::vector<std::string>& errors) {
+  if (desired.resource->ensure == Ensure::absent) return;
+  std::set<std::pair<RoleName, std::string>> reported;
+  for (const Instance& instance : desired.instances) {
+    const Instance* was =
+        before ? find_by(before->instances, &Instance::name, instance.name) : nullptr;
+    for (const Requirement& need : instance.requirements) {
+      const std::string attribute = firmware_attribute(instance, need);
+      if (attribute.empty() || needs_cloud(*desired.resource, instance)) continue;
+      if (was && was->pool == instance.pool && std::ranges::count(was->requirements, need) > 0)
+        continue;
+      std::vector<std::string> names;
+      std::string lack;
+      for (const HostView& host : hosts) {
+        if (!StateIndex::answers(host) || !pool_rank(instance, host)) continue;
+        names.push_back(host.name);
+        lack = requirement_problem(host, instance, need).text;
+        if (lack.empty()) break;
+      }
+      if (lack.empty() || !reported.emplace(instance.roles.front(), attribute).second) continue;
+      errors.push_back(
+          place_of_size(places, instance, attribute) + path_of(*desired.resource) +
+          instance.roles.front().value + ": " + (names.size() > 1 ? "each of " : "") +
+          manifests::join(names, ", ") + " " + lack + "; install " +
+          (need.is_for_boot() ? "the package ovmf" : "the packages swtpm and swtpm-tools"));
+    }
+  }
+}
+
 // An import or a rollback, which has a revision, only gets a warning: its clouds can be added
 // later.
 void check_clouds(const Resource& resource, const Places& places, bool is_restored,
@@ -216,6 +249,13 @@ void image_warnings(const DesiredResource& desired, bool is_new, const std::vect
   if (desired.resource->ensure != Ensure::running) return;
   std::set<std::string> checked;
   for (const Instance& instance : desired.instances) {
+    for (const std::string& iso : instance.cdroms) {
+      const auto has_it = [&](const HostView& host) { return host.images.contains(iso); };
+      if (!checked.insert(iso).second || std::ranges::any_of(hosts, has_it)) continue;
+      warnings.push_back(
+          path_of(*desired.resource) + instance.roles.front().value + ": no host has the image '" +
+          iso + "' of `cdrom`, so its VMs cannot start; see: agentctl image import --help");
+    }
     if (needs_cloud(*desired.resource, instance) || !checked.insert(instance.image).second)
       continue;
     const std::string difference = image_difference(hosts, instance.image);
@@ -225,7 +265,7 @@ void image_warnings(const DesiredResource& desired, bool is_new, const std::vect
     std::string problem = "no eligible host has the image '" + instance.image + "'" +
                           suggestion(instance.image, {known.begin(), known.end()});
     if (is_new && !desired.resource->imported_from.empty())
-      problem = "the first apply copies the original VM's disk to the image " + instance.image;
+      problem = "the first apply copies the imported boot disk to the image " + instance.image;
     for (const HostView& host : hosts) {
       const std::string why = unusable_image(host, instance.image);
       if (why.empty()) continue;
@@ -259,7 +299,9 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
         if (answer == nullptr) {  // libvirt needs seconds when it first probes QEMU.
           if (StateIndex::answers(host))
             add(std::string("has not yet checked what the ") +
-                (requirement.declared ? "interfaces need" : "template needs") +
+                (requirement.declared               ? "interfaces need"
+                 : instance.domain_template.empty() ? "firmware and the TPM need"
+                                                    : "template needs") +
                 "; for the result, run: agentctl plan FILE");
         } else if (answer->verdict == RequirementAnswer::Verdict::warning) {
           add(answer->text);
@@ -299,7 +341,7 @@ void check_disks(const DesiredResource* before, const DesiredResource& after,
   for (const std::string& name : instances_losing_disks(*before, after, cluster)) {
     const Instance* now = find_by(after.instances, &Instance::name, InstanceName{name});
     const Instance* was = find_by(before->instances, &Instance::name, InstanceName{name});
-    if (now && was && !now->volumes.empty() && was->disk == now->disk) {
+    if (now && was && !mounted_volumes(now->volumes).empty() && was->disk == now->disk) {
       errors.push_back(name +
                        ": it has not yet run with all of these volumes, so the new image could "
                        "leave data behind on the root disk. Change the image later, or add "
@@ -440,6 +482,7 @@ Declared declared(const Declarations& request, const Desired& desired,
       made.errors.push_back(title + path_of(resource) + error);
     if (!clashes.empty()) continue;  // The other checks rely on unique names.
     if (stored != nullptr) {
+      if (stored->ensure != Ensure::absent) keep_volume_order(*stored, merged);
       std::ranges::move(carry_over_scaling(*stored, merged, *type),
                         std::back_inserter(made.warnings));
       choose_remaining_slots(*stored, merged, cluster);
@@ -510,6 +553,8 @@ Declared declared(const Declarations& request, const Desired& desired,
     check_addresses(changed, *places, cluster_addresses, made.errors);
     check_guest_networks(resource, before, *places, cluster.hosts, made.errors);
     const auto requested = std::ranges::find(request.resources, changed.name, &Resource::name);
+    if (requested->revision == 0)
+      check_firmware_needs(resource, before, *places, cluster.hosts, made.errors);
     check_clouds(changed, *places, requested->revision != 0, cluster.cloud, made);
     check_routes(before, resource, *places, requested->revision != 0, cluster.hosts, made);
     all[changed.name] = {&changed, places};

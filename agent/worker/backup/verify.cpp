@@ -126,7 +126,7 @@ class Verifier {
     const InstanceName& name = instance.name;
     const GuestCommand setup{
         configure_script(make_configure(desired_, instance, {}), sandbox_.network_of(instance),
-                         {instance.disk_bytes != 0, instance.volumes}),
+                         {instance.disk_bytes != 0, mounted_volumes(instance.volumes)}),
         {},
         "configure",
         test_vm_setup_limit};
@@ -140,7 +140,7 @@ class Verifier {
   void run_script(const Instance& instance, const RunScript& script) {
     const std::string kind(to_string(script.kind));
     require(instance.name, "the " + kind + " script of " + script.role.value,
-            {role_script(script, instance.volumes), script.input.environment,
+            {role_script(script, mounted_volumes(instance.volumes)), script.input.environment,
              script.role.value + "-" + kind, script.timeout});
   }
 

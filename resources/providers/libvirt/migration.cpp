@@ -147,7 +147,7 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
     flags |= VIR_MIGRATE_NON_SHARED_INC;
     parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, target);
     for (const auto& [volume, settings] : migrating.metadata->volumes) {
-      const std::string device = volume_target(xml.get(), volume);
+      const std::string device = volume_target(xml.get(), volume, settings);
       if (device.empty()) refuse("the volume " + volume + " was detached from the VM");
       parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, device);
     }
@@ -252,8 +252,7 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
     const auto image = storage.image_to_start(instance);
     storage.expect(instance, image, disk_bytes);
     if (storage_traits(instance.disk).replicated) replicas_.lend(instance, replica);
-    make_qemu_directory(directory_);
-    chown_to_qemu(directory_, connection);
+    provide_socket_directory(directory_, connection);
     destination = describe_destination(compute_.prepare_domain(like, image));
   });
 }
@@ -293,6 +292,11 @@ void LibvirtMigration::abort(const InstanceName& name) {
     const auto found = hypervisor_.find(name);
     if (found && found->metadata) virDomainAbortJob(found->handle.get());
   });
+}
+
+void provide_socket_directory(const std::string& path, const Connection& connection) {
+  make_qemu_directory(path);
+  chown_to_qemu(path, connection);
 }
 
 std::string migration_problem(const Connection& connection) {

@@ -77,8 +77,10 @@ bool must_leave_replicas(const Context& ctx, const Subject& s, const ResizeVm& w
 Reason why_disks_lack_space(Context& ctx, const Subject& s, const ResizeVm& work) {
   if (!storage_traits(s.vm->disk).copied_on_migration) return {};
   std::uint64_t added = 0;
-  for (const auto& [volume, bytes] : work.disk_sizes)
+  for (const auto& [volume, bytes] : work.disk_sizes) {
+    if (value_or(s.instance.volumes, volume).thin) continue;
     added += bytes - std::min(bytes, value_or(s.vm->spec.disk_sizes, volume));
+  }
   std::vector<HostId> hosts = ctx.ledger().standby_hosts(s.instance, nullptr);
   hosts.push_back(s.vm->host);
   for (const HostId host : hosts) {
@@ -118,6 +120,13 @@ Reason why_disks_wait(Context& ctx, const Subject& s, const ResizeVm& work) {
   return {};
 }
 
+// Each attempt leaves the disk without its replicas for a moment, so only a failure that may have
+// been transient is retried soon. The first attempt can fail twice.
+Duration delay_after_gap(const Failure& failure) {
+  using namespace std::chrono_literals;
+  return failure.count <= 2 ? Duration(1min) : failure.count == 3 ? Duration(1h) : Duration(24h);
+}
+
 // Returns why the action cannot be sent now; empty when it can.
 Reason resize_obstacle(Context& ctx, const Subject& s, const ResizeVm& work) {
   const HostId host = s.vm->host;
@@ -128,14 +137,15 @@ Reason resize_obstacle(Context& ctx, const Subject& s, const ResizeVm& work) {
             shortage + ". Free capacity there, or run: agentctl migrate " + s.name.value};
   }
   Reason why = ctx.obstacle(s.name, host, work);
-  // Each attempt leaves the disk without its replicas, so the next one waits until the leader has
-  // forgotten the failure.
   const Failure* failure = ctx.cluster.failure_of(s.name, host, work);
-  if (failure && (must_leave_replicas(ctx, s, work) ||
-                  (!why.empty() && failure->count >= resize_failures_max))) {
+  const bool has_gap = failure && must_leave_replicas(ctx, s, work) &&
+                       ctx.cluster.now < failure->last + delay_after_gap(*failure);
+  if (has_gap) ctx.requeue(failure->last + delay_after_gap(*failure));
+  if (has_gap || (failure && !why.empty() && failure->count >= resize_failures_max)) {
     return {ReasonCode::resize_blocked,
-            brief(failure->error) + ". It is retried; to apply the sizes with a restart, run: " +
-                "agentctl restart " + s.name.value};
+            brief(failure->error) + ". It is retried" +
+                (has_gap ? " after " + format_duration(delay_after_gap(*failure)) : "") +
+                "; to apply the sizes with a restart, run: agentctl restart " + s.name.value};
   }
   if (!why.empty()) return {ReasonCode::resize_pending, std::move(why.text)};
   if (work.disk_sizes.empty()) return {};

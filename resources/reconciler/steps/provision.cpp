@@ -133,8 +133,9 @@ Decision configure_network(Context& ctx, const Subject& s) {
                          ? "its interfaces have changed"
                          : "its address " + s.instance.address + " is on another network");
   }
-  const char* what = s.instance.volumes.empty() ? "guest network setup"
-                                                : "setup of the guest's volumes and network";
+  const char* what = mounted_volumes(s.instance.volumes).empty()
+                         ? "guest network setup"
+                         : "setup of the guest's volumes and network";
   if (const Decision decision = ctx.back_off(s.name, what, vm.configure)) return decision;
   return ctx.emit(s.name, vm.host, make_configure(s.desired, s.instance, vm.incarnation),
                   vm.network_digest.empty() ? "the guest has booted"

@@ -15,7 +15,6 @@ std::string find_command_use(const ResourceContext& context, const RoleType& rol
   const auto runs_here = [&](const RoleType& other) {
     return std::ranges::count(other.member_of, role.name, &Edge::on) > 0;
   };
-  const auto is_mounted = [](const auto& volume) { return !volume.second.mount.empty(); };
   const std::pair<bool, const char*> uses[] = {
       {role.start.has_value(), "`start`"},
       {role.stop.has_value(), "`stop`"},
@@ -25,7 +24,7 @@ std::string find_command_use(const ResourceContext& context, const RoleType& rol
       {role.pre_backup.has_value(), "`pre_backup`"},
       {role.post_backup.has_value(), "`post_backup`"},
       {std::ranges::any_of(context.type.roles, runs_here), "the `member_of` of another role"},
-      {std::ranges::any_of(vm.volumes, is_mounted), "a volume with `mount`"},
+      {!mounted_volumes(vm.volumes).empty(), "a volume with `mount`"},
       {context.resource.role(role.name).overflow.has_value(), "`overflow`"},
       {reports_cpu(context.resource, role.name), "its use in `autoscale`"},
   };

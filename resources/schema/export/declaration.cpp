@@ -15,6 +15,7 @@
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/lab/lab_parser.hpp"
 #include "resources/schema/network/interfaces.hpp"
+#include "resources/schema/volumes.hpp"
 
 namespace cierzo {
 namespace exported {
@@ -95,14 +96,7 @@ void put_built_in(Hash& to, std::string_view name, const std::string& text, cons
   if (name == "ssh_user") {
     if (!text.empty()) put(to, name, {text});
   } else if (name == "volumes") {
-    Hash volumes;
-    for (const auto& [volume_name, volume] : vm.volumes) {
-      Hash fields;
-      put(fields, "size", {print_disk_size(volume.bytes)});
-      put(fields, "mount", {volume.mount});
-      put(volumes, volume_name, {std::move(fields)});
-    }
-    put(to, name, {std::move(volumes)});
+    put(to, name, volumes_value(vm.volumes));
   } else if (name == "ssh_authorized_keys") {
     if (vm.network == NetworkBy::cloud_init) put(to, name, strings(list_elements(text)));
   } else if (find_built_in(name)->shown_as == ShownAs::list) {

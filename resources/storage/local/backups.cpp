@@ -70,20 +70,20 @@ void convert_to_overlay(const Image& image, const Instance& instance, const Fetc
       make_qemu_directory(to + "/volumes");
       convert_raw(file, "qcow2", to + "/volumes/" + volume + ".qcow2", control);
       owner.volumes.insert(volume);
+      if (instance.volumes.contains(volume) && instance.volumes.at(volume).thin)
+        owner.thin.insert(volume);
     }
     remove_file(file);
   }
   owner.volumes_only = !disks.files.contains("");
   if (owner.volumes_only) write_whole_file(to + "/disk.qcow2", "");  // As in add_volumes().
-  if (!disks.nvram.empty()) write_whole_file(to + "/nvram.fd", file_text(disks.nvram));
 }
 
 }  // namespace
 
 BackupSource LocalStorage::backup_source(const Instance& instance) const {
   const InstanceName& name = instance.name;
-  BackupSource source{
-      disks_.overlay_path(name), {}, disks_.owner_of(name).id, disks_.nvram_path(name)};
+  BackupSource source{disks_.overlay_path(name), {}, disks_.owner_of(name).id};
   if (storage_traits(instance.disk).managed) {
     // A running VM keeps an image that was removed or replaced, so it need not be found.
     (void)guarded([&] {
@@ -136,6 +136,10 @@ void LocalStorage::adopt(const Instance& instance, const std::string& id, const 
     if (format.empty())
       record_format(shared, format = disks.shared_format == "raw" ? "raw" : "qcow2");
     convert_raw(disks.files.at(""), format, restored_shared_path(shared, id), control);
+    if (disks.files.contains(firmware_volume)) {
+      convert_raw(disks.files.at(firmware_volume), "raw",
+                  restored_shared_path(shared_firmware_path(shared), id), control);
+    }
     point_to_shared_disk(entry, shared);
   }
   write_owner(entry + "/owner", instance.name, owner);

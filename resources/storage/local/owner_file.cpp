@@ -27,7 +27,7 @@ constexpr std::string_view sample_key = "image ";  // The sample, a space, and t
 constexpr std::string_view id_key = "id ", declared_key = "declared image ", volume_key = "volume ",
                            used_key = "last used by ", made_key = "made for ",
                            retained_key = "retained at ", reason_key = "reason ",
-                           rolled_back_key = "rolled back by ";
+                           rolled_back_key = "rolled back by ", thin_key = "thin ";
 
 // "3 1 17": term, its owner, sequence.
 std::string print_incarnation(const Incarnation& incarnation) {
@@ -61,6 +61,7 @@ void read_line(const std::string& line, DiskOwner& owner) {
   if (has(reason_key)) owner.reason = value;
   if (has(rolled_back_key)) owner.rolled_back = value;
   if (has(volume_key)) owner.volumes.insert(value);
+  if (has(thin_key)) owner.thin.insert(value);
   for (const auto& [flag, member] : flag_lines) {
     if (line == flag) owner.*member = true;
   }
@@ -89,6 +90,7 @@ void write_owner(const std::string& path, const InstanceName& instance, const Di
     text << (owner.unused ? made_key : used_key) << print_incarnation(owner.last) << "\n";
   }
   for (const std::string& volume : owner.volumes) text << volume_key << volume << "\n";
+  for (const std::string& volume : owner.thin) text << thin_key << volume << "\n";
   if (!owner.rolled_back.empty()) text << rolled_back_key << owner.rolled_back << "\n";
   for (const auto& [flag, member] : flag_lines) {
     if (owner.*member) text << flag << "\n";

@@ -35,6 +35,7 @@ struct DiskOwner {
   // These two are as in SnapshotHolder.
   std::string rolled_back{};
   bool is_rolling_back = false;
+  std::set<std::string> thin{};  // The volumes that have no promise of space.
   bool operator==(const DiskOwner&) const = default;
 };
 

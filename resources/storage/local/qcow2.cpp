@@ -48,10 +48,23 @@ void check_image(const InstanceName& name, const DiskOwner& owner, const std::st
          " was created on it; restore the original image, and give the new one a new name");
 }
 
+// It takes no space, so a full file system does not keep the agent from starting.
+void provide_blank_image(const std::string& path) {
+  std::error_code error;
+  if (fs::file_size(path, error) == blank_image_bytes) return;
+  std::ofstream(path).close();
+  fs::resize_file(path, blank_image_bytes, error);
+  fs::permissions(path, fs::perms(0644), error);
+}
+
 void note_sizes(const Instance& instance, DiskOwner& owner) {
   owner.sized = instance.disk_bytes != 0;
   owner.volumes.clear();
-  for (const auto& [name, volume] : instance.volumes) owner.volumes.insert(name);
+  owner.thin.clear();
+  for (const auto& [name, volume] : instance.volumes) {
+    owner.volumes.insert(name);
+    if (volume.thin) owner.thin.insert(name);
+  }
 }
 
 DiskSet describe_files(const DiskOwner& owner, const std::string& root, const VolumePaths& volumes,
@@ -165,7 +178,8 @@ bool is_image_name(const std::string& name) {
   const auto extension = fs::path(name).extension();
   return !name.empty() && name.front() != '.' && name.size() <= 200 &&
          name.find('/') == std::string::npos && name.find('\0') == std::string::npos &&
-         (extension == ".qcow2" || extension == ".raw" || extension == ".img");
+         (extension == ".qcow2" || extension == ".raw" || extension == ".img" ||
+          extension == ".iso");
 }
 
 std::string file_identity(const std::string& path) {
@@ -187,6 +201,7 @@ Disks::Disks(std::string images_directory, std::string state_directory)
   make_qemu_directory(console_directory_);
   make_qemu_directory(seeds_directory_);
   make_qemu_directory(nvram_directory_);
+  provide_blank_image(image_path(blank_image));
   const std::string note = state_directory_ + std::string(mounted_note);
   if (is_mounted(disks_directory_, state_directory_)) {
     if (!path_exists(note)) write_whole_file(note, "");
@@ -273,6 +288,7 @@ Image Disks::find_shared(const Instance& instance) const {
 
 std::string Disks::image_path(const std::string& name) const {
   if (name.starts_with('/')) return name;
+  if (name == blank_image) return state_directory_ + "/blank.img";
   if (name.empty() || name.find('/') != std::string::npos)
     refuse("image '" + name + "' must be a file name or an absolute path");
   return images_directory_ + "/" + name;
@@ -332,7 +348,7 @@ std::string Disks::volumes_path(const InstanceName& name) const {
 }
 
 DiskFiles Disks::files_of(const InstanceName& name) const {
-  return {overlay_path(name), nvram_path(name), volumes_path(name)};
+  return {overlay_path(name), volumes_path(name)};
 }
 
 std::string Disks::stamp_path(const InstanceName& name) const {
@@ -445,6 +461,11 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   } else {
     check_image(name, retention_.owner(name, plan.earlier), image.path, sample);
     const Incarnation last = owner_of(name).last;
+    if (!plan.retains_firmware && volumes(name).contains(firmware_volume)) {
+      retain_volumes(name,
+                     select_volumes(retention_.volumes(name, plan.earlier), {firmware_volume}),
+                     "the VM has kept the TPM of its volumes");
+    }
     set_aside(name, instance.stateful, *plan.superseded);
     bring_back(name, plan.earlier, last);
   }
@@ -483,6 +504,7 @@ void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Im
   owner.unused = !plan.keeps_volumes || before.unused;
   owner.last = owner.unused ? start.incarnation : before.last;
   if (plan.keeps_volumes) owner.volumes = before.volumes;
+  if (plan.retains_firmware) owner.volumes.erase(firmware_volume);
   const auto write = [&] { change_owner(name, [&](DiskOwner& stored) { stored = owner; }); };
   // The old disk stays in place until the new one exists. No disk is ever without an owner file.
   if (!plan.superseded) write();
@@ -496,10 +518,10 @@ void Disks::make_root_disk(const StartVm& start, const StartPlan& plan, const Im
   if (plan.superseded) {
     set_aside(name, instance.stateful, *plan.superseded);
     if (!plan.keeps_volumes) remove_volumes(volumes_path(name));
+    if (plan.retains_firmware) remove_file(volumes_path(name) + "/" + firmware_volume + ".qcow2");
     write();
   }
   drop_snapshots(path);
-  (void)std::remove(nvram_path(name).c_str());  // Its UEFI variables refer to the old disk.
   rename_file(made, path);
   sync_directory(disks_directory_);
 }
@@ -679,8 +701,11 @@ std::uint64_t Disks::promised_bytes() const {
     bytes += whole - std::min(whole, allocated_size(path));
   };
   for (const InstanceName& name : named(owner_suffix)) {
-    if (owner_of(name).sized) add(overlay_path(name));
-    for (const auto& [volume, path] : volumes(name)) add(path);
+    const DiskOwner owner = owner_of(name);
+    if (owner.sized) add(overlay_path(name));
+    for (const auto& [volume, path] : volumes(name)) {
+      if (!owner.thin.contains(volume)) add(path);
+    }
   }
   return bytes;
 }

@@ -223,6 +223,7 @@ TEST(ForeignTemplates, RequirementsListWhatWouldMakeAStartFail) {
                                                       {Need::qemu_module, "spice"},
                                                       {Need::pci_device, "0000:03:1f.2"},
                                                       {Need::program, "swtpm"},
+                                                      {Need::program, "swtpm_setup"},
                                                       {Need::usb_device, "046d:c52b"},
                                                       {Need::volume, "a.iso", "isos"}}));
   EXPECT_EQ(find_requirements(Instance{}), Needs{});
@@ -336,7 +337,8 @@ TEST(ForeignTemplates, UnknownCapabilitiesExcludeNoHost) {
 
 TEST(ForeignTemplates, VolumesAndTheSeedGetFreeSlots) {
   const auto disk = [](const std::string& name, const std::string& bus, const char* more = "") {
-    return "<disk><target dev='" + name + "' bus='" + bus + "'/>" + more + "</disk>";
+    return "<disk><source file='/other'/><target dev='" + name + "' bus='" + bus + "'/>" + more +
+           "</disk>";
   };
   const auto added = [](const std::string& disks) {
     DomainInput input = with_template(disks);

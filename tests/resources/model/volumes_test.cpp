@@ -4,11 +4,15 @@
 #include <memory>
 
 #include "resources/desired/desired.hpp"
+#include "resources/desired/guest_needs.hpp"
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/migration.hpp"
+#include "resources/guest/volumes.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/reconciler/volume_changes.hpp"
+#include "resources/scheduler/placement.hpp"
+#include "tests/resources/model/one_host.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::test {
@@ -36,22 +40,10 @@ std::string volume_field(const std::string& size, const std::string& name = "dat
 
 // A cluster whose only host runs the resource's VM, and has 10 GiB free.
 ClusterState cluster_running(const DesiredResource& desired) {
-  ClusterState cluster;
-  cluster.desired = {desired};
-  HostView& host = cluster.hosts.emplace_back();
-  host.id = HostId{1};
-  host.name = "node1";
-  host.state = HostState::online;
-  host.inventory_known = true;
-  host.capacity.disk_total_bytes = 100 * gibibyte;
-  host.capacity.disk_free_bytes = 10 * gibibyte;
-  Observed& vm = cluster.observed.emplace_back();
-  vm.name = desired.instances[0].name;
-  vm.host = host.id;
-  vm.presence = Presence::present;
-  vm.overlay = true;
-  vm.spec = desired.instances[0].spec;
-  vm.network_digest = "configured";
+  ClusterState cluster = test::one_host_running(desired);
+  cluster.hosts[0].capacity.disk_total_bytes = 100 * gibibyte;
+  cluster.hosts[0].capacity.disk_free_bytes = 10 * gibibyte;
+  cluster.observed[0].network_digest = "configured";
   return cluster;
 }
 
@@ -106,6 +98,75 @@ TEST(DeclaredVolumes, AreAttachedWithASerialNumberAndKeptInTheMetadata) {
   metadata.instance = input.instance.name;
   metadata.volumes = input.instance.volumes;
   EXPECT_EQ(read_metadata(metadata_xml(metadata)).value().volumes, input.instance.volumes);
+}
+
+std::string xml_of(const Instance& instance) {
+  DomainInput input;
+  input.instance = instance;
+  input.attachments = {{"br0"}};
+  for (const auto& [name, volume] : instance.volumes)
+    input.volumes.push_back({name, "/" + name, "qcow2"});
+  return domain_xml(input);
+}
+
+TEST(PlainVolumes, NeedNoGuestAndKeepTheirExactSize) {
+  const DesiredResource desired =
+      one_vm("channel: none, volumes: {a: {size: 1049088 B}, b: {size: 500G, thin: true}}");
+  const Instance& vm = desired.instances[0];
+  EXPECT_FALSE(needs_guest(desired, vm));
+  EXPECT_TRUE(vm.stateful);
+  EXPECT_EQ(declared_disk_bytes(vm), 1049088U);
+  EXPECT_FALSE(mentions(mount_volumes_part({false, vm.volumes}), "vol-a"));
+}
+
+TEST(PlainVolumes, KeepTheirOrderWhenTheManifestChanges) {
+  const DesiredResource before = one_vm("volumes: {z: {size: 1G}, m: {size: 1G}}");
+  Resource edited = *one_vm(
+                         "volumes: {a: {size: 1G, mount: /a}, b: {size: 1G}, m: {size: 1G}, "
+                         "z: {size: 1G}}")
+                         .resource;
+  keep_volume_order(*before.resource, edited);
+  const std::string xml =
+      xml_of(make_desired(std::make_shared<Resource>(edited), before.type).instances[0]);
+  std::string targets;
+  for (const std::string name : {"z", "m", "b", "a"}) targets += disk_target(xml, "/" + name) + " ";
+  EXPECT_EQ(targets, "vdb vdc vdd vde ");
+}
+
+TEST(PlainVolumes, TakeTheirPlacesInTheTemplate) {
+  Instance vm = one_vm("disk: replicated, volumes: {data: {size: 1G, target: sdb}}").instances[0];
+  vm.domain_template = R"(<domain><devices><disk><target dev='vda'/></disk>
+    <disk><target dev='sdb' bus='scsi'/><wwn>5000c50015ea71ac</wwn><boot order='2'/>
+      <address type='drive' controller='0' unit='3'/></disk>
+    <disk><target dev='sdc'/></disk></devices></domain>)";
+  vm.domain_template.insert(vm.domain_template.find("</disk>"), "<boot order='1'/>");
+  const std::string xml = xml_of(vm);
+  EXPECT_EQ(disk_target(xml, "/data"), "sdb");
+  EXPECT_EQ(volume_target(xml, "data", vm.volumes.at("data")), "sdb");
+  for (const char* kept : {"5000c50015ea71ac", "order=\"2\"", "drive-scsi0-0-0-3"})
+    EXPECT_TRUE(mentions(xml, kept)) << kept;
+  for (const char* absent : {"<serial>", "sdc"}) EXPECT_FALSE(mentions(xml, absent)) << absent;
+}
+
+TEST(PlainVolumes, AnotherImageOrAMountPointNeedsConsent) {
+  const std::string plain = "volumes: {data: {size: 1G}}";
+  const DesiredResource before = one_vm(plain);
+  EXPECT_EQ(lines_of(instances_losing_disks(before, one_vm(plain, "b"), cluster_running(before))),
+            "db-node-1\n");
+  EXPECT_TRUE(mentions(unsafe_change(before, one_vm(volume_field("1G"))), "and formatted if"));
+  for (const char* moved : {"volumes: {data: {size: 1G, bus: sata}}",
+                            "volumes: {data: {size: 1G}, first: {size: 1G, target: vdb}}"})
+    EXPECT_TRUE(mentions(unsafe_change(before, one_vm(moved)), "another name")) << moved;
+  EXPECT_EQ(unsafe_change(before, one_vm("volumes: {a: {size: 1G}, data: {size: 1G}}")), "");
+}
+
+TEST(PlainVolumes, AThinOneMigratesOnlyWhereItsDataFits) {
+  const DesiredResource desired = one_vm("volumes: {data: {size: 500G, thin: true}}");
+  ClusterState cluster = cluster_running(desired);
+  cluster.observed[0].primary.layout.used_bytes = 40 * gibibyte;
+  const StateIndex index(cluster);
+  EXPECT_EQ(CapacityLedger(cluster, index).disk_needed(desired.instances[0], HostId{2}),
+            40 * gibibyte);
 }
 
 TEST(VolumeChanges, AnImageMayChangeOnceTheDataIsOnVolumes) {

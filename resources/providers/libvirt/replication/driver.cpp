@@ -442,6 +442,8 @@ void LibvirtReplication::check_links(const PolledVm& vm, Known& known) {
   if (own.empty() && (is_paused || known.own_disk_fails) && !can_write_beside(disks_, name))
     own = "the host cannot write to the disk; check its free space";
   known.own_disk_fails = !own.empty();
+  // A failed write of the firmware keeper does not pause the VM.
+  const bool has_keeper = vm.metadata.volumes.contains(firmware_volume);
   bool is_explained = false;
   for (const ReplicaLink& link : graph.links) {
     Peer& peer = known.peers.at(link.generation);
@@ -457,7 +459,7 @@ void LibvirtReplication::check_links(const PolledVm& vm, Known& known) {
                          std::chrono::seconds(graph.layout.used_bytes / bytes_per_timeout_second);
     if (sockets && sockets->established() < graph.layout.sizes.size()) {
       peer.error = "the connection to the replica was lost";
-    } else if (is_up && is_paused && errors.blames(name.value, link.generation)) {
+    } else if (is_up && (is_paused || has_keeper) && errors.blames(name.value, link.generation)) {
       peer.error = replica_write_error;
     } else if (sockets && Clock::now() - peer.waiting_since >= timeout) {
       peer.error = "the replica has not responded for " + format_duration(timeout);
@@ -513,7 +515,11 @@ void LibvirtReplication::fill(HostPoll& poll, Clock::time_point began) {
     return true;
   });
   for (PolledVm& vm : poll.vms) {
-    if (!storage_traits(vm.metadata.disk).replicated || !poll.has_processes) continue;
+    const StorageTraits storage = storage_traits(vm.metadata.disk);
+    // A live migration needs this much space for thin volumes.
+    if (storage.copied_on_migration && !declared_volumes(vm.metadata.volumes).empty())
+      vm.primary.layout.used_bytes = rounded_allocation(paths_of(vm.metadata));
+    if (!storage.replicated || !poll.has_processes) continue;
     Known* known = find_value(known_, vm.metadata.instance);
     vm.primary.unknown = true;
     if (!known || known->process != vm.process || known->graph.primary.unknown) continue;
