@@ -47,13 +47,13 @@ Found find_wanted(const ClusterState& cluster, const InstanceName& name) {
     }
     for (const Instance& instance : desired.instances) {
       if (instance.name == name) return {&desired, &instance};
-      names.push_back(instance.name.value);
+      // In a lab, a similar name would be that of another user's VM.
+      if (!desired.type->has_seats) names.push_back(instance.name.value);
     }
   }
-  // A similar name would be that of another user's VM.
   for (const DesiredResource& lab : cluster.desired) {
-    const std::string prefix = lab.resource->name.value + "-";
-    if (!lab.type->has_seats || !name.value.starts_with(prefix)) continue;
+    const auto is_it = [&](const LeavingSlot& one) { return one.slot.vm == name; };
+    if (!lab.type->has_seats || std::ranges::none_of(lab.resource->removed, is_it)) continue;
     return {.refusal = {
                 Verdict::unknown_name, "no manifest declares an instance " + name.value,
                 "to bring a removed seat back, add its user to the roster and apply the manifest"}};
@@ -350,8 +350,10 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   record.reset = false;
   record.restore = id;
   record.restore_host = host->id;
-  return store_record(record, name.value + " will be shut down and restarted with disk " + id +
-                                  " on " + host->name + "; its current disk will be retained");
+  std::string text = name.value + " will be shut down and restarted with disk " + id + " on " +
+                     host->name + "; its current disk will be retained";
+  for (const std::string& other : describe_unrestored_disks(instance)) text += "; " + other;
+  return store_record(record, std::move(text));
 }
 
 DiskDecision request_reset(const ClusterState& cluster, const Instance& instance) {

@@ -21,6 +21,16 @@ bool is_same_volume(const std::string& a, const std::string& b) {
 
 bool is_network_source(const std::string& source) { return source.starts_with("network:"); }
 
+std::vector<std::string> describe_unrestored_disks(const Instance& instance) {
+  std::vector<std::string> texts;
+  for (const ExternalDisk& disk : instance.external_disks) {
+    if (disk.source == pool_source || disk.source == instance.image) continue;
+    texts.push_back("the external disk " + disk.source + " of " + instance.name.value +
+                    " is not restored, and keeps its current data");
+  }
+  return texts;
+}
+
 std::string why_unavailable(const std::string& identity) {
   const std::string_view prefix = unavailable_identity;
   return identity.starts_with(prefix) ? identity.substr(prefix.size()) : "";

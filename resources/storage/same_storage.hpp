@@ -2,6 +2,7 @@
 // (docs/design/STORAGE.md, "External disks")
 #pragma once
 #include <string>
+#include <vector>
 
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/reason.hpp"
@@ -29,6 +30,9 @@ void update_identities(const Instance& instance, const HostView& host, bool in_u
 
 // The first external disk of the instance that the host is yet to report on, or nullptr.
 [[nodiscard]] const ExternalDisk* find_unreported(const Instance& instance, const HostView& host);
+
+// Returns a sentence for each disk of the template, which no restore or rollback changes.
+[[nodiscard]] std::vector<std::string> describe_unrestored_disks(const Instance& instance);
 
 // The reason in an unavailable_identity; empty for any other identity.
 [[nodiscard]] std::string why_unavailable(const std::string& identity);

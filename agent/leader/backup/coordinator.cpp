@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <iterator>
 
 #include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/assignment.hpp"
@@ -11,6 +12,7 @@
 #include "monitor/inventory/cluster_clock.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/text.hpp"
+#include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
 namespace {
@@ -505,8 +507,17 @@ void BackupCoordinator::finish(Round& round, jobs::Job job, const std::string& e
   job.set_state(error.empty() ? jobs::SUCCEEDED : jobs::FAILED);
   job.set_message(error.empty() ? describe_success(job, result)
                                 : describe_job(job) + " failed: " + error);
-  job.clear_parts();
   const DesiredResource* desired = find_declared(round.cluster(), job.resource());
+  if (desired != nullptr && job.kind() == jobs::RESTORE && error.empty()) {
+    std::vector<std::string> untouched;
+    for (const Instance& instance : desired->instances)
+      std::ranges::move(describe_unrestored_disks(instance), std::back_inserter(untouched));
+    if (!untouched.empty()) {
+      job.set_message(job.message() + ", but " + untouched.front() +
+                      (untouched.size() == 1 ? "" : "; so do further external disks"));
+    }
+  }
+  job.clear_parts();
   if (desired != nullptr && uses_policy_repository(*desired, job)) {
     backup::History history = round.records.histories[job.resource()];
     note_result(job, result, deps_.wall_seconds(), deps_.cluster_id, history);

@@ -6,6 +6,7 @@
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/records.hpp"
+#include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
 namespace {
@@ -75,6 +76,8 @@ class InstanceRollback {
     std::set<std::string> volumes = copy.holder->snapshots.at(id_).volumes;
     if (rest != nullptr) volumes.merge(std::set(rest->holder->snapshots.at(id_).volumes));
     for (const auto& [volume, declared] : instance_.volumes) {
+      if (!volumes.contains(volume) && volume == firmware_volume)
+        return outgrown("UEFI or the TPM was added or replaced after the snapshot");
       if (!volumes.contains(volume))
         return outgrown("the volume " + volume + " was added or replaced after the snapshot");
     }
@@ -156,6 +159,8 @@ RollbackPlan plan_rollback(const ClusterState& cluster, const StateIndex& index,
       continue;
     }
     all.instances.insert(instance.name);
+    for (std::string& text : describe_unrestored_disks(instance))
+      all.warnings.push_back(std::move(text));
     all.records.insert(all.records.end(), one.records.begin(), one.records.end());
     all.warnings.insert(all.warnings.end(), one.warnings.begin(), one.warnings.end());
     if (all.wait_reason.empty()) all.wait_reason = one.wait_reason;
