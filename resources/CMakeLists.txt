@@ -11,7 +11,7 @@ cierzo_library(lab lab DEPENDS model)
 cierzo_library(filter filter DEPENDS model)
 cierzo_library(guest guest DEPENDS model LINKS nlohmann_json::nlohmann_json)
 cierzo_library(cloud cloud DEPENDS guest)
-cierzo_library(domain_xml domain_xml domain_xml/templates DEPENDS filter lab LINKS pugixml::pugixml)
+cierzo_library(domain_xml domain_xml domain_xml/devices domain_xml/import domain_xml/templates DEPENDS filter lab LINKS pugixml::pugixml)
 cierzo_library(storage storage HOT DEPENDS model)
 cierzo_library(desired desired DEPENDS domain_xml)
 cierzo_library(backup backup DEPENDS desired)
@@ -33,10 +33,11 @@ pkg_check_modules(LIBNBD REQUIRED IMPORTED_TARGET libnbd)
 pkg_check_modules(LIBSSH REQUIRED IMPORTED_TARGET libssh)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.75)
 cierzo_library(os os DEPENDS common)
+cierzo_library(firmware firmware DEPENDS domain_xml os LINKS nlohmann_json::nlohmann_json)
 cierzo_library(ssh guest/ssh DEPENDS guest os LINKS PkgConfig::LIBSSH)
 cierzo_library(nbd_client storage/nbd DEPENDS os LINKS PkgConfig::LIBNBD)
-cierzo_library(local_storage storage/local DEPENDS guest os storage LINKS nlohmann_json::nlohmann_json)
-cierzo_library(image_import storage/import DEPENDS local_storage LINKS nlohmann_json::nlohmann_json)
+cierzo_library(local_storage storage/local DEPENDS firmware guest os storage LINKS nlohmann_json::nlohmann_json)
+cierzo_library(image_import storage/import DEPENDS domain_xml local_storage LINKS nlohmann_json::nlohmann_json)
 cierzo_library(replica_storage storage/replica DEPENDS local_storage nbd_client
   LINKS nlohmann_json::nlohmann_json Threads::Threads)
 cierzo_library(snapshot_storage storage/snapshot DEPENDS replica_storage)
@@ -46,7 +47,7 @@ cierzo_library(extract backup/extract DEPENDS restic)
 cierzo_library(bridge providers/bridge DEPENDS filter os LINKS Threads::Threads)
 cierzo_library(libvirt providers/libvirt providers/libvirt/backup providers/libvirt/replication
   providers/libvirt/guest providers/libvirt/import providers/libvirt/network providers/libvirt/snapshots
-  providers/libvirt/resize providers/libvirt/templates
+  providers/libvirt/firmware providers/libvirt/resize providers/libvirt/templates
   DEPENDS backup bridge domain_xml rbd_storage snapshot_storage ssh
   LINKS PkgConfig::LIBVIRT Threads::Threads nlohmann_json::nlohmann_json)
 # agentctl links only the settings, and so does not load libcurl.

@@ -23,6 +23,11 @@ class ImageDirectory {
   // Returns none if the name is free, and fails if it is not.
   [[nodiscard]] std::optional<api::ImageView> find(const std::string& image,
                                                    const std::string& origin) const;
+  // Fails now if add() would refuse the name for this disk.
+  void check_name(const std::string& image, const std::string& origin,
+                  const HashedFile& disk) const {
+    (void)claim(image, origin, disk.sha256);
+  }
   // Installs the image unless the cluster has this very one, and waits until the leader lists it.
   [[nodiscard]] api::ImageView add(const std::string& image, const std::string& origin,
                                    const HashedFile& disk,

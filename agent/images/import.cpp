@@ -75,13 +75,15 @@ api::ImageView import_image(RunningTask& running, const api::ImportInput& input,
   if (input.initrd()) initrd_file = receive_file(running, images);
   if (!input.sha256().empty()) require_checksum(input, "SHA-256", fetched.sha256, input.sha256());
   if (!input.sha512().empty())
-    require_checksum(input, "SHA-512", importer.sha512_of(fetched.file), input.sha512());
+    require_checksum(input, "SHA-512", importer.checksum_of(fetched.file, "sha512"),
+                     input.sha512());
   const std::string origin = expected.empty() ? fetched.sha256 : expected;
   if (expected.empty()) {
     if (!input.url().empty())
       running.print("warning: no checksum was given; the download has the SHA-256 " + origin);
     if (auto existing = directory.find(name, origin)) return *existing;
   }
+  if (is_iso_name(name)) return directory.add(name, origin, importer.to_iso(std::move(fetched)));
   std::optional<DirectKernel> kernel;
   if (kernel_file)
     kernel = {kernel_file->file.path(), initrd_file ? initrd_file->file.path() : "",

@@ -29,7 +29,7 @@ std::vector<std::string> originals_to_hold(const Desired& desired,
   std::set<std::string> uuids;
   for (const auto& entry : desired.resources()) {
     const Resource& resource = *entry.second.resource;
-    if (resource.imported_from.empty()) continue;
+    if (!has_original_vm(resource)) continue;
     const auto may_run = [&](const Observed& seen) {
       return seen.resource == resource.name && seen.presence == Presence::present;
     };

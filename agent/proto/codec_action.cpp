@@ -146,6 +146,7 @@ void describe(Table<RollBackDisk>& table) {
 void describe(Table<RestoreDisk>& table) {
   table.add("id", &RestoreDisk::id);
   table.add("incarnation", &RestoreDisk::incarnation, required);
+  table.add("into_pool", &RestoreDisk::into_pool);
 }
 
 void describe(Table<ResetVm>& table) {
@@ -257,6 +258,11 @@ void describe(Table<MigrateVm>& table) {
   table.add("to", &MigrateVm::to, required);
   table.add("to_name", &MigrateVm::to_name);
   table.add("replica", &MigrateVm::replica);
+  table.add("evacuates", &MigrateVm::evacuates);
+}
+
+void describe(Table<CancelMigration>& table) {
+  table.add("incarnation", &CancelMigration::incarnation, required);
 }
 
 void describe(Table<Replicate>& table) {

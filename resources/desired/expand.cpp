@@ -6,6 +6,7 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/interfaces.hpp"
 #include "resources/desired/role_overrides.hpp"
+#include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/domain_xml/disks.hpp"
 #include "resources/domain_xml/requirements.hpp"
 #include "resources/lab/seats.hpp"
@@ -168,12 +169,15 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     assign_interfaces(instance, vm.connected->interfaces, resource.leases);
     instance.image = vm.image;
     static_cast<VmSettings&>(instance) = vm_settings_of(vm.roles, resource);
+    instance.volumes.erase(firmware_volume);  // A request need not come from the parser.
+    const bool has_data = !instance.volumes.empty() || instance.image == blank_image;
+    if (has_firmware_state(instance))
+      instance.volumes[firmware_volume] = {.bytes = firmware_volume_bytes, .thin = true};
     instance.spec = spec_of(instance);
-    if (!resource.imported_from.empty() && instance.allowed_addresses.empty())
+    if (has_original_vm(resource) && instance.allowed_addresses.empty())
       instance.allowed_addresses = {any_address};
-    instance.stateful =
-        storage_traits(instance.disk).replicated ||
-        is_stateful(vm.roles, instance.roles, resource, type, !instance.volumes.empty());
+    instance.stateful = storage_traits(instance.disk).replicated ||
+                        is_stateful(vm.roles, instance.roles, resource, type, has_data);
     instance.external_disks = find_external_disks(instance);
     instance.requirements = find_requirements(instance);
     instances.push_back(std::move(instance));

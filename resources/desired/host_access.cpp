@@ -32,6 +32,9 @@ void add_image_access(const Instance& instance, const OperatorAllowances& allowe
   const std::string& image = instance.image;
   const bool is_written = !storage_traits(instance.disk).managed;
   const std::string path = image.starts_with('/') ? image : allowed.images + "/" + image;
+  // It has the secrets of the VM that it was copied from.
+  if (image.find("-imported") != image.npos)
+    found.emplace("imported " + image, "the imported disk " + image);
   const bool is_name = image.find_first_of(std::string("/\0", 2)) == image.npos;
   if (image.empty() ||
       (has_image_suffix(image) &&
@@ -70,7 +73,9 @@ HostAccess all_host_access(const DesiredResource& desired, const OperatorAllowan
   std::ranges::for_each(desired.instances, add);
   for (const auto& [name, instance] : desired.surplus) add(instance);
   if (const std::string& original = desired.resource->imported_from; !original.empty())
-    found.emplace("original " + original, "the libvirt VM " + original);
+    found.emplace(
+        "original " + original,
+        (has_original_vm(*desired.resource) ? "the libvirt VM " : "the file ") + original);
   return found;
 }
 

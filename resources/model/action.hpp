@@ -58,6 +58,7 @@ struct RestoreDisk {
   static constexpr bool loads_host = true;
   std::string id;
   Incarnation incarnation;  // The disk counts as last used by it, which makes it the newest.
+  bool into_pool = false;   // The retained disk is local, and is copied into the Ceph pool.
 };
 
 struct ResetVm {
@@ -180,13 +181,22 @@ struct MigrateVm {
   // The generation of the replica on `to`, on which a VM with a replicated disk arrives. No disk
   // is then copied. (rule 25.13)
   std::uint64_t replica = 0;
+  // Its cause is a drain, a rebalancing or a user's request, and it is canceled when that ends.
+  bool evacuates = false;
+};
+
+// Aborts the MigrateVm that the host has received before it, and ends after that one. It may come
+// too late, so only the hosts' reports say where the VM is. (rule 24)
+struct CancelMigration {
+  static constexpr bool loads_host = false;
+  Incarnation incarnation;
 };
 
 // Each alternative has the constant `loads_host`, and its texts in action.cpp.
 using ActionSpec =
     std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
                  SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk, Replicate,
-                 PauseVm, SetGateway, DeleteSnapshot, RollBackDisk, ResizeVm>;
+                 PauseVm, SetGateway, DeleteSnapshot, RollBackDisk, ResizeVm, CancelMigration>;
 
 // True when the hypervisor carries the action out, so that it counts against the limit per host.
 // The other actions run in the guest, for as long as a script takes, or complete at once in the

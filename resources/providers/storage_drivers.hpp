@@ -37,6 +37,7 @@ class StorageDrivers : public HostStorage {
     return names;
   }
   [[nodiscard]] Outcome restore(const InstanceName& name, const RestoreDisk& disk) {
+    if (disk.into_pool) return guarded([&] { of(Disk::rbd).restore(name, disk); });
     return until_found(
         [&](StorageDriver& driver) { return guarded([&] { driver.restore(name, disk); }); });
   }

@@ -110,9 +110,8 @@ Decision await_command(Context& ctx, const Subject& s) {
   const InFlight* command = ctx.index.in_flight(s.name);
   if (!command) return Decision::pass();
   note_evacuation(ctx, s, command->action);
-  if (const auto* migrate = std::get_if<MigrateVm>(&command->action.work)) {
-    return ctx.wait(s.name, ReasonCode::live_migration, describe_migration(ctx, s, *migrate));
-  }
+  if (std::holds_alternative<MigrateVm>(command->action.work))
+    return follow_sent_migration(ctx, s, command->action);
   return ctx.await(command->action);
 }
 
@@ -141,6 +140,7 @@ constexpr Step step_table[] = {
     {When::always, stateless<reset_disk>},
     {When::always, [](Steps& x, auto& s) { return promote_replica(x.ctx, x.images, s); }},
     {When::always, stateless<restore_disk>},
+    {When::always, stateless<take_imported_disks>},
     {When::always, [](Steps& x, auto& s) { return roll_back_instance(x.ctx, x.shutdown, s); }},
     // The VM is stopped or made to run.
     {When::unwanted, stop_unwanted},

@@ -12,6 +12,7 @@
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/image.hpp"
 #include "resources/model/storage/disk.hpp"
+#include "resources/storage/disk_rules.hpp"
 #include "resources/storage/retention.hpp"
 
 namespace cierzo {
@@ -36,7 +37,7 @@ struct DiskInventory {
 // The details that a hypervisor needs to attach a VM's root disk and its volumes.
 struct RootDisk {
   std::string path, format;
-  std::string nvram_path;              // The UEFI variables, which belong to the disk.
+  std::string nvram_path;              // The place for the working copy of the UEFI variables.
   bool fresh = false;                  // The disk was created in place of another one.
   std::vector<VolumeDisk> volumes{};   // One for each of the instance's volumes, ordered by name.
   std::optional<CephLogin> ceph{};     // With it, the paths are "POOL/IMAGE".
@@ -52,15 +53,14 @@ struct BackupSource {
   std::string root_file;        // Empty if the root disk is not a file.
   std::string shared_format;    // The format of a shared disk; otherwise empty.
   std::string disk_id;          // DiskOwner::id; empty if the disk has none.
-  std::string nvram_path;       // The file need not exist.
   std::string base_identity{};  // It changes with the images below the root disk.
 };
 
 // The disks of an instance from a backup, as raw files in a work directory. Without a root disk,
 // only the volumes are restored.
 struct FetchedDisks {
-  std::map<std::string, std::string> files;   // By volume. The root disk has the empty name.
-  std::string nvram, disk_id, shared_format;  // As in BackupSource.
+  std::map<std::string, std::string> files;  // By volume. The root disk has the empty name.
+  std::string disk_id, shared_format;        // As in BackupSource.
 };
 
 // Identifies a host in storage that several clusters may share.
@@ -122,6 +122,8 @@ class StorageDriver : public HostStorage {
   virtual void prepare(const StartVm& start, const Image& image) = 0;
   // Describes the disk that prepare() or expect() provided.
   [[nodiscard]] virtual RootDisk root_disk(const StartVm& start, const Image& image) const = 0;
+  // Returns the whole content of a small volume of a RootDisk, which a paused VM may have open.
+  [[nodiscard]] virtual std::string read_volume(const VolumeDisk& volume) const = 0;
   // Identifies the instance's current disk. A restored disk has its earlier id again.
   [[nodiscard]] virtual std::string disk_id(const InstanceName& name) const = 0;
   // Writes these files to a new NoCloud disk for cloud-init, and returns its path.
@@ -146,6 +148,13 @@ class StorageDriver : public HostStorage {
                       const RetentionReason& reason) = 0;
   // Exchanges the disk for a retained one. Refuses with `not_found` when that is not this driver's.
   virtual void restore(const InstanceName& name, const RestoreDisk& restore) = 0;
+
+  // Returns the files of a retained disk, or refuses like restore(). A driver without files
+  // returns none.
+  [[nodiscard]] virtual std::optional<DiskSet> find_retained_files(
+      const InstanceName& /*name*/, const std::string& /*id*/) const {
+    return std::nullopt;
+  }
 
   // Describes the disks of a VM for a backup. Only the name, kind, image and format are read.
   [[nodiscard]] virtual BackupSource backup_source(const Instance& instance) const = 0;

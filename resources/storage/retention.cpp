@@ -38,6 +38,13 @@ std::optional<Eviction> next_spare(const std::vector<RetainedDisk>& disks, bool 
   return Eviction{least_useful(most->second), false, surplus};
 }
 
+// True for the disks of an import or a backup, on which no VM has run yet. Putting them into use
+// can take longer than a short retention period.
+bool awaits_first_use(const RetainedDisk& disk) {
+  return disk.stateful && disk.switched && !disk.partial && !disk.pooled &&
+         disk.last == Incarnation{};
+}
+
 }  // namespace
 
 std::uint64_t spare_bytes(const std::vector<RetainedDisk>& disks) {
@@ -67,8 +74,10 @@ void RetentionTimers::update(std::vector<RetainedDisk>& disks, bool is_complete,
     // An RBD disk that is restored and retained again has the same ID.
     const std::string key = *listed.insert(disk.id + "@" + std::to_string(disk.retained_at)).first;
     Timer& timer = timers_.try_emplace(key, Timer{now}).first->second;
-    if (timer.expires_at == 0) timer.expires_at = disk.retained_at + period;
-    const std::int64_t end = wall_seconds + period - (now - timer.began) / seconds(1);
+    constexpr std::int64_t week = 7 * 24 * 60 * 60;
+    const std::int64_t kept = awaits_first_use(disk) ? std::max(period, week) : period;
+    if (timer.expires_at == 0) timer.expires_at = disk.retained_at + kept;
+    const std::int64_t end = wall_seconds + kept - (now - timer.began) / seconds(1);
     const bool is_early = timer.expires_at <= wall_seconds && wall_seconds < end;
     if (is_early || std::abs(timer.expires_at - end) > jitter) timer.expires_at = end;
     disk.expires_at = timer.expires_at;

@@ -30,7 +30,7 @@ const std::vector<Library>& libraries() {
       {"resources/filter", true},
       {"resources/guest", true},
       {"resources/cloud", true},
-      {"resources/domain_xml", true, {"templates"}},
+      {"resources/domain_xml", true, {"devices", "import", "templates"}},
       {"resources/storage", true},
       {"resources/desired", true},
       {"resources/backup", true},
@@ -44,6 +44,7 @@ const std::vector<Library>& libraries() {
        {"cloud", "instances", "replication", "snapshots", "steps", "steps/migration",
         "steps/storage"}},
       {"resources/os"},
+      {"resources/firmware"},
       {"resources/providers"},
       {"resources/backup/restic"},
       {"resources/backup/extract"},
@@ -57,7 +58,8 @@ const std::vector<Library>& libraries() {
       {"resources/providers/bridge"},
       {"resources/providers/libvirt",
        false,
-       {"backup", "guest", "import", "network", "replication", "resize", "snapshots", "templates"}},
+       {"backup", "firmware", "guest", "import", "network", "replication", "resize", "snapshots",
+        "templates"}},
       {"resources/providers/ec2"},
       {"resources/providers/clouds", true},
       {"resources/providers/wireguard"},
@@ -139,7 +141,8 @@ constexpr Gate gate_table[] = {
     {"curl/.*", "resources/providers/ec2/.*\\.cpp"},
     {"openssl/.*", "resources/(common/(base64|digest)|providers/wireguard/keys)\\.cpp"},
     {"nlohmann/.*",
-     "resources/(guest/qemu_agent_protocol|storage/local/qcow2_metadata)\\.cpp|"
+     "resources/(firmware/volume_writer|guest/qemu_agent_protocol|storage/local/qcow2_metadata)"
+     "\\.cpp|"
      "resources/(storage/replica/nbd_server\\.cpp|providers/libvirt/replication/.*)|"
      "resources/(backup/restic|storage/(import|rbd))/.*\\.cpp"},
     {"libvirt/.*", "resources/providers/libvirt/.*|tests/resources/providers/.*"},

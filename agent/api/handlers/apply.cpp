@@ -144,6 +144,7 @@ struct Admission {
   Declared made{};
   std::vector<std::string> forbidden{};  // Why the client's role does not suffice.
   HostQuestions questions{};             // What the hosts must report on.
+  std::vector<InstanceName> stops{};     // Those of Declarations::stopped that are new.
 
   void run() {
     for (const auto& [name, stored] : desired.resources()) seen.push_back(stored.resource);
@@ -168,9 +169,26 @@ struct Admission {
     made.warnings.insert(made.warnings.begin(), warnings.begin(), warnings.end());
     for (const DesiredResource& resource : made.resources) check_privileges(resource);
     if (!forbidden.empty()) return;
+    find_stops();
     questions = storage_to_probe(requested, desired);
     for (const DesiredResource& resource : made.resources)
       questions.requirements.merge(route_questions(resource));
+  }
+
+  void find_stops() {
+    for (std::size_t i = 0; i < made.resources.size(); ++i) {
+      std::vector<std::string> names;
+      for (const Instance& one : made.resources[i].instances) {
+        if (!requested.stopped.contains(one.name.value) || cluster.stopped.contains(one.name))
+          continue;
+        stops.push_back(one.name);
+        names.push_back(one.name.value);
+      }
+      if (names.empty()) continue;
+      ChangeRow& row = made.changes[i];
+      if (row.change() == ChangeKind::unchanged) row.set_change(ChangeKind::changed);
+      row.add_details("stopped instances: " + manifests::join(names, ", "));
+    }
   }
 
   void check_privileges(const DesiredResource& resource) {
@@ -282,6 +300,8 @@ void store_declared(const Call& call, Leader& leader, const Admission& admission
       values[change.key] = std::move(change.value);
     }
   }
+  for (const InstanceName& name : admission.stops)
+    values[instance_stop_key(name)] = call.request.user;
   std::vector<election::CatalogChange> changes;
   for (auto& [key, value] : values) changes.push_back({key, std::move(value)});
   write_changes(call, std::move(changes), accepted);
@@ -385,10 +405,17 @@ class Submission : public std::enable_shared_from_this<Submission> {
                           after = std::make_shared<ClusterState>(leader.cluster(made.resources)),
                           hosts = call_.cluster.hosts()] {
       const Declared& admitted = admission->made;
+      for (const InstanceName& name : admission->stops)
+        after->stopped.emplace(name, admission->identity.user);
       view->Clear();
       if (dry_run) {
         *view = plan_view(cierzo::plan(*after), hosts);
         add_lab_capacity(*after, admitted.resources, *view);
+        for (const DesiredResource& one : admitted.resources) {
+          if (one.resource->imported_from.empty() || one.instances.empty()) continue;
+          (*view->mutable_imported()->mutable_names())[one.resource->name.value] =
+              one.instances.front().name.value;
+        }
       }
       append(*view->mutable_warnings(), admitted.warnings);
       append(*view->mutable_warnings(),
@@ -475,6 +502,10 @@ void export_catalog(const Call& call, Leader& leader) {
     resource.removed.clear();
     all.types[resource.type_digest] = desired.type->files;
     all.resources.push_back(std::move(resource));
+    for (const Instance& one : desired.instances) {
+      if (leader.desired().stopped_instances().contains(one.name))
+        all.stopped.insert(one.name.value);
+    }
   }
   *view.mutable_declared() = to_request(all);
   call.reply(view);

@@ -1,24 +1,29 @@
-// agentctl import DOMAIN: prints a manifest for a libvirt VM of this host, and writes its domain
-// template. It changes neither the VM nor the cluster; `apply` copies the disks.
+// agentctl import SOURCE: prints a manifest for a libvirt VM of this host or for an OVA, and writes
+// its domain template. It changes neither the VM nor the cluster; `apply` copies the disks.
 #include <algorithm>
 #include <filesystem>
+#include <sstream>
 
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/images/originals.hpp"
+#include "agent/ctl/images/space_guard.hpp"
+#include "agent/ctl/images/step_printer.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/print.hpp"
 #include "resources/common/ip_address.hpp"
 #include "resources/common/units.hpp"
-#include "resources/model/network/network.hpp"
+#include "resources/domain_xml/import/addressing.hpp"
 #include "resources/os/files.hpp"
+#include "resources/schema/network/interfaces.hpp"
+#include "resources/schema/volumes.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
 struct ImportOptions {
-  std::string domain, name, ip, template_file;
+  std::string source, name, ip, network, template_file;
 };
 
 constexpr std::size_t resource_name_bytes_max = 40;
@@ -32,67 +37,80 @@ std::string resource_name_for(std::string domain) {
 
 // The choices that make up the manifest.
 struct Adoption {
-  std::string name, image, address, template_file;
-  bool keeps_address = true;  // The guest configures the address itself.
+  std::string source{};  // The value of `imported_from`.
+  std::string name{}, image{}, template_file{};
+  ImportedInterfaces interfaces{};
+  Volumes volumes{};
 };
 
 std::string adoption_manifest(const api::LocalHostView& host, const Original& original,
                               const Adoption& adoption) {
   using manifests::Hash;
-  Hash attributes = {{"ensure", {std::string("running")}},
-                     {"imported_from", {original.uuid}},
-                     {"vm_mem", {print_memory(original.memory_kib)}},
-                     {"vm_ncpu", {std::int64_t{original.vcpus}}},
-                     {"vm_domain", {adoption.template_file}},
-                     {"network", {std::string(adoption.keeps_address ? "image" : "agent")}}};
-  if (!original.mac.empty()) attributes.push_back({"starting_mac_address", {original.mac}});
-  if (original.disks.size() > 1) {
-    attributes.push_back({"pool", {manifests::Array{{host.name()}}}});
-    attributes.push_back({"disk", {std::string("local")}});
+  Hash attributes = {
+      {"ensure", {std::string("running")}},
+      {"imported_from", {adoption.source}},
+      {"vm_mem", {print_memory(original.memory_kib)}},
+      {"vm_ncpu", {std::int64_t{original.vcpus}}},
+      {"vm_domain", {adoption.template_file}},
+      {"network", {std::string(adoption.interfaces.is_readdressed ? "agent" : "image")}}};
+  if (!original.has_agent) attributes.push_back({"channel", {std::string("none")}});
+  // The template of a domain has its firmware, because the variables fit only that one.
+  if (original.archive && !original.variables_file.empty())
+    attributes.push_back({"firmware", {std::string("uefi")}});
+  if (original.archive && original.has_tpm) attributes.push_back({"tpm", {true}});
+  if (original.has_display) attributes.push_back({"display", {std::string("vnc")}});
+  Hash role;
+  const std::vector<cierzo::Interface>& interfaces = adoption.interfaces.declared;
+  if (const cierzo::Interface& first = interfaces.front();
+      interfaces.size() == 1 && !first.addresses.empty() && first.vlan == 0) {
+    if (!first.mac.empty()) attributes.push_back({"starting_mac_address", {first.mac}});
+    role.push_back({"ip", {first.addresses.front()}});
+  } else {
+    Slot slot;
+    slot.interfaces = interfaces;
+    role.push_back({"interfaces", interfaces_value({slot})});
   }
-  const Hash role = {{"ip", {adoption.address}}, {"image", {adoption.image}}, {"stateful", {true}}};
-  attributes.push_back({"server", {role}});
-  return "# A copy of the libvirt VM " + original.name + " on " + host.name() + ".\n" +
+  role.push_back({"image", {adoption.image}});
+  role.push_back({"stateful", {true}});
+  if (!adoption.volumes.empty()) role.push_back({"volumes", volumes_value(adoption.volumes)});
+  attributes.push_back({"server", {std::move(role)}});
+  return "# A copy of the " + std::string(original.archive ? "appliance " : "libvirt VM ") +
+         original.name + " on " + host.name() + ".\n" +
          manifests::print_yaml({{"generic", adoption.name, std::move(attributes)}});
 }
 
-void describe_adoption(const api::LocalHostView& host, const Original& original,
-                       const Adoption& adoption, api::ImportView& view) {
+void describe_adoption(const Original& original, const Adoption& adoption, api::ImportView& view) {
   view.add_effects("copy " + original.disks.front().path + " to the image " + adoption.image);
   for (std::size_t i = 1; i < original.disks.size(); ++i) {
     const OriginalDisk& disk = original.disks[i];
-    view.add_effects("copy " + disk.path + " to " + copied_disk_path(host, original, disk));
+    view.add_effects(disk.path.empty() ? "create the blank volume " + disk.target
+                                       : "copy " + disk.path + " to the volume " + disk.target);
   }
-  view.add_effects("start the copy as " + adoption.name +
-                   "-server-1, with the original's MAC address and a new UUID");
-  view.add_effects(adoption.keeps_address ? "expect the guest to configure " + adoption.address +
-                                                " itself; if it does not, set `network: agent`"
-                                          : "set the address " + adoption.address +
-                                                ", the host name and /etc/hosts in the guest");
-  view.add_effects("leave " + original.name +
-                   " and its disks unchanged, and keep it from starting while the copy runs");
+  if (!original.archive && !original.variables_file.empty())
+    view.add_effects("copy its UEFI variables from " + original.variables_file);
+  if (!original.archive && original.has_tpm) view.add_effects("copy the state of its TPM");
+  view.add_effects("start the copy as " + adoption.name + "-server-1, with a new UUID");
+  for (const cierzo::Interface& one : adoption.interfaces.declared)
+    view.add_effects("connect the interface " + to_string(one));
+  view.add_effects(adoption.interfaces.is_readdressed
+                       ? "set the addresses, the host name and /etc/hosts in the guest"
+                       : "expect the guest to configure its network itself");
+  if (!original.archive) {
+    view.add_effects("leave " + original.name +
+                     " and its disks unchanged, and keep it from starting while the copy runs");
+  }
   api::append(*view.mutable_warnings(), original.warnings);
-  if (original.macs.size() > 1) {
-    view.add_warnings("it has several interfaces, and " + adoption.address + " goes to " +
-                      original.mac +
-                      ", which is attached to the bridge of that address. To choose another, give "
-                      "its address with --ip while the VM runs");
-  }
-  if (original.disks.size() > 1) {
+  api::append(*view.mutable_warnings(), adoption.interfaces.warnings);
+  if (!original.has_agent) {
     view.add_warnings(
-        "only a boot disk can be replicated, so the copy stays on " + host.name() +
-        " and does not fail over. To change that, move the other disks' data to volumes");
+        "no QEMU guest agent was found, so the manifest has `channel: none`. Add a health check "
+        "such as `health_check: {tcp: 443}`, so that Cierzo notices when the guest hangs");
   }
   if (const auto commands = commands_to_retire(original); !commands.empty())
     view.add_warnings("apply refuses until you have run: " + manifests::join(commands, " && "));
 }
 
-void write_template(const api::LocalHostView& host, const Original& original,
-                    const std::string& file) {
-  std::map<std::string, std::string> copies;
-  for (std::size_t i = 1; i < original.disks.size(); ++i)
-    copies[original.disks[i].target] = copied_disk_path(host, original, original.disks[i]);
-  const std::string text = template_of_original(original.xml, copies, original.mac);
+void write_template(const std::string& text, const std::string& file) {
   std::error_code error;
   if (!std::filesystem::exists(file, error)) return write_private(file, text);
   if (file_text(file) == text) return;
@@ -100,70 +118,142 @@ void write_template(const api::LocalHostView& host, const Original& original,
                 "remove it, or choose another file with --template"};
 }
 
-// Returns the MAC address of the interface that has the address. Failing that, it takes one that is
-// on the bridge of that address, or of any guest network if `address` is empty, or else the first.
-std::string find_main_mac(const api::LocalHostView& host, const Original& original,
-                          const std::string& address) {
-  if (original.running && !address.empty() && original.macs.size() > 1) {
-    Original candidate = original;
-    for (const std::string& mac : original.macs) {
-      candidate.mac = mac;
-      if (find_address(host, candidate) == address) return mac;
+AddressingOptions addressing_options(const ImportOptions& options) {
+  const auto split = [](const std::string& list) {
+    std::vector<std::string> values;
+    std::istringstream text(list);
+    for (std::string value; std::getline(text, value, ',');) values.push_back(value);
+    return values;
+  };
+  AddressingOptions made{split(options.ip), split(options.network)};
+  for (std::string& ip : made.ips) {
+    if (const auto address = parse_address(ip)) {
+      ip = address->text();
+    } else if (ip != to_string(Addressing::dhcp) && ip != to_string(Addressing::unmanaged)) {
+      throw Refusal{exit_usage, "--ip must be an IP address, dhcp or unmanaged, or a list of them"};
     }
   }
-  std::vector<std::string> connected;
-  for (const auto& [cidr, bridge] : host.bridges()) {
-    const auto mac = original.macs_by_bridge.find(bridge);
-    const bool fits = address.empty() || network_of({{{}, cidr, bridge, {}, {}}}, address);
-    if (fits && mac != original.macs_by_bridge.end()) connected.push_back(mac->second);
-  }
-  const auto first = std::ranges::find_first_of(original.macs, connected);
-  return first == original.macs.end() ? original.mac : *first;
+  return made;
 }
 
-int run_import(Context& context, const ImportOptions& options) {
-  const bool uses_dhcp = options.ip == to_string(Addressing::dhcp);
-  if (!options.ip.empty() && !uses_dhcp && !parse_address(options.ip))
-    throw Refusal{exit_usage, "--ip must be an IP address, or dhcp"};
-  if (!options.name.empty() && options.name != resource_name_for(options.name))
-    throw Refusal{exit_usage, "--name must consist of at most 40 letters, digits and hyphens"};
-  const auto host = api_get<api::LocalHostView>(context, "/v1/host");
-  auto original = find_original(host, options.domain);
+std::vector<NetworkConfig> guest_networks(const api::LocalHostView& host) {
+  std::vector<NetworkConfig> networks;
+  for (const api::GuestNetworkRow& row : host.networks()) {
+    NetworkConfig& network = networks.emplace_back();
+    network.name = row.name();
+    network.cidr = row.cidr();
+    network.bridge = row.bridge();
+    network.vlan = row.vlan();
+    network.dhcp_servers.assign(row.dhcp_servers().begin(), row.dhcp_servers().end());
+  }
+  return networks;
+}
+
+// Returns a volume for each further disk. It also checks the boot disk of an OVA, so that a
+// manifest is printed only for one that can be applied. Like the boot disk, the volumes count with
+// the space that they use: the sizes of sparse disks often add up to more than a host has.
+Volumes measure_volumes(const Original& original, const ImageImporter& importer,
+                        std::string& subject) {
+  Volumes volumes;
+  for (const OriginalDisk& disk : original.disks) {
+    Volume volume{.target = disk.target, .thin = true};
+    subject = disk.path;
+    if (!original.archive) {
+      volume.bytes = importer.size_of(disk.path, disk.format);
+    } else if (disk.path.empty()) {
+      volume.bytes = original.archive->appliance().disks.at(disk.target).bytes;
+    } else {
+      const CheckedDisk checked = original.archive->unpack(disk.path, importer);
+      volume.bytes = importer.size_of(checked.content.file.path(), checked.format);
+    }
+    if (volume.bytes == 0 || volume.bytes > appliance_disk_bytes_max)
+      refuse(disk.path + " is empty, or is larger than 64 TiB");
+    if (&disk != &original.disks.front()) volumes[disk.target] = volume;
+  }
+  return volumes;
+}
+
+Original find_source(const api::LocalHostView& host, const std::string& source,
+                     const ImageImporter& importer) {
+  // The name of a domain cannot contain a slash.
+  if (source.find('/') != source.npos || manifests::to_lowercase(source).ends_with(".ova"))
+    return open_appliance(source, importer);
+  auto original = find_original(host, source);
   if (!original) {
-    throw Refusal{exit_failed, host.name() + " has no libvirt VM " + options.domain,
+    throw Refusal{exit_failed, host.name() + " has no libvirt VM " + source,
                   "run the command on the VM's host; to list its VMs, run: virsh list --all"};
   }
   if (!original->obstacles.empty())
     throw Refusal{exit_failed, original->name + " cannot be imported", {}, original->obstacles};
-  original->mac = find_main_mac(host, *original, uses_dhcp ? "" : options.ip);
-  const std::string current = original->running ? find_address(host, *original) : "";
+  observe_original(host, *original);
+  return *original;
+}
+
+api::ImportView adopt_source(Context& context, const ImportOptions& options,
+                             const api::LocalHostView& host) {
+  const AddressingOptions addressing = addressing_options(options);
+  Context to_stderr = context;  // The standard output is for the manifest.
+  to_stderr.output = Output::json;
+  StepPrinter printer(to_stderr);
+  std::string subject;
+  bool is_slow = false;
+  const SpaceGuard space(context, host);
+  const ImageImporter importer(host.images(),
+                               [&](const std::string& step, const std::string& done) {
+                                 if (!is_slow) return;
+                                 space.check();
+                                 printer.print(subject + ": " + step, done);
+                               });
+  const Original original = find_source(host, options.source, importer);
   Adoption adoption;
-  adoption.name = options.name.empty() ? resource_name_for(original->name) : options.name;
+  adoption.source =
+      original.archive ? std::filesystem::canonical(options.source).string() : original.uuid;
+  adoption.name = options.name.empty() ? resource_name_for(original.name) : options.name;
   adoption.image = adoption.name + "-imported.qcow2";
-  adoption.address = options.ip.empty() ? current : options.ip;
-  adoption.keeps_address =
-      uses_dhcp || is_ipv6(options.ip) || current.empty() || current == adoption.address;
   adoption.template_file = std::filesystem::absolute(
       options.template_file.empty() ? adoption.name + ".template.xml" : options.template_file);
-  if (adoption.address.empty()) {
-    throw Refusal{exit_failed, "the address of " + original->name + " is unknown",
-                  "give it with: agentctl import --ip ADDRESS " + quote_argument(original->name)};
-  }
+  adoption.interfaces = choose_interfaces(original, guest_networks(host), addressing);
+  if (const ImportedInterfaces& chosen = adoption.interfaces; !chosen.error.empty())
+    throw Refusal{exit_failed, original.name + " cannot be imported: " + chosen.error, chosen.hint};
   // A manifest of the same name would change that resource.
   const auto status = api_get<api::StatusView>(context, "/v1/status");
   if (find_named(status.resources(), adoption.name))
     throw Refusal{exit_failed, "a resource " + adoption.name + " already exists",
                   "choose another name with --name"};
-  write_template(host, *original, adoption.template_file);
+  is_slow = original.archive != nullptr;
+  adoption.volumes = measure_volumes(original, importer, subject);
+  write_template(template_of_original(original.xml, adoption.interfaces.declared),
+                 adoption.template_file);
 
   api::ImportView view;
-  view.set_manifest(adoption_manifest(host, *original, adoption));
+  view.set_manifest(adoption_manifest(host, original, adoption));
   view.set_template_file(adoption.template_file);
-  describe_adoption(host, *original, adoption, view);
+  describe_adoption(original, adoption, view);
+  std::uint64_t needed = 0;
+  for (const OriginalDisk& disk : original.disks) {
+    // Reading the tables of a disk in use can fail, and this is only an estimate.
+    if (!original.archive)
+      (void)guarded([&] { needed += importer.space_for(disk.path, disk.format); });
+  }
+  if (needed > space.usable()) {
+    view.add_warnings("its disks may need " + print_disk_space(needed) + ", but only " +
+                      print_disk_space(space.usable()) +
+                      " can be used on this host. Free space before you shut the VM down");
+  }
+  return view;
+}
+
+int run_import(Context& context, const ImportOptions& options) {
+  (void)addressing_options(options);  // A usage error needs no agent.
+  if (!options.name.empty() && options.name != resource_name_for(options.name))
+    throw Refusal{exit_usage, "--name must consist of at most 40 letters, digits and hyphens"};
+  const auto host = api_get<api::LocalHostView>(context, "/v1/host");
+  api::ImportView view;
+  report_file_errors(options.source, [&] { view = adopt_source(context, options, host); });
   print(context, view, view.manifest());
   context.out.flush();
   if (context.output != Output::table) return exit_done;
-  context.err << "Wrote the domain template " << adoption.template_file << ".\n"
+  context.err << "Wrote the domain template " << view.template_file() << ".\n"
               << "Applying this manifest on " << host.name() << " will:\n";
   for (const std::string& effect : view.effects()) context.err << "  - " << effect << "\n";
   print_warnings(context, view.warnings());
@@ -172,24 +262,30 @@ int run_import(Context& context, const ImportOptions& options) {
 
 std::vector<Option> declare_import(ImportOptions& options) {
   return {
-      Option("DOMAIN", &options.domain, "Name or UUID of a libvirt VM on this host").require(),
-      Option("--ip ADDRESS", &options.ip, "Address of the VM, or dhcp (default: its current one)"),
+      Option("SOURCE", &options.source, "Name or UUID of a libvirt VM on this host, or an OVA file")
+          .require(),
+      Option("--ip LIST", &options.ip,
+             "Address, dhcp or unmanaged: one for the main interface, or one for each, separated "
+             "by commas (default: the current address, or dhcp)"),
+      Option("--network LIST", &options.network,
+             "Guest network of each interface, separated by commas (default: that of its bridge)"),
       Option("--name NAME", &options.name, "Name of the resource (default: the VM's)"),
       Option("--template FILE", &options.template_file,
              "Where to write the domain template (default: NAME.template.xml)")};
 }
 
-const Registration import_subcommand({.name = "import",
-                                      .summary = "Print a manifest for an existing libvirt VM",
-                                      .description = R"(
+const Registration import_subcommand(
+    {.name = "import",
+     .summary = "Print a manifest for an existing libvirt VM or an OVA",
+     .description = R"(
 Prints the manifest, writes its domain template, and says what applying it will
-do. The VM may still be running. `apply` copies its disks on the same host, and
-refuses while it runs or has autostart. Cierzo never changes or deletes the
-original.
+do. The VM may still be running. `apply` copies all of its disks on the same
+host, and refuses while it runs or has autostart. Cierzo never changes or
+deletes the original.
 )",
-                                      .examples = {"agentctl import wiki",
-                                                   "agentctl import --ip 10.77.1.60 wiki"}},
-                                     declare_import, run_import);
+     .examples = {"agentctl import wiki", "agentctl import --ip 10.77.1.60 wiki",
+                  "agentctl import --ip dhcp,unmanaged --network lan,wan firewall.ova"}},
+    declare_import, run_import);
 
 }  // namespace
 }  // namespace cierzo::ctl

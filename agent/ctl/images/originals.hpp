@@ -1,16 +1,16 @@
-// The libvirt domains that `agentctl import` and `apply` copy. They are only read, through a
-// read-only connection of virsh, so agentctl does not load libvirt for its other commands.
-// Everything here throws Refusal.
+// The VMs that `agentctl import` and `apply` copy: libvirt domains and OVAs. A domain is only read,
+// through a read-only connection of virsh, so agentctl does not load libvirt for its other
+// commands. Everything here throws Refusal, or Refused if a file cannot be used.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "agent/ctl/wait.hpp"
-#include "agent/proto/declarations.hpp"
-#include "resources/domain_xml/original.hpp"
-#include "resources/os/unique_fd.hpp"
+#include "resources/domain_xml/import/original.hpp"
+#include "resources/storage/import/ova.hpp"
 
 namespace cierzo::ctl {
 
@@ -18,45 +18,21 @@ struct Original : OriginalDomain {
   std::string xml{};
   bool running = false, autostart = false;
   bool saved = false;  // It has a managed save, so its disks are those of a running guest.
+  // Only for an OVA. The path of a disk is then a name in the archive, or empty if it is blank.
+  std::shared_ptr<const OvaArchive> archive{};
 };
 
 // Finds a domain of this host by its name or UUID.
 [[nodiscard]] std::optional<Original> find_original(const api::LocalHostView& host,
                                                     const std::string& domain);
+// Reads the settings of an OVA.
+[[nodiscard]] Original open_appliance(const std::string& path, const ImageImporter& importer);
 
-// Returns the IPv4 address of the first interface of a running domain; empty if it is unknown.
-[[nodiscard]] std::string find_address(const api::LocalHostView& host, const Original& original);
+// Adds the bridges of a domain's interfaces. If it runs, this also adds their addresses, and finds
+// out whether its guest agent is connected.
+void observe_original(const api::LocalHostView& host, Original& original);
 
 // Returns the commands that must be run before the original can be copied.
 [[nodiscard]] std::vector<std::string> commands_to_retire(const Original& original);
-
-// Returns where the copy of a disk other than the boot disk is stored.
-[[nodiscard]] std::string copied_disk_path(const api::LocalHostView& host, const Original& original,
-                                           const OriginalDisk& disk);
-
-// What an `apply` has to do for its resources with `imported_from`.
-class PendingImports {
- public:
-  // Refuses if an original on this host is active, or if one that must be copied is not here.
-  PendingImports(Context& context, const Declarations& request);
-
-  // Copies the disks of the new resources. The originals cannot start while this object exists.
-  void copy_disks();
-
- private:
-  struct Import {
-    const Resource* resource;
-    std::string image;
-    Original original;
-  };
-
-  void copy(const Import& import);
-
-  Context& context_;
-  const Declarations& request_;
-  api::LocalHostView host_;
-  std::vector<Import> imports_;
-  std::vector<UniqueFd> locks_;
-};
 
 }  // namespace cierzo::ctl

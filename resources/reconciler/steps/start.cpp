@@ -242,7 +242,12 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   const StorageTraits storage = storage_traits(s.instance.disk);
   const bool new_disk =
       storage.survives_host_loss ? storage.managed && ctx.record(s).abandoned : replaces;
-  return run_vm(ctx, s, host.id, StartVm{s.instance, {}, new_disk, replaces}, std::move(reason));
+  StartVm start{s.instance, {}, new_disk, replaces};
+  // An imported VM must not begin on empty volumes. (take_imported_disks())
+  start.existing_disk = storage.pooled && s.instance.stateful && !new_disk &&
+                        ctx.record(s).host == HostId{} &&
+                        !s.desired.resource->imported_from.empty();
+  return run_vm(ctx, s, host.id, std::move(start), std::move(reason));
 }
 
 Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {

@@ -69,6 +69,23 @@ bool is_truncated_vdi(const StagedFile& file) {
   return file.size() < field(data_offset) + field(block_size) * field(blocks_allocated);
 }
 
+// Returns a file name with which QEMU opens these files, whatever their headers say.
+std::string name_chain(const BackingFile& top, const std::vector<BackingFile>& backing) {
+  const auto describe = [](const BackingFile& file) {
+    return nlohmann::json{{"driver", file.format}, {"file", {{"filename", file.path}}}};
+  };
+  nlohmann::json chain = describe(top);
+  nlohmann::json* layer = &chain;
+  for (const BackingFile& file : backing) {
+    const std::string format = layer->at("driver");
+    if (!format.starts_with("qcow") && format != "qed" && format != "vmdk") break;
+    layer = &((*layer)["backing"] = nullptr);
+    if (file.path.empty()) break;
+    *layer = describe(file);
+  }
+  return "json:" + chain.dump();
+}
+
 // Returns the last figure of `qemu-img -p`, which prints "(45.00/100%)", or an empty string.
 std::string last_percentage(std::string_view output) {
   const std::size_t end = output.rfind('.'), begin = output.rfind('(', end);
@@ -105,11 +122,13 @@ std::string ImageImporter::output_of(const std::vector<std::string>& words,
 }
 
 HashedFile ImageImporter::capture(const std::vector<std::string>& words, const std::string& step,
-                                  const std::string& input, const std::string& input_file) const {
+                                  const std::string& input, const std::string& input_file,
+                                  std::uint64_t bytes_max) const {
   StagedFile file(directory_);
   Sha256 hash;
   const auto keep = [&](std::string_view bytes) {
     file.append(bytes);
+    if (file.size() > bytes_max) refuse("it is larger than " + format_bytes(bytes_max));
     hash.add(bytes);
     observer_(step, format_bytes(file.size()));
   };
@@ -152,24 +171,35 @@ HashedFile ImageImporter::copy(const std::string& path, const std::string& what)
   return {std::move(file), hash.end()};
 }
 
-std::string ImageImporter::sha512_of(const StagedFile& file) const {
-  return output_of({"sha512sum", file.path()}, "computing the checksum").substr(0, 128);
+std::string ImageImporter::checksum_of(const StagedFile& file, const std::string& algorithm) const {
+  const std::string line = output_of({algorithm + "sum", file.path()}, "computing the checksum");
+  return line.substr(0, line.find(' '));
+}
+
+std::vector<std::string> ImageImporter::list_archive(const std::string& path) const {
+  std::istringstream listing(output_of(
+      {"tar", "--list", "--quoting-style=literal", "--force-local", "--file", path}, "unpacking"));
+  std::vector<std::string> members;
+  for (std::string member; std::getline(listing, member);) members.push_back(member);
+  return members;
+}
+
+HashedFile ImageImporter::extract(const std::string& path, const std::string& member,
+                                  std::uint64_t bytes_max) const {
+  return capture({"tar", "--extract", "--to-stdout", "--no-recursion", "--no-wildcards",
+                  "--no-unquote", "--force-local", "--file", path, "--", member},
+                 "unpacking", {}, {}, bytes_max);
 }
 
 HashedFile ImageImporter::extract_disk(const StagedFile& archive) const {
-  const std::string step = "unpacking";
-  std::istringstream listing(output_of({"tar", "--list", "--file", archive.path()}, step));
-  std::vector<std::string> disks;
-  for (std::string member; std::getline(listing, member);) {
-    if (is_disk_member(member)) disks.push_back(member);
-  }
+  std::vector<std::string> disks = list_archive(archive.path());
+  std::erase_if(disks, [](const std::string& member) { return !is_disk_member(member); });
   if (disks.empty()) refuse("the archive contains no disk image");
   if (disks.size() > 1) {
     refuse("the archive contains several disks: " + brief(manifests::join(disks, ", ")) +
-           ". Unpack it with tar, and import the boot disk");
+           ". Import an OVA with `agentctl import`, or unpack it and import the boot disk");
   }
-  return capture({"tar", "--extract", "--to-stdout", "--file", archive.path(), "--", disks.front()},
-                 step);
+  return extract(archive.path(), disks.front());
 }
 
 // `qemu-img info` opens no backing file, and detect_image_format() has refused the images for which
@@ -198,6 +228,24 @@ void ImageImporter::verify(const StagedFile& file, const std::string& format) co
 }
 
 HashedFile ImageImporter::to_qcow2(HashedFile source) const {
+  CheckedDisk disk = unpack(std::move(source));
+  if (disk.format == "qcow2") return std::move(disk.content);
+  return with_checksum(flatten(disk.content.file.path(), disk.format));
+}
+
+HashedFile ImageImporter::to_iso(HashedFile source) const {
+  ImageFormat format = detect_image_format(first_bytes(source.file.path(), image_header_bytes));
+  if (format.kind == ImageFormat::Kind::compressed) {
+    source = capture({format.name, "-d", "-c", "-f"}, "decompressing", {}, source.file.path());
+    format = detect_image_format(first_bytes(source.file.path(), image_header_bytes));
+  }
+  if (!format.is_iso)
+    refuse("it is " + format.description +
+           ", and no ISO image; the name of a disk must end in .qcow2");
+  return source;
+}
+
+CheckedDisk ImageImporter::unpack(HashedFile source) const {
   using Kind = ImageFormat::Kind;
   for (int layer = 0; layer < layers_max; ++layer) {
     const std::string path = source.file.path();
@@ -216,28 +264,50 @@ HashedFile ImageImporter::to_qcow2(HashedFile source) const {
             "warning: the file has no partition table or known file system, and may not be a disk",
             {});
       verify(source.file, format.name);
-      return format.name == "qcow2" ? std::move(source) : flatten(path, format.name);
+      return {std::move(source), format.name};
     }
   }
   refuse("it is an archive within too many other archives");
 }
 
-HashedFile ImageImporter::flatten(const std::string& path, const std::string& format) const {
+StagedFile ImageImporter::flatten(const std::string& path, const std::string& format,
+                                  const std::vector<BackingFile>& backing) const {
   StagedFile file(directory_);
   const std::string step =
       format == "qcow2" ? "copying the disk" : "converting " + format + " to qcow2";
+  const std::string source = backing.empty() ? path : name_chain({path, format}, backing);
   std::string done;
   const ProgramResult ended =
-      run({"qemu-img", "convert", "-p", "-f", format, "-O", "qcow2", path, file.path()},
+      run({"qemu-img", "convert", "-p", "-f", format, "-O", "qcow2", source, file.path()},
           [&](std::string_view output) {
             if (std::string now = last_percentage(output); !now.empty()) done = now;
             require_free_space(directory_);
             observer_(step, done);
           });
   if (ended.status != 0) refuse(step + " failed: " + ended.output);
-  Sha256 hash;
-  read(file.path(), "computing the checksum", [&](std::string_view bytes) { hash.add(bytes); });
-  return {std::move(file), hash.end()};
+  return file;
+}
+
+HashedFile ImageImporter::with_checksum(StagedFile file) const {
+  Sha256 digest;
+  read(file.path(), "computing the checksum", [&](std::string_view bytes) { digest.add(bytes); });
+  return {std::move(file), digest.end()};
+}
+
+std::uint64_t ImageImporter::space_for(const std::string& path, const std::string& format) const {
+  return nlohmann::json::parse(output_of({"qemu-img", "measure", "--force-share", "-f", format,
+                                          "-O", "qcow2", "--output=json", path},
+                                         "measuring the disk"))
+      .at("required")
+      .get<std::uint64_t>();
+}
+
+std::uint64_t ImageImporter::size_of(const std::string& path, const std::string& format) const {
+  return nlohmann::json::parse(
+             output_of({"qemu-img", "info", "--force-share", "-f", format, "--output=json", path},
+                       "reading the size"))
+      .at("virtual-size")
+      .get<std::uint64_t>();
 }
 
 void ImageImporter::install(const StagedFile& disk, const std::string& name,

@@ -21,6 +21,12 @@ struct HashedFile {
   std::string sha256;
 };
 
+// An untrusted disk that has passed all checks.
+struct CheckedDisk {
+  HashedFile content;
+  std::string format;  // For qemu-img.
+};
+
 class ImageImporter {
  public:
   // Called several times a second with the current step, such as "downloading", and how far it is,
@@ -35,16 +41,36 @@ class ImageImporter {
   [[nodiscard]] HashedFile download(const std::string& url, bool allow_http) const;
   // Copies a file or a block device. Later checks apply to the copy, which nobody else can change.
   [[nodiscard]] HashedFile copy(const std::string& path, const std::string& what = "file") const;
-  [[nodiscard]] std::string sha512_of(const StagedFile& file) const;
+  // `algorithm` is "sha1", "sha256" or "sha512".
+  [[nodiscard]] std::string checksum_of(const StagedFile& file, const std::string& algorithm) const;
+
+  // Returns the names in a tar archive. They may be any text.
+  [[nodiscard]] std::vector<std::string> list_archive(const std::string& path) const;
+  // Copies the content of a member, and refuses once it exceeds `bytes_max`. The archive chooses no
+  // path on this host, and a link has no content.
+  [[nodiscard]] HashedFile extract(const std::string& path, const std::string& member,
+                                   std::uint64_t bytes_max = UINT64_MAX) const;
 
   // Unpacks and converts an untrusted file. A qcow2 image stays as it is, and so keeps its
   // published checksum. Refuses a damaged image, and one that names other files: converting it
   // would copy files of this host into the image.
   [[nodiscard]] HashedFile to_qcow2(HashedFile source) const;
+  // The same without the conversion.
+  [[nodiscard]] CheckedDisk unpack(HashedFile source) const;
+
+  // Decompresses an ISO image, and refuses any other file.
+  [[nodiscard]] HashedFile to_iso(HashedFile source) const;
 
   // Converts a trusted disk together with its backing files. QEMU's locks make it fail if a VM
   // writes to the disk, and keep such a VM from starting meanwhile.
-  [[nodiscard]] HashedFile flatten(const std::string& path, const std::string& format) const;
+  // `backing` replaces the chain in the headers, as far as it goes. An empty path ends it.
+  [[nodiscard]] StagedFile flatten(const std::string& path, const std::string& format,
+                                   const std::vector<BackingFile>& backing = {}) const;
+  [[nodiscard]] HashedFile with_checksum(StagedFile file) const;
+  // Returns the most space that flatten() can need for a disk that may be in use.
+  [[nodiscard]] std::uint64_t space_for(const std::string& path, const std::string& format) const;
+  // Returns the size that a guest sees of a trusted or checked disk, which may be in use.
+  [[nodiscard]] std::uint64_t size_of(const std::string& path, const std::string& format) const;
 
   // Makes the image appear in the directory, after copies of the kernel that boots it. Refuses if
   // the name is taken.
@@ -61,7 +87,8 @@ class ImageImporter {
                                       const std::string& step) const;
   [[nodiscard]] HashedFile capture(const std::vector<std::string>& words, const std::string& step,
                                    const std::string& input = {},
-                                   const std::string& input_file = {}) const;
+                                   const std::string& input_file = {},
+                                   std::uint64_t bytes_max = UINT64_MAX) const;
   void read(const std::string& path, const std::string& step, const Sink& sink) const;
   [[nodiscard]] HashedFile extract_disk(const StagedFile& archive) const;
   void verify(const StagedFile& file, const std::string& format) const;

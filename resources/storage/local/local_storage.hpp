@@ -11,6 +11,7 @@
 #include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 #include "resources/storage/local/shared_restore.hpp"
+#include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo {
 
@@ -57,12 +58,16 @@ class LocalStorage : public StorageDriver {
     if (traits.replicated) check_disk(disks_, start);
     if (traits.managed) disks_.prepare(start, image);
     if (traits.replicated) stamp_disk(disks_, start);
+    if (!traits.managed && start.instance.volumes.contains(firmware_volume))
+      provide_shared_firmware(image.path);
   }
   RootDisk root_disk(const StartVm& start, const Image& image) const override {
     const InstanceName& name = start.instance.name;
     if (!storage_traits(start.instance.disk).managed) {
       RootDisk shared{image.path, image.format, disks_.nvram_path(name), start.new_disk};
       shared.backing = image.backing;
+      if (start.instance.volumes.contains(firmware_volume))
+        shared.volumes.push_back({firmware_volume, shared_firmware_path(image.path), "raw"});
       return shared;
     }
     RootDisk disk{disks_.overlay_path(name), "qcow2", disks_.nvram_path(name),
@@ -72,6 +77,9 @@ class LocalStorage : public StorageDriver {
       disk.volumes.push_back({volume, path, "qcow2"});
     }
     return disk;
+  }
+  std::string read_volume(const VolumeDisk& volume) const override {
+    return read_small_disk(volume.path, volume.format);
   }
   std::string disk_id(const InstanceName& name) const override { return disks_.disk_id(name); }
   std::string make_seed(const InstanceName& name,
@@ -95,6 +103,11 @@ class LocalStorage : public StorageDriver {
   }
   void restore(const InstanceName& name, const RestoreDisk& restore) override {
     disks_.restore(name, restore);
+  }
+
+  std::optional<DiskSet> find_retained_files(const InstanceName& name,
+                                             const std::string& id) const override {
+    return disks_.describe_retained(name, id);
   }
 
   BackupSource backup_source(const Instance& instance) const override;

@@ -61,7 +61,7 @@ class Disks {
   // one of them is replaced on purpose.
   [[nodiscard]] std::string stamp_path(const InstanceName& name) const;
   [[nodiscard]] std::string console_path(const InstanceName& name) const;
-  // The file of UEFI variables. libvirt creates it, and it is retained or removed with its disk.
+  // The working copy of the UEFI variables. Each start replaces it.
   [[nodiscard]] std::string nvram_path(const InstanceName& name) const;
 
   // Carries out plan_start(), and returns true when the overlay is new. The files have mode 0600.
@@ -121,6 +121,8 @@ class Disks {
   void retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const;
   // Carries out plan_restore().
   void restore(const InstanceName& name, const RestoreDisk& restore) const;
+  // Refuses with `not_found` when there is no such disk.
+  [[nodiscard]] DiskSet describe_retained(const InstanceName& name, const std::string& id) const;
   [[nodiscard]] const RetentionArea& retention() const { return retention_; }
 
  private:
@@ -134,7 +136,6 @@ class Disks {
   // Reads the owner file, and writes what `change` makes of it.
   void change_owner(const InstanceName& name, const std::function<void(DiskOwner&)>& change) const;
   [[nodiscard]] InstanceDisks describe(const InstanceName& name) const;
-  [[nodiscard]] DiskSet describe_retained(const InstanceName& name, const std::string& id) const;
   void make_root_disk(const StartVm& start, const StartPlan& plan, const Image& image,
                       const std::string& sample) const;
   void retain_volumes(const InstanceName& name, const VolumePaths& paths,

@@ -9,9 +9,11 @@
 #include <utility>
 #include <vector>
 
+#include "resources/common/digest.hpp"
 #include "resources/common/units.hpp"
 #include "resources/os/error.hpp"
 #include "resources/os/task_control.hpp"
+#include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/local/volume_files.hpp"
 #include "resources/storage/reasons.hpp"
 
@@ -333,7 +335,12 @@ void RbdStorage::prepare(const StartVm& start, const Image& image) {
     disks = plan.root == StartPlan::Root::create ? clone_root(instance, base.value())
                                                  : index.retained.at(plan.earlier).disks;
     disks.fresh = plan.fresh;
+    const auto own = select_volumes(disks.volumes, {firmware_volume});
     if (plan.keeps_volumes) disks.volumes = old.volumes;
+    if (plan.retains_firmware) {
+      disks.volumes.erase(firmware_volume);
+      disks.volumes.insert(own.begin(), own.end());
+    }
   }
   std::optional<Retained> superseded;
   if (plan.superseded)
@@ -377,6 +384,10 @@ RootDisk RbdStorage::root_disk(const StartVm& start, const Image& image) const {
   disk.ceph = CephLogin{config_.monitors, config_.user};
   disk.ceph_key = pool_->key();
   return disk;
+}
+
+std::string RbdStorage::read_volume(const VolumeDisk& volume) const {
+  return pool_->read(volume.path.substr(config_.pool.size() + 1));
 }
 
 std::string RbdStorage::disk_id(const InstanceName& name) const {
@@ -475,7 +486,42 @@ Retained RbdStorage::find_retained(const InstanceName& name, const std::string& 
   refuse(FailureKind::not_found, name.value + " has no retained disk " + id);
 }
 
+// Takes the disks of an import, whose root disk is still equal to its image. The call is repeated
+// until all files are in the pool, and perhaps after the commit. The ID is therefore that of these
+// very files, and differs for any other import.
+void RbdStorage::copy_into_pool(const InstanceName& name, const RestoreDisk& restore) {
+  Index index = read_index();
+  const DiskSet files = files_.find_retained_files(name, restore.id).value();
+  const std::string host = monitor_->owner().host;
+  const std::string id = sha256_of({host, file_identity(files.root)}).substr(0, 8);
+  const bool is_current = index.disks.contains(name) && index.disks.at(name).id == id;
+  if (is_current || index.retained.contains(id)) return require_ok(files_.purge(name, restore.id));
+  const Device root = bases_->find_or_import(find_image(files.image), host, import_wait);
+  std::map<std::string, Device> volumes;
+  for (const auto& [volume, path] : files.volumes) {
+    volumes[volume] = bases_->copy(
+        path, config_.prefix + "." + name.value + "." + volume + "." + id, import_wait);
+  }
+  // The planner sends this only for an instance that has never run, so any disk is a predecessor's.
+  (void)retire_predecessor(read_index(), name, restore.incarnation, restore.incarnation);
+  index = read_index();
+  require_newest(index, name, restore.incarnation);
+  if (index.disks.contains(name))
+    refuse("the Ceph pool already has a disk of " + name.value + "; choose another name");
+  Instance instance;
+  instance.name = name;
+  instance.image = files.image;
+  ImageSet disks = clone_root(instance, root);
+  disks.id = id;
+  disks.volumes = volumes;
+  commit(index, name, restore.incarnation, disks);
+  monitor_->changed();
+  for (const auto& [volume, device] : volumes) bases_->forget(device.name);
+  require_ok(files_.purge(name, restore.id));
+}
+
 void RbdStorage::restore(const InstanceName& name, const RestoreDisk& restore) {
+  if (restore.into_pool) return copy_into_pool(name, restore);
   Index index;
   const Retained wanted = find_retained(name, restore.id, index);
   require_newest(index, name, restore.incarnation);

@@ -27,7 +27,7 @@ struct Environment {
 
 class RbdStorage : public StorageDriver {
  public:
-  // `files` keeps what stays on the host: seeds, UEFI variables and the marks of live migrations.
+  // `files` keeps what stays on the host: seeds, working copies and the marks of live migrations.
   // It must outlive this object. Without a `pool`, the driver starts no thread and no program.
   RbdStorage(CephConfig config, std::unique_ptr<Pool> pool, StorageDriver& files,
              Environment environment = {});
@@ -40,6 +40,7 @@ class RbdStorage : public StorageDriver {
   void prepare(const StartVm& start, const Image& image) override;
   RootDisk root_disk(const StartVm& start, const Image& image) const override;
   bool claim(const InstanceName& name, const Incarnation& incarnation, Claim claim) override;
+  std::string read_volume(const VolumeDisk& volume) const override;
   std::string disk_id(const InstanceName& name) const override;
   std::string make_seed(const InstanceName& name,
                         const std::map<std::string, std::string>& files) override {
@@ -54,9 +55,7 @@ class RbdStorage : public StorageDriver {
   void restore(const InstanceName& name, const RestoreDisk& restore) override;
   Outcome purge(const InstanceName& instance, const std::string& id) override;
 
-  BackupSource backup_source(const Instance& instance) const override {
-    return {{}, {}, {}, files_.backup_source(instance).nvram_path};
-  }
+  BackupSource backup_source(const Instance& /*instance*/) const override { return {}; }
   std::optional<AllocatedRanges> find_allocated(const std::string& path,
                                                 const TaskControl& control) const override;
   void adopt(const Instance& instance, const std::string& id, const FetchedDisks& fetched,
@@ -94,6 +93,7 @@ class RbdStorage : public StorageDriver {
                                         const Incarnation& since, const Incarnation& incarnation);
   void require_space(const Instance& instance) const;
   [[nodiscard]] ImageSet clone_root(const Instance& instance, const Device& base);
+  void copy_into_pool(const InstanceName& name, const RestoreDisk& restore);
   void provide_devices(const Instance& instance, ImageSet& disks);
   void retain(const Index& index, const Incarnation& incarnation, Retained retained);
   void retain_volumes(const InstanceName& name, bool stateful, const ImageSet& disks,

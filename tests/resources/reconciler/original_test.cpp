@@ -61,6 +61,22 @@ TEST_F(ImportedVm, IsNotStartedAgainWhileAHostCannotBeAsked) {
   EXPECT_EQ(reconciler::find_unchecked_original(running, running, cluster_.cluster()), "");
 }
 
+TEST_F(ImportedVm, TakesItsCopiedDisksAndNeverStartsWithEmptyVolumes) {
+  Resource resource = *cluster_.cluster().desired.at(0).resource;
+  resource.volumes["vdb"].bytes = 1 << 20;
+  cluster_.declare(std::make_shared<const Resource>(resource), plain_type());
+  EXPECT_TRUE(plan(cluster_.cluster()).actions.empty());
+  RetainedDisk& disk = cluster_.host("node2").retained.emplace_back();
+  disk.instance = {"wiki-vm-1"};
+  disk.id = imported_disk_id(resource, "older.qcow2");
+  EXPECT_TRUE(plan(cluster_.cluster()).actions.empty());
+  disk.id = imported_disk_id(resource, "wiki.qcow2");
+  ASSERT_TRUE(plans<RestoreDisk>());
+  EXPECT_EQ(plan(cluster_.cluster()).actions[0].on, cluster_.host("node2").id);
+  cluster_.host("node2").state = HostState::lost;
+  EXPECT_TRUE(plan(cluster_.cluster()).actions.empty());
+}
+
 TEST_F(ImportedVm, IsStoppedIfTheOriginalRuns) {
   for (int i = 0; i < 5; ++i) {
     for (const Action& action : plan(cluster_.cluster()).actions) cluster_.perform(action);

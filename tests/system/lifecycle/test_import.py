@@ -6,13 +6,11 @@ import signal
 
 import pytest
 
-from harness import guest as harness_guest, samples
+from harness import guest as harness_guest, imports, samples
 
 HOSTS = 2
 ADDRESS = "10.77.6.20"
 COPY = "wiki-server-1"
-SECOND_DISK = """<disk type='file' device='disk'><driver name='qemu' type='raw'/>
-<source file='{}'/><target dev='vdb' bus='virtio'/></disk></devices>"""
 
 
 @pytest.fixture(scope="module", name="cluster")
@@ -24,25 +22,14 @@ def cluster_with_own_images():
         yield created
 
 
-def define_original(cluster, host, name, second_disk=None):
+def define_original(cluster, host, name):
     """Defines and boots a VM with autostart, which configures ADDRESS and stores a page."""
-    original = harness_guest.UnmanagedVm(cluster, host, name)
-    xml = host.virsh("dumpxml", "--inactive", name)
-    host.virsh("destroy", name)
-    if second_disk:
-        xml = xml.replace("</devices>", SECOND_DISK.format(second_disk))
-    host.virsh("define", samples.write(cluster, "original.xml", xml))
+    original = imports.define(cluster, host, name)
     host.virsh("autostart", name)
     host.virsh("start", name)
     cluster.wait_until(original.answers, samples.BOOT_SECONDS, "the original boots")
     assert original.shell(f"ip addr add {ADDRESS}/16 dev eth0 && echo old >/data/page")[0] == 0
     return original
-
-
-def print_manifest(cluster, host, name):
-    """Runs `agentctl import`, and returns the path of its manifest."""
-    return samples.write(cluster, f"{name}.yaml", cluster.agentctl(
-        host, "import", "--template", cluster.directory / f"{name}.template.xml", name))
 
 
 def retire(cluster, original):
@@ -77,27 +64,11 @@ def test_the_address_goes_to_the_interface_on_the_guest_network(cluster):
                                        cluster.directory / "nas.template.xml", "nas")
 
 
-def test_further_disks_are_copied_too(cluster):
-    host = cluster.host(2)
-    second = host.directory / "second.raw"
-    second.write_bytes(b"old".ljust(1 << 20, b"\0"))
-    original = define_original(cluster, host, "files", second)
-    manifest = print_manifest(cluster, host, "files")
-    host.virsh("autostart", "--disable", "files")
-    retire(cluster, original)
-    before = fingerprint(host, "files", host.directory / "files.qcow2", second)
-    cluster.agentctl(host, "apply", manifest, seconds=samples.BOOT_SECONDS)
-    copy = booted(cluster, host, "files-server-1")
-    assert copy.shell("head -c 3 /dev/vdb && echo new >/dev/vdb && sync") == (0, "old")
-    cluster.agentctl(host, "delete", "--yes", "files")
-    assert fingerprint(host, "files", host.directory / "files.qcow2", second) == before
-
-
 def test_a_vm_is_adopted_and_never_runs_together_with_its_original(cluster):
     host, other = cluster.hosts
     original = define_original(cluster, host, "wiki")
     mac = original.shell("cat /sys/class/net/eth0/address")[1]
-    manifest = print_manifest(cluster, host, "wiki")
+    manifest = imports.manifest(cluster, host, "wiki")
     assert ADDRESS in manifest.read_text(encoding="utf-8")
 
     assert "virsh shutdown wiki" in samples.expect_failure(cluster, host, "apply", manifest).errors

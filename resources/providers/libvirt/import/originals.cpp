@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "resources/domain_xml/original.hpp"
+#include "resources/domain_xml/import/original.hpp"
 #include "resources/os/disk_lock.hpp"
 
 namespace cierzo::libvirt {

@@ -3,12 +3,49 @@
 #include <algorithm>
 
 #include "resources/common/shell.hpp"
+#include "resources/storage/promotion.hpp"
+#include "resources/storage/records.hpp"
 
 namespace cierzo::reconciler {
 
+Decision take_imported_disks(Context& ctx, const Subject& s) {
+  const Resource& resource = *s.desired.resource;
+  if (resource.imported_from.empty() || s.ensure == Ensure::absent) return Decision::pass();
+  const DiskRecord& record = ctx.record(s);
+  const auto is_used = [](const Observed* disk) { return !disk->disk_unused; };
+  if (record.host != HostId{} || record.next_host != HostId{} || record.abandoned ||
+      !s.copies.live.empty() || !s.copies.unknown.empty() ||
+      std::ranges::any_of(s.copies.disks, is_used)) {
+    return Decision::pass();
+  }
+  const bool is_pooled = storage_traits(s.instance.disk).pooled;
+  const bool is_in_pool =
+      is_pooled && std::ranges::any_of(ctx.cluster.hosts, [&](const HostView& host) {
+        return StateIndex::answers(host) && std::ranges::count(host.pool.disks, s.name) > 0;
+      });
+  // After a recovery, an instance without a record may have run for months. (rule 25.6)
+  const bool may_have_run = ctx.cluster.may_be_newer_than_catalog(resource.name);
+  if (find_complete_replica(ctx.index, s.name) || (is_in_pool && may_have_run))
+    return Decision::pass();
+  const std::string id = imported_disk_id(resource, s.instance.image);
+  for (const HostView& host : ctx.cluster.hosts) {
+    const RetainedDisk* disk = StateIndex::answers(host) ? find_retained(&host, id) : nullptr;
+    if (disk && disk->instance == s.name && !disk->pooled)
+      return ctx.emit(s.name, host.id, RestoreDisk{id, {}, is_pooled}, "it has been imported");
+  }
+  // The disk in the pool may be a deleted resource's. Its host then refuses the start.
+  if (is_in_pool || !s.instance.stateful || s.ensure != Ensure::running) return Decision::pass();
+  return ctx.block(s.name, ReasonCode::disk_unavailable,
+                   may_have_run ? "no online host has its disks. Bring their host back, or restore "
+                                  "a backup"
+                                : "no online host has its imported disks, which the first apply "
+                                  "copies. Bring their host back. Only if the VM has never run, "
+                                  "delete the resource and apply it again");
+}
+
 Decision yield_to_original(Context& ctx, const Subject& s) {
   const std::string& uuid = s.desired.resource->imported_from;
-  if (uuid.empty()) return Decision::pass();
+  if (!has_original_vm(*s.desired.resource)) return Decision::pass();
   const bool runs = s.vm && s.vm->run == RunState::running;
   const HostView* unreported = nullptr;
   for (const HostView& host : ctx.cluster.hosts) {
@@ -52,7 +89,7 @@ Decision report_original_autostart(Context& ctx, const Subject& s) {
 
 std::string find_unchecked_original(const Resource& before, const Resource& after,
                                     const ClusterState& cluster) {
-  if (after.imported_from.empty() || before.ensure == Ensure::running ||
+  if (!has_original_vm(after) || before.ensure == Ensure::running ||
       after.ensure != Ensure::running)
     return {};
   for (const HostView& host : cluster.hosts) {

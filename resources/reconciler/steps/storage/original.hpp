@@ -1,8 +1,13 @@
-// Keeps an imported VM from running at the same time as its original (docs/design/STORAGE.md).
+// Gives an imported VM its disks, and keeps it from running at the same time as its original
+// (docs/design/STORAGE.md).
 #pragma once
 #include "resources/reconciler/context.hpp"
 
 namespace cierzo::reconciler {
+
+// Puts into use the retained disk that `agentctl apply` has made for an instance that never had a
+// disk. Without that disk the instance does not start, because its volumes would be empty.
+Decision take_imported_disks(Context& ctx, const Subject& s);
 
 // Holds back a start or a resume until every available host has reported that the original is off,
 // has no autostart and is locked. Stops the VM if the original runs nevertheless: Cierzo never

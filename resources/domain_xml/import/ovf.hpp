@@ -1,0 +1,28 @@
+// Translates the OVF descriptor of a virtual appliance into a libvirt domain. The descriptor is not
+// trusted: the domain gets only numbers, MAC addresses and words from our own tables. Pure.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace cierzo {
+
+inline constexpr std::uint64_t appliance_disk_bytes_max = std::uint64_t{64} << 40;
+
+struct ApplianceDisk {
+  std::string file{};       // A name in the archive, without a directory. Empty for a blank disk.
+  std::uint64_t bytes = 0;  // Only for a blank disk.
+};
+
+struct Appliance {
+  std::string error{};  // Why it cannot be imported, after a position. The rest is then void.
+  std::string xml{};    // For read_original(). Its disks have no source.
+  std::map<std::string, ApplianceDisk> disks{};  // By target.
+  std::vector<std::string> warnings{};
+};
+
+// `file` names the descriptor in an error.
+[[nodiscard]] Appliance read_ovf(const std::string& text, const std::string& file);
+
+}  // namespace cierzo

@@ -1,0 +1,40 @@
+// Reads an OVA, which is a tar archive with an OVF descriptor and disks. Nothing in it is trusted:
+// its members are only copied into files without a name, and each disk is checked like a download.
+// The calls block and throw Refused.
+#pragma once
+#include <map>
+#include <string>
+#include <vector>
+
+#include "resources/domain_xml/import/ovf.hpp"
+#include "resources/storage/import/importer.hpp"
+
+namespace cierzo {
+
+class OvaArchive {
+ public:
+  // Reads the descriptor and the checksums. `importer` stages them.
+  OvaArchive(const std::string& path, const ImageImporter& importer);
+
+  [[nodiscard]] const Appliance& appliance() const { return appliance_; }
+  // Unpacks the disk in the file that the descriptor names, and compares its checksum.
+  [[nodiscard]] CheckedDisk unpack(const std::string& file, const ImageImporter& importer) const;
+
+ private:
+  struct Checksum {
+    std::string algorithm, value;
+  };
+
+  [[nodiscard]] std::string find_by_suffix(const std::string& suffix) const;
+  [[nodiscard]] HashedFile extract(const std::string& file, const ImageImporter& importer,
+                                   std::uint64_t bytes_max) const;
+  void read_checksums(const std::string& file, const std::string& text);
+
+  UniqueFd archive_;
+  std::string path_;                            // By which other programs open `archive_`.
+  std::map<std::string, std::string> members_;  // As tar names them, by their names without "./".
+  std::map<std::string, Checksum> checksums_;   // By file. Empty if it has no .mf file.
+  Appliance appliance_;
+};
+
+}  // namespace cierzo

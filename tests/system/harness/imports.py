@@ -1,0 +1,84 @@
+"""Libvirt VMs and OVAs for `agentctl import`."""
+
+import hashlib
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+from . import enclosure, guest, samples
+from .cluster import IMAGES
+
+DISK = """<disk type='file' device='disk'><driver name='qemu' type='{format}'/>
+<source file='{path}'/><target dev='{target}' bus='{bus}'/>{more}</disk>"""
+
+
+def own_images():
+    """Creates an image directory with the mini image, which an import may write to."""
+    directory = pathlib.Path(tempfile.mkdtemp(dir=enclosure.scratch()))
+    directory.chmod(0o755)
+    (directory / "boot").mkdir()
+    for name in ("mini.qcow2", "mini.qcow2.yaml", "boot/vmlinux", "boot/mini.cpio"):
+        shutil.copy(IMAGES / name, directory / name)
+    return directory
+
+
+def disk(path, target, bus, *, form="raw", more=""):
+    """The XML of a further disk."""
+    return DISK.format(format=form, path=path, target=target, bus=bus, more=more)
+
+
+def marked_file(path, text, size):
+    """Creates a sparse file that begins with a text."""
+    with open(path, "wb") as file:
+        file.write(text.encode())
+        file.truncate(size)
+    return path
+
+
+def define(cluster, host, name, devices="", change=lambda xml: xml):
+    """Defines a VM with the mini image and these further devices. It is off."""
+    original = guest.UnmanagedVm(cluster, host, name)
+    xml = host.virsh("dumpxml", "--inactive", name)
+    host.virsh("destroy", name)
+    xml = change(xml.replace("</devices>", devices + "</devices>"))
+    host.virsh("define", samples.write(cluster, "original.xml", xml))
+    return original
+
+
+def manifest(cluster, host, source, *options, name=None):
+    """Runs `agentctl import`, and returns the path of its manifest."""
+    name = name or source
+    return samples.write(cluster, f"{name}.yaml", cluster.agentctl(
+        host, "import", "--template", cluster.directory / f"{name}.template.xml", *options, source))
+
+
+def checksums(*paths):
+    """The checksums of some small files."""
+    return [hashlib.sha256(path.read_bytes()).hexdigest() for path in paths]
+
+
+def pack_ova(directory, name, disks, macs):
+    """Creates an OVA of a VirtualBox VM with these disks on virtio-scsi, and virtio interfaces."""
+    def item(kind, **fields):
+        inner = "".join(f"<rasd:{key}>{value}</rasd:{key}>" for key, value in fields.items())
+        return f"<Item><rasd:ResourceType>{kind}</rasd:ResourceType>{inner}</Item>"
+    members = [f"disk{i}.vmdk" for i in range(len(disks))]
+    for member, source in zip(members, disks):
+        subprocess.run(["qemu-img", "convert", "-O", "vmdk", "-o", "subformat=streamOptimized",
+                        source, directory / member], check=True)
+    items = [item(4, VirtualQuantity=256, AllocationUnits="MegaBytes"),
+             item(20, InstanceID=1, ResourceSubType="VirtioSCSI"),
+             *(item(17, Parent=1, HostResource=f"/disk/{one}") for one in members),
+             *(item(10, Connection="NAT", ResourceSubType="virtio", Address=mac) for mac in macs)]
+    (directory / "vm.ovf").write_text(
+        "<Envelope xmlns:ovf='o' xmlns:rasd='r'><References>"
+        + "".join(f"<File ovf:id='{one}' ovf:href='{one}'/>" for one in members)
+        + "</References><DiskSection>"
+        + "".join(f"<Disk ovf:diskId='{one}' ovf:fileRef='{one}'/>" for one in members)
+        + f"</DiskSection><VirtualSystem ovf:id='{name}'><VirtualHardwareSection>{''.join(items)}"
+        + "</VirtualHardwareSection></VirtualSystem></Envelope>", encoding="utf-8")
+    files = " ".join(["vm.ovf", *members])
+    subprocess.run(f"sha256sum --tag {files} >vm.mf && tar -cf {name}.ova {files} vm.mf",
+                   shell=True, cwd=directory, check=True)
+    return directory / f"{name}.ova"
