@@ -78,6 +78,7 @@ LibvirtConfig provider_config(const Config& config) {
   made.ceph = config.ceph;
   made.trusted_vms = config.trusted_vms;
   made.shared_addresses = config.shared_addresses;
+  made.keeper_program = std::filesystem::read_symlink("/proc/self/exe");
   return made;
 }
 
@@ -117,8 +118,8 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
         drivers_(make_libvirt_drivers(provider_config(config))),
         gateway_(wireguard::make_gateway(config.networks, config.state + "/cloud-ssh")),
         guard_(make_guard(config, boot_)),
-        executor_(io),
         check_probe_(io),
+        executor_(io),
         hooks_(executor_, hook_directory(config.hooks)),
         agent_(config, boot_, dependencies()),
         transport_config_(transport_config(config)),
@@ -284,8 +285,8 @@ class Daemon final : private PeerNetwork, private AgentProcess, private TunnelCa
   ec2::Driver ec2_;
   const std::unique_ptr<GatewayDriver> gateway_;
   const std::unique_ptr<Guard> guard_;
-  AsioExecutor executor_;  // Declared after the drivers, so its threads end first.
   SocketProbe check_probe_;
+  AsioExecutor executor_;  // Declared after the drivers, so its threads end first.
   EventHooks hooks_;
   Agent agent_;  // May precede the transport, since it sends nothing before start().
   TransportConfig transport_config_;

@@ -2,10 +2,12 @@
 #include <CLI/CLI.hpp>
 #include <csignal>
 #include <iostream>
+#include <string_view>
 
 #include "agent/agent.hpp"
 #include "agent/config/config.hpp"
 #include "agent/daemon.hpp"
+#include "resources/firmware/keeper.hpp"
 
 namespace {
 
@@ -15,6 +17,8 @@ constexpr int exit_failed = 2;
 }  // namespace
 
 int main(int count, char** words) {
+  if (count == 3 && std::string_view(words[1]) == cierzo::firmware::keeper_option)
+    return cierzo::firmware::run_keeper(words[2]);
   CLI::App app(
       "agentd is the Cierzo agent. It runs on every host, takes part in leader election, and "
       "manages the host's VMs.",

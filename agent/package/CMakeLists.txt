@@ -71,7 +71,8 @@ systemd | systemd-standalone-tmpfiles, tzdata")
 # Backups need restic, and virsh to thaw a guest if the agent dies. Their extraction needs e2fsprogs,
 # and fuse3 to fetch only what it reads.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
-curl, xz-utils, iproute2, nftables, restic, fuse3, libvirt-clients, cpio, e2fsprogs, kmod, lz4, zstd")
+curl, xz-utils, iproute2, nftables, restic, fuse3, libvirt-clients, cpio, e2fsprogs, kmod, lz4, zstd, \
+ovmf, swtpm, swtpm-tools")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "ansible-core, ceph-common, fence-agents, openssh-client, \
 puppet-agent, qemu-block-extra, wireguard-go, wireguard-tools")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "")

@@ -434,7 +434,7 @@ class Reporter {
     }
     if (copy->new_disk && instance.stateful) {
       add(ReasonCode::new_disk,
-          instance.volumes.empty()
+          declared_volumes(instance.volumes).empty()
               ? "started on a new, empty disk"
               : "started on a new disk; its volumes were kept if only the image changed");
     }

@@ -9,6 +9,7 @@
 #include "resources/desired/interfaces.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
+#include "resources/model/image.hpp"
 
 namespace cierzo {
 namespace {
@@ -19,7 +20,7 @@ std::uint64_t bytes_of_settings(const VmSettings& vm) {
   std::uint64_t bytes =
       vm.domain_template.size() + vm.cloud_init.user_data.size() + vm.ssh.key.size();
   // An element of a list costs its string as well.
-  for (const auto* list : {&vm.cloud_init.ssh_keys, &vm.pool, &vm.allowed_addresses}) {
+  for (const auto* list : {&vm.cloud_init.ssh_keys, &vm.pool, &vm.allowed_addresses, &vm.cdroms}) {
     for (const std::string& element : *list) bytes += element.size() + sizeof(std::string);
   }
   return bytes + vm.volumes.size() * 256;
@@ -73,6 +74,9 @@ std::string find_unsafe_name(const DesiredResource& desired) {
   const auto check_instance = [&](const Instance& instance) {
     check(instance.name.value);
     for (const auto& [name, volume] : instance.volumes) check(name);
+    for (const std::string& one : instance.cdroms) {
+      if (!is_iso_name(one)) found = json_string(one.substr(0, 80)) + " is not valid in cdrom";
+    }
     for (const std::string& one : instance.allowed_addresses) {
       if (one != any_address && !parse_mac(one) && !parse_prefix(one))
         found = json_string(one.substr(0, 80)) + " is not valid in allowed_addresses";

@@ -9,6 +9,8 @@
 #include <pugixml.hpp>
 #include <string_view>
 
+#include "resources/domain_xml/devices/display.hpp"
+#include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/domain_xml/interfaces.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/domain_xml/sanitize.hpp"
@@ -27,6 +29,11 @@ class RequirementList {
       one.mac.clear();
       all_.insert({.kind = Need::guest_network, .declared = std::move(one)});
     }
+    if (!instance.domain_template.empty()) return;  // add_domain() sees the others.
+    if (instance.tpm) add_tpm_emulator();
+    if (instance.firmware != Firmware::bios)
+      all_.insert(
+          {Need::firmware, "q35", "x86_64", {}, instance.firmware == Firmware::uefi_secure});
   }
 
   void add_domain(xml_node domain) {
@@ -80,6 +87,9 @@ class RequirementList {
   void add(Need kind, const std::string& name) {
     if (!name.empty()) all_.insert({kind, name});
   }
+  void add_tpm_emulator() {
+    for (const char* name : {"swtpm", "swtpm_setup"}) add(Need::program, name);
+  }
   void add_path(Need kind, const std::string& path) {
     if (path.starts_with('/')) add(kind, path);
   }
@@ -126,7 +136,7 @@ class RequirementList {
     } else if (kind == "rng") {
       add_path(Need::file, backend.child_value());
     } else if (kind == "tpm") {
-      if (value_of(backend, "type") == "emulator") add(Need::program, "swtpm");
+      if (value_of(backend, "type") == "emulator") add_tpm_emulator();
       add_path(Need::file, value_of(backend.child("device"), "path"));
     } else if (kind == "input") {
       for (const char* name : {"dev", "evdev"}) add_path(Need::file, value_of(source, name));
@@ -246,6 +256,8 @@ std::vector<Requirement> find_requirements(const Instance& instance) {
   if (!load_template(instance, document)) return RequirementList(instance).sorted();
   remove_original_settings(document.document_element());
   set_size(document.document_element(), instance);
+  set_firmware(document.document_element(), instance);
+  set_display(child(document.document_element(), "devices"), instance.display);
   RequirementList list(instance);
   list.add_domain(document.document_element());
   return list.sorted();

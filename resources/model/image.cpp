@@ -2,9 +2,15 @@
 
 #include <array>
 
+#include "manifests/ascii.hpp"
 #include "resources/common/digest.hpp"
 
 namespace cierzo {
+
+bool is_iso_name(const std::string& name) {
+  return name.ends_with(".iso") && name.size() <= 200 && manifests::is_alnum(name.front()) &&
+         manifests::is_alnum_or(name, "-_.+");
+}
 
 std::uint64_t bytes_of(const ImageContent& content) {
   std::uint64_t bytes = 0;

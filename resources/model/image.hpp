@@ -50,6 +50,11 @@ struct ImageContent {
   bool operator==(const ImageContent&) const = default;
 };
 
+inline constexpr std::uint64_t blank_image_bytes = 1 << 20;  // All are zeros.
+
+// True for a name that an ISO image in the image directory can have.
+[[nodiscard]] bool is_iso_name(const std::string& name);
+
 // Returns the total size of the files, which are transferred as one stream.
 [[nodiscard]] std::uint64_t bytes_of(const ImageContent& content);
 

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstdlib>
 
 #include "resources/common/text.hpp"
 #include "resources/os/child.hpp"
@@ -68,6 +69,16 @@ void run_checked(const std::vector<std::string>& words, Duration limit, const st
   if (ended.ok) return;
   refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
          failure + ": " + ended.output);
+}
+
+std::vector<std::string> own_scope_prefix(const std::string& description) {
+  if (std::getenv("INVOCATION_ID") == nullptr || !path_exists("/run/systemd/system")) return {};
+  return {"systemd-run",
+          "--scope",
+          "--quiet",
+          "--collect",
+          "--property=Before=cierzo-shutdown.service",
+          "--description=" + description};
 }
 
 ProgramResult stream_program(const std::vector<std::string>& words,

@@ -23,7 +23,7 @@ struct ProgramOptions {
   bool low_priority = false;
   // Once this descriptor is readable, the program is killed or not started. -1 means none.
   int cancel_fd = -1;
-  std::size_t output_max = 4096;  // Further output is dropped.
+  std::size_t output_max = 4096;   // Further output is dropped.
   std::vector<int> descriptors{};  // See ChildOptions.
 };
 
@@ -49,6 +49,10 @@ void run_checked(const std::vector<std::string>& words, Duration limit, const st
 // canceled, or if `directory` is given and require_free_space() fails for it.
 void run_to_end(const std::vector<std::string>& words, const TaskControl& control,
                 const std::string& directory = {});
+
+// Returns the words to put before a daemon's command, so that systemd does not kill it together
+// with the agent's unit. At a shutdown, it lasts until the VMs have been handed over or have ended.
+[[nodiscard]] std::vector<std::string> own_scope_prefix(const std::string& description);
 
 // True when the file is missing, or a user other than root and this process's user can change it.
 // Such a user could become root through a program that the agent runs.

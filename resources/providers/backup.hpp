@@ -58,7 +58,6 @@ class DiskCapture {
   // to, so they get no mark.
   bool is_marked = false;
   bool frozen = false;        // The file systems were frozen, or the VM was stopped.
-  std::string nvram;          // A copy of the UEFI variables; empty if there are none.
   std::string disk_id;        // DiskOwner::id; empty if the disk has none.
   std::string shared_format;  // The format of a shared disk.
 };

@@ -349,7 +349,8 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
     to.removes_disks = !shared && !before.instances.empty();
     return;
   }
-  std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone, terminated;
+  std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone, without_keys,
+      terminated;
   const ByName wanted = by_name(after);
   const bool stops = after.resource->ensure == Ensure::stopped;
   std::map<InstanceName, const VmSpec*> running;  // A VM may lag behind its last declaration.
@@ -379,12 +380,17 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
     if (now == wanted.end())
       gone.push_back(old.name.value);
     else if (old.image != now->second->image)
-      (old.volumes.empty() ? on_new_disk : on_new_root).push_back(old.name.value);
+      (declared_volumes(old.volumes).empty() ? on_new_disk : on_new_root).push_back(old.name.value);
     else if (old.spec != now->second->spec || changes_network(cluster, old, *now->second))
       classify(old, *now->second);
     for (const auto& [name, volume] : old.volumes) {
       if (now == wanted.end() || now->second->volumes.contains(name)) continue;
-      volumes_gone.push_back(name + " of " + old.name.value);
+      volumes_gone.push_back((name == firmware_volume ? "the UEFI variables and TPM state" : name) +
+                             " of " + old.name.value);
+    }
+    if (now != wanted.end() && old.firmware == Firmware::uefi &&
+        now->second->firmware == Firmware::uefi_secure) {
+      without_keys.push_back(old.name.value);
     }
   }
   const bool manual = after.resource->update == Update::manual;
@@ -404,6 +410,8 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
           how,
       on_new_root);
   add("Volumes to detach and retain", volumes_gone);
+  add("VMs that keep their UEFI variables, so Secure Boot stays off until they enroll keys",
+      without_keys);
   if (enables_rolling_update(before, after) && !stops)
     to.effects.push_back("VMs that are already outdated will also be restarted, one at a time");
 }

@@ -147,6 +147,22 @@ struct Placement {
 // is none.
 [[nodiscard]] Reason requirement_problem(const HostView& host, const Instance& instance);
 
+// The same for one of them.
+[[nodiscard]] Reason requirement_problem(const HostView& host, const Instance& instance,
+                                         const Requirement& requirement);
+
+// Returns the attribute because of which the instance needs UEFI firmware or swtpm: "firmware",
+// "tpm" or "vm_domain". Returns "" for any other requirement.
+[[nodiscard]] std::string firmware_attribute(const Instance& instance,
+                                             const Requirement& requirement);
+
+// Returns the instance's images that hosts copy to each other. An unmanaged disk is the image
+// itself, and an administrator provides an absolute path on each host.
+[[nodiscard]] std::vector<std::string> copied_images(const Instance& instance);
+// Returns the first of those that the host lacks. Returns "" if it has all, or if it also lacks an
+// image that is not copied.
+[[nodiscard]] std::string next_image_to_copy(const HostView& host, const Instance& instance);
+
 // Returns the open hosts of the pool that have not yet reported on the instance's image.
 [[nodiscard]] std::vector<std::string> awaited(const Instance& instance,
                                                const CapacityLedger& ledger);

@@ -125,7 +125,8 @@ class InlineRoleReader {
              manifests::find_entry(*hash, "ips") != nullptr ||
              manifests::find_entry(*hash, "interfaces") != nullptr;
     }
-    return std::holds_alternative<Array>(entry.value.data) && entry.key != "ssh_authorized_keys";
+    return std::holds_alternative<Array>(entry.value.data) && entry.key != "ssh_authorized_keys" &&
+           entry.key != "cdrom";
   }
 
   // If the roles have errors, the type still gets their names, to avoid follow-up errors.

@@ -21,6 +21,7 @@
 #include "resources/schema/backup/settings.hpp"
 #include "resources/schema/checks/guest_access.hpp"
 #include "resources/schema/checks/host_checks.hpp"
+#include "resources/schema/checks/installation.hpp"
 #include "resources/schema/cloud/overflow_settings.hpp"
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
@@ -97,6 +98,7 @@ class ResourceReader {
     check_maxima();
     for (const auto& [key, at] : size_at_) places_.sizes[key] = to_string(at);
     check_disk_settings(context);
+    check_installation(context);
     check_interfaces(context);
     warn_of_colocated_roles(context);
     if (!manifests::has_errors(diagnostics_)) check_autoscaled_vms(context);
@@ -209,7 +211,7 @@ class ResourceReader {
       return;
     }
     auto text = scalar_text(entry.value);
-    if (key == "allowed_addresses") {
+    if (key == "allowed_addresses" || key == "cdrom") {
       text = manifests::join(as_list(entry.value), "\n",
                              [](const Value& one) { return scalar_text(one).value_or("?"); });
     }
@@ -233,7 +235,8 @@ class ResourceReader {
 
   void locate_size(const Entry& entry) {
     if (entry.key.starts_with("vm_mem") || entry.key.starts_with("vm_ncpu") ||
-        entry.key == "disk_size") {
+        entry.key == "disk_size" || entry.key == "firmware" || entry.key == "tpm" ||
+        entry.key == "vm_domain") {
       size_at_[entry.key] = entry.value.at;
     }
     const auto* volumes = entry.key == "volumes" ? entry.value.get<manifests::Hash>() : nullptr;

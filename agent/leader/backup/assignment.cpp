@@ -28,12 +28,13 @@ std::set<RoleName> covered_roles(const DesiredResource& desired) {
   return desired.resource->backup.value_or(BackupPolicy{}).roles;
 }
 
-// Returns the images from which the resource's disks are made, now or after a scale-out.
+// Returns the images of the resource's disks and CD-ROM drives, now or after a scale-out.
 std::set<std::string> base_images(const DesiredResource& desired) {
   std::set<std::string> images;
   for (const Instance* instance : desired.instances_and_surplus()) {
     if (storage_traits(instance->disk).managed && has_host_image(*desired.resource, *instance))
       images.insert(instance->image);
+    images.insert(instance->cdroms.begin(), instance->cdroms.end());
   }
   return images;
 }

@@ -34,7 +34,7 @@ void restore_part(const TaskContext& context) {
       opened.fetch_disks(part.source(), directory.path + "/disk", part.volumes_only());
   // A volume may have been declared before the backup, but created after it. Its data was then on
   // the root disk.
-  for (const auto& volume : instance.volumes) {
+  for (const auto& volume : declared_volumes(instance.volumes)) {
     if (!part.volumes_only() || disks.files.contains(volume.first)) continue;
     refuse("backup " + opened.stored().id + " lacks the volume " + volume.first + " of " +
            part.source() + ", so its volumes cannot be restored without its root disk");

@@ -122,7 +122,6 @@ class PartWriter {
     capture->check();
     part_.frozen = capture->frozen;
     context_.result.set_unfrozen(!capture->frozen);
-    manifest_.set_nvram(add_file(capture->nvram));
     manifest_.set_disk_id(capture->disk_id);
     manifest_.set_shared_format(capture->shared_format);
   }

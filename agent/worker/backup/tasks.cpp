@@ -222,7 +222,7 @@ FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::str
                                      bool volumes_only) {
   const unsigned part = part_of(instance);
   const backup::Manifest& found = manifest(part);
-  FetchedDisks disks{{}, {}, found.disk_id(), found.shared_format()};
+  FetchedDisks disks{{}, found.disk_id(), found.shared_format()};
   // The ID is written to files that root parses.
   if (!manifests::consists_of(disks.disk_id, "0123456789abcdef")) disks.disk_id.clear();
   for (const backup::Manifest::Disk& disk : found.disks()) {
@@ -237,10 +237,6 @@ FetchedDisks OpenBackup::fetch_disks(const std::string& instance, const std::str
   }
   if (!disks.files.contains(""))
     refuse(FailureKind::damaged, "backup " + stored_.id + " is damaged: it has no root disk");
-  if (!found.nvram().empty()) {
-    disks.nvram = prefix + "nvram.fd";
-    context_.repository.fetch(stored_.parts.at(part).snapshot.id, found.nvram(), disks.nvram);
-  }
   return disks;
 }
 

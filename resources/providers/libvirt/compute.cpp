@@ -6,8 +6,10 @@
 #include <thread>
 #include <utility>
 
+#include "resources/common/digest.hpp"
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/os/bridges.hpp"
+#include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/guest/activity.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
@@ -44,6 +46,12 @@ std::string private_directory_advice(const Image& image) {
   return {};
 }
 
+void add_blank_image(ImageInventory& images) {
+  static const std::string digest = sha256(std::string(blank_image_bytes, '\0'));
+  images.digests[blank_image] = digest;
+  images.contents[blank_image] = {{{ImagePart::disk, blank_image_bytes, digest}}, {}, 0644, {}};
+}
+
 }  // namespace
 
 LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor,
@@ -64,7 +72,10 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
       firewall_(firewall),
       ports_(config, firewall, ssh, *hypervisor.events),
       memory_(config.capacity, test_driver_),
-      requirements_(hypervisor.link, config.networks, virtualization_) {}
+      requirements_(hypervisor.link, config.networks, virtualization_),
+      keepers_(config, storage) {
+  if (!test_driver_) keepers_.remove_leftovers();
+}
 
 // ---- Poll
 
@@ -72,6 +83,8 @@ HostPoll LibvirtCompute::poll() {
   const auto began = steady_clock::now();
   HostPoll poll;
   poll.has_processes = !test_driver_;
+  std::map<InstanceName, std::string> unsaved;
+  if (!test_driver_) unsaved = keepers_.maintain();
   const auto ask_storage = [&poll](const auto& call) {
     const Outcome outcome = guarded(call);
     poll.disks_unreadable = !outcome.ok();
@@ -127,6 +140,10 @@ HostPoll LibvirtCompute::poll() {
       // The VM may run although its use of the disk was not recorded, for example because someone
       // resumed it with virsh. If the file system is full, the next poll tries again.
       if (domain.run != RunState::running) continue;
+      // Like a failing disk, this pauses the VM. The failure of its resume reaches the status.
+      const VmMetadata& vm = domain.metadata;
+      if (unsaved.contains(vm.instance))
+        pause_unsaved(vm, unsaved.at(vm.instance), connection, poll);
       (void)guarded([&] {
         storage_.of(domain.metadata.disk)
             .note_use(domain.metadata.instance, domain.metadata.incarnation);
@@ -136,6 +153,7 @@ HostPoll LibvirtCompute::poll() {
     ask_storage([&] { replication_.fill(poll, began); });
     poll.disks_known = true;
     poll.images = images_.list();
+    add_blank_image(poll.images);
     memory_.fill(poll, hypervisor_.link, connection, rows);
   });
   if (poll.outcome.ok()) return poll;
@@ -143,6 +161,18 @@ HostPoll LibvirtCompute::poll() {
   hypervisor_.domains.drop_handles();
   poll.disks_known = guarded([&] { poll.disks = storage_.list(); }).ok();
   return poll;
+}
+
+void LibvirtCompute::pause_unsaved(const VmMetadata& vm, const std::string& why,
+                                   const Connection& connection, HostPoll& poll) {
+  (void)guarded([&] {
+    const auto found = hypervisor_.must_find(vm.instance, vm.incarnation, connection);
+    const std::string qemu = std::to_string(hypervisor_.processes.process(found.name).pid);
+    // The call would block on a QEMU that the guard has stopped.
+    if (is_occupied(found.handle) || process_state("/proc/" + qemu) == 'T') return;
+    if (virDomainSuspend(found.handle.get()) == 0)
+      poll.repairs.push_back("paused " + vm.instance.value + ": " + why);
+  });
 }
 
 // ---- Start
@@ -189,6 +219,14 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.virtualization = virtualization_;
   input.console_log = console_.log_path(start.instance.name);
   input.kernel = image.kernel;
+  for (const std::string& iso : start.instance.cdroms)
+    input.cdroms.push_back(storage.find_image(iso).path);
+  input.firmware_monitor = keepers_.monitor_path(start.instance.name);
+  if (keeps_firmware(start.instance.volumes)) {
+    provide_socket_directory(config_.migration_directory, hypervisor_.link.get());
+    keepers_.remove_leftovers(start.instance.name);
+    remove_file(input.nvram_path);  // An arriving VM would find that of an earlier one.
+  }
   if (!test_driver_) ports_.admit(input);
   return domain_xml(input);
 }
@@ -219,25 +257,31 @@ void LibvirtCompute::wait_for_name(const Connection& connection, const InstanceN
   }
 }
 
-void LibvirtCompute::create_domain(const Connection& connection, const StartVm& start,
-                                   const std::string& xml, steady_clock::time_point until) {
+std::optional<firmware::Stored> LibvirtCompute::create_domain(const Connection& connection,
+                                                              const StartVm& start,
+                                                              const std::string& xml,
+                                                              steady_clock::time_point until) {
   const auto& name = start.instance.name;
   for (;;) {
     wait_for_name(connection, name, until);
+    // libvirt deletes the TPM state with an earlier domain, so each attempt provides it anew.
+    std::optional<firmware::Stored> stored;
+    if (keeps_firmware(start.instance.volumes)) stored = keepers_.provide(start.instance, xml);
     // Domains are transient, so that neither libvirt nor a host reboot starts them (rule 13). The
     // test driver cannot create them paused, but runs nothing, so a later pause suffices.
     const unsigned flags = test_driver_ ? 0 : VIR_DOMAIN_START_PAUSED;
     const Domain made(virDomainCreateXML(connection.get(), xml.c_str(), flags));
     if (made) {
       if (test_driver_) virDomainSuspend(made.get());
-      return;
+      return stored;
     }
     const auto refused =
         outcome_of(hypervisor_.link, connection, last_error(), "starting " + name.value);
     // The current state decides, not the error: the name may still belong to the dead domain, or
     // the domain may exist although the call failed.
     const auto found = hypervisor_.find(name, connection);
-    if (found && found->metadata && found->metadata->incarnation == start.incarnation) return;
+    if (found && found->metadata && found->metadata->incarnation == start.incarnation)
+      return stored;
     if (!found || !found->metadata || !name_is_dying(*found)) throw Refused{refused};
   }
 }
@@ -262,8 +306,9 @@ Outcome LibvirtCompute::create(const StartVm& start) {
     StorageDriver& storage = storage_.of(start.instance.disk);
     const auto image = storage.image_to_start(start.instance);
     storage.prepare(start, image);
+    std::optional<firmware::Stored> stored;
     try {
-      create_domain(connection, start, prepare_domain(start, image), until);
+      stored = create_domain(connection, start, prepare_domain(start, image), until);
     } catch (Refused& refused) {
       // libvirt has no error code for a file that it cannot access, but it names the file.
       std::string& text = refused.outcome.text;
@@ -275,6 +320,12 @@ Outcome LibvirtCompute::create(const StartVm& start) {
     const auto made = hypervisor_.must_find(name, start.incarnation, connection);
     hypervisor_.processes.follow(made.name, start.incarnation);
     claim_disks(made, start.incarnation, Claim::created);
+    const Outcome kept = guarded([&] {
+      if (stored) keepers_.attach(made, hypervisor_.processes.process(made.name), stored);
+    });
+    // A resume could not succeed either, and a new start has the manifest of that time.
+    if (!kept.ok()) require_ok(destroy(name, start.incarnation));
+    require_ok(kept);
     if (!test_driver_) ports_.connect(*made.metadata);
   });
 }
@@ -335,6 +386,10 @@ Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
         storage.is_expected(name) ? std::optional(id_of_arrived_disk(found)) : std::nullopt;
     if (arrived && storage_traits(found.metadata->disk).replicated)
       replication_.replicas().hand_over(name, resume.replicas);
+    if (keeps_firmware(found.metadata->volumes)) {
+      hypervisor_.processes.follow(found.name, found.metadata->incarnation);
+      keepers_.attach(found, hypervisor_.processes.process(found.name));
+    }
     storage.note_use(name, resume.incarnation);  // Before the guard resumes the VM.
     if (arrived) storage.arrived(name, *arrived);
     if (!test_driver_) ports_.connect(*found.metadata, resume.leases);
@@ -472,7 +527,8 @@ Outcome LibvirtCompute::resize(const InstanceName& name, const ResizeVm& sizes) 
 
 std::optional<GuestActivity> LibvirtCompute::read_activity(const InstanceName& name) {
   // QEMU does nothing else while it changes snapshots, and must not be taken for hung.
-  if (is_changing_snapshots(storage_.of(Disk::local).copied_path(name))) return std::nullopt;
+  if (is_changing_snapshots(storage_.of(Disk::local).copied_path(name)))
+    return GuestActivity{.waits_for_storage = true};
   return read_guest_activity(hypervisor_, name);
 }
 
@@ -497,6 +553,7 @@ Outcome LibvirtCompute::remove_disk(const InstanceName& name, Disposal disposal,
   return guarded([&] {
     require_no_domain(name);
     for (StorageDriver* driver : storage_.all()) driver->remove(name, disposal, reason);
+    if (!test_driver_) keepers_.remove_leftovers(name);
     ssh_.forget(name);
     hypervisor_.pending.forget(name.value);
   });

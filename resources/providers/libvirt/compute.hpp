@@ -3,12 +3,14 @@
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "resources/guest/ssh/guests.hpp"
 #include "resources/providers/compute.hpp"
 #include "resources/providers/libvirt/capacity.hpp"
 #include "resources/providers/libvirt/console.hpp"
+#include "resources/providers/libvirt/firmware/keepers.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/providers/libvirt/import/originals.hpp"
 #include "resources/providers/libvirt/network/ports.hpp"
@@ -65,13 +67,20 @@ class LibvirtCompute : public ComputeDriver {
   [[nodiscard]] std::string identity_of(const Instance& instance) const;
   void claim_disks(const DomainFound& domain, const Incarnation& incarnation, Claim claim);
   void write_metadata(const DomainFound& domain, const VmMetadata& metadata);
+  void pause_unsaved(const VmMetadata& vm, const std::string& why, const Connection& connection,
+                     HostPoll& poll);
   void require_no_domain(const InstanceName& name);
   void resume_cpus(const DomainFound& domain);
   [[nodiscard]] bool name_is_dying(const DomainFound& domain);
   void wait_for_name(const Connection& connection, const InstanceName& name,
                      std::chrono::steady_clock::time_point until);
-  void create_domain(const Connection& connection, const StartVm& start, const std::string& xml,
-                     std::chrono::steady_clock::time_point until);
+  // Returns what the VM's firmware volume has, if it has one.
+  [[nodiscard]] std::optional<firmware::Stored> create_domain(
+      const Connection& connection, const StartVm& start, const std::string& xml,
+      std::chrono::steady_clock::time_point until);
+  [[nodiscard]] bool keeps_firmware(const Volumes& volumes) const {
+    return !test_driver_ && volumes.contains(firmware_volume);
+  }
 
   const LibvirtConfig& config_;
   const bool test_driver_;  // libvirt's test driver, which simulates its host and domains.
@@ -88,6 +97,7 @@ class LibvirtCompute : public ComputeDriver {
   std::atomic<unsigned> migration_checked_at_ = 0;
   HostMemory memory_;
   RequirementChecker requirements_;
+  FirmwareKeepers keepers_;
   Originals originals_;
 };
 

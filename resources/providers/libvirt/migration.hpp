@@ -21,8 +21,8 @@ class ReplicaStore;
 namespace cierzo::libvirt {
 
 struct LeavingDisk {
-  std::string path;  // The file to copy; empty for a shared disk.
-  std::string id;    // StorageDriver::disk_id()
+  std::string path;            // The file to copy; empty for a shared disk.
+  std::string id;              // StorageDriver::disk_id()
   bool is_replicated = false;  // The destination has the disk already, so none is copied.
 };
 
@@ -79,6 +79,9 @@ class LibvirtMigration : public Migration {
 // Returns the ID that a migrated domain's disk had on the source. Throws Refused if the migration
 // is incomplete. (rule 24)
 [[nodiscard]] std::string id_of_arrived_disk(const DomainFound& domain);
+
+// Creates a directory in which QEMU can create sockets. Throws Refused.
+void provide_socket_directory(const std::string& path, const Connection& connection);
 
 // Returns why this host does not support live migration, or "".
 [[nodiscard]] std::string migration_problem(const Connection& connection);

@@ -86,7 +86,8 @@ std::string overflow_obstacle(const Resource& resource, const RoleName& role, co
     return "a cloud instance has one interface with a static IPv4 address, so the role cannot have "
            "`interfaces`, DHCP or IPv6";
   }
-  if (vm.disk != Disk::local || !vm.volumes.empty() || !vm.external_disks.empty()) {
+  if (vm.disk != Disk::local || !declared_volumes(vm.volumes).empty() ||
+      !vm.external_disks.empty()) {
     return "a cloud instance has only the disk of its image, so the role needs `disk: local` and "
            "no volumes or other disks";
   }

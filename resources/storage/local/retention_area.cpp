@@ -21,7 +21,6 @@ namespace fs = std::filesystem;
 constexpr std::size_t id_digits = 8;
 constexpr const char* disk_file = "disk.qcow2";
 constexpr const char* owner_file = "owner";
-constexpr const char* nvram_file = "nvram.fd";
 constexpr const char* snapshots_directory = "snapshots";
 constexpr const char* retained_volumes = "volumes";
 
@@ -48,13 +47,6 @@ void link_into(const std::vector<fs::path>& files, const fs::path& directory) {
     check_error(error, file);
   }
   if (!files.empty()) sync_directory(directory);
-}
-
-// UEFI variables are small, and may be on another file system.
-void duplicate_if_there(const fs::path& from, const fs::path& to) {
-  std::error_code error;
-  if (path_exists(from)) fs::copy_file(from, to, fs::copy_options::overwrite_existing, error);
-  check_error(error, to);
 }
 
 void move_durably(const fs::path& from, const fs::path& to) {
@@ -155,7 +147,6 @@ void RetentionArea::make_entry(const InstanceName& instance, DiskOwner owner,
 void RetentionArea::add(const InstanceName& instance, const DiskFiles& files,
                         DiskOwner owner) const {
   make_entry(instance, std::move(owner), [&](const fs::path& directory) {
-    duplicate_if_there(files.nvram, directory / nvram_file);
     const std::vector<std::string> snapshots = snapshots_on(files.overlay);
     if (!snapshots.empty()) make_private_directory(directory / snapshots_directory);
     link_into({snapshots.begin(), snapshots.end()}, directory / snapshots_directory);
@@ -193,8 +184,6 @@ void RetentionArea::take(const InstanceName& instance, const std::string& id,
   const fs::path directory = find(instance, id);
   drop_snapshots(to.overlay);
   link_into(list_directory(directory / snapshots_directory), disks_);
-  remove_tree(to.nvram);
-  duplicate_if_there(directory / nvram_file, to.nvram);
   link_volumes(volumes_in(directory / retained_volumes), to.volumes);
   move_durably(directory / disk_file, to.overlay);
   remove_tree(directory);

@@ -1,6 +1,5 @@
 // The directory where a host keeps superseded disks: DISKS/retained/INSTANCE.ID/, with the disk as
-// disk.qcow2, its owner file, its UEFI variables, its external snapshots, and its volumes as
-// volumes/VOLUME.qcow2.
+// disk.qcow2, its owner file, its external snapshots, and its volumes as volumes/VOLUME.qcow2.
 //
 // It is on the file system of the disks, so a disk enters and leaves it by one rename. That rename
 // is the commit point: a directory without disk.qcow2 is the remains of an interrupted step.
@@ -22,7 +21,7 @@ namespace cierzo {
 
 // The files of a disk that is in use.
 struct DiskFiles {
-  std::string overlay, nvram;
+  std::string overlay;
   std::string volumes{};  // Their directory.
 };
 

@@ -6,6 +6,7 @@
 
 #include <cerrno>
 
+#include "resources/model/resource.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/unique_fd.hpp"
 
@@ -49,6 +50,16 @@ void keep_replaced_disk(const std::string& disk, const std::string& restored,
   sync_directory(std::filesystem::path(disk).parent_path());
 }
 
+// Gives the file to whoever may write to the disk. Those who may only read that must not get the
+// TPM state.
+void share_like(const std::string& disk, const std::string& file) {
+  struct stat status {};
+  if (::stat(disk.c_str(), &status) != 0) refuse_errno(disk);
+  [[maybe_unused]] const int ignored = ::chown(file.c_str(), status.st_uid, status.st_gid);
+  const mode_t writers = status.st_mode & 0022;
+  if (::chmod(file.c_str(), 0600 | writers | writers << 1) != 0) refuse_errno(file);
+}
+
 }  // namespace
 
 std::string restored_shared_path(const std::string& disk, const std::string& id) {
@@ -75,6 +86,13 @@ bool restore_shared_disk(const RetentionArea& retention, const InstanceName& nam
   } else if (!path_exists(path_exists(no_original) ? disk : disk + ".replaced-" + id)) {
     refuse(restored + " is missing; check that the shared storage is mounted");
   }
+  const std::string firmware = shared_firmware_path(disk);
+  if (const std::string its = restored_shared_path(firmware, id); path_exists(its)) {
+    share_like(disk, its);
+    if (path_exists(firmware)) keep_replaced_disk(firmware, its, id);
+    rename_file(its, firmware);
+    sync_directory(std::filesystem::path(disk).parent_path());
+  }
   retention.purge(name, id);
   return true;
 }
@@ -82,7 +100,27 @@ bool restore_shared_disk(const RetentionArea& retention, const InstanceName& nam
 void discard_restored_shared_disk(const RetentionArea& retention, const InstanceName& name,
                                   const std::string& id) {
   const std::string disk = shared_disk_of(retention, name, id);
-  if (!disk.empty()) remove_file(restored_shared_path(disk, id));
+  if (disk.empty()) return;
+  remove_file(restored_shared_path(shared_firmware_path(disk), id));
+  remove_file(restored_shared_path(disk, id));
+}
+
+// Hosts may reach the disk by different symbolic links.
+std::string shared_firmware_path(const std::string& disk) {
+  return std::filesystem::weakly_canonical(disk).string() + ".firmware";
+}
+
+void provide_shared_firmware(const std::string& disk) {
+  const std::string path = shared_firmware_path(disk), mark = path + "-used";
+  if (!path_exists(path)) {
+    if (path_exists(mark)) {
+      refuse(path + " is missing; restore it or, to start with new UEFI variables and a new TPM, " +
+             "run: rm " + mark);
+    }
+    write_whole_file(path, std::string(firmware_volume_bytes, '\0'));
+    share_like(disk, path);
+  }
+  if (!path_exists(mark)) write_whole_file(mark, "");
 }
 
 }  // namespace cierzo

@@ -22,4 +22,10 @@ bool restore_shared_disk(const RetentionArea& retention, const InstanceName& nam
 void discard_restored_shared_disk(const RetentionArea& retention, const InstanceName& name,
                                   const std::string& id);
 
+// Returns the file beside a shared disk that is its firmware volume. Its name is not that of an
+// image, so no manifest of an operator can name it.
+[[nodiscard]] std::string shared_firmware_path(const std::string& disk);
+// Creates that file, unless it exists. Refuses if it has existed before.
+void provide_shared_firmware(const std::string& disk);
+
 }  // namespace cierzo

@@ -1,6 +1,7 @@
 #include "resources/storage/local/volume_files.hpp"
 
 #include <endian.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 
 #include <filesystem>
@@ -9,6 +10,7 @@
 
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/qcow2_metadata.hpp"
 
 namespace cierzo {
@@ -94,6 +96,17 @@ std::uint64_t allocated_size(const std::string& path) {
   struct stat status {};
   return ::stat(path.c_str(), &status) == 0 ? static_cast<std::uint64_t>(status.st_blocks) * 512
                                             : 0;
+}
+
+// The content may be a secret, so it is copied to memory.
+std::string read_small_disk(const std::string& source, const std::string& format, int cancel_fd) {
+  const UniqueFd copy(::memfd_create("disk", MFD_CLOEXEC));
+  if (!copy) refuse_errno("memfd_create");
+  const ProgramResult ended =
+      run_program({"qemu-img", "convert", "-U", "-f", format, "-O", "raw", source, "/dev/fd/3"},
+                  qemu_img_limit, {}, {.cancel_fd = cancel_fd, .descriptors = {copy.get()}});
+  if (!ended.ok) refuse("cannot read " + source + ": " + ended.output);
+  return file_text("/proc/self/fd/" + std::to_string(copy.get()));
 }
 
 void grow_disk(const std::string& path, std::uint64_t bytes) {

@@ -40,4 +40,9 @@ void create_qcow2(const std::string& path, const Image* image, std::optional<std
 // Makes the disk at least this large. Precondition: no VM has it open.
 void grow_disk(const std::string& path, std::uint64_t bytes);
 
+// Returns the whole content of a small disk. `source` is its name for qemu-img. `cancel_fd` is as
+// in ProgramOptions.
+[[nodiscard]] std::string read_small_disk(const std::string& source, const std::string& format,
+                                          int cancel_fd = -1);
+
 }  // namespace cierzo

@@ -16,6 +16,7 @@
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
+#include "resources/storage/local/volume_files.hpp"
 
 namespace cierzo::rbd {
 namespace {
@@ -154,6 +155,14 @@ class CephTools final : public Pool {
           run({"qemu-img", "convert", "-n", "-W", "-t", "writeback", "--target-is-zero", "-f",
                file.format, file.path, "--target-image-opts", target},
               bulk_limit));
+  }
+  std::string read(const std::string& image) override {
+    const json file = {{"driver", "rbd"},
+                       {"pool", config_.pool},
+                       {"image", image},
+                       {"user", config_.user},
+                       {"conf", conf_path_}};
+    return read_small_disk("json:" + json{{"file", file}}.dump(), "raw", canceled_.get());
   }
   void clone(const std::string& base, const std::string& image) override {
     call("rbd", {"clone", features, snapshot(base), spec(image)});

@@ -53,6 +53,8 @@ class Pool {
                       const std::function<void()>& verify) = 0;
   // Copies a file into an image that is empty and large enough.
   virtual void write(const Image& file, const std::string& image) = 0;
+  // Returns the whole content of a small image.
+  [[nodiscard]] virtual std::string read(const std::string& image) = 0;
   // Creates a copy-on-write clone of an imported image.
   virtual void clone(const std::string& base, const std::string& image) = 0;
   virtual void grow(const std::string& image, std::uint64_t bytes) = 0;  // It never shrinks.

@@ -34,6 +34,19 @@ constexpr timeval server_reply_limit{50, 0};
 constexpr auto server_start_limit = std::chrono::seconds(20);
 constexpr int terminate_ms = 2000, kill_ms = 20000;
 
+// The Diffie-Hellman group ffdhe2048 of RFC 7919. Without this file, QEMU searches for a prime at
+// each start of a server. That takes a random time, and can exceed the limit on a slow host.
+constexpr const char* server_group_file = "/dh-params.pem";
+constexpr const char* server_group = R"(-----BEGIN DH PARAMETERS-----
+MIIBCAKCAQEA//////////+t+FRYortKmq/cViAnPTzx2LnFg84tNpWp4TZBFGQz
++8yTnc4kmz75fS/jY2MMddj2gbICrsRhetPfHtXV/WVhJDP1H18GbtCFY2VVPe0a
+87VXE15/V8k1mE8McODmi3fipona8+/och3xWKE2rec1MKzKT0g6eXq8CrGCsyT7
+YdEIqUuyyOP7uWrat2DX9GgdT0Kj3jlN9K5W7edjcrsZCwenyO4KbXCeAvzhzffi
+7MA0BM0oNC9hkXL+nOmFg/+OTxIy7vKBg8P+OxtMb61zO7X8vC7CIAXFjvGDfRaD
+ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==
+-----END DH PARAMETERS-----
+)";
+
 // The server holds a lock on its PID file, so a reused PID is never mistaken for it.
 pid_t server_pid(const std::string& directory) {
   const std::string path = directory + server_pid_file;
@@ -74,17 +87,8 @@ UniqueFd bind_to(const std::string& address, std::uint16_t port) {
 
 // The server listens on descriptor 3, and its monitor on descriptor 4.
 std::vector<std::string> server_command(const std::string& directory, const VolumePaths& files) {
-  std::vector<std::string> words;
-  // systemd would kill the server together with the agent's unit. At a shutdown, the server must
-  // last until the VMs of all hosts that go down with this one have ended.
-  if (std::getenv("INVOCATION_ID") != nullptr && path_exists("/run/systemd/system")) {
-    words = {"systemd-run",
-             "--scope",
-             "--quiet",
-             "--collect",
-             "--property=Before=cierzo-shutdown.service",
-             "--description=Cierzo replica " + directory.substr(directory.rfind('/') + 1)};
-  }
+  std::vector<std::string> words =
+      own_scope_prefix("Cierzo replica " + directory.substr(directory.rfind('/') + 1));
   // The server needs none of root's capabilities but reading images that libvirt has given away.
   if (::geteuid() == 0) {
     words.insert(words.end(), {"setpriv", "--no-new-privs", "--inh-caps=-all",
@@ -142,6 +146,7 @@ std::uint16_t NbdServers::start(const std::string& directory, const VolumePaths&
                                 const std::string& client) {
   write_whole_file(directory + nbd_key_file,
                    std::string(nbd_user) + ":" + random_hex(server_key_digits) + "\n");
+  write_whole_file(directory + server_group_file, server_group);
   if (const std::string count = directory + "/" + flush_count_name; !path_exists(count))
     write_whole_file(count, std::string(flush_count_bytes, '\0'));
   const UniqueFd monitor = listen_unix(directory + server_monitor_file);

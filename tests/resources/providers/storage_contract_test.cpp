@@ -178,6 +178,24 @@ TEST_P(StorageContract, a_new_disk_retains_the_old_one_and_restores_exchange_the
   }
 }
 
+TEST_P(StorageContract, the_firmware_volume_follows_the_root_disk_unless_there_are_others) {
+  if (is(DriverUnderTest::fake)) return;  // The simulator has no firmware.
+  db_.volumes = {{firmware_volume, {volume_bytes}}};
+  start_and_write(1);
+  db_.image = "two.raw";
+  ASSERT_EQ(start(), "");
+  EXPECT_EQ(read(firmware_volume), 0U);
+  start_and_write(2);
+  db_.image = "one.raw";
+  ASSERT_EQ(start(), "");
+  EXPECT_EQ(read(firmware_volume), 1U);
+  db_.volumes[data] = {volume_bytes, "/data"};
+  start_and_write(3);  // The retained disk of two.raw has another one.
+  db_.image = "two.raw";
+  ASSERT_EQ(start(), "");
+  EXPECT_EQ(read(firmware_volume), 3U) << "it may have the key of the volume";
+}
+
 TEST_P(StorageContract, another_image_keeps_the_volumes_and_a_rollback_finds_its_root_disk) {
   start_and_write(1);
   db_.image = "two.raw";

@@ -73,6 +73,7 @@ class FakePool final : public rbd::Pool {
   void import(const Image& file, const std::string& scratch, const std::string& base,
               const std::function<void()>& verify) override;
   void write(const Image& file, const std::string& image) override;  // See read_fake_writes().
+  std::string read(const std::string&) override { return {}; }
   void clone(const std::string& base, const std::string& image) override;
   void grow(const std::string& image, std::uint64_t bytes) override;
   void remove(const std::string& image) override;

@@ -73,6 +73,7 @@ struct FakeDisks final : StorageDriver {
   void note_use(const InstanceName& name, const Incarnation& incarnation) override;
   void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override;
   void restore(const InstanceName& name, const RestoreDisk& restore) override;
+  std::string read_volume(const VolumeDisk&) const override { return {}; }
   BackupSource backup_source(const Instance&) const override { return {}; }
   void adopt(const Instance& instance, const std::string& id, const FetchedDisks& disks,
              const std::string& reason, const std::string& directory,

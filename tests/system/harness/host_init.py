@@ -20,6 +20,7 @@ PRIVATE = {
     "/var/lib/libvirt": "lib",
     "/var/log/libvirt": "log",
     "/var/cache/libvirt": "cache",
+    "/var/log/swtpm": "log",
 }
 
 

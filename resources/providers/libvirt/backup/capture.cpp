@@ -147,10 +147,6 @@ class Capturer::Capture final : public DiskCapture {
     }
     disk_id = source.disk_id;
     shared_format = source.shared_format;
-    if (path_exists(source.nvram_path)) {
-      nvram = directory_ + "/nvram.fd";
-      write_whole_file(nvram, file_text(source.nvram_path));
-    }
   }
 
   void hold_still(bool running, const BackupScripts& scripts,

@@ -11,6 +11,7 @@
 #include "resources/providers/libvirt/backup/capture.hpp"
 #include "resources/providers/libvirt/backup/frame_switch.hpp"
 #include "resources/providers/libvirt/backup/sandbox_host.hpp"
+#include "resources/providers/libvirt/firmware/keepers.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/templates/requirements.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
@@ -34,6 +35,9 @@ class LibvirtSandbox final : public Sandbox {
         connection_(hypervisor.link.get()) {}
   ~LibvirtSandbox() override {
     for (const Domain& domain : domains_) virDomainDestroy(domain.get());
+    for (const std::string& home : tpm_homes_) {
+      if (!home.empty()) (void)guarded([&] { remove_tree(home); });
+    }
   }
 
   void start(const Instance& instance, const Image& image, const FetchedDisks& disks) override {
@@ -50,7 +54,7 @@ class LibvirtSandbox final : public Sandbox {
         config_.virtualization == "auto" ? detect_virtualization() : config_.virtualization;
     input.kernel = image.kernel;
     input.console_log = file_of(instance.name, "log");
-    input.nvram_path = disks.nvram.empty() ? file_of(instance.name, "fd") : disks.nvram;
+    input.nvram_path = file_of(instance.name, "fd");
     provide_disks(image, disks, input);
     if (instance.network == NetworkBy::cloud_init) {
       const std::string id =
@@ -61,8 +65,12 @@ class LibvirtSandbox final : public Sandbox {
     Isolation isolation{
         domain_of(instance.name).value, {input.disk_path}, switch_.add_port(), switch_.port()};
     isolation.mac = instance.mac;
-    for (const VolumeDisk& volume : input.volumes) isolation.disks.insert(volume.path);
+    for (const VolumeDisk& volume : input.volumes) {
+      if (volume.name != firmware_volume) isolation.disks.insert(volume.path);
+    }
     const std::string xml = isolated_xml(domain_xml(input), isolation);
+    if (const auto file = disks.files.find(firmware_volume); file != disks.files.end())
+      tpm_homes_.push_back(provide_test_firmware(xml, file->second, input.nvram_path));
     assign_address(instance);
     // libvirt destroys the domain when the connection closes, as it does when the agent dies.
     Domain made(virDomainCreateXML(connection_.get(), xml.c_str(), VIR_DOMAIN_START_AUTODESTROY));
@@ -193,6 +201,7 @@ class LibvirtSandbox final : public Sandbox {
   std::map<std::string, std::string> sources_;  // By the address of a test VM.
   AgentChannel guests_{hypervisor_, AgentChannel::Reach::any_domain};
   std::vector<Domain> domains_;
+  std::vector<std::string> tpm_homes_;
 };
 
 }  // namespace

@@ -353,14 +353,12 @@ TEST_F(DisksTest, a_disk_keeps_its_id) {
 TEST_F(DisksTest, a_failed_replacement_keeps_the_old_disk) {
   const auto image = disks_->find("a.qcow2");
   disks_->prepare(name_, image, false, incarnation_);
-  std::ofstream(disks_->nvram_path(name_)) << "boot0001";
   const std::string id = disks_->disk_id(name_);
   write("c.qcow2", "QFI\xfb and then rubbish");
   EXPECT_THROW(disks_->prepare(name_, disks_->find("c.qcow2"), false, incarnation_), Refused);
   EXPECT_FALSE(disks_->prepare(name_, image, false, incarnation_));
   EXPECT_EQ(disks_->disk_id(name_), id);
   EXPECT_FALSE(disks_->is_fresh(name_));
-  EXPECT_TRUE(fs::exists(disks_->nvram_path(name_)));
 }
 
 TEST_F(DisksTest, a_seed_is_labeled_and_private) {
@@ -381,21 +379,6 @@ TEST_F(DisksTest, a_seed_is_labeled_and_private) {
   EXPECT_EQ(list.find("user-data"), std::string::npos) << list;
   disks_->remove(name_);
   EXPECT_FALSE(fs::exists(seed));
-}
-
-// The variables refer to boot entries on the disk.
-TEST_F(DisksTest, uefi_variables_are_removed_with_their_disk) {
-  const auto image = disks_->find("a.qcow2");
-  const auto made_by_libvirt = [&] { std::ofstream(disks_->nvram_path(name_)) << "boot0001"; };
-  disks_->prepare(name_, image, false, incarnation_);
-  made_by_libvirt();
-  disks_->prepare(name_, image, false, incarnation_);
-  EXPECT_TRUE(fs::exists(disks_->nvram_path(name_)));
-  disks_->prepare(name_, image, true, incarnation_);
-  EXPECT_FALSE(fs::exists(disks_->nvram_path(name_)));
-  made_by_libvirt();
-  disks_->remove(name_);
-  EXPECT_FALSE(fs::exists(disks_->nvram_path(name_)));
 }
 
 TEST_F(DisksTest, an_oversized_seed_is_rejected) {

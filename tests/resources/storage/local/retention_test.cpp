@@ -69,7 +69,6 @@ class Retention : public ::testing::Test {
 TEST_F(Retention, a_superseded_disk_comes_back_with_its_data_and_as_the_newest) {
   boot("a.qcow2", 1);
   const std::string id = disks_->disk_id(name_);
-  std::ofstream(disks_->nvram_path(name_)) << "boot order";
   boot("a.qcow2", 2, true);
   restart_agent();
   ASSERT_EQ(retained().size(), 1U);
@@ -77,12 +76,10 @@ TEST_F(Retention, a_superseded_disk_comes_back_with_its_data_and_as_the_newest) 
   EXPECT_EQ(first.image, "a.qcow2");
   EXPECT_FALSE(first.stateful);
   EXPECT_FALSE(first.switched);
-  EXPECT_FALSE(fs::exists(disks_->nvram_path(name_)));
 
   restore(first.id);
   EXPECT_TRUE(holds(1));
   EXPECT_EQ(disks_->disk_id(name_), id) << "cloud-init must not take it for a new instance";
-  EXPECT_EQ(fs::file_size(disks_->nvram_path(name_)), 10U);
   EXPECT_EQ(disks_->overlays().at(name_).last.sequence, starts_);
   ASSERT_EQ(retained().size(), 1U) << "the disk that it replaces is retained in turn";
   EXPECT_TRUE(retained().front().switched);

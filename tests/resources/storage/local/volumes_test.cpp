@@ -162,7 +162,7 @@ TEST_F(LocalVolumes, survive_the_loss_of_the_root_disk) {
 TEST_F(LocalVolumes, a_crash_during_a_change_of_image_leaves_a_complete_retained_disk) {
   boot_and_write(1);
   const std::string overlay = disks_->overlay_path(name_);
-  disks_->retention().add(name_, {overlay, disks_->nvram_path(name_), directory()},
+  disks_->retention().add(name_, {overlay, directory()},
                           read_owner(root_ / "state/disks/db-data-1.owner"));
   restart_agent();
   ASSERT_EQ(retained().size(), 1U);

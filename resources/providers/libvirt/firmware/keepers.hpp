@@ -1,0 +1,62 @@
+// Gives each VM of this host the UEFI variables and the TPM state from its firmware volume, and a
+// keeper that saves their changes. Any thread may call it. The calls block, and throw Refused
+// unless they say otherwise. (docs/design/FIRMWARE.md)
+#pragma once
+#include <chrono>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "resources/firmware/libvirt_files.hpp"
+#include "resources/providers/compute.hpp"
+#include "resources/providers/libvirt/domains.hpp"
+#include "resources/providers/libvirt/factory.hpp"
+#include "resources/providers/storage_drivers.hpp"
+
+namespace cierzo::libvirt {
+
+class FirmwareKeepers {
+ public:
+  // Both arguments must outlive this object.
+  FirmwareKeepers(const LibvirtConfig& config, const StorageDrivers& storage);
+
+  // Returns DomainInput::firmware_monitor.
+  [[nodiscard]] std::string monitor_path(const InstanceName& name) const;
+
+  // Writes the working files of a domain that is about to be created with this XML, and returns
+  // what its volume has. Refuses if that is damaged. Precondition: no domain has its name.
+  [[nodiscard]] firmware::Stored provide(const Instance& instance, const std::string& xml) const;
+
+  // Makes sure that the volume of a paused VM is hidden from its guest, and that it has a keeper.
+  // The VM must not run unless this succeeds. `stored` is the result of provide(), if there is one.
+  void attach(const DomainFound& domain, const HypervisorProcess& process,
+              std::optional<firmware::Stored> stored = {}) const;
+
+  // Replaces the keepers that have died. Returns why the state of an instance is not being saved.
+  // Its VM must be paused, and attach() then fails with that reason. It needs no libvirtd, and does
+  // not throw. One thread at a time calls it.
+  [[nodiscard]] std::map<InstanceName, std::string> maintain();
+
+  // Deletes the TPM state that libvirt has left behind, because the host has lost its power. That
+  // of an earlier boot goes in any case. Precondition: no domain has this name. It does not throw.
+  void remove_leftovers(const InstanceName& name = {}) const;
+
+ private:
+  void start_keeper(const std::string& order, Duration limit) const;
+  [[nodiscard]] std::string variables_path(const InstanceName& name) const;
+
+  const LibvirtConfig& config_;
+  const StorageDrivers& storage_;
+  const std::string orders_;  // The directory of the keepers' orders, in memory.
+  // The last failed start of a keeper, by its order.
+  std::map<std::string, std::pair<std::chrono::steady_clock::time_point, std::string>> failures_;
+};
+
+// Writes the working files for a test VM with this XML, from the raw file of a firmware volume.
+// Nothing saves its changes. Refuses with `damaged` if the volume is.
+// Returns the directory with the TPM state, or "". libvirt deletes it once the domain has existed.
+[[nodiscard]] std::string provide_test_firmware(const std::string& xml,
+                                                const std::string& volume_file,
+                                                const std::string& variables_file);
+
+}  // namespace cierzo::libvirt

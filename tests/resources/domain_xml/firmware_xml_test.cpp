@@ -1,0 +1,126 @@
+// The devices that `firmware`, `tpm`, `display` and `cdrom` give a VM.
+#include <gtest/gtest.h>
+
+#include "resources/domain_xml/backup.hpp"
+#include "resources/domain_xml/devices/display.hpp"
+#include "resources/domain_xml/devices/firmware.hpp"
+#include "resources/domain_xml/domain.hpp"
+
+namespace cierzo::test {
+namespace {
+
+class FirmwareXml : public ::testing::Test {
+ protected:
+  FirmwareXml() {
+    vm_.name.value = "win-vm-1";
+    vm_.mac = "52:54:00:4d:01:0b";
+    input_.disk_path = "/disks/root.qcow2";
+    input_.disk_format = "qcow2";
+    input_.nvram_path = "/nvram/win-vm-1.fd";
+    input_.attachments = {{"br0"}};
+    input_.virtualization = "qemu";
+    input_.firmware_monitor = "/run/qmp";
+  }
+  void use_template(const std::string& os, const std::string& devices = {}) {
+    vm_.domain_template = "<domain><os><type machine='pc'>hvm</type>" + os + "</os><devices>" +
+                          devices + "</devices></domain>";
+  }
+  std::string xml() {
+    input_.volumes.clear();
+    if (has_firmware_state(vm_)) input_.volumes = {{firmware_volume, "/disks/fw.qcow2", "qcow2"}};
+    return domain_xml(input_);
+  }
+  bool has(const std::string& text) { return xml().find(text) != std::string::npos; }
+
+  DomainInput input_;
+  Instance& vm_ = input_.instance;
+};
+
+TEST_F(FirmwareXml, the_attributes_need_no_template) {
+  EXPECT_FALSE(has_firmware_state(vm_));
+  vm_.firmware = Firmware::uefi;
+  vm_.tpm = true;
+  const FirmwareDevices devices = find_firmware_devices(xml());
+  EXPECT_EQ(devices.variables_file, "/nvram/win-vm-1.fd");
+  EXPECT_EQ(devices.tpm_version, "2.0");
+  EXPECT_EQ(devices.volume.path, "/disks/fw.qcow2");
+  EXPECT_TRUE(has(R"(<feature enabled="no" name="enrolled-keys" />)"));
+  EXPECT_FALSE(has(R"(type="usb" model="none")"));
+  vm_.firmware = Firmware::uefi_secure;
+  EXPECT_TRUE(has(R"(<feature enabled="yes" name="enrolled-keys" />)"));
+  using Need = Requirement::Kind;
+  EXPECT_EQ(find_requirements(vm_),
+            (std::vector<Requirement>{{Need::firmware, "q35", "x86_64", {}, true},
+                                      {Need::program, "swtpm"},
+                                      {Need::program, "swtpm_setup"}}));
+}
+
+TEST_F(FirmwareXml, a_template_gets_the_same_protection) {
+  use_template("<loader type='pflash' readonly='yes'>/OVMF_CODE.fd</loader>");
+  EXPECT_EQ(find_firmware_devices(xml()).variables_file, "/nvram/win-vm-1.fd");
+  use_template("<loader type='pflash' readonly='yes' stateless='yes'>/OVMF.fd</loader>");
+  EXPECT_FALSE(has_firmware_state(vm_));
+  use_template("", "<tpm><backend type='passthrough'/></tpm>");
+  EXPECT_FALSE(has_firmware_state(vm_));
+  use_template("", "<tpm><backend type='emulator' version='1.2' persistent_state='yes'/></tpm>");
+  EXPECT_EQ(find_firmware_devices(xml()).tpm_version, "1.2");
+  EXPECT_FALSE(has("persistent_state"));
+}
+
+// The host deletes and writes that file as root.
+TEST_F(FirmwareXml, a_template_never_names_the_file_of_the_variables) {
+  vm_.tpm = true;
+  use_template("<loader stateless='yes'/><nvram>/etc/shadow</nvram>");
+  EXPECT_FALSE(has("/etc/shadow"));
+}
+
+TEST_F(FirmwareXml, the_guest_cannot_eject_the_volume) {
+  vm_.tpm = true;
+  EXPECT_TRUE(has(R"(<address type="pci" bus="0" slot="25" />)"));
+  use_template("");
+  EXPECT_TRUE(has(R"(<target hotplug="off" />)"));
+}
+
+TEST_F(FirmwareXml, the_volume_shares_no_controller_with_the_guests_devices) {
+  vm_.tpm = true;
+  use_template("",
+               "<controller type='usb' index='0'/>"
+               "<disk><target dev='sdh' bus='scsi'/></disk>");
+  EXPECT_TRUE(has(R"(<address type="drive" controller="2" )"));
+  EXPECT_TRUE(has(R"(name="bus" type="string" value="usb1.0")"));
+}
+
+TEST_F(FirmwareXml, a_test_vm_has_neither_the_volume_nor_its_monitor) {
+  vm_.tpm = true;
+  const std::string isolated = isolated_xml(xml(), {"verify", {input_.disk_path}, 1, 2});
+  for (const char* gone : {"fw.qcow2", "/run/qmp"})
+    EXPECT_EQ(isolated.find(gone), isolated.npos) << gone;
+}
+
+TEST_F(FirmwareXml, vnc_replaces_every_server_on_the_network) {
+  vm_.display = Display::vnc;
+  use_template("",
+               "<graphics type='spice' listen='0.0.0.0'/><channel type='spicevmc'/>"
+               "<graphics type='vnc' listen='0.0.0.0'/>");
+  EXPECT_FALSE(has("0.0.0.0") || has("spice"));
+  EXPECT_TRUE(has(R"(<listen type="socket" />)") && has("tablet") && has("<video>"));
+  EXPECT_EQ(find_vnc_socket("<domain><devices><graphics type='vnc'><listen socket='/vnc.sock'/>"
+                            "</graphics></devices></domain>"),
+            "/vnc.sock");
+}
+
+TEST_F(FirmwareXml, the_disk_boots_before_the_iso_images) {
+  input_.cdroms = {"/images/setup.iso", "/images/drivers.iso"};
+  use_template("<boot dev='cdrom'/>");
+  const std::string text = xml();
+  EXPECT_FALSE(has("<boot dev"));
+  std::size_t at = 0;
+  for (const char* next : {"root.qcow2", "order=\"1\"", "setup.iso", "\"ide\"", "order=\"2\"",
+                           "drivers.iso", "order=\"3\""}) {
+    at = text.find(next, at);
+    ASSERT_NE(at, text.npos) << next << " in " << text;
+  }
+}
+
+}  // namespace
+}  // namespace cierzo::test
