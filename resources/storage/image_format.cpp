@@ -4,6 +4,7 @@
 
 #include "manifests/ascii.hpp"
 #include "resources/common/shell.hpp"
+#include "resources/model/image.hpp"
 
 namespace cierzo {
 namespace {
@@ -11,7 +12,7 @@ namespace {
 using namespace std::string_view_literals;
 using FormatKind = ImageFormat::Kind;
 
-constexpr std::string_view qcow2_suffix = ".qcow2";
+constexpr std::string_view qcow2_suffix = ".qcow2", iso_suffix = ".iso";
 constexpr std::size_t new_name_bytes_max = 200;
 constexpr const char* flatten_advice =
     "If you trust it, make a standalone image with: qemu-img convert -O qcow2 FILE NEW.qcow2";
@@ -51,7 +52,7 @@ constexpr Signature signature_table[] = {
      "Import its -flat.vmdk file or, if you trust it, join its extents with: "
      "qemu-img convert -O qcow2 FILE NEW.qcow2"},
     {0x8001, "CD001", FormatKind::refused, "", "an ISO image of a CD or DVD, not a disk",
-     "Use the distribution's cloud image, or install a VM from it and import that VM's disk"},
+     "To install a VM from it, give it a name that ends in .iso, and set `cdrom`"},
     {0, "version https://git-lfs", FormatKind::refused, "", "a Git LFS pointer",
      "Fetch the image with: git lfs pull"},
     {0, "<!DOCTYPE", FormatKind::refused, "", "a web page", download_advice},
@@ -84,8 +85,9 @@ ImageFormat check_variant(ImageFormat format, std::string_view header) {
       return refuse("an encrypted qcow2 image", "Decrypt it with: qemu-img convert");
   }
   // A hybrid ISO image also has a boot sector.
-  format.boots =
-      header_field(header, 0x8001, 5) == "CD001" && header_field(header, 510, 2) == "\x55\xaa";
+  const bool has_volume = header_field(header, 0x8001, 5) == "CD001";
+  format.boots = has_volume && header_field(header, 510, 2) == "\x55\xaa";
+  format.is_iso = has_volume && format.kind == FormatKind::refused;
   if (format.name == "vmdk" && is_zero_field(header, 12, 8))  // It has no capacity of its own.
     return refuse("a VMDK descriptor, which only names other files", flatten_advice);
   // The embedded descriptor, which starts in sector 1, is empty.
@@ -126,8 +128,9 @@ std::string import_command(const std::string& path) {
 }
 
 std::string format_problem(const ImageFormat& format, const std::string& path) {
-  if (format.name == "raw" || format.name == "qcow2") return {};
-  if (format.boots && !path.ends_with(".iso")) return {};
+  if (path.ends_with(iso_suffix))
+    return format.is_iso ? "" : "it is " + format.description + ", but is named like an ISO image";
+  if (format.name == "raw" || format.name == "qcow2" || format.boots) return {};
   if (format.kind == FormatKind::refused)
     return "it is " + format.description + ". " + format.advice;
   return "it is " + format.description +
@@ -146,6 +149,7 @@ std::string default_image_name(const std::string& source) {
   std::ranges::replace_if(
       name, [](char c) { return !is_name_character(c); }, '-');
   name.erase(0, name.find_first_not_of(".-"));
+  if (is_iso_name(name)) return name;
   return (name.empty() ? "image" : name) + std::string(qcow2_suffix);
 }
 
@@ -158,14 +162,17 @@ std::string next_image_name(const std::string& image) {
   } else {
     stem += "-2";
   }
-  return stem + std::string(qcow2_suffix);
+  return stem + std::string(image.ends_with(iso_suffix) ? iso_suffix : qcow2_suffix);
 }
 
-std::string new_image_name_error(const std::string& image) {
+std::string new_image_name_error(const std::string& image, bool may_be_iso) {
+  if (may_be_iso && is_iso_name(image)) return {};
   const bool valid = image.size() <= new_name_bytes_max && image.ends_with(qcow2_suffix) &&
                      manifests::is_alnum(image.front()) &&
                      std::ranges::all_of(image, is_name_character);
-  return valid ? "" : "must end in .qcow2, and consist of letters, digits and -_.+";
+  if (valid) return {};
+  return std::string(may_be_iso ? "must end in .qcow2 or .iso" : "must end in .qcow2") +
+         ", and consist of letters, digits and -_.+";
 }
 
 }  // namespace cierzo

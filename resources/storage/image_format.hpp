@@ -22,13 +22,14 @@ struct ImageFormat {
   std::string name{};
   std::string description{};  // Completes "it is ...": "a VMDK image".
   std::string advice{};       // What to do about a refused file.
-  bool boots = false;  // It cannot be imported, but works if an administrator puts it in place.
+  bool boots = false;   // It cannot be imported, but works if an administrator puts it in place.
+  bool is_iso = false;  // It is the image of a CD or DVD, which is refused as a disk.
 };
 
 [[nodiscard]] ImageFormat detect_image_format(std::string_view header);
 
 // Returns why no VM can boot from the file at `path`, and the command that helps. Empty for raw and
-// qcow2 images.
+// qcow2 images, and for an ISO image that is named like one.
 [[nodiscard]] std::string format_problem(const ImageFormat& format, const std::string& path);
 
 // Returns the `agentctl image import` command for a file.
@@ -40,7 +41,7 @@ struct ImageFormat {
 // Returns the name of the next version: "web-2.qcow2" after "web.qcow2", then "web-3.qcow2".
 [[nodiscard]] std::string next_image_name(const std::string& image);
 
-// Returns why a new image cannot have the name; empty if it can.
-[[nodiscard]] std::string new_image_name_error(const std::string& image);
+// Returns why a new image cannot have the name; empty if it can. Only an import makes ISO images.
+[[nodiscard]] std::string new_image_name_error(const std::string& image, bool may_be_iso = false);
 
 }  // namespace cierzo

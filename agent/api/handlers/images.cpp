@@ -67,7 +67,7 @@ void list_images(const Call& call, Leader& leader) {
       return row;
     };
     for (const auto& [image, digest] : host.images) {
-      if (image.starts_with('/')) continue;
+      if (image.starts_with('/') || image == blank_image) continue;
       const auto [known, added] = differences.try_emplace(image);
       if (added) known->second = image_difference(cluster.hosts, image);
       describe_image(add_row(image), find_value(host.contents, image), known->second);
@@ -93,7 +93,7 @@ void list_images(const Call& call, Leader& leader) {
 void claim_image(const Call& call, Leader& leader, const ImageClaim& request) {
   constexpr std::size_t digest_bytes_max = 128;
   const std::string& image = request.image();
-  if (const std::string error = new_image_name_error(image); !error.empty())
+  if (const std::string error = new_image_name_error(image, true); !error.empty())
     return call.answer(usage("the name of an image " + error));
   if (request.origin().size() > digest_bytes_max || request.sha256().size() > digest_bytes_max)
     return call.answer(usage("a digest is too long"));

@@ -13,8 +13,8 @@ constexpr std::size_t build_vm_name_bytes_max = 63;
 
 void submit_image_job(const Call& call, const Leader& leader, const ImageJobRequest& request,
                       jobs::Kind kind) {
-  if (const std::string error = new_image_name_error(request.image()); !error.empty())
-    return call.answer(usage("the name of an image " + error));
+  const std::string error = new_image_name_error(request.image(), kind != jobs::BUILD);
+  if (!error.empty()) return call.answer(usage("the name of an image " + error));
   const std::string& vm = request.resource();
   jobs::Job job = make_user_job(call, leader, kind);
   const bool is_taken = std::ranges::any_of(leader.jobs().records(), [&](const auto& other) {

@@ -42,7 +42,7 @@ ImageImportOptions checked_import_options(ImageImportOptions options) {
   options.sha256 = read_checksum("--sha256", options.sha256, 64);
   options.sha512 = read_checksum("--sha512", options.sha512, 128);
   if (options.name.empty()) options.name = default_image_name(options.source);
-  if (const std::string error = new_image_name_error(options.name); !error.empty())
+  if (const std::string error = new_image_name_error(options.name, true); !error.empty())
     throw Refusal{exit_usage, "--name " + error};
   const std::string& source = options.source;
   if (!is_url(source) || source.starts_with("https://")) return options;
@@ -102,7 +102,7 @@ std::vector<Option> declare_image_import(ImageImportOptions& options) {
               .complete(Completion::file)
               .require(),
           Option("--name NAME", &options.name,
-                 "Name of the image (default: the source's, ending in .qcow2)"),
+                 "Name of the image (default: the source's, ending in .qcow2 or .iso)"),
           Option("--sha256 HEX", &options.sha256, "Checksum that the source must have"),
           Option("--sha512 HEX", &options.sha512, "The same, for publishers of SHA-512 checksums"),
           Option("--sidecar", &options.sidecar, "Also copy the kernel that SOURCE.yaml names")};

@@ -446,9 +446,17 @@ Reason Redundancy::why_not_placed(const Subject& s, const ReplicaPlacement& ther
 Decision Redundancy::prepare_host(const Subject& s, const ReplicaPlacement& there) {
   const HostView& host = *there.host;
   const std::string& image = s.vm->spec.image;
+  const std::string need = "needed for the replica of " + s.name.value;
+  // The steps that spread images do not run while an installer does. The sync does not wait.
+  for (const std::string& iso : s.instance.cdroms) {
+    if (host.images.contains(image) && !host.images.contains(iso) &&
+        unusable_image(host, iso).empty() && !images_.check_transfer(iso, host)) {
+      return images_.transfer(s, iso, host, need);
+    }
+  }
   if (!host.images.contains(image)) {
     const auto delay = images_.check_transfer(s.instance.image, host);
-    if (!delay) return images_.transfer(s, host, "needed for the replica of " + s.name.value);
+    if (!delay) return images_.transfer(s, s.instance.image, host, need);
     return pause(delay->waiting ? ReasonCode::replica_sync : ReasonCode::replica_missing,
                  delay->why.empty() ? host.name + " has no image " + s.instance.image : delay->why);
   }

@@ -53,8 +53,8 @@ std::string obstacle_besides_image(Context& ctx, const Subject& s) {
 }
 
 bool lacks_only_image(Context& ctx, const Subject& s) {
-  return may_copy_image(s.instance) && !needs_cloud(*s.desired.resource, s.instance) &&
-         !ctx.index.host(s.vm->host)->images.contains(s.instance.image) &&
+  return !needs_cloud(*s.desired.resource, s.instance) &&
+         !next_image_to_copy(*ctx.index.host(s.vm->host), s.instance).empty() &&
          obstacle_besides_image(ctx, s).empty();
 }
 
@@ -186,8 +186,9 @@ Decision RollingUpdate::fetch_new_image(const Subject& s) {
     return Decision::pass();
   }
   const HostView& home = *ctx_.index.host(s.vm->host);
-  if (images_.check_transfer(s.instance.image, home)) return Decision::pass();  // See report().
-  return images_.transfer(s, home, "needed for the rolling update of " + s.name.value);
+  const std::string image = next_image_to_copy(home, s.instance);
+  if (images_.check_transfer(image, home)) return Decision::pass();  // See report().
+  return images_.transfer(s, image, home, "needed for the rolling update of " + s.name.value);
 }
 
 Decision RollingUpdate::report(const Subject& s) {
@@ -201,7 +202,8 @@ Decision RollingUpdate::report(const Subject& s) {
   }
   const HostView& home = *ctx_.index.host(s.vm->host);
   std::optional<ImageDistribution::Delay> delay;
-  if (lacks_only_image(ctx_, s)) delay = images_.check_transfer(s.instance.image, home);
+  if (lacks_only_image(ctx_, s))
+    delay = images_.check_transfer(next_image_to_copy(home, s.instance), home);
   if (delay && !delay->why.empty()) why = delay->why;
   if (delay ? delay->waiting : home.maintenance) {
     return ctx_.wait(s.name, ReasonCode::rolling_update, "rolling update is delayed: " + why);

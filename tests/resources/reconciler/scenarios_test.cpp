@@ -180,6 +180,9 @@ class Scenario {
         const manifests::Hash volumes = {{"data", Value{volume, {}}, {}}};
         declaration.attributes.push_back({"volumes", Value{volumes, {}}, {}});
         continue;
+      } else if (name == "iso") {
+        declaration.attributes.push_back({"cdrom", value, {}});
+        continue;
       } else if (name == "cdrom") {
         declaration.attributes.push_back({"vm_domain", word("/cdrom.xml"), {}});
         continue;

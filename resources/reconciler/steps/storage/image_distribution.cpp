@@ -13,11 +13,12 @@ namespace {
 constexpr int sent_by_host_max = 2;          // Images at once. A host receives one at a time.
 constexpr std::size_t hosts_with_image = 2;  // The image then survives the loss of a host.
 
-// True when a transfer of the instance's image to the host has failed, or its command has.
-bool has_transfer_failed(const Context& ctx, const Subject& s, const HostView& to) {
-  const ImageCopy* copy = copy_to(to, s.instance.image);
+// True when a transfer of the image to the host has failed, or its command has.
+bool has_transfer_failed(const Context& ctx, const Subject& s, const std::string& image,
+                         const HostView& to) {
+  const ImageCopy* copy = copy_to(to, image);
   return (copy && copy->failure.count > 0) ||
-         ctx.cluster.failure_of(s.name, to.id, CopyImage{s.instance.image, {}, {}, {}});
+         ctx.cluster.failure_of(s.name, to.id, CopyImage{image, {}, {}, {}});
 }
 
 }  // namespace
@@ -111,8 +112,8 @@ std::optional<ImageDistribution::Delay> ImageDistribution::check_transfer(const 
                          " is already sending " + std::to_string(sent) + " images"};
 }
 
-Decision ImageDistribution::transfer(const Subject& s, const HostView& to, std::string reason) {
-  const std::string& image = s.instance.image;
+Decision ImageDistribution::transfer(const Subject& s, const std::string& image, const HostView& to,
+                                     std::string reason) {
   const HostView& from = least_busy(sources(image));
   const Decision decision =
       ctx_.emit(s.name, to.id, CopyImage{image, from.id, from.name, from.contents.at(image)},
@@ -126,9 +127,9 @@ Decision ImageDistribution::transfer(const Subject& s, const HostView& to, std::
 
 Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementRequest& request,
                                             const Reason& unplaced) {
-  const std::string& image = s.instance.image;
-  const HostView* to = may_copy_image(s.instance) ? place_copy(request, ctx_.ledger()) : nullptr;
+  const HostView* to = place_copy(request, ctx_.ledger());
   if (!to) return Decision::pass();
+  const std::string image = next_image_to_copy(*to, s.instance);
   Decision decision = Decision::pass();
   if (const auto delay = check_transfer(image, *to)) {
     if (delay->why.empty()) return Decision::pass();
@@ -145,7 +146,8 @@ Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementReq
       why += (why.empty() ? "" : "; ") + host->name + " " + lacks;
       if (why.size() > brief_line_bytes) break;
     }
-    decision = transfer(s, *to, "no host with the image can run " + s.name.value + ": " + why);
+    decision =
+        transfer(s, image, *to, "no host with the image can run " + s.name.value + ": " + why);
   }
   if (is_receiving(to->id, image)) ctx_.ledger().take(to->id, s.instance);
   return decision;
@@ -153,21 +155,20 @@ Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementReq
 
 Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementRequest& request,
                                               const HostView& chosen) {
-  if (!has_local_data(s.instance) || !s.copies.disks.empty() || !may_copy_image(s.instance) ||
-      request.towards == chosen.id) {
+  if (!has_local_data(s.instance) || !s.copies.disks.empty() || request.towards == chosen.id)
     return Decision::pass();
-  }
   const HostView* to = place_copy(request, ctx_.ledger());
-  if (!to || value_or(*request.siblings, to->id) >= value_or(*request.siblings, chosen.id) ||
-      has_transfer_failed(ctx_, s, *to)) {
+  if (!to || value_or(*request.siblings, to->id) >= value_or(*request.siblings, chosen.id))
     return Decision::pass();
-  }
-  const auto delay = check_transfer(s.instance.image, *to);
+  const std::string image = next_image_to_copy(*to, s.instance);
+  if (has_transfer_failed(ctx_, s, image, *to)) return Decision::pass();
+  const auto delay = check_transfer(image, *to);
   if (delay && !delay->waiting) return Decision::pass();
   const Decision decision =
       delay ? ctx_.wait(s.name, ReasonCode::image_transfer, delay->why)
-            : transfer(s, *to, "needed to spread the role of " + s.name.value + " over the hosts");
-  if (is_receiving(to->id, s.instance.image)) ctx_.ledger().take(to->id, s.instance);
+            : transfer(s, image, *to,
+                       "needed to spread the role of " + s.name.value + " over the hosts");
+  if (is_receiving(to->id, image)) ctx_.ledger().take(to->id, s.instance);
   return decision;
 }
 
@@ -177,36 +178,45 @@ Decision ImageDistribution::fetch_for_disk(const Subject& s, const HostView& to)
       cannot_take(capacity, s.instance).code == ReasonCode::image_missing &&
       cannot_take_with_image(capacity, s.instance).empty() && !to.maintenance &&
       pool_rank(s.instance, to) && ctx_.ledger().storage_problem(s.instance, to).empty();
-  if (!lacks_only_image || !may_copy_image(s.instance)) return Decision::pass();
-  const auto delay = check_transfer(s.instance.image, to);
-  if (!delay) return transfer(s, to, "needed to start " + s.name.value + " there");
+  const std::string image = next_image_to_copy(to, s.instance);
+  if (!lacks_only_image || image.empty()) return Decision::pass();
+  const auto delay = check_transfer(image, to);
+  if (!delay) return transfer(s, image, to, "needed to start " + s.name.value + " there");
   return delay->waiting ? ctx_.wait(s.name, ReasonCode::image_transfer, delay->why)
                         : Decision::pass();
 }
 
 Decision ImageDistribution::send_ahead(const Subject& s, const PlacementRequest& request,
                                        Leaving& leaving) {
-  const HostView* to = may_copy_image(s.instance) ? place_copy(request, ctx_.ledger()) : nullptr;
+  const HostView* to = place_copy(request, ctx_.ledger());
   if (!to) return Decision::pass();
-  const auto delay = check_transfer(s.instance.image, *to);
+  const std::string image = next_image_to_copy(*to, s.instance);
+  const auto delay = check_transfer(image, *to);
   if (delay && !delay->waiting) return Decision::pass();
   leaving.state = Leaving::State::waiting;
   leaving.code = ReasonCode::image_transfer;
-  leaving.reason = delay ? delay->why : s.instance.image + " is being copied to " + to->name;
+  leaving.reason = delay ? delay->why : image + " is being copied to " + to->name;
   if (delay) return Decision::pass();
   return transfer(
-      s, *to, "needed to evacuate " + s.name.value + " from " + ctx_.index.host_name(leaving.host));
+      s, image, *to,
+      "needed to evacuate " + s.name.value + " from " + ctx_.index.host_name(leaving.host));
 }
 
 Decision ImageDistribution::spread(const Subject& s) {
-  const std::string& image = s.instance.image;
-  if (needs_standby_host(s.instance) && may_copy_image(s.instance)) {
+  for (const std::string& image : copied_images(s.instance)) {
+    if (const Decision decision = spread(s, image)) return decision;
+  }
+  return Decision::pass();
+}
+
+Decision ImageDistribution::spread(const Subject& s, const std::string& image) {
+  if (needs_standby_host(s.instance)) {
     // A failover starts the declared image, which may be newer than that of the replica.
     for (const RecordedReplica& replica : ctx_.record(s).replication.replicas) {
       const HostView* to = ctx_.index.host(replica.host);
       if (to && StateIndex::answers(*to) && !to->maintenance && !to->images.contains(image) &&
           unusable_image(*to, image).empty() && !check_transfer(image, *to)) {
-        return transfer(s, *to, "needed for the failover of " + s.name.value);
+        return transfer(s, image, *to, "needed for the failover of " + s.name.value);
       }
     }
   }
@@ -220,7 +230,7 @@ Decision ImageDistribution::spread(const Subject& s) {
     return Decision::pass();
   }
   // An instance that waits for its lost host needs the image too, once its disk is abandoned.
-  if (!may_copy_image(s.instance) || !has_source(image)) return Decision::pass();
+  if (!has_source(image)) return Decision::pass();
   const HostView* best = nullptr;
   int best_failures = 0;
   for (const HostView& host : ctx_.cluster.hosts) {
@@ -240,7 +250,7 @@ Decision ImageDistribution::spread(const Subject& s) {
   if (!best || transfers().sending[source.id] >= sent_by_host_max) return Decision::pass();
   const char* need = fails_over(s.instance) ? "failover needs it on a second host"
                                             : "it must survive the loss of that host";
-  return transfer(s, *best, "only " + source.name + " has the image, and " + need);
+  return transfer(s, image, *best, "only " + source.name + " has the image, and " + need);
 }
 
 }  // namespace cierzo::reconciler

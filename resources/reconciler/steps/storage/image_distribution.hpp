@@ -1,4 +1,5 @@
-// Copies an image to a host that lacks it, from a host that has it. That happens when
+// Copies an image to a host that lacks it, from a host that has it. An ISO image of `cdrom` counts
+// like that of the root disk. A copy is made when
 //
 //   no host that has the image can take an instance -> to a host that could
 //   a new local disk would unbalance a role         -> to a host with fewer of its instances
@@ -35,8 +36,9 @@ class ImageDistribution {
   bool has_source(const std::string& image) { return !sources(image).hosts.empty(); }
   // Checks whether a transfer can begin, and requeues if it is backing off. Returns none if it can.
   std::optional<Delay> check_transfer(const std::string& image, const HostView& to);
-  // Begins the transfer of the instance's image. check_transfer() must have allowed it.
-  Decision transfer(const Subject& s, const HostView& to, std::string reason);
+  // Begins the transfer of one of the instance's images. check_transfer() must have allowed it.
+  Decision transfer(const Subject& s, const std::string& image, const HostView& to,
+                    std::string reason);
 
   // Sends the image to a host that could take an instance that `unplaced` keeps from starting. Once
   // the transfer has begun, the instance has its capacity on that host.
@@ -55,6 +57,8 @@ class ImageDistribution {
   Decision spread(const Subject& s);
 
  private:
+  Decision spread(const Subject& s, const std::string& image);
+
   // The transfers in progress, including those of commands in flight and of this plan.
   struct Transfers {
     std::map<HostId, int> sending;            // The number of images that each host sends.

@@ -161,6 +161,8 @@ TEST(ImageNames, follow_from_the_source) {
   EXPECT_EQ(default_image_name("https://a.example/x/noble.img?token=a/b"), "noble.qcow2");
   EXPECT_EQ(default_image_name("/tmp/My VM.vmdk.xz"), "My-VM.qcow2");
   EXPECT_EQ(default_image_name("https://a.example/"), "image.qcow2");
+  EXPECT_EQ(default_image_name("/tmp/Win 11.iso.xz"), "Win-11.iso");
+  EXPECT_EQ(new_image_name_error("Win-11.iso", true), "");
   EXPECT_EQ(next_image_name("web-2.qcow2"), "web-3.qcow2");
   EXPECT_EQ(next_image_name("debian-12.qcow2"), "debian-12-2.qcow2");
   for (const char* name : {"", "a.raw", "../a.qcow2", ".qcow2", "-a.qcow2", "a b.qcow2"})

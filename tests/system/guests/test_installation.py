@@ -1,0 +1,36 @@
+"""The installation from an ISO image onto a blank disk. Only one host has that image at first."""
+
+import json
+
+import pytest
+
+from harness import disks, samples
+from harness.firmware import Vault
+
+
+@pytest.fixture(scope="module", name="cluster")
+def cluster_without_images():
+    """The cluster, whose hosts have their own image directories."""
+    with samples.OwnImagesCluster() as created:
+        created.start_agents()
+        created.wait_until_online()
+        yield created
+
+
+@pytest.mark.parametrize("kind, number", [("bios", 3), ("uefi", 4)])
+def test_an_installed_system_boots_migrates_and_fails_over(cluster, kind, number):
+    imported = cluster.agentctl(cluster.host(1), "--output", "json", "image", "import",
+                                disks.DIRECTORY / disks.INSTALLER)
+    assert json.loads(imported)["image"] == disks.INSTALLER
+    vm = Vault(cluster, kind, f"10.77.3.{number}", image="blank", disk_size="64M", stateful=None,
+               cdrom=disks.INSTALLER, firmware=kind, tpm=kind == "bios").apply()
+    place = disks.TPM if kind == "bios" else disks.VARIABLE
+    vm.wait_until_in_sync()
+    vm.agentctl("migrate", vm.name)
+    vm.wait_until_in_sync()
+    for one in (place, disks.FILE):
+        disks.write(vm.address, one, "installed")
+    vm.cut_power()
+    vm.apply(cdrom=None)
+    assert [disks.read(vm.address, one) for one in (place, disks.FILE)] == ["installed"] * 2
+    vm.agentctl("delete", kind, "--yes")
