@@ -239,7 +239,7 @@ inline constexpr Route route_table[] = {
     {"POST", "/v1/instances/{instance}/logs", "Read the console and script logs.", Role::operating,
      ServedBy::instance_host, Mutates::no, adapt<read_guest_logs, Body::optional>, Query::none,
      locate_vm_or_disk},
-    {"POST", "/v1/instances/{instance}/console", "Use the serial console.", Role::operating,
+    {"POST", "/v1/instances/{instance}/console", "Use the serial console or VNC.", Role::operating,
      ServedBy::instance_host, Mutates::yes, adapt<use_console, Body::optional>, Query::none,
      locate_running_vm},
     {"GET", "/v1/disks", "List retained disks.", Role::reader, ServedBy::leader, Mutates::no,

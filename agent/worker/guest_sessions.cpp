@@ -24,7 +24,9 @@ constexpr int lines_max = 10'000;
 constexpr Duration console_deadline = 8s;  // For one hypervisor call.
 constexpr Duration console_poll = 20ms;    // How often to check for new output.
 constexpr Duration console_wait = 200ms;   // How long a request waits for output.
-constexpr Duration console_idle = 30s;     // An idle session is closed after this time.
+constexpr Duration vnc_wait = 40ms;        // The same; the pointer cannot move meanwhile.
+constexpr Duration vnc_idle = 5s;
+constexpr Duration console_idle = 30s;  // An idle session is closed after this time.
 
 api::ApiResponse ok(std::string body) { return {200, std::move(body)}; }
 
@@ -42,10 +44,14 @@ std::string why_no_commands(const GuestMonitor& guest) {
              : "its guest agent blocks guest-exec, or it has no /bin/sh";
 }
 
-api::ApiResponse session_lost(const InstanceName& name) {
+// A viewer's client asks all the time, and does not close its session when it is interrupted.
+Duration idle_limit(const ConsoleName& console) { return console.is_vnc ? vnc_idle : console_idle; }
+
+api::ApiResponse session_lost(const ConsoleName& console) {
+  const InstanceName& name = console.vm;
   return api::refused("the console of " + name.value +
                           " was taken over by another session, or was idle for " +
-                          format_duration(console_idle),
+                          format_duration(idle_limit(console)),
                       {}, "open it again: agentctl console " + name.value);
 }
 
@@ -215,25 +221,27 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
 
 // ---- Console
 
-void GuestSessions::console(const InstanceName& name, const api::ConsoleRequest& request,
+void GuestSessions::console(const InstanceName& instance, const api::ConsoleRequest& request,
                             const api::Answer& answer) {
-  if (worker_.is_cloud_guest(name)) {
-    return answer(
-        api::refused(cloud_console_text, {}, "use: agentctl exec " + name.value + " -- COMMAND"));
+  const ConsoleName name{instance, request.vnc()};
+  if (worker_.is_cloud_guest(instance)) {
+    return answer(api::refused(cloud_console_text, {},
+                               "use: agentctl exec " + name.vm.value + " -- COMMAND"));
   }
   if (request.session().empty()) return open_console(name, request.force(), answer);
   if (!is_open(name, request.session())) return answer(session_lost(name));
   sessions_.at(name).last_request = executor_.now();
   if (!request.close()) {
-    return relay(name, request.session(), request.input(), executor_.now() + console_wait, answer);
+    const Time until = executor_.now() + (name.is_vnc ? vnc_wait : console_wait);
+    return relay(name, request.session(), request.input(), until, answer);
   }
   close_console(name);
   answer(console_response(request.session(), host_, {}));
 }
 
-void GuestSessions::open_console(const InstanceName& name, bool take, const api::Answer& answer) {
+void GuestSessions::open_console(const ConsoleName& name, bool take, const api::Answer& answer) {
   offload<Outcome>(
-      executor_, console_strand(name), console_deadline,
+      executor_, console_strand(name.vm), console_deadline,
       [consoles = consoles_, name, take] {
         return consoles ? consoles->open(name, take) : no_consoles;
       },
@@ -242,9 +250,9 @@ void GuestSessions::open_console(const InstanceName& name, bool take, const api:
           return answer(api::refused("the hypervisor of " + host_ + " is not responding", {}));
         if (!outcome->ok()) {
           const bool taken = outcome->kind == FailureKind::already_exists;
-          return answer(
-              api::refused(outcome->text, {},
-                           taken ? "take it over: agentctl console --force " + name.value : ""));
+          const std::string hint = "take it over: agentctl console --force " + name.vm.value +
+                                   (name.is_vnc ? " --vnc SOCKET" : "");
+          return answer(api::refused(outcome->text, {}, taken ? hint : ""));
         }
         const std::string id = random_id_();
         sessions_[name] = {id, executor_.now()};
@@ -253,14 +261,14 @@ void GuestSessions::open_console(const InstanceName& name, bool take, const api:
       });
 }
 
-void GuestSessions::relay(const InstanceName& name, const std::string& session,
+void GuestSessions::relay(const ConsoleName& name, const std::string& session,
                           const std::string& input, Time until, const api::Answer& answer) {
   struct Written {
     Outcome outcome;
     std::string output;
   };
   offload<Written>(
-      executor_, console_strand(name), console_deadline,
+      executor_, console_strand(name.vm), console_deadline,
       [consoles = consoles_, name, input] {
         Written result;
         result.outcome = consoles->exchange(name, input, result.output);
@@ -268,7 +276,7 @@ void GuestSessions::relay(const InstanceName& name, const std::string& session,
       },
       [this, name, session, until, answer](std::optional<Written> result) {
         if (!result)
-          return answer(api::refused("the console of " + name.value + " is not responding", {}));
+          return answer(api::refused("the console of " + name.vm.value + " is not responding", {}));
         if (!result->outcome.ok()) return answer(api::refused(result->outcome.text, {}));
         if (result->output.empty() && executor_.now() < until) {
           return executor_.after(console_poll, [this, name, session, until, answer] {
@@ -280,22 +288,22 @@ void GuestSessions::relay(const InstanceName& name, const std::string& session,
       });
 }
 
-void GuestSessions::close_console(const InstanceName& name) {
+void GuestSessions::close_console(const ConsoleName& name) {
   sessions_.erase(name);
   executor_.offload(
-      console_strand(name), console_deadline,
+      console_strand(name.vm), console_deadline,
       [consoles = consoles_, name] { consoles->close(name); }, [](bool) {});
 }
 
-bool GuestSessions::is_open(const InstanceName& name, const std::string& session) const {
+bool GuestSessions::is_open(const ConsoleName& name, const std::string& session) const {
   const auto found = sessions_.find(name);
   return found != sessions_.end() && found->second.id == session;
 }
 
-void GuestSessions::close_idle(const InstanceName& name, const std::string& session) {
-  executor_.after(console_idle, [this, name, session] {
+void GuestSessions::close_idle(const ConsoleName& name, const std::string& session) {
+  executor_.after(idle_limit(name), [this, name, session] {
     if (!is_open(name, session)) return;
-    if (executor_.now() - sessions_.at(name).last_request < console_idle)
+    if (executor_.now() - sessions_.at(name).last_request < idle_limit(name))
       return close_idle(name, session);
     close_console(name);
   });

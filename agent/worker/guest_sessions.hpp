@@ -43,12 +43,12 @@ class GuestSessions {
   };
 
   void script_logs(const api::LogsRequest& request, api::LogsView view, const api::Answer& answer);
-  void open_console(const InstanceName& name, bool take, const api::Answer& answer);
-  void relay(const InstanceName& name, const std::string& session, const std::string& input,
+  void open_console(const ConsoleName& name, bool take, const api::Answer& answer);
+  void relay(const ConsoleName& name, const std::string& session, const std::string& input,
              Time until, const api::Answer& answer);
-  void close_console(const InstanceName& name);
-  [[nodiscard]] bool is_open(const InstanceName& name, const std::string& session) const;
-  void close_idle(const InstanceName& name, const std::string& session);
+  void close_console(const ConsoleName& name);
+  [[nodiscard]] bool is_open(const ConsoleName& name, const std::string& session) const;
+  void close_idle(const ConsoleName& name, const std::string& session);
 
   Executor& executor_;
   Console* const consoles_;
@@ -56,7 +56,7 @@ class GuestSessions {
   const Worker& worker_;
   const std::function<std::string()> random_id_;  // Returns an ID that cannot be guessed.
   int commands_ = 0;                              // The number of running exec commands.
-  std::map<InstanceName, Session> sessions_;
+  std::map<ConsoleName, Session> sessions_;
 };
 
 }  // namespace cierzo

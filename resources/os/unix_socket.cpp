@@ -14,9 +14,9 @@ namespace {
 
 // `call` is bind(2) or connect(2). It reaches the directory through its descriptor.
 template <class Call>
-UniqueFd open_unix(const std::filesystem::path& path, Call call) {
+UniqueFd open_unix(const std::filesystem::path& path, Call call, int flags = 0) {
   const UniqueFd directory(::open(path.parent_path().c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-  UniqueFd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  UniqueFd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | flags, 0));
   if (!directory || !socket) refuse_errno(path);
   const std::string name =
       "/proc/self/fd/" + std::to_string(directory.get()) + "/" + path.filename().string();
@@ -38,6 +38,8 @@ UniqueFd listen_unix(const std::string& path) {
   return socket;
 }
 
-UniqueFd connect_unix(const std::string& path) { return open_unix(path, ::connect); }
+UniqueFd connect_unix(const std::string& path, int flags) {
+  return open_unix(path, ::connect, flags);
+}
 
 }  // namespace cierzo

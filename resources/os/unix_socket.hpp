@@ -9,6 +9,7 @@ namespace cierzo {
 
 // Replaces a file of that name. Only the socket's owner can connect.
 [[nodiscard]] UniqueFd listen_unix(const std::string& path);
-[[nodiscard]] UniqueFd connect_unix(const std::string& path);
+// With SOCK_NONBLOCK in `flags`, the call and the socket do not block.
+[[nodiscard]] UniqueFd connect_unix(const std::string& path, int flags = 0);
 
 }  // namespace cierzo

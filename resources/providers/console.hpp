@@ -1,5 +1,5 @@
-// Serial consoles, an optional capability of a compute driver. drivers.hpp has the rules for
-// threads and errors.
+// Serial consoles and VNC, an optional capability of a compute driver. drivers.hpp has the rules
+// for threads and errors.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -18,6 +18,12 @@ struct ConsoleText {
 };
 inline constexpr std::size_t console_part_max = 64 * 1024;
 
+struct ConsoleName {
+  InstanceName vm;
+  bool is_vnc = false;  // The VM's VNC server, and not its serial port.
+  auto operator<=>(const ConsoleName&) const = default;
+};
+
 class Console {
  public:
   Console() = default;
@@ -29,11 +35,11 @@ class Console {
   [[nodiscard]] virtual ConsoleText read_log(const InstanceName& name,
                                              std::optional<std::uint64_t> from) = 0;
   // Opens the console for one user at a time. With `take`, the current user loses it.
-  [[nodiscard]] virtual Outcome open(const InstanceName& name, bool take) = 0;
+  [[nodiscard]] virtual Outcome open(const ConsoleName& console, bool take) = 0;
   // Types `input` and gets the new output, without waiting. Fails when the console is closed.
-  [[nodiscard]] virtual Outcome exchange(const InstanceName& name, const std::string& input,
+  [[nodiscard]] virtual Outcome exchange(const ConsoleName& console, const std::string& input,
                                          std::string& output) = 0;
-  virtual void close(const InstanceName& name) = 0;
+  virtual void close(const ConsoleName& console) = 0;
 };
 
 }  // namespace cierzo

@@ -27,10 +27,10 @@ constexpr std::string_view other_audited_routes[] = {"/v1/host/cancel-migrations
 
 // No secret has one of these names. Of a command, only the program is recorded.
 const std::vector<std::string> audited_fields = {
-    "action",    "name",       "host",   "hosts",    "instance", "instances", "resource",
-    "resources", "repository", "image",  "id",       "role",     "roles",     "seats",
-    "seconds",   "address",    "voter",  "undo",     "cancel",   "on",        "revoke",
-    "force",     "dry_run",    "accept", "settings", "lost",     "path",      "command"};
+    "action",     "name",  "host",   "hosts",   "instance", "instances", "resource", "resources",
+    "repository", "image", "id",     "role",    "roles",    "seats",     "seconds",  "address",
+    "voter",      "undo",  "cancel", "on",      "revoke",   "force",     "dry_run",  "accept",
+    "settings",   "lost",  "path",   "command", "vnc"};
 
 std::string audited_text(const std::string& text) {
   std::string line = strip_control_characters(text.substr(0, audited_text_max));
@@ -74,7 +74,13 @@ Answer Auditor::record(const Call& call) {
       if (!*is_answered) add(client, action + ": in progress");
     });
   }
-  return [this, &route, client, action, is_answered, answer = call.answer](ApiResponse response) {
+  // A session is recorded when it opens and closes. A viewer makes dozens of requests a second.
+  ConsoleRequest console;
+  const bool is_relay = route.path.ends_with("/console") && !parse_json(request.body, console) &&
+                        !console.session().empty() && !console.close();
+  return [this, &route, client, action, is_answered, is_relay,
+          answer = call.answer](ApiResponse response) {
+    if (is_relay && response.status == 200) return answer(std::move(response));
     const bool is_refused = response.status != 200 && response.status != status_outcome_unknown;
     if (!std::exchange(*is_answered, true) && (!is_refused || count_refusal(client)))
       add(client, action + ": " + audited_text(describe_result(route, response)));

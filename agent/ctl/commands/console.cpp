@@ -1,5 +1,5 @@
 // agentctl console INSTANCE: connects the terminal to the serial console of a VM on any host, until
-// Ctrl-] is pressed.
+// Ctrl-] is pressed. With --vnc, it relays the VM's screen instead.
 #include <poll.h>
 #include <termios.h>
 #include <unistd.h>
@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/guests/vnc.hpp"
 #include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
@@ -18,6 +19,7 @@ namespace {
 struct ConsoleOptions {
   std::string name;
   bool force = false;
+  std::string vnc;
 };
 
 constexpr char escape_key = 0x1d;                           // Ctrl-]
@@ -100,6 +102,7 @@ std::optional<Refusal> relay_console(Context& context, const std::string& path,
 }
 
 int run_console(Context& context, const ConsoleOptions& options) {
+  if (!options.vnc.empty()) serve_vnc(context, options.name, options.vnc, options.force);
   if (!context.interactive || !context.live) {
     throw Refusal{exit_failed, "the console needs a terminal",
                   "to read its output, run: agentctl logs " + quote_argument(options.name) +
@@ -119,15 +122,21 @@ int run_console(Context& context, const ConsoleOptions& options) {
 
 std::vector<Option> declare_console(ConsoleOptions& options) {
   return {instance_argument(options.name),
-          Option("--force", &options.force, "Disconnect the current user")};
+          Option("--force", &options.force, "Disconnect the current user"),
+          Option("--vnc SOCKET", &options.vnc, "Serve the VM's screen on this Unix socket")
+              .complete(Completion::file)};
 }
 
 const Registration console_subcommand({.name = "console",
-                                       .summary = "Connect to a VM's serial console",
+                                       .summary = "Connect to a VM's serial console or screen",
                                        .description = R"(
 Press Ctrl-] to disconnect. Only one user can be connected.
+
+With --vnc, it creates a socket for a VNC viewer, and runs until Ctrl-C.
+The VM needs `display: vnc`.
 )",
-                                       .examples = {"agentctl console myweb-server-1"}},
+                                       .examples = {"agentctl console myweb-server-1",
+                                                    "agentctl console win-vm-1 --vnc win.sock"}},
                                       declare_console, run_console);
 
 }  // namespace

@@ -1,4 +1,5 @@
-// The serial consoles of libvirt's domains: the log file of each, and QEMU's terminal device.
+// The consoles of libvirt's domains: the log file of each, QEMU's terminal device, and the socket
+// of its VNC server.
 #pragma once
 #include <map>
 #include <mutex>
@@ -22,23 +23,21 @@ class LibvirtConsole : public Console {
   }
 
   ConsoleText read_log(const InstanceName& name, std::optional<std::uint64_t> from) override;
-  Outcome open(const InstanceName& name, bool take) override;
-  Outcome exchange(const InstanceName& name, const std::string& input,
+  Outcome open(const ConsoleName& console, bool take) override;
+  Outcome exchange(const ConsoleName& console, const std::string& input,
                    std::string& output) override;
-  void close(const InstanceName& name) override;
+  void close(const ConsoleName& console) override;
 
  private:
   struct Device {
     UniqueFd fd;
     std::string unsent{};  // Input that the guest has not taken yet.
   };
-  // `device` is a path such as "/dev/pts/3". Throws Refused.
-  void open_device(const InstanceName& name, const std::string& device, bool take);
 
   Hypervisor& hypervisor_;
   const Disks& disks_;
   std::mutex mutex_;
-  std::map<InstanceName, Device> open_;
+  std::map<ConsoleName, Device> open_;
 };
 
 }  // namespace cierzo::libvirt

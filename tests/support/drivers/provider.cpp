@@ -438,7 +438,29 @@ std::optional<GuestActivity> FakeProvider::read_activity(const InstanceName& nam
   const Call call(*this, "read_activity", name.value);
   const Vm* const vm = find(name);
   if (call.failed() || vm == nullptr) return std::nullopt;
-  return GuestActivity{.agent_connected = vm->connected};
+  Faults& faults = faults_[name];
+  if (faults.disk_busy) ++faults.disk_requests;
+  return GuestActivity{faults.disk_requests, faults.storage_stalled, vm->connected};
+}
+
+CheckLoss FakeProvider::trace(const CheckRequest& request) {
+  const Call call(*this);
+  return faults_[request.instance].check_loss;
+}
+
+void FakeProvider::set_check_loss(const InstanceName& name, CheckLoss loss) {
+  const Call call(*this);
+  faults_[name].check_loss = loss;
+}
+
+void FakeProvider::set_storage_stalled(const InstanceName& name, bool is) {
+  const Call call(*this);
+  faults_[name].storage_stalled = is;
+}
+
+void FakeProvider::set_disk_busy(const InstanceName& name, bool is) {
+  const Call call(*this);
+  faults_[name].disk_busy = is;
 }
 
 // ---- Disks
@@ -611,31 +633,33 @@ ConsoleText FakeProvider::read_log(const InstanceName& name, std::optional<std::
   return {{}, text.substr(std::min<std::size_t>(from.value_or(0), text.size())), text.size()};
 }
 
-Outcome FakeProvider::open(const InstanceName& name, bool take) {
+Outcome FakeProvider::open(const ConsoleName& console, bool take) {
+  const InstanceName& name = console.vm;
   const Call call(*this, "console_open", name.value);
   if (call.failed()) return call.failure();
   if (find(name) == nullptr)
     return {FailureKind::not_found, "VM " + name.value + " does not exist on this host"};
-  if (!consoles_.insert(name).second && !take) {
+  if (!consoles_.insert(console).second && !take) {
     return {FailureKind::already_exists, "the console of " + name.value + " is in use"};
   }
   return {};
 }
 
-Outcome FakeProvider::exchange(const InstanceName& name, const std::string& input,
+Outcome FakeProvider::exchange(const ConsoleName& console, const std::string& input,
                                std::string& output) {
+  const InstanceName& name = console.vm;
   const Call call(*this, "console_talk", name.value);
   if (call.failed()) return call.failure();
-  if (find(name) == nullptr || !consoles_.contains(name)) {
+  if (find(name) == nullptr || !consoles_.contains(console)) {
     return {FailureKind::not_found, "the console of " + name.value + " is closed"};
   }
   output = input;
   return {};
 }
 
-void FakeProvider::close(const InstanceName& name) {
-  const Call call(*this, "console_close", name.value);
-  consoles_.erase(name);
+void FakeProvider::close(const ConsoleName& console) {
+  const Call call(*this, "console_close", console.vm.value);
+  consoles_.erase(console);
 }
 
 void FakeProvider::listen(std::function<void(VmEvent)> listener) {

@@ -118,11 +118,11 @@ class FakeProvider : public ComputeDriver,
                                                const GuestHandle& handle) override;
   [[nodiscard]] ConsoleText read_log(const InstanceName& name,
                                      std::optional<std::uint64_t> from) override;
-  [[nodiscard]] Outcome open(const InstanceName& name, bool take) override;
+  [[nodiscard]] Outcome open(const ConsoleName& console, bool take) override;
   // Echoes what is typed.
-  [[nodiscard]] Outcome exchange(const InstanceName& name, const std::string& input,
+  [[nodiscard]] Outcome exchange(const ConsoleName& console, const std::string& input,
                                  std::string& output) override;
-  void close(const InstanceName& name) override;
+  void close(const ConsoleName& console) override;
   void listen(std::function<void(VmEvent)> listener) override;
 
   // ---- Fault injection, from any thread
@@ -157,6 +157,10 @@ class FakeProvider : public ComputeDriver,
   void set_frozen(const InstanceName& name, bool is);        // As for a backup.
   // Sets the reply to the checks from the host of a guest that has booted. They pass by default.
   void set_check_reply(const InstanceName& name, CheckReply reply);
+  void set_check_loss(const InstanceName& name, CheckLoss loss);
+  // Sets what read_activity() finds. A busy disk has a further request at each call.
+  void set_storage_stalled(const InstanceName& name, bool is);
+  void set_disk_busy(const InstanceName& name, bool is);
   void hang_guest(const InstanceName& name);  // Nothing in it answers until its next boot.
   void set_ignores_shutdown(const InstanceName& name, bool is);
   void set_disk_fails(const InstanceName& name, bool is);  // It pauses again on each run().
@@ -265,6 +269,9 @@ class FakeProvider : public ComputeDriver,
     bool silent = false, ignores_shutdown = false, disk_fails = false;
     bool lacks_shell = false, frozen = false;
     CheckReply check_reply{CheckReply::Kind::passed};
+    CheckLoss check_loss = CheckLoss::none;
+    bool storage_stalled = false, disk_busy = false;
+    std::uint64_t disk_requests = 0;
   };
   class Call;
   friend class FakeMigration;
@@ -274,6 +281,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] bool has(const std::string& image) const;
   void advance();
   void send(const CheckRequest& request, std::function<void(const CheckReply&)> done) override;
+  [[nodiscard]] CheckLoss trace(const CheckRequest& request) override;
   [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id) override;
   void store_retention_ages(const RetentionAges& ages) override;
   [[nodiscard]] std::string identify(const std::string& source, bool mark) override;
@@ -310,7 +318,8 @@ class FakeProvider : public ComputeDriver,
   const std::unique_ptr<FakeReplication> replication_;
   std::map<InstanceName, Faults> faults_;
   std::map<ScriptKey, ScriptResult> scripts_;
-  std::set<InstanceName> names_taken_, consoles_;
+  std::set<InstanceName> names_taken_;
+  std::set<ConsoleName> consoles_;
   std::uint64_t foreign_memory_kib_ = 0;
   int foreign_vcpus_ = 0;
   bool hypervisor_answers_ = true;
