@@ -5,7 +5,6 @@
 namespace cierzo {
 namespace {
 
-constexpr Duration inspection_deadline = std::chrono::seconds(5);
 constexpr Duration inspection_interval = std::chrono::seconds(1);  // At least.
 
 }  // namespace
@@ -34,23 +33,15 @@ void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess po
 void HangMonitor::inspect(const PolledVm& vm) {
   const InstanceName& name = vm.metadata.instance;
   if (!inspected_.insert(name).second) return;
-  using Activity = std::optional<GuestActivity>;
-  // A call that waits for a hung process must not keep the next one from finding that out.
-  const std::string strand =
-      "guest activity " + name.value + (switched_.contains(name) ? " 2" : "");
-  offload<Activity>(
-      executor_, strand, inspection_deadline,
-      [&compute = compute_, name] { return compute.read_activity(name); },
-      lifetime_.bind([this, name, process = vm.process](const std::optional<Activity>& result) {
-        executor_.after(inspection_interval,
-                        lifetime_.bind([this, name] { inspected_.erase(name); }));
-        if (!result && switched_.erase(name) == 0) switched_.insert(name);
-        LocalInstance* local = find_(name);
-        if (local == nullptr || !local->vm || local->vm->process != process) return;
-        const Silence before = local->hang.silence();
-        local->hang.take(result.value_or(std::nullopt), executor_.now());
-        if (local->hang.silence() != before) trigger_.report_soon();
-      }));
+  activity_.read(name, lifetime_.bind([this, name, process = vm.process](
+                                          const std::optional<GuestActivity>& result) {
+    executor_.after(inspection_interval, lifetime_.bind([this, name] { inspected_.erase(name); }));
+    LocalInstance* local = find_(name);
+    if (local == nullptr || !local->vm || local->vm->process != process) return;
+    const Silence before = local->hang.silence();
+    local->hang.take(result, executor_.now());
+    if (local->hang.silence() != before) trigger_.report_soon();
+  }));
 }
 
 }  // namespace cierzo

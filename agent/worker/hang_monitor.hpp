@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "agent/runtime/lifetime.hpp"
+#include "agent/worker/checks/activity_reader.hpp"
 #include "agent/worker/instance_state.hpp"
 #include "agent/worker/report_trigger.hpp"
 #include "monitor/health/network_health.hpp"
@@ -18,10 +19,10 @@ class HangMonitor {
   // Returns the state of an instance, or null if it has none any more.
   using Find = std::function<LocalInstance*(const InstanceName&)>;
 
-  HangMonitor(Executor& executor, ComputeDriver& compute, const NetworkHealth& network,
+  HangMonitor(Executor& executor, ActivityReader& activity, const NetworkHealth& network,
               ReportTrigger& trigger, Find find)
       : executor_(executor),
-        compute_(compute),
+        activity_(activity),
         network_(network),
         trigger_(trigger),
         find_(std::move(find)) {}
@@ -34,12 +35,11 @@ class HangMonitor {
   void inspect(const PolledVm& vm);
 
   Executor& executor_;
-  ComputeDriver& compute_;
+  ActivityReader& activity_;
   const NetworkHealth& network_;
   ReportTrigger& trigger_;
   const Find find_;
   std::set<InstanceName> inspected_;  // A call is in progress, or has just ended.
-  std::set<InstanceName> switched_;   // Their calls use the second of two strands.
   Lifetime lifetime_;
 };
 

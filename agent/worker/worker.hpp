@@ -169,6 +169,7 @@ class Worker final : private MigratorOwner {
   StorageMonitor storage_;
   NetworkMonitor network_;
   ClaimedAddressReader claims_;
+  ActivityReader activity_;
   CheckSender checks_;
   CloudGateway gateway_;
   HangMonitor hangs_;

@@ -1,8 +1,10 @@
 #include "monitor/health/reply_judge.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "resources/common/lookup.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo {
 namespace {
@@ -11,6 +13,9 @@ namespace {
 constexpr Duration common_cause_window = std::chrono::minutes(1);
 constexpr Duration trial_after = std::chrono::minutes(2);
 constexpr Duration next_result_slack = std::chrono::seconds(5);
+// A guest whose disk has been idle for this long is taken not to be shutting down.
+constexpr Duration idle_disk_after = std::chrono::seconds(30);
+constexpr Duration outage_slack = std::chrono::minutes(1);
 
 }  // namespace
 
@@ -40,6 +45,25 @@ bool ReplyJudge::is_tried_first(const Witness& own, Time now) const {
          now >= *own.silent_since + trial_after;
 }
 
+void ReplyJudge::follow_outage(const RoleKey& key, const RoleCheck& check,
+                               std::optional<std::uint64_t> disk_requests, Time now) {
+  std::erase_if(outages_, [now](const auto& entry) { return entry.second.expires < now; });
+  if (!disk_requests) return;
+  Outage& outage = outages_.try_emplace(key, Outage{now, *disk_requests}).first->second;
+  if (std::exchange(outage.disk_requests, *disk_requests) != *disk_requests)
+    outage.last_disk_request = now;
+  outage.expires = now + check.every + check.timeout + outage_slack;
+}
+
+// From outside, a shutdown looks like a failed service. A reset does most harm to a guest that is
+// writing, such as one that installs an update, so that guest gets the time of a shutdown.
+bool ReplyJudge::may_be_shutting_down(const RoleKey& key, const RoleCheck& check, Time now) const {
+  const Outage* outage = find_value(outages_, key);
+  return outage && outage->last_disk_request &&
+         now - *outage->last_disk_request < idle_disk_after &&
+         now - outage->since < check.timeouts.shutdown;
+}
+
 Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& check,
                                  const CheckReply& reply, const Circumstances& circumstances,
                                  Time now) {
@@ -55,7 +79,15 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
     own->address_answers = circumstances.address_answers;
     own->expires = now + check.every + check.timeout + next_result_slack;
   }
-  if (reply.kind == Reply::passed) return {Kind::passed, {}};
+  if (reply.kind == Reply::passed) {
+    outages_.erase(key);
+    return {Kind::passed, {}};
+  }
+  const bool begins_outage = !outages_.contains(key);
+  follow_outage(key, check, circumstances.disk_requests, now);
+  // A guest that refuses is alive, and may have written just before its service stopped.
+  if (Outage* outage = find_value(outages_, key); outage && begins_outage && !is_silent)
+    outage->last_disk_request = now;
   std::erase_if(witnesses_, [now](const auto& entry) { return entry.second.expires < now; });
 
   const auto excuse = [&](const std::string& why) {
@@ -66,6 +98,17 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
     return excuse("another system may have its address. Give one of the two another address");
   if (is_silent && circumstances.network_is_suspect)
     return excuse("the network of its host may be the cause. See: agentctl hosts");
+  // A refusal that the guest has not sent comes from the host itself.
+  if (circumstances.loss == CheckLoss::reply ||
+      (circumstances.loss == CheckLoss::request && (circumstances.address_answers || !is_silent))) {
+    return excuse(std::string("the ") +
+                  (circumstances.loss == CheckLoss::reply ? "guest's reply" : "check") +
+                  " is lost within its host. Check the firewall of that host");
+  }
+  if (may_be_shutting_down(key, check, now)) {
+    return excuse("the guest may be shutting down. While it uses its disk, it gets up to " +
+                  format_duration(check.timeouts.shutdown) + " (shutdown_timeout)");
+  }
   if (is_silent && own != nullptr && have_all_fallen_silent(*own) && !is_tried_first(*own, now)) {
     return excuse(
         "no other guest in its network replies to its host either. Check the firewall and the "

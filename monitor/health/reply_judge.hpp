@@ -2,6 +2,7 @@
 // also fails for reasons outside the guest, and a reset would then only do harm. One object serves
 // all VMs of a host. Pure; times are on the host's clock.
 #pragma once
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -22,6 +23,9 @@ class ReplyJudge {
     bool network_is_suspect = false;
     bool address_is_contested = false;  // Another system may answer at the address.
     bool address_answers = false;       // The guest's kernel answers ARP or neighbor discovery.
+    CheckLoss loss = CheckLoss::none;
+    // GuestActivity::disk_requests, of a booted guest that has no agent to show its shutdown.
+    std::optional<std::uint64_t> disk_requests{};
   };
 
   [[nodiscard]] Checks::Result judge(const InstanceName& instance, const RoleCheck& check,
@@ -37,10 +41,22 @@ class ReplyJudge {
     Time expires{};                      // Its next result is overdue then.
     bool address_answers = false;
   };
+  // The failures of a check since it last passed.
+  struct Outage {
+    Time since{};
+    std::uint64_t disk_requests = 0;
+    std::optional<Time> last_disk_request{};
+    Time expires{};
+  };
+  void follow_outage(const RoleKey& key, const RoleCheck& check,
+                     std::optional<std::uint64_t> disk_requests, Time now);
+  [[nodiscard]] bool may_be_shutting_down(const RoleKey& key, const RoleCheck& check,
+                                          Time now) const;
   [[nodiscard]] bool have_all_fallen_silent(const Witness& own) const;
   [[nodiscard]] bool is_tried_first(const Witness& own, Time now) const;
 
   std::map<RoleKey, Witness> witnesses_;
+  std::map<RoleKey, Outage> outages_;
 };
 
 }  // namespace cierzo

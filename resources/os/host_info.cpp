@@ -4,11 +4,15 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <fstream>
+#include <map>
 #include <random>
 #include <sstream>
 #include <string_view>
+#include <thread>
 
 #include "resources/os/files.hpp"
 #include "resources/os/unique_fd.hpp"
@@ -51,6 +55,25 @@ char process_state(const std::string& directory) {
   std::getline(std::ifstream(directory + "/stat"), stat);
   const auto end = stat.rfind(") ");
   return end == stat.npos ? '\0' : stat[end + 2];
+}
+
+bool has_blocked_thread(std::int64_t pid) {
+  // Returns the count of its sleeps while it is in the state D, and otherwise an empty string.
+  const auto current_sleep = [](const std::string& thread) {
+    if (process_state(thread) != 'D') return std::string();
+    std::ifstream status(thread + "/status");
+    std::string line;
+    while (std::getline(status, line) && !line.starts_with("voluntary_ctxt_switches")) line.clear();
+    return line;
+  };
+  std::map<std::string, std::string> sleeps;
+  for (const auto& thread : try_list_directory("/proc/" + std::to_string(pid) + "/task")) {
+    if (std::string count = current_sleep(thread); !count.empty()) sleeps[thread] = count;
+  }
+  if (sleeps.empty()) return false;
+  std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  return std::ranges::any_of(
+      sleeps, [&](const auto& entry) { return current_sleep(entry.first) == entry.second; });
 }
 
 std::string random_hex(std::size_t digits) {

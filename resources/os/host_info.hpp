@@ -19,6 +19,10 @@ namespace cierzo {
 // or 0 if it does not exist.
 [[nodiscard]] char process_state(const std::string& directory);
 
+// True when a thread of the process stays in one uninterruptible sleep, as it does for a dead NFS
+// server or a suspended device. It may take 0.2 s to tell that from ordinary disk requests.
+[[nodiscard]] bool has_blocked_thread(std::int64_t pid);
+
 // Returns this number of hexadecimal digits from the kernel's random numbers.
 [[nodiscard]] std::string random_hex(std::size_t digits);
 

@@ -1,5 +1,5 @@
 // The interface that sends health checks from a host to its guests. Unlike the other drivers it
-// does not block, because any number of guests may hang at once. Main loop only.
+// does not block, because any number of guests may hang at once. Main loop only, except trace().
 #pragma once
 #include <functional>
 #include <string>
@@ -29,12 +29,22 @@ struct CheckReply {
   std::string text{};  // Why it did not pass. It never quotes the guest.
 };
 
+// Where a check is lost between the host's network stack and the VM's tap devices.
+enum class CheckLoss {
+  none,     // Also if that cannot be found out.
+  request,  // It has reached no tap. That is normal for a guest that does not answer ARP.
+  reply,    // The guest has replied, but the host's socket got nothing.
+};
+
 class CheckProbe {
  public:
   virtual ~CheckProbe() = default;
 
   // Calls `done` once, at the latest soon after the timeout, and perhaps before it returns.
   virtual void send(const CheckRequest& request, std::function<void(const CheckReply&)> done) = 0;
+  // Sends the first packet of the check once more, and follows it. It blocks for about a second at
+  // most, and any thread may call it.
+  [[nodiscard]] virtual CheckLoss trace(const CheckRequest& request) = 0;
 };
 
 }  // namespace cierzo

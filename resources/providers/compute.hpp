@@ -69,7 +69,9 @@ struct HostPoll {
 // What the hypervisor sees of a guest, without the guest's help.
 struct GuestActivity {
   std::uint64_t disk_requests = 0;  // A counter of the completed ones.
-  bool waits_for_storage = false;   // The VM's process is blocked in the host's kernel.
+  // The VM's process is blocked in the host's kernel, or changes its snapshots. The other members
+  // are then unknown.
+  bool waits_for_storage = false;
   // A guest agent has its channel open. One that is ended closes it, and a hung one does not.
   bool agent_connected = false;
 };

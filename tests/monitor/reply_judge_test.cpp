@@ -72,6 +72,14 @@ TEST_F(ReplyJudgeTest, ASuspectNetworkExcusesSilenceButNoRefusal) {
   EXPECT_EQ(judge("a", Reply::failed), Verdict::failed);
 }
 
+TEST_F(ReplyJudgeTest, ACheckThatNeverLeavesTheHostCountsOnlyIfTheGuestAnswersNoArp) {
+  circumstances_.loss = CheckLoss::request;
+  EXPECT_EQ(judge("a", Reply::no_reply), Verdict::failed);
+  EXPECT_EQ(judge("a", Reply::failed), Verdict::excused);
+  circumstances_.address_answers = true;
+  EXPECT_EQ(judge("a", Reply::no_reply), Verdict::excused);
+}
+
 TEST_F(ReplyJudgeTest, AnInterruptionOrAnAddressConflictExcusesAnyFailure) {
   circumstances_.interruption = "the VM is being migrated";
   EXPECT_EQ(judge("a", Reply::failed), Verdict::excused);

@@ -3,6 +3,7 @@
 namespace cierzo {
 namespace {
 
+constexpr Duration trace_deadline = std::chrono::seconds(4);
 constexpr Duration boot_mark_deadline = std::chrono::seconds(20);
 constexpr Duration boot_mark_interval = std::chrono::seconds(3);  // Longer than that of the polls.
 
@@ -27,13 +28,53 @@ void CheckSender::send(const InstanceName& name, const RoleCheck& check, Done do
                            name.value});
   }
   const auto take = [this, request, check, reply_with, interruption = before.interruption,
-                     sent = executor_.now()](const CheckReply& reply) {
-    ReplyJudge::Circumstances circumstances{
+                     in_cloud = before.in_cloud, sent = executor_.now()](const CheckReply& reply) {
+    const auto conclude = [this, request, check, reply,
+                           reply_with](ReplyJudge::Circumstances known) {
+      add_network_facts(request, known);
+      reply_with(judge_.judge(request.instance, check, reply, known, executor_.now()));
+    };
+    const ReplyJudge::Circumstances known{
         sent, interruption.empty() ? find_(request.instance).interruption : interruption};
-    add_network_facts(request, circumstances);
-    reply_with(judge_.judge(request.instance, check, reply, circumstances, executor_.now()));
+    const bool has_failed =
+        reply.kind == CheckReply::Kind::failed || reply.kind == CheckReply::Kind::no_reply;
+    if (!has_failed || in_cloud || !known.interruption.empty()) return conclude(known);
+    ask_hypervisor(request, known, conclude);
   };
   probe_->send(request, lifetime_.bind(take));
+}
+
+// A reset needs positive evidence, so a hypervisor that cannot tell excuses the guest too.
+void CheckSender::ask_hypervisor(const CheckRequest& request, ReplyJudge::Circumstances known,
+                                 Conclude then) {
+  const auto take = [this, request, before = std::move(known),
+                     conclude = std::move(then)](const std::optional<GuestActivity>& activity) {
+    ReplyJudge::Circumstances more = before;
+    if (!activity || activity->waits_for_storage) {
+      more.interruption = activity ? "the VM is waiting for its storage. Check that of its host"
+                                   : "the hypervisor is not responding. See: agentctl hosts";
+      return conclude(more);
+    }
+    const LocalInstance* local = find_(request.instance).local;
+    if (local && local->watch && local->watch->has_booted() && !local->watch->agent_answers())
+      more.disk_requests = activity->disk_requests;
+    trace(request, more, conclude);
+  };
+  activity_.read(request.instance, lifetime_.bind(take));
+}
+
+void CheckSender::trace(const CheckRequest& request, ReplyJudge::Circumstances known,
+                        Conclude then) {
+  const auto answer = network_.last_answer(request.instance);
+  if (answer && !answer->answers) return then(std::move(known));  // Nothing could be sent to it.
+  offload<CheckLoss>(executor_, unresponsive_guest_strand({"check " + request.instance.value}),
+                     trace_deadline, std::bind_front(&CheckProbe::trace, probe_, request),
+                     lifetime_.bind([before = std::move(known), conclude = std::move(then)](
+                                        const std::optional<CheckLoss>& loss) {
+                       ReplyJudge::Circumstances more = before;
+                       more.loss = loss.value_or(CheckLoss::none);
+                       conclude(more);
+                     }));
 }
 
 void CheckSender::add_network_facts(const CheckRequest& request,

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "agent/runtime/lifetime.hpp"
+#include "agent/worker/checks/activity_reader.hpp"
 #include "agent/worker/instance_state.hpp"
 #include "monitor/health/network_health.hpp"
 #include "monitor/health/reply_judge.hpp"
@@ -19,14 +20,16 @@ class CheckSender {
   struct Subject {
     const LocalInstance* local = nullptr;  // Null if the instance has no state any more.
     std::string interruption{};            // As in ReplyJudge::Circumstances.
+    bool in_cloud = false;
   };
   using Find = std::function<Subject(const InstanceName&)>;
 
-  CheckSender(Executor& executor, const HostDrivers& drivers, const NetworkHealth& network,
-              Find find)
+  CheckSender(Executor& executor, const HostDrivers& drivers, ActivityReader& activity,
+              const NetworkHealth& network, Find find)
       : executor_(executor),
         compute_(drivers.compute),
         probe_(drivers.checks),
+        activity_(activity),
         network_(network),
         find_(std::move(find)) {}
 
@@ -41,11 +44,15 @@ class CheckSender {
  private:
   using Done = std::function<void(const Checks::Result&)>;
   void send(const InstanceName& name, const RoleCheck& check, Done done);
+  using Conclude = std::function<void(ReplyJudge::Circumstances)>;
+  void ask_hypervisor(const CheckRequest& request, ReplyJudge::Circumstances known, Conclude then);
+  void trace(const CheckRequest& request, ReplyJudge::Circumstances known, Conclude then);
   void add_network_facts(const CheckRequest& request, ReplyJudge::Circumstances& to) const;
 
   Executor& executor_;
   ComputeDriver& compute_;
   CheckProbe* const probe_;
+  ActivityReader& activity_;
   const NetworkHealth& network_;
   const Find find_;
   ReplyJudge judge_;

@@ -13,6 +13,7 @@
 #include "resources/common/text.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/providers/bridge/packet_socket.hpp"
 
 namespace cierzo {
 namespace {
@@ -27,6 +28,8 @@ constexpr Duration http_drain_limit = std::chrono::milliseconds(200);
 constexpr int icmp_packets_max = 1000;  // A raw socket gets all ICMP packets of its peer.
 // A deadline that is noticed this late shows that the host was stalled, and not the guest.
 constexpr Duration host_stall = std::chrono::seconds(1);
+constexpr Duration trace_limit = std::chrono::seconds(1);
+constexpr int traced_frames_max = 64;  // For each tap.
 
 // Returns the final status of an HTTP/1 response: none if more must be read, and 0 if it is no such
 // response. Like a browser, it accepts the lax headers of embedded servers.
@@ -67,6 +70,25 @@ bool is_plugged_in(const BridgePort& port) {
   return flags < 0 || ((flags & IFF_UP) != 0 && has_interface_entry(port.interface, "master"));
 }
 
+// Accepts the TCP segments from or to the port `token`, or the echo packets with that identifier.
+std::vector<sock_filter> trace_filter(bool is_v6, bool pings, std::uint16_t token) {
+  constexpr std::uint32_t tcp = IPPROTO_TCP, icmp = IPPROTO_ICMP, icmp6 = IPPROTO_ICMPV6;
+  const std::uint32_t protocol = !pings ? tcp : is_v6 ? icmp6 : icmp;
+  const sock_filter v4_size = BPF_STMT(BPF_LDX | BPF_B | BPF_MSH, 14);
+  const sock_filter v6_size = BPF_STMT(BPF_LDX | BPF_IMM, 40);
+  return {BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 12),
+          BPF_JUMP(BPF_JMP | BPF_JEQ, is_v6 ? 0x86ddU : 0x0800U, 0, 8),
+          BPF_STMT(BPF_LD | BPF_B | BPF_ABS, is_v6 ? 20U : 23U),
+          BPF_JUMP(BPF_JMP | BPF_JEQ, protocol, 0, 6),
+          is_v6 ? v6_size : v4_size,
+          BPF_STMT(BPF_LD | BPF_H | BPF_IND, pings ? 18U : 14U),
+          BPF_JUMP(BPF_JMP | BPF_JEQ, token, 2, 0),
+          BPF_STMT(BPF_LD | BPF_H | BPF_IND, pings ? 18U : 16U),
+          BPF_JUMP(BPF_JMP | BPF_JEQ, token, 0, 1),
+          BPF_STMT(BPF_RET, 1),
+          BPF_STMT(BPF_RET, 0)};
+}
+
 // One check. Its pending handlers keep it alive.
 class CheckAttempt : public std::enable_shared_from_this<CheckAttempt> {
  public:
@@ -78,6 +100,9 @@ class CheckAttempt : public std::enable_shared_from_this<CheckAttempt> {
         timer_(io),
         stream_(io),
         raw_(io) {}
+
+  // It is called before the first packet, with the source port or the identifier of the echo.
+  std::function<void(std::uint16_t token)> before_sending{};
 
   void start() {
     if (std::string problem = find_host_problem(); !problem.empty())
@@ -140,6 +165,8 @@ class CheckAttempt : public std::enable_shared_from_this<CheckAttempt> {
     SocketError error;
     stream_.open(to.protocol(), error);
     if (!error) stream_.non_blocking(true, error);
+    if (!error && before_sending) stream_.bind({to.protocol(), 0}, error);
+    if (!error && before_sending) before_sending(stream_.local_endpoint(error).port());
     if (error) return fail_locally(error);
     const int number =
         ::connect(stream_.native_handle(), to.data(), static_cast<socklen_t>(to.size())) == 0
@@ -207,6 +234,10 @@ class CheckAttempt : public std::enable_shared_from_this<CheckAttempt> {
   void send_echo(const asio::ip::icmp::endpoint& to) {
     is_v6_ = to.address().is_v6();
     sent_ = make_echo_request(is_v6_);
+    if (before_sending) {
+      before_sending(static_cast<std::uint16_t>(static_cast<unsigned char>(sent_[4]) << 8 |
+                                                static_cast<unsigned char>(sent_[5])));
+    }
     SocketError error;
     raw_.open(to.protocol(), error);
     if (!error) raw_.connect(to, error);  // It then receives only the packets of that address.
@@ -252,6 +283,39 @@ class CheckAttempt : public std::enable_shared_from_this<CheckAttempt> {
 
 void SocketProbe::send(const CheckRequest& request, std::function<void(const CheckReply&)> done) {
   std::make_shared<CheckAttempt>(io_, request, find_route_, std::move(done))->start();
+}
+
+// A packet socket on a tap sees the request after the host's firewall, and the reply before it.
+CheckLoss SocketProbe::trace(const CheckRequest& request) {
+  CheckRequest traced = request;
+  const bool pings = request.check.kind == HostCheck::Kind::ping;
+  if (!pings) traced.check.kind = HostCheck::Kind::tcp;
+  traced.timeout = std::min(request.timeout, trace_limit);
+  asio::io_context io;
+  ReplyKind result = ReplyKind::not_sent;
+  std::vector<UniqueFd> taps;
+  const auto attempt = std::make_shared<CheckAttempt>(
+      io, traced, find_route_, [&](const CheckReply& reply) { result = reply.kind; });
+  attempt->before_sending = [&](std::uint16_t token) {
+    const bool is_v6 = request.address.find(':') != std::string::npos;
+    for (const BridgePort& port : request.ports)
+      taps.push_back(bridge::open_packet_socket(port.interface, trace_filter(is_v6, pings, token)));
+  };
+  attempt->start();
+  io.run();
+  if (result == ReplyKind::passed || result == ReplyKind::not_sent || taps.empty())
+    return CheckLoss::none;
+  bool has_request = false, has_reply = false;
+  for (const UniqueFd& tap : taps) {
+    if (!tap) return CheckLoss::none;
+    for (int count = 0; count < traced_frames_max; ++count) {
+      const auto frame = bridge::receive_frame(tap);
+      if (!frame) break;
+      (frame->is_outgoing ? has_request : has_reply) = true;
+    }
+  }
+  if (!has_request) return CheckLoss::request;
+  return has_reply && result == ReplyKind::no_reply ? CheckLoss::reply : CheckLoss::none;
 }
 
 CheckReply send_check_and_wait(const CheckRequest& request, SocketProbe::FindRoute find) {

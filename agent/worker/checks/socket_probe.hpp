@@ -25,6 +25,7 @@ class SocketProbe final : public CheckProbe {
 
   // `done` is called on the thread that runs `io`.
   void send(const CheckRequest& request, std::function<void(const CheckReply&)> done) override;
+  [[nodiscard]] CheckLoss trace(const CheckRequest& request) override;
 
  private:
   boost::asio::io_context& io_;

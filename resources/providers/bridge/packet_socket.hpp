@@ -7,6 +7,8 @@
 #include <net/if.h>
 #include <sys/socket.h>
 
+#include <array>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,6 +33,23 @@ namespace cierzo::bridge {
     return {};
   }
   return opened;
+}
+
+struct Frame {
+  std::string bytes;         // At most 2 KiB of them.
+  bool is_outgoing = false;  // On a tap device, it goes to the guest.
+};
+
+// Returns the next frame of such a socket, or none if none is waiting.
+[[nodiscard]] inline std::optional<Frame> receive_frame(const UniqueFd& socket) {
+  std::array<char, 2048> buffer{};
+  sockaddr_ll from{};
+  socklen_t size = sizeof from;
+  const ssize_t received = ::recvfrom(socket.get(), buffer.data(), buffer.size(), 0,
+                                      reinterpret_cast<sockaddr*>(&from), &size);
+  if (received < 0) return std::nullopt;
+  return Frame{{buffer.data(), static_cast<std::size_t>(received)},
+               from.sll_pkttype == PACKET_OUTGOING};
 }
 
 }  // namespace cierzo::bridge

@@ -122,6 +122,69 @@ TEST_F(HostChecksTest, AFrozenGuestDoesNotFail) {
   EXPECT_TRUE(becomes(Health::failing, 20s));
 }
 
+TEST_F(HostChecksTest, AGuestThatWaitsForItsStorageDoesNotFail) {
+  start_and_pass();
+  provider_.set_storage_stalled(app1, true);
+  refuse();
+  EXPECT_FALSE(becomes(Health::failing, 1h));
+  EXPECT_NE(role().error.find("waiting for its storage"), std::string::npos) << role().error;
+  provider_.set_storage_stalled(app1, false);
+  EXPECT_TRUE(becomes(Health::failing, 20s));
+}
+
+TEST_F(HostChecksTest, AGuestDoesNotFailWhileTheHypervisorCannotTellWhatItWaitsFor) {
+  start_and_pass();
+  provider_.fail_next("read_activity", {FailureKind::timeout, "busy"}, 100);
+  refuse();
+  EXPECT_FALSE(becomes(Health::failing, 5min));
+}
+
+TEST_F(HostChecksTest, TheOnlyGuestDoesNotFailBehindTheFirewallOfItsHost) {
+  start_and_pass();
+  provider_.set_check_reply(app1, {CheckReply::Kind::no_reply, "no reply"});
+  provider_.set_check_loss(app1, CheckLoss::reply);
+  EXPECT_FALSE(becomes(Health::failing, 1h));
+  EXPECT_NE(role().error.find("firewall"), std::string::npos) << role().error;
+}
+
+TEST_F(HostChecksTest, AGuestWithoutAnAgentGetsItsShutdownTimeoutWhileItUsesItsDisk) {
+  provider_.set_guest_silent(app1, true);
+  start_and_pass();
+  provider_.set_disk_busy(app1, true);
+  refuse();
+  EXPECT_FALSE(becomes(Health::failing, 290s));
+  EXPECT_TRUE(becomes(Health::failing, 40s));
+}
+
+TEST_F(HostChecksTest, ItGetsHalfAMinuteWithAnIdleDiskUnlessItHangs) {
+  provider_.set_guest_silent(app1, true);
+  start_and_pass();
+  refuse();
+  EXPECT_FALSE(becomes(Health::failing, 35s));
+  EXPECT_TRUE(becomes(Health::failing, 20s));
+  provider_.set_check_reply(app1, {CheckReply::Kind::passed});
+  ASSERT_TRUE(becomes(Health::passing, 10s));
+  provider_.hang_guest(app1);
+  EXPECT_TRUE(becomes(Health::failing, 16s));
+}
+
+TEST_F(HostChecksTest, ThatTimeEndsWhenItsDiskIsIdle) {
+  provider_.set_guest_silent(app1, true);
+  start_and_pass();
+  provider_.set_disk_busy(app1, true);
+  refuse();
+  EXPECT_FALSE(becomes(Health::failing, 1min));
+  provider_.set_disk_busy(app1, false);
+  EXPECT_TRUE(becomes(Health::failing, 50s));
+}
+
+TEST_F(HostChecksTest, AGuestWhoseAgentAnswersFailsDespiteItsBusyDisk) {
+  start_and_pass();
+  provider_.set_disk_busy(app1, true);
+  refuse();
+  EXPECT_TRUE(becomes(Health::failing, 16s));
+}
+
 TEST_F(HostChecksTest, AGuestWhoseAgentHasEndedGetsItsShutdownTimeout) {
   start_and_pass();
   provider_.set_guest_silent(app1, true);
@@ -137,7 +200,7 @@ TEST_F(HostChecksTest, AGuestThatHasOutlivedItsAgentGetsNoSuchTime) {
   worker_->event({VmEvent::What::guest_gone, app1});
   executor_.run_for(20s);
   refuse();
-  EXPECT_TRUE(becomes(Health::failing, 16s));
+  EXPECT_TRUE(becomes(Health::failing, 50s));
 }
 
 TEST_F(HostChecksTest, AGuestThatIgnoresItsShutdownDoesNotFailMeanwhile) {

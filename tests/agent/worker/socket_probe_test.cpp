@@ -6,8 +6,10 @@
 #include <unistd.h>
 
 #include <array>
+#include <future>
 #include <thread>
 
+#include "agent/runtime/asio.hpp"
 #include "resources/os/socket_address.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
@@ -111,6 +113,57 @@ TEST_F(SocketProbeTest, SendsOnlyOverADirectRoute) {
       EXPECT_EQ(send_check_and_wait({{"vm"}, {HostCheck::Kind::ping}, own, 20s}, direct).kind,
                 Reply::passed);
     }
+  }).join();
+}
+
+// The guest is a second network namespace behind the device `port`, and has no open TCP port.
+TEST_F(SocketProbeTest, ATraceTellsTheFirewallOfTheHostFromThatOfTheGuest) {
+  std::thread([] {
+    ASSERT_EQ(::unshare(CLONE_NEWNET), 0) << "the tests need root";
+    std::promise<pid_t> guest_id;
+    std::promise<void> ended;
+    const std::jthread guest([&] {
+      EXPECT_EQ(::unshare(CLONE_NEWNET), 0);
+      guest_id.set_value(::gettid());
+      ended.get_future().wait();
+    });
+    const std::string id = std::to_string(guest_id.get_future().get());
+    const std::string in_guest = "nsenter -n -t " + id + " ";
+    const auto shell = [](const std::string& script) {
+      const ProgramResult result =
+          run_program({"sh", "-ec", "PATH=$PATH:/usr/sbin;" + script}, 20s);
+      EXPECT_TRUE(result.ok) << script << ": " << result.output;
+    };
+    const auto configure = [](const std::string& device, const std::string& number) {
+      return "sh -ec 'ip link set lo up; ip link set " + device + " up; ip address add 10.0.0." +
+             number + "/24 dev " + device + "; ip address add fd00::" + number + "/64 dev " +
+             device + " nodad';";
+    };
+    shell("ip link add port type veth peer name eth0 netns " + id + ";" + configure("port", "1") +
+          in_guest + configure("eth0", "2"));
+    const auto expect = [&](CheckLoss loss, const std::string& where, const std::string& hook,
+                            const std::string& rule, HostCheck::Kind kind, const char* address) {
+      shell(where + "nft 'table inet t { chain c { type filter hook " + hook + " priority 0; " +
+            "icmpv6 type 133-137 accept; " + rule + "; }; }'");
+      boost::asio::io_context io;
+      const Duration limit = rule == "drop" ? 200ms : 1s;
+      EXPECT_EQ(SocketProbe(io).trace({{"vm"}, {kind, 80}, address, limit, {{"port", "", ""}}}),
+                loss)
+          << where << hook << " " << rule << " " << address;
+      shell(where + "nft delete table inet t");
+    };
+    for (const char* address : {"10.0.0.2", "fd00::2"}) {
+      const auto http = HostCheck::Kind::http, ping = HostCheck::Kind::ping;
+      // This resolves the address, so that the short traces need not.
+      EXPECT_EQ(send_check_and_wait({{"vm"}, {ping}, address, 20s}).kind, Reply::passed);
+      expect(CheckLoss::none, "", "input", "accept", http, address);
+      expect(CheckLoss::request, "", "output", "drop", http, address);
+      for (const auto kind : {http, ping}) {
+        expect(CheckLoss::reply, "", "input", "drop", kind, address);
+        expect(CheckLoss::none, in_guest, "input", "drop", kind, address);
+      }
+    }
+    ended.set_value();
   }).join();
 }
 

@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "resources/guest/scripts.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
 #include "tests/resources/providers/fixture.hpp"
 
 namespace cierzo {
@@ -415,6 +416,23 @@ TEST_P(Contract, a_hung_qemu_can_be_destroyed_and_blocks_no_other_vm) {
   EXPECT_FALSE(seen(start.instance.name));
   EXPECT_TRUE(seen({"test-node-2"}));
   EXPECT_LT(std::chrono::steady_clock::now() - before, std::chrono::seconds(10));
+}
+
+// QEMU answers nothing while it deletes a snapshot, which can take minutes.
+TEST(SnapshotDeletion, IsNeitherTakenForAHangNorEndedByAReset) {
+  std::string why;
+  const auto host = make_test_host(HostKind::test_driver, why);
+  ComputeDriver& compute = host->drivers().compute;
+  const StartVm start = start_of(1, 1);
+  const InstanceName& name = start.instance.name;
+  ASSERT_TRUE(compute.create(start).ok());
+  ASSERT_TRUE(compute.run(name, start.incarnation).ok());
+  SnapshotChange(host->disk_file(name)).run([&] {
+    EXPECT_TRUE(compute.read_activity(name).value_or(GuestActivity{}).waits_for_storage);
+    EXPECT_EQ(compute.reset(name, start.incarnation).kind, FailureKind::timeout);
+  });
+  EXPECT_FALSE(compute.read_activity(name).value_or(GuestActivity{}).waits_for_storage);
+  EXPECT_TRUE(compute.reset(name, start.incarnation).ok());
 }
 
 }  // namespace

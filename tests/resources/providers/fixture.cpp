@@ -88,6 +88,12 @@ class LibvirtTestHost : public TestHost {
     return true;
   }
   bool has_guests() const override { return real_; }
+  std::string disk_file(const InstanceName& name) const override {
+    for (const auto& entry : fs::recursive_directory_iterator(directory_)) {
+      if (entry.path().filename() == name.value + ".qcow2") return entry.path();
+    }
+    return {};
+  }
   void kill_process(const InstanceName& name) override {
     std::ifstream in("/run/libvirt/qemu/" + name.value + ".pid");
     pid_t pid = 0;

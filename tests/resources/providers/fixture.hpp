@@ -25,6 +25,9 @@ class TestHost {
   [[nodiscard]] virtual bool has_guests() const = 0;
   virtual void kill_process(const InstanceName& name) = 0;  // Sends SIGKILL to the VM's process.
 
+  // Returns the file of the instance's root disk; empty on a host without files.
+  [[nodiscard]] virtual std::string disk_file(const InstanceName&) const { return {}; }
+
   // The events so far, such as "started web-server-1".
   [[nodiscard]] std::vector<std::string> events() const;
   [[nodiscard]] bool saw(const std::string& event) const;

@@ -3,13 +3,19 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <spawn.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <thread>
+
+#include "resources/os/host_info.hpp"
 
 namespace cierzo {
 namespace {
@@ -99,6 +105,33 @@ TEST_F(ProcessWatchTest, IgnoresAPidOfAnotherProcess) {
   ProcessWatch watch(directory_, [](const std::string&, const Incarnation&) {});
   EXPECT_FALSE(watch.follow({"a", "00000000-0000-4000-8000-000000000002"}, {}));
   EXPECT_FALSE(watch.follow({"b", name.uuid}, {}));
+}
+
+// posix_spawn() sleeps uninterruptibly until its child runs the program. This child first waits for
+// a writer of the FIFO.
+TEST(BlockedThread, IsOneThatStaysInAnUninterruptibleSleep) {
+  EXPECT_FALSE(has_blocked_thread(::getpid()));
+  const std::string fifo = testing::TempDir() + "cierzo-blocked-" + std::to_string(::getpid());
+  ASSERT_EQ(::mkfifo(fifo.c_str(), 0600), 0);
+  std::thread blocked([&] {
+    posix_spawn_file_actions_t actions;
+    ::posix_spawn_file_actions_init(&actions);
+    ::posix_spawn_file_actions_addopen(&actions, 0, fifo.c_str(), O_RDONLY, 0);
+    std::string program = "true";
+    char* const words[] = {program.data(), nullptr};
+    pid_t child = 0;
+    if (::posix_spawnp(&child, words[0], &actions, nullptr, words, environ) == 0)
+      ::waitpid(child, nullptr, 0);
+    ::posix_spawn_file_actions_destroy(&actions);
+  });
+  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(20);
+  bool is_found = false;
+  while (!is_found && std::chrono::steady_clock::now() < until)
+    is_found = has_blocked_thread(::getpid());
+  EXPECT_TRUE(is_found);
+  std::ofstream(fifo).close();
+  blocked.join();
+  ::unlink(fifo.c_str());
 }
 
 }  // namespace

@@ -60,6 +60,30 @@ def test_a_host_that_cannot_reach_its_guests_resets_none(cluster, fault, repair)
     assert appliances.resets(cluster) == []
 
 
+@pytest.mark.parametrize("hook, match", [("input", "saddr"), ("output", "daddr")])
+def test_a_firewall_that_blocks_the_checks_of_one_guest_does_not_get_it_reset(cluster, hook, match):
+    home(cluster).run("nft", f"table inet cut {{ chain c {{ type filter hook {hook} priority 0; "
+                             f"ip {match} {FW} drop; }}; }}")
+    cluster.wait_until(
+        lambda: "is lost within its host" in
+        samples.instances(cluster, "office")["office-fw-1"]["reason"], 30, "status has the cause")
+    time.sleep(FAULT_SECONDS)
+    home(cluster).run("nft", "delete table inet cut")
+    appliances.wait_for_health(cluster, "office", BOTH_PASS)
+    assert appliances.resets(cluster) == []
+
+
+def test_an_appliance_that_writes_during_its_own_slow_shutdown_is_not_reset(cluster):
+    boot = appliances.boot_id(FW)
+    appliances.run(FW, f"""(sleep 0.3; killall httpd
+        for i in $(seq {5 * FAULT_SECONDS}); do echo $i >/data/update; sync; sleep 0.2; done
+        reboot -f) </dev/null >/dev/null 2>&1 &""")
+    appliances.wait_for_health(cluster, "office", ["unknown", "passing"])
+    appliances.wait_for_health(cluster, "office", BOTH_PASS)
+    assert appliances.boot_id(FW) != boot and appliances.resets(cluster) == []
+    assert appliances.run(FW, "cat /data/update") == str(5 * FAULT_SECONDS)
+
+
 def test_an_agent_without_a_shell_freezes_its_guest_and_the_backup_verifies(cluster):
     output = cluster.agentctl(cluster.leader(), "--output", "json", "backup", "create", "office",
                               seconds=backups.SECONDS)

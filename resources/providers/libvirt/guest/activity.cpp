@@ -1,20 +1,34 @@
 #include "resources/providers/libvirt/guest/activity.hpp"
 
 #include <algorithm>
-#include <string>
 
 #include "resources/domain_xml/inspect.hpp"
-#include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 
 namespace cierzo::libvirt {
 namespace {
 
-// QEMU counts a request only when it has completed. One that waits for a dead NFS server or a
-// suspended device shows as a thread in uninterruptible sleep, the state D of proc(5).
-bool has_blocked_thread(std::int64_t pid) {
-  const Paths threads = try_list_directory("/proc/" + std::to_string(pid) + "/task");
-  return std::ranges::count(threads, 'D', process_state) > 0;
+// Returns none if libvirt does not say. It waits for QEMU's monitor.
+std::optional<std::uint64_t> count_disk_requests(const Domain& domain) {
+  virDomainBlockStatsStruct all_disks{};
+  if (virDomainBlockStats(domain.get(), "", &all_disks, sizeof all_disks) != 0) return std::nullopt;
+  return static_cast<std::uint64_t>(std::max(all_disks.rd_req + all_disks.wr_req, 0LL));
+}
+
+// Unlike a busy monitor, a lost one does not come back.
+bool has_lost_monitor(const Domain& domain) {
+  virDomainControlInfo info{};
+  return virDomainGetControlInfo(domain.get(), &info, 0) == 0 &&
+         info.state == VIR_DOMAIN_CONTROL_ERROR;
+}
+
+// QEMU counts a request only when it has completed. A guest that thrashes blocks threads too, but
+// its requests complete.
+bool is_storage_stalled(const Domain& domain, std::int64_t pid) {
+  if (!has_blocked_thread(pid)) return false;
+  if (is_occupied(domain)) return true;
+  const std::optional<std::uint64_t> before = count_disk_requests(domain);
+  return has_blocked_thread(pid) && count_disk_requests(domain) == before;
 }
 
 }  // namespace
@@ -24,17 +38,17 @@ std::optional<GuestActivity> read_guest_activity(Hypervisor& hypervisor, const I
   (void)guarded([&] {
     const auto domain = hypervisor.find_guest(name);
     if (!domain) return;
+    if (is_storage_stalled(domain->handle, hypervisor.processes.process(domain->name).pid)) {
+      activity = GuestActivity{.waits_for_storage = true};
+      return;
+    }
     // A hung process makes no disk request. An earlier call of this function may be what waits.
-    const bool hangs = monitor_hangs(domain->handle);
+    const bool hangs = monitor_hangs(domain->handle) || has_lost_monitor(domain->handle);
     if (!hangs && is_occupied(domain->handle)) return;
     const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
-    virDomainBlockStatsStruct all_disks{};
-    if (!xml) return;
-    if (!hangs && virDomainBlockStats(domain->handle.get(), "", &all_disks, sizeof all_disks) != 0)
-      return;
-    activity = {static_cast<std::uint64_t>(std::max(all_disks.rd_req + all_disks.wr_req, 0LL)),
-                has_blocked_thread(hypervisor.processes.process(domain->name).pid),
-                guest_agent_connected(xml.get())};
+    const auto requests =
+        hangs ? std::optional<std::uint64_t>(0) : count_disk_requests(domain->handle);
+    if (xml && requests) activity = {*requests, false, guest_agent_connected(xml.get())};
   });
   return activity;
 }

@@ -1,0 +1,31 @@
+#include "agent/worker/checks/activity_reader.hpp"
+
+#include <string>
+#include <utility>
+
+namespace cierzo {
+namespace {
+
+constexpr Duration activity_deadline = std::chrono::seconds(5);
+
+}  // namespace
+
+void ActivityReader::read(const InstanceName& name, Done done) {
+  std::vector<Done>& callers = waiting_[name];
+  callers.push_back(std::move(done));
+  if (callers.size() > 1) return;
+  using Activity = std::optional<GuestActivity>;
+  // A call that waits for a hung process must not keep the next one from finding that out.
+  const std::string strand =
+      "guest activity " + name.value + (switched_.contains(name) ? " 2" : "");
+  offload<Activity>(
+      executor_, strand, activity_deadline,
+      [&compute = compute_, name] { return compute.read_activity(name); },
+      lifetime_.bind([this, name](const std::optional<Activity>& result) {
+        if (!result && switched_.erase(name) == 0) switched_.insert(name);
+        const auto served = waiting_.extract(name);
+        for (const Done& one : served.mapped()) one(result.value_or(std::nullopt));
+      }));
+}
+
+}  // namespace cierzo
