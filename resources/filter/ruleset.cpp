@@ -276,14 +276,18 @@ std::string dhcp_request_rules(const std::string& port, const PortFilter& filter
       port, elements(macs));
 }
 
+// A guest would be cut off with a lease that no agent has stored, so only renewals pass directly.
 std::string dhcp_reply_rules(const std::string& port, const PortFilter& filter,
                              const FilterInput& input) {
-  std::string rules = fmt::format("    oifname \"{}\" meta protocol ip ip saddr != {{ {} }} drop\n",
-                                  port, ipv4_elements(filter.dhcp_servers));
-  if (!input.holds_new_leases) return rules;
-  const std::uint32_t lease = parse_ipv4(value_or(input.leases, filter.mac).address).value_or(0);
-  return rules +
-         fmt::format("    oifname \"{}\" @th,192,32 != 0 @th,192,32 != {:#x} drop\n", port, lease);
+  const std::string is_new =
+      fmt::format("oifname \"{}\" @th,288,48 {:#x} @th,192,32 != 0 @th,192,32 != {:#x}", port,
+                  parse_mac(filter.mac).value_or(0),
+                  parse_ipv4(value_or(input.leases, filter.mac).address).value_or(0));
+  return fmt::format(
+      "    oifname \"{0}\" meta protocol ip ip saddr != {{ {1} }} drop\n"
+      "    {2} limit rate 10/second burst 20 packets log prefix \"{0}\" group {3}\n"
+      "    {2} drop\n",
+      port, ipv4_elements(filter.dhcp_servers), is_new, dhcp_log_group);
 }
 
 // Leases are learned from the source address of a reply, so no other VM may send one in the name of

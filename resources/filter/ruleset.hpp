@@ -14,6 +14,9 @@
 namespace cierzo {
 
 inline constexpr const char* filter_table = "cierzo";  // In the families `bridge` and `inet`.
+// A DHCP reply with another address than the port's lease does not reach the guest. It goes to this
+// NFLOG group, with the name of the port as its prefix, and the agent relays it.
+inline constexpr std::uint16_t dhcp_log_group = 7400;
 
 // Returns the name of a VM's tap device, which is the same on every host. The interfaces of the
 // manifest have the numbers from 0, and the last possible one is 99. The device of an isolated seat
@@ -33,8 +36,6 @@ struct FilterInput {
   std::map<std::uint16_t, std::string> replicas{};  // An address of the primary's host, by port.
   std::vector<std::string> dhcp_servers{};          // Those of all networks.
   Leases leases{};
-  // While no agent could learn a new lease, guests get only the renewals of their present ones.
-  bool holds_new_leases = false;
   bool operator==(const FilterInput&) const = default;
 };
 

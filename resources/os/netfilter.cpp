@@ -1,12 +1,16 @@
 #include "resources/os/netfilter.hpp"
 
+#include <endian.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
+#include <linux/netfilter/nfnetlink_log.h>
 #include <linux/netlink.h>
 #include <sys/socket.h>
 
 #include <cstring>
+#include <limits>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace cierzo {
@@ -38,32 +42,44 @@ std::string netlink_text(std::string_view bytes) {
   return std::string(bytes.substr(0, bytes.find('\0')));
 }
 
-// Sends a request without attributes, and returns the attributes of each message of the answer.
-// The kernel answers within the call, so nothing waits.
-std::vector<std::string> ask_nftables(UniqueFd& socket, int type, std::uint8_t family, bool all) {
-  if (!socket) socket = UniqueFd(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER));
-  struct {
-    nlmsghdr head;
-    nfgenmsg body;
-  } request{};
-  request.head.nlmsg_len = sizeof request;
-  request.head.nlmsg_type = static_cast<std::uint16_t>(NFNL_SUBSYS_NFTABLES << 8 | type);
-  request.head.nlmsg_flags = static_cast<std::uint16_t>(NLM_F_REQUEST | (all ? NLM_F_DUMP : 0));
-  request.body.nfgen_family = family;
+struct NetfilterHead {
+  nlmsghdr head;
+  nfgenmsg body;
+};
+
+UniqueFd open_netfilter_socket() {
+  return UniqueFd(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER));
+}
+
+// Returns the attributes of each message in the next `datagrams_max` that are waiting.
+std::vector<std::string> receive_netfilter(const UniqueFd& socket, int datagrams_max) {
   std::vector<std::string> messages;
-  if (::send(socket.get(), &request, sizeof request, 0) < 0) return messages;
   std::string buffer(32 * 1024, '\0');
-  for (ssize_t size;
-       (size = ::recv(socket.get(), buffer.data(), buffer.size(), MSG_DONTWAIT)) > 0;) {
+  for (ssize_t size; datagrams_max-- > 0 && (size = ::recv(socket.get(), buffer.data(),
+                                                           buffer.size(), MSG_DONTWAIT)) > 0;) {
     std::string_view rest(buffer.data(), static_cast<std::size_t>(size));
-    for (nlmsghdr head{}; rest.size() >= sizeof request;) {
+    for (nlmsghdr head{}; rest.size() >= sizeof(NetfilterHead);) {
       std::memcpy(&head, rest.data(), sizeof head);
-      if (head.nlmsg_len < sizeof request || head.nlmsg_type < NLMSG_MIN_TYPE) break;
-      messages.emplace_back(rest.substr(sizeof request, head.nlmsg_len - sizeof request));
+      if (head.nlmsg_len < sizeof(NetfilterHead) || head.nlmsg_type < NLMSG_MIN_TYPE) break;
+      messages.emplace_back(
+          rest.substr(sizeof(NetfilterHead), head.nlmsg_len - sizeof(NetfilterHead)));
       rest.remove_prefix(std::min(rest.size(), netlink_aligned(head.nlmsg_len)));
     }
   }
   return messages;
+}
+
+// Sends a request without attributes, and returns the attributes of each message of the answer.
+// The kernel answers within the call, so nothing waits.
+std::vector<std::string> ask_nftables(UniqueFd& socket, int type, std::uint8_t family, bool all) {
+  if (!socket) socket = open_netfilter_socket();
+  NetfilterHead request{};
+  request.head.nlmsg_len = sizeof request;
+  request.head.nlmsg_type = static_cast<std::uint16_t>(NFNL_SUBSYS_NFTABLES << 8 | type);
+  request.head.nlmsg_flags = static_cast<std::uint16_t>(NLM_F_REQUEST | (all ? NLM_F_DUMP : 0));
+  request.body.nfgen_family = family;
+  if (::send(socket.get(), &request, sizeof request, 0) < 0) return {};
+  return receive_netfilter(socket, std::numeric_limits<int>::max());
 }
 
 }  // namespace
@@ -82,6 +98,53 @@ std::map<std::string, std::uint64_t> Netfilter::bridge_counters(const std::strin
         netlink_attribute(netlink_attribute(one, NFTA_OBJ_DATA), NFTA_COUNTER_PACKETS));
   }
   return counters;
+}
+
+bool PacketLog::open(std::uint16_t group) {
+  if (socket_) return true;
+  // Each attribute begins at a multiple of four bytes.
+  struct {
+    NetfilterHead start;
+    nlattr command_head;
+    nfulnl_msg_config_cmd command;
+    alignas(4) nlattr mode_head;
+    nfulnl_msg_config_mode mode;
+    alignas(4) nlattr batch_head;
+    std::uint32_t batch;
+  } request{};
+  request.start.head.nlmsg_len = sizeof request;
+  request.start.head.nlmsg_type = NFNL_SUBSYS_ULOG << 8 | NFULNL_MSG_CONFIG;
+  request.start.head.nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK;
+  request.start.body.res_id = htobe16(group);
+  request.command_head = {sizeof(nlattr) + sizeof request.command, NFULA_CFG_CMD};
+  request.command.command = NFULNL_CFG_CMD_BIND;
+  request.mode_head = {sizeof(nlattr) + sizeof request.mode, NFULA_CFG_MODE};
+  request.mode.copy_range = htobe32(2048);
+  request.mode.copy_mode = NFULNL_COPY_PACKET;
+  request.batch_head = {sizeof(nlattr) + sizeof request.batch, NFULA_CFG_QTHRESH};
+  request.batch = htobe32(1);
+  struct {
+    nlmsghdr head;
+    nlmsgerr result;
+  } answer{};
+  UniqueFd opened = open_netfilter_socket();
+  if (::send(opened.get(), &request, sizeof request, 0) < 0 ||
+      ::recv(opened.get(), &answer, sizeof answer, MSG_DONTWAIT) < 0 ||
+      (answer.head.nlmsg_type == NLMSG_ERROR && answer.result.error != 0)) {
+    return false;
+  }
+  socket_ = std::move(opened);
+  return true;
+}
+
+std::vector<PacketLog::Entry> PacketLog::receive() {
+  std::vector<Entry> entries;
+  for (const std::string& one : receive_netfilter(socket_, 256)) {
+    entries.push_back({netlink_text(netlink_attribute(one, NFULA_PREFIX)),
+                       std::string(netlink_attribute(one, NFULA_L2HDR))
+                           .append(netlink_attribute(one, NFULA_PAYLOAD))});
+  }
+  return entries;
 }
 
 }  // namespace cierzo

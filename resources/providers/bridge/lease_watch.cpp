@@ -4,12 +4,12 @@
 #include <poll.h>
 #include <sys/eventfd.h>
 
-#include <array>
 #include <chrono>
 #include <sstream>
 
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/filter/ruleset.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
 #include "resources/providers/bridge/neighbors.hpp"
@@ -63,22 +63,27 @@ struct LeaseWatch::Tap {
   LeaseTracker tracker;
 
   void read_frames() {
-    std::array<char, dhcp_frame_max> buffer{};
     for (int count = 0; count < frames_per_turn; ++count) {
-      sockaddr_ll from{};
-      socklen_t size = sizeof from;
-      const ssize_t received = ::recvfrom(socket.get(), buffer.data(), buffer.size(), 0,
-                                          reinterpret_cast<sockaddr*>(&from), &size);
-      if (received < 0) break;
-      const std::string_view frame(buffer.data(), static_cast<std::size_t>(received));
-      from.sll_pkttype == PACKET_OUTGOING ? tracker.see_reply(frame, lease_clock())
-                                          : tracker.see_request(frame);
+      const std::optional<Frame> frame = receive_frame(socket);
+      if (!frame) break;
+      frame->is_outgoing ? tracker.see_reply(frame->bytes, lease_clock())
+                         : tracker.see_request(frame->bytes);
     }
     // A flood could hide the release of the lease.
     tpacket_stats counts{};
     socklen_t size = sizeof counts;
     ::getsockopt(socket.get(), SOL_PACKET, PACKET_STATISTICS, &counts, &size);
     if (counts.tp_drops > 0) tracker.end();
+  }
+
+  // The frame passes no filter, and the socket does not receive it. A server on this host leaves
+  // the UDP checksum to the device, so it is removed.
+  void relay(std::string frame) const {
+    if (frame.size() <= ETH_HLEN) return;
+    const std::size_t checksum = ETH_HLEN + static_cast<std::size_t>(frame[ETH_HLEN] & 0xf) * 4 + 6;
+    if (frame.size() < checksum + 2) return;
+    frame[checksum] = frame[checksum + 1] = 0;
+    ::send(socket.get(), frame.data(), frame.size(), 0);  // The guest repeats its request.
   }
 };
 
@@ -107,6 +112,7 @@ void LeaseWatch::watch(const BridgePort& port, const NetworkConfig& network,
                        const std::vector<std::string>& own_macs, const Lease& known) {
   {
     const std::lock_guard lock(mutex_);
+    (void)held_replies_.open(dhcp_log_group);  // state() reports a failure.
     const unsigned index = ::if_nametoindex(port.interface.c_str());
     std::shared_ptr<Tap> tap = value_or(taps_, port.interface);
     if (index == 0 || (tap && tap->index == index && known.address.empty())) return;
@@ -134,12 +140,15 @@ void LeaseWatch::watch(const BridgePort& port, const NetworkConfig& network,
 ObservedInterface LeaseWatch::state(const BridgePort& port) const {
   const std::lock_guard lock(mutex_);
   const std::shared_ptr<Tap> tap = value_or(taps_, port.interface);
-  return tap && tap->port.mac == port.mac ? tap->tracker.state() : ObservedInterface{port.mac};
-}
-
-bool LeaseWatch::is_used() const {
-  const std::lock_guard lock(mutex_);
-  return !taps_.empty();
+  if (!tap || tap->port.mac != port.mac) return {port.mac};
+  ObservedInterface found = tap->tracker.state();
+  if (found.lease.address.empty() && held_replies_.descriptor() < 0) {
+    found.problem = fmt::format(
+        "its host cannot relay DHCP replies. Load the module nfnetlink_log there, and end any "
+        "other program that uses NFLOG group {}",
+        dhcp_log_group);
+  }
+  return found;
 }
 
 void LeaseWatch::run() {
@@ -147,6 +156,7 @@ void LeaseWatch::run() {
     std::vector<pollfd> readable{{wakeup_.get(), POLLIN, 0}};
     std::unique_lock lock(mutex_);
     const auto taps = taps_;  // It keeps the sockets open.
+    readable.push_back({held_replies_.descriptor(), POLLIN, 0});
     lock.unlock();
     for (const auto& [name, tap] : taps) readable.push_back({tap->socket.get(), POLLIN, 0});
     ::poll(readable.data(), readable.size(), expiry_check_ms);
@@ -154,14 +164,23 @@ void LeaseWatch::run() {
     ::eventfd_read(wakeup_.get(), &ignored);
     lock.lock();
     stops = stops_;
-    std::size_t at = 0;
+    std::size_t at = 1;
     for (const auto& [name, tap] : taps) {
       if (readable[++at].revents != 0) tap->read_frames();
       tap->tracker.expire(lease_clock());
     }
+    std::vector<std::pair<std::shared_ptr<Tap>, std::string>> replies;
+    for (PacketLog::Entry& held : held_replies_.receive()) {
+      const std::shared_ptr<Tap> tap = value_or(taps_, held.prefix);
+      if (!tap) continue;
+      tap->read_frames();  // The request must be known first.
+      tap->tracker.see_reply(held.frame, lease_clock());
+      replies.emplace_back(tap, std::move(held.frame));
+    }
     lock.unlock();
     check_new_leases();
     publish();
+    for (auto& [tap, frame] : replies) tap->relay(std::move(frame));
     std::this_thread::sleep_for(std::chrono::milliseconds(10));  // It bounds the cost of a flood.
   }
 }
@@ -219,8 +238,9 @@ void LeaseWatch::publish() {
     text += fmt::format("{} {} {} {} {}\n", name, one.index, one.mac, one.lease.address,
                         one.lease.seconds);
   }
-  if (std::exchange(published_, states) != states) changed_(leases);
+  // The filter lets the replies for a lease pass, so the next agent must know it by then.
   if (text != written_ && guarded([&] { write_whole_file(file_, text); }).ok()) written_ = text;
+  if (std::exchange(published_, states) != states) changed_(leases);
 }
 
 }  // namespace cierzo::bridge

@@ -1,5 +1,6 @@
 // Learns the DHCP leases of this host's VMs from their tap devices, on a thread of its own.
-// resources/filter/lease_tracker.hpp has the rules. Any thread may use it.
+// resources/filter/lease_tracker.hpp has the rules. It also relays the replies that the packet
+// filter has held back (dhcp_log_group), once their leases are stored. Any thread may use it.
 #pragma once
 #include <functional>
 #include <map>
@@ -11,6 +12,7 @@
 
 #include "resources/filter/lease_tracker.hpp"
 #include "resources/model/network/network.hpp"
+#include "resources/os/netfilter.hpp"
 #include "resources/os/unique_fd.hpp"
 
 namespace cierzo::bridge {
@@ -31,7 +33,6 @@ class LeaseWatch {
              const std::vector<std::string>& own_macs, const Lease& known = {});
 
   [[nodiscard]] ObservedInterface state(const BridgePort& port) const;
-  [[nodiscard]] bool is_used() const;
 
  private:
   struct Tap;
@@ -53,6 +54,7 @@ class LeaseWatch {
   mutable std::mutex mutex_;              // For the rest.
   std::map<std::string, Stored> stored_;  // Those of the taps that are not watched yet.
   std::map<std::string, std::shared_ptr<Tap>> taps_;
+  PacketLog held_replies_;
   bool stops_ = false;
   UniqueFd wakeup_;
   std::thread thread_;

@@ -24,7 +24,6 @@ FilterInput example_cluster() {
   input.vms[{"two"}] = port_filters({}, two, networks);
   input.dhcp_servers = {"10.0.0.2"};
   input.leases["52:54:00:00:00:03"] = {"10.0.0.99", 60};
-  input.holds_new_leases = true;
   input.trusted = {{"router"}};
   input.cluster.hosts[{1}] = {{"node1"}, {"10.0.0.11", "fe80::1", "02:00:00:00:00:11"}};
   input.cluster.ports = {7400, 7701, 8000};

@@ -1,5 +1,6 @@
-"""DHCP with wrong servers, a hostile guest, a stopped agent and a lost host, in this order."""
+"""DHCP with wrong servers, a hostile guest, a missing agent and a lost host, in this order."""
 
+import signal
 import struct
 
 import pytest
@@ -12,6 +13,7 @@ from harness.network import run
 VM, MAC, OTHER = "a-n-1", "52:54:00:88:00:01", "10.88.0.60"
 ROLE = {"interfaces": [{"ip": "dhcp", "mac": MAC}], "start": "echo $CIERZO_ADDRESS >/tmp/own"}
 ASK = "udhcpc -n -q -t 2 -T 1 -i eth0 -s /var/lib/cierzo/udhcpc.eth0"
+BRIDGE_NETFILTER = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 
 
 @pytest.fixture(scope="module", name="cluster")
@@ -90,6 +92,23 @@ def test_a_guest_gets_no_new_lease_until_its_agent_can_learn_it(cluster):
     wait_for_role(cluster, "10.88.0.54")
 
 
+def test_a_crashed_agent_misses_no_lease(cluster):
+    """The guest ignores its host's isolation, so that it is neither paused nor failed over."""
+    host, mac, address = cluster.host(2), "52:54:00:88:00:02", "10.88.0.56"
+    kept = f"static_lease {MAC} 10.88.0.54"
+    cluster.serve(f"{kept}\nstatic_lease {mac} 10.88.0.55")
+    cluster.apply("b", {"interfaces": [{"ip": "dhcp", "mac": mac}]}, pool=["node2"],
+                  on_isolation="ignore")
+    cluster.stop_serving()
+    cluster.in_guest("b", "killall udhcpc; METRIC=0 setsid udhcpc -f -T 1 -A 1 -i eth0 "
+                          "-s /var/lib/cierzo/udhcpc.eth0 </dev/null >/dev/null 2>&1 &")
+    host.stop("agentd", signal.SIGKILL)
+    cluster.serve(f"{kept}\nstatic_lease {mac} {address}")
+    assert not is_reachable(address) and not is_reachable(address)
+    cluster.start_agent(host)
+    cluster.wait_until(lambda: is_reachable(address), 30, "the guest has its lease")
+
+
 def test_a_backup_is_verified_with_all_interfaces(cluster):
     cluster.apply("two", {"interfaces": [{"ip": "dhcp"}, {"ip": "10.77.1.60"}], "stateful": True,
                           "disk": "local", "health_check": "test -e /sys/class/net/eth1"},
@@ -103,9 +122,14 @@ def test_a_backup_is_verified_with_all_interfaces(cluster):
 def test_no_vm_can_pose_as_the_server_or_as_another_client(cluster):
     cluster.apply("open", {"ip": "10.77.1.61"}, allowed_addresses="any", pool=["node1"])
     mac = bytes.fromhex(cluster.instance("open")["interfaces"][0]["mac"].replace(":", ""))
+    # br_netfilter would drop the invalid header by itself, but most hosts do not load it.
+    for execute in (run, cluster.host(1).run):
+        execute("sh", "-c", f"[ ! -e {BRIDGE_NETFILTER} ] || echo 0 >{BRIDGE_NETFILTER}")
     assert frames.passing("open-n-1", mac, {
         "as the server": frames.ipv4(GATEWAY, "255.255.255.255", 17, (67, 68)),
         "behind a tag": frames.vlan(0) + frames.ipv4(GATEWAY, "255.255.255.255", 17, (67, 68)),
+        "invalid header": frames.with_invalid_length(
+            frames.ipv4(GATEWAY, "255.255.255.255", 17, (67, 68))),
         "as itself": frames.ipv4("10.77.1.61", "255.255.255.255", 17, (67, 68)),
     }) == {"as itself"}
     own = bytes.fromhex(MAC.replace(":", ""))

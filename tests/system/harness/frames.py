@@ -35,6 +35,11 @@ def ipv4(source, target, protocol, ports, rest=b""):
     return b"\x08\x00" + header[:10] + checksum + header[12:] + payload
 
 
+def with_invalid_length(packet):
+    """The packet of ipv4(), with a total length beyond its frame."""
+    return packet[:4] + struct.pack(">H", 1400) + packet[6:]
+
+
 def advertisement(source, target):
     """An IPv6 neighbor advertisement, from its EtherType on."""
     source, target, everyone = (socket.inet_pton(socket.AF_INET6, address)

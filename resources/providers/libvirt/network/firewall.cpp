@@ -69,11 +69,6 @@ void Firewall::set_leases(Leases leases) {
   input_.leases = std::move(leases);
 }
 
-void Firewall::hold_new_leases() {
-  const std::lock_guard lock(input_mutex_);
-  input_.holds_new_leases = true;
-}
-
 void Firewall::keep_replicas(const std::set<std::uint16_t>& ports) {
   const std::lock_guard lock(input_mutex_);
   std::erase_if(admitted_ports_, [&](const auto& entry) {

@@ -36,7 +36,6 @@ class Firewall {
   // These do not block, and take effect with the next call that does.
   void set_hosts(ProtectedHosts cluster);
   void set_leases(Leases leases);
-  void hold_new_leases();  // FilterInput::holds_new_leases
   void keep_replicas(const std::set<std::uint16_t>& ports);
 
   struct State {

@@ -56,14 +56,6 @@ Ports::Ports(const LibvirtConfig& config, Firewall& firewall, SshGuests& ssh, Vm
         events.emit(VmEvent::What::lease_changed);
       }) {}
 
-// A guest would use an address that nobody has learned, and be cut off until it renews it. Without
-// a reply it keeps asking until the agent is back.
-Ports::~Ports() {
-  if (!leases_.is_used()) return;
-  firewall_.hold_new_leases();
-  (void)guarded([this] { firewall_.restore(); });
-}
-
 void Ports::admit(const DomainInput& input) {
   const Instance& instance = input.instance;
   for (const Attachment& one : input.attachments) {
@@ -194,7 +186,6 @@ std::vector<ObservedInterface> Ports::observe(const DomainRow& row,
 
 std::map<InstanceName, std::vector<ObservedInterface>> Ports::maintain(
     const std::vector<DomainRow>& rows, HostPoll& poll) {
-  // The filter lets new leases through again once it is loaded, so they must be watched by then.
   for (const DomainRow& row : rows) {
     if (row.metadata) watch_leases(*row.metadata, {});
   }

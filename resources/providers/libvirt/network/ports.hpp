@@ -30,7 +30,6 @@ class Ports {
   Ports(const LibvirtConfig& config, Firewall& firewall, SshGuests& ssh, VmEventSink& events);
   Ports(const Ports&) = delete;
   Ports& operator=(const Ports&) = delete;
-  ~Ports();
 
   // Loads the packet filter of a VM before its devices exist. Throws Refused if the VM cannot be
   // kept in its VLAN or its seat.
