@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,8 @@ struct Declarations {
   std::map<std::string, std::uint32_t> rollback{};
   // The administrator's consent to a restart of VMs that are declared to be resized without one.
   bool allow_restart = false;
+  // Instances of `resources` that are stopped in the same write, as those of an exported catalog.
+  std::set<std::string> stopped{};
 };
 
 [[nodiscard]] api::ApplyRequest to_request(const Declarations& declarations);

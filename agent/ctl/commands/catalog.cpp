@@ -44,11 +44,16 @@ void report_other_resources(Context& context, const Declarations& declared,
   }
 }
 
-// Returns a resource with those of its types that are not in `known`.
+// Returns a resource with its stopped instances, and those of its types that are not in `known`.
 Declarations with_types(const Resource& resource, const Declarations& catalog,
                         const Declarations& known) {
   Declarations more;
   more.resources.push_back(resource);
+  for (const auto& [role, spec] : resource.roles) {
+    for (const Slot& slot : spec.slots) {
+      if (catalog.stopped.contains(slot.vm.value)) more.stopped.insert(slot.vm.value);
+    }
+  }
   for (const std::string& key : {resource.type_digest, resource.type}) {
     const auto type = catalog.types.find(key);
     if (type != catalog.types.end() && !known.types.contains(key)) more.types.insert(*type);
@@ -72,6 +77,7 @@ std::vector<Declarations> split_catalog(const Declarations& catalog) {
     bytes += added;
     parts.back().resources.push_back(resource);
     parts.back().types.merge(more.types);
+    parts.back().stopped.merge(more.stopped);
   }
   return parts;
 }

@@ -3,6 +3,7 @@
 #include "agent/api/route_table.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/desired/scaling.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
 namespace cierzo {
@@ -32,6 +33,13 @@ class AccessTest : public test::RouterTest {
     for (std::uint32_t i = 0; i < count; ++i)
       slots.push_back({print_ipv4(0x0a010001 + i), image, static_cast<int>(i + 1)});
     return request;
+  }
+  api::Identity token_for_shop() {
+    const auto created = ask_as(root_, "POST", "/v1/tokens",
+                                R"({"name": "ci", "role": "operator", "resources": ["shop"]})");
+    const std::string secret =
+        std::get<api::ApiTokenRow>(api::from_json<api::ApiTokenRow>(created.body)).secret();
+    return {api::Role::operating, "token ci", "10.0.0.1", sha256(secret)};
   }
   test::Texts actions() const {
     test::Texts found;
@@ -82,11 +90,7 @@ TEST_F(AccessTest, RequestsForOneInstanceRespectRolesAndScopesAndAreAudited) {
   store(plain("shop", "10.0.0.11"));
   store(plain("bank", "10.0.0.12"));
   for (const HostFacts& host : leader_hosts_) reported(host.id);
-  const auto created = ask_as(root_, "POST", "/v1/tokens",
-                              R"({"name": "ci", "role": "operator", "resources": ["shop"]})");
-  const std::string secret =
-      std::get<api::ApiTokenRow>(api::from_json<api::ApiTokenRow>(created.body)).secret();
-  const api::Identity token{api::Role::operating, "token ci", "10.0.0.1", sha256(secret)};
+  const api::Identity token = token_for_shop();
   for (const std::string verb : {"start", "stop", "restart", "reset", "migrate"}) {
     const std::string path = "/v1/instances/{instance}/" + verb;
     EXPECT_EQ(std::ranges::find(api::route_table, path, &api::Route::path)->role,
@@ -101,6 +105,50 @@ TEST_F(AccessTest, RequestsForOneInstanceRespectRolesAndScopesAndAreAudited) {
   EXPECT_EQ(ask_as(token, "GET", stop(token, "shop-app-1")).status, 200);
   EXPECT_EQ(ask_as(token, "GET", stop(ana_, "bank-app-1")).status, 403);
   EXPECT_EQ(std::ranges::count(actions(), "POST /v1/instances/bank-app-1/stop: done"), 1);
+}
+
+// The retained disk of a VM belongs to its name.
+TEST_F(AccessTest, AScopedTokenCannotTakeTheNameOfAVmThatAnotherResourceHasRemoved) {
+  const auto with_vms = [](const std::string& name, const std::string& network,
+                           const std::vector<std::pair<int, std::string>>& vms) {
+    Declarations request = plain(name, "");
+    auto& slots = request.resources[0].roles.begin()->second.slots;
+    slots.clear();
+    for (const auto& [number, vm] : vms)
+      slots.push_back({network + std::to_string(number), "app.qcow2", number, {}, {vm}});
+    return request;
+  };
+  ASSERT_EQ(apply_as(root_, with_vms("shop-db", "10.0.1.", {{1, "shop-db-1"}, {2, "shop-db-2"}})),
+            200);
+  ASSERT_EQ(apply_as(root_, with_vms("shop-db", "10.0.1.", {{1, "shop-db-1"}})), 200);
+  Resource shrunk = *leader_->desired().find({"shop-db"})->resource;
+  ASSERT_TRUE(prune_leaving_slots(shrunk, {}));  // As the leader does once the VM is gone.
+  catalog_.entries[resource_key(shrunk.name)] = encode_record(shrunk);
+  leader_->catalog_changed(catalog_);
+  const api::Identity token = token_for_shop();
+  const auto answer = ask_as(token, "POST", "/v1/apply",
+                             test::json(with_vms("shop", "10.0.2.", {{1, "shop-db-2"}})));
+  EXPECT_EQ(answer.status, 403);
+  EXPECT_NE(answer.body.find("another resource has had a VM of this name"), std::string::npos)
+      << answer.body;
+  EXPECT_EQ(apply_as(token, with_vms("shop", "10.0.2.", {{1, "shop-db-3"}})), 200);
+}
+
+TEST_F(AccessTest, AnExportedCatalogStopsItsStoppedInstancesInTheSameWrite) {
+  store(plain("shop", "10.0.0.11"));
+  store(plain("bank", "10.0.0.12"));
+  catalog_.entries[instance_stop_key({"bank-app-1"})] = "ana";
+  leader_->catalog_changed(catalog_);
+  const std::string body = ask_as(root_, "GET", "/v1/catalog").body;
+  const std::string declared = api::to_json(
+      std::get<api::CatalogExport>(api::from_json<api::CatalogExport>(body)).declared());
+  catalog_.entries.clear();
+  leader_->catalog_changed(catalog_);
+  EXPECT_NE(ask_as(root_, "POST", "/v1/plan", declared).body.find("stopped instances: bank-app-1"),
+            std::string::npos);
+  EXPECT_EQ(ask_as(root_, "POST", "/v1/apply", declared).status, 200);
+  EXPECT_TRUE(leader_->desired().stopped_instances().contains({"bank-app-1"}));
+  EXPECT_EQ(leader_->desired().stopped_instances().size(), 1U);
 }
 
 TEST_F(AccessTest, RepeatedRequestsCannotPushOthersOutOfTheAuditLog) {

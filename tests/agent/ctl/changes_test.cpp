@@ -183,7 +183,10 @@ TEST_F(CtlChanging, AnExportIsPrivateAndIsImportedAtomically) {
                       voter: "yes"
                     })pb");
   apply("", false);
-  *saved.mutable_declared() = to_request(sent());
+  Declarations stored = sent();
+  stored.resources.at(0).roles.begin()->second.slots.at(0).vm = {"idle"};
+  stored.stopped = {"idle"};
+  *saved.mutable_declared() = to_request(stored);
   script("GET /v1/catalog", saved);
   const std::string path = directory_.path + "/catalog.json";
   EXPECT_EQ(run({"catalog", "export", path}), exit_done);
@@ -204,6 +207,7 @@ TEST_F(CtlChanging, AnExportIsPrivateAndIsImportedAtomically) {
   EXPECT_NE(err_.find("other: resource is not in the file and stays unchanged\n"),
             std::string::npos);
   EXPECT_EQ(sent().resources.size(), 1U);
+  EXPECT_EQ(sent().stopped, stored.stopped);
   EXPECT_EQ(run({"catalog", "import", file("torn", "{\"format\":\"cierzo backup 9\"}")}),
             exit_failed);
   EXPECT_NE(err_.find("not a catalog export that this version can read; nothing was changed"),
