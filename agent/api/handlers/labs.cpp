@@ -98,6 +98,10 @@ void add_lab_capacity(const ClusterState& cluster, const std::vector<DesiredReso
     row.set_seats(static_cast<std::uint32_t>(lab.seats));
     row.set_fitting(static_cast<std::uint32_t>(lab.fitting));
     row.set_problem(lab.problem);
+    const std::vector<Instance>& vms = cluster.find_desired(lab.lab)->instances;
+    row.set_has_blocked_vms(std::ranges::any_of(view.blocked(), [&](const BlockedRow& one) {
+      return !one.waiting() && find_by(vms, &Instance::name, InstanceName{one.instance()});
+    }));
   }
 }
 

@@ -244,10 +244,7 @@ std::string show_plan(const api::PlanView& view) {
   out += blocked_lines(view);
   for (const api::LabCapacityRow& lab : view.labs()) {
     const std::string all = counted(lab.seats(), "seat");
-    const bool is_blocked = std::ranges::any_of(view.blocked(), [&](const api::BlockedRow& row) {
-      return !row.waiting() && row.instance().starts_with(lab.lab() + "-");
-    });
-    if (is_blocked && lab.fitting() == lab.seats() && lab.problem().empty()) {
+    if (lab.has_blocked_vms() && lab.fitting() == lab.seats() && lab.problem().empty()) {
       out +=
           lab.lab() + ": the hosts have capacity for " + all + ", but see the blocked VMs above\n";
       continue;

@@ -673,7 +673,7 @@ TEST(PlanOutput, DoesNotSayThatBlockedSeatsFit) {
   row.set_fitting(2);
   view.add_blocked()->set_instance("web-server-1");
   EXPECT_NE(ctl::show_plan(view).find("all seats fit"), std::string::npos);
-  view.add_blocked()->set_instance("l1-vm-ana");
+  row.set_has_blocked_vms(true);
   EXPECT_EQ(ctl::show_plan(view).find("all seats fit"), std::string::npos);
 }
 
