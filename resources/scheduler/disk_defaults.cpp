@@ -69,17 +69,19 @@ bool may_have_unlisted_pool(const ClusterState& cluster) {
 
 // The kinds of the resource's existing disks. After a recovery, only the hosts may know them, and
 // the Ceph pool outlives a cluster.
-std::map<InstanceName, Disk> existing_disk_kinds(const ResourceName& resource,
+std::map<InstanceName, Disk> existing_disk_kinds(const Resource& resource,
                                                  const DesiredResource* before,
                                                  const ClusterState& cluster) {
   std::map<InstanceName, Disk> kinds;
   if (before) {
     for (const Instance& one : before->instances) kinds[one.name] = one.disk;
     for (const auto& [name, one] : before->surplus) kinds[name] = one.disk;
-    if (!cluster.may_be_newer_than_catalog(resource)) return kinds;
+    if (!cluster.may_be_newer_than_catalog(resource.name)) return kinds;
   }
   for (const Observed& seen : cluster.observed) {
-    const bool has_vm = seen.resource == resource && seen.presence != Presence::absent;
+    const bool is_own = seen.resource == resource.name ||
+                        std::ranges::count(resource.former_names, seen.resource) > 0;
+    const bool has_vm = is_own && seen.presence != Presence::absent;
     if (has_vm && cluster.recovered) kinds.emplace(seen.name, seen.disk);
   }
   for (const HostView& host : cluster.hosts) {
@@ -202,7 +204,7 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
                                    const DesiredResource* before, const ClusterState& cluster) {
   // The unused slots count too, because scaling starts their VMs without another choice.
   const std::vector<Instance> all = expand(with_all_slots(resource), type);
-  const auto existing = existing_disk_kinds(resource.name, before, cluster);
+  const auto existing = existing_disk_kinds(resource, before, cluster);
   std::vector<RoleDisk> disks;
   for (const auto& [role, vms] : find_stateful_roles(resource, type, all)) {
     if (const auto declared = find_declared_kind(resource, vms)) {
