@@ -9,6 +9,7 @@
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/instances/size_changes.hpp"
 #include "resources/reconciler/plan.hpp"
+#include "tests/resources/model/one_host.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::test {
@@ -31,22 +32,12 @@ bool is_restarted(const std::string& before, const std::string& after) {
 
 // The only host runs the VM of `running`, and has 1 GiB of free memory.
 ClusterState host_with(const DesiredResource& running, const DesiredResource& declared) {
-  ClusterState cluster;
+  ClusterState cluster = test::one_host_running(running);
   cluster.desired = {declared};
-  HostView& host = cluster.hosts.emplace_back();
-  host.id = HostId{1};
-  host.name = "node1";
-  host.state = HostState::online;
-  host.inventory_known = true;
+  HostView& host = cluster.hosts[0];
   host.images["a"] = "1";
   host.capacity.memory_free_kib = 1 << 20;
   host.capacity.cpus_free = 8;
-  Observed& vm = cluster.observed.emplace_back();
-  vm.name = running.instances[0].name;
-  vm.host = host.id;
-  vm.presence = Presence::present;
-  vm.overlay = true;
-  vm.spec = running.instances[0].spec;
   return cluster;
 }
 
