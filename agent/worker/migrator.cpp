@@ -30,6 +30,8 @@ constexpr Duration supervise_interval = 1s;
 // has paused, and the command that resumes it must not queue behind such a call.
 std::string migration_strand(const InstanceName& name) { return "leaving " + name.value; }
 
+Outcome migration_canceled() { return {FailureKind::other, "it was canceled"}; }
+
 }  // namespace
 
 template <class Callback>
@@ -61,7 +63,7 @@ void Migrator::abort(const InstanceName& name) {
 // ---- Source
 
 void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
-                     Done done) {
+                     std::function<bool()> is_canceled, Done done) {
   const InstanceName& name = migrate.instance.name;
   if (!able()) return done({FailureKind::other, "the source host does not support live migration"});
   Leave& leave = leaves_[name];
@@ -72,7 +74,9 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
            0,
            leave.failure,
            migrate.replica};
-  outgoing_[name] = {id, migrate, std::move(may_begin), std::move(done), {}, executor_.now()};
+  outgoing_[name] = {
+      id, migrate,        std::move(may_begin), std::move(is_canceled), std::move(done),
+      {}, executor_.now()};
   auto bytes = std::make_shared<std::uint64_t>(0);
   call<Outcome>(
       name, [driver = driver_, name, bytes] { return driver->disk_size(name, *bytes); },
@@ -88,6 +92,7 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
 void Migrator::ask(const InstanceName& name, std::uint64_t disk_bytes) {
   const Outgoing& move = outgoing_.at(name);
   if (!move.asked) return;
+  if (move.is_canceled()) return end(name, migration_canceled());
   if (executor_.now() - *move.asked >= answer_deadline) {
     return end(name, {FailureKind::timeout, move.order.to_name + " did not respond"});
   }
@@ -123,6 +128,7 @@ void Migrator::open(const InstanceName& name, const std::string& there) {
 void Migrator::migrate(const InstanceName& name, const MigrationSockets& sockets,
                        const std::string& there) {
   const Outgoing& move = outgoing_.at(name);
+  if (move.is_canceled()) return end(name, migration_canceled());
   if (!move.may_begin()) {
     return end(name, {FailureKind::other, "the host lease ended before the migration could begin"});
   }
@@ -154,6 +160,9 @@ void Migrator::supervise(const InstanceName& name) {
   } else if (now - move.progressed_at >= stall_limit) {
     move.given_up = "it made no progress for " + format_duration(stall_limit);
   } else {
+    // The tunnel stays open, so that a switchover in progress completes. An abort that comes before
+    // the hypervisor has begun has no effect, so it is repeated.
+    if (move.is_canceled()) abort(name);
     return later(name, supervise_interval, [this, name] { supervise(name); });
   }
   tunnel_->close(name);
@@ -199,6 +208,7 @@ void Migrator::end(const InstanceName& name, const Outcome& outcome) {
   Leave& leave = leaves_[name];
   leave.state = outcome.ok() ? Leave::State::left : Leave::State::none;
   leave.bytes = leave.done = 0;
+  if (!outcome.ok() && move.is_canceled()) return move.done(migration_canceled());
   leave.failure =
       outcome.ok() ? Failure{} : Failure{leave.failure.count + 1, executor_.now(), outcome.text};
   move.done(outcome);

@@ -50,7 +50,9 @@ class Migrator {
   // ---- Source
 
   // `may_begin` is checked again when the destination is ready. (rule 17)
-  void begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin, Done done);
+  // `is_canceled` is polled every second. A canceled migration does not count in Leave::failure.
+  void begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
+             std::function<bool()> is_canceled, Done done);
   void received(HostId from, const VmExpected& answer);
   // Aborts a migration whose VM the guard has paused, or that an earlier agent process began.
   void abandon(const InstanceName& name);
@@ -78,7 +80,7 @@ class Migrator {
   struct Outgoing {
     Stamp id;
     MigrateVm order;
-    std::function<bool()> may_begin;
+    std::function<bool()> may_begin, is_canceled;
     Done done;
     std::optional<Time> asked;  // When the destination was first asked; empty once it has answered.
     Time progressed_at{};       // The time of the last progress.

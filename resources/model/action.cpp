@@ -126,6 +126,10 @@ struct ActionWording {
     return {"migrate", "migrating to " + migrate.to_name,
             "migrate " + vm + " to " + migrate.to_name + " from " + host};
   }
+  ActionTexts operator()(const CancelMigration&) const {
+    return {"cancel-migration", "canceling its live migration",
+            "cancel the live migration of " + vm_on_host};
+  }
   ActionTexts operator()(const Replicate& replicate) const {
     const ReplicationWords words = words_of(replicate);
     const bool sends = replicate.step == Replicate::Step::copy;

@@ -167,6 +167,7 @@ StateIndex::StateIndex(const ClusterState& cluster)
     // beside the instance's other commands, but a promotion changes its disk.
     const ActionSpec& work = command.action.work;
     if (!on || std::holds_alternative<CopyImage>(work)) continue;
+    if (std::holds_alternative<CancelMigration>(work)) continue;  // It must not hide the migration.
     if (std::holds_alternative<Replicate>(work)) {
       replicating_.emplace(command.action.instance.value, &command.action);
       if (!is_promotion(work)) continue;

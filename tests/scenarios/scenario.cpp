@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "agent/ctl/output/format.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
@@ -128,6 +129,7 @@ ClusterOptions options_of(const test::Command& command) {
   }
   options.retention.period = parse_duration(command.option("retention", "7d"));
   options.migrates = command.option("migrates") == "yes";
+  options.hypervisor.migration = parse_duration(command.option("migration", "4s"));
   options.replicates = command.option("replicates") == "yes";
   options.hypervisor.replica_sync = parse_duration(command.option("sync", "2s"));
   if (const std::string time = command.option("catch-up"); !time.empty())
@@ -736,6 +738,14 @@ std::string Scenario::agentctl(const test::Command& command) {
       cluster_->checker().may_be_replaced(instance);
     return await_response(cluster_->request(at, "POST", "/v1/cluster/shutdown", api::to_json(body)),
                           "cluster shutdown");
+  }
+  if (subcommand == "job") {  // job cancel
+    const Leader& leader = *cluster_->agent(cluster_->leader().value())->leader();
+    for (const auto& [id, job] : leader.jobs().records()) {
+      if (has_ended(job.state())) continue;
+      return await_response(cluster_->request(at, "POST", "/v1/jobs/" + id + "/cancel"), "job");
+    }
+    return take_log() + "  no job is open\n";
   }
   if (subcommand == "host") return host_change(command);
   if (subcommand == "disk") return disk(command);

@@ -29,8 +29,8 @@ class RequestJob {
       : round_(round), job_(std::move(job)), name_{job_.request().instance()} {}
 
   void advance() {
-    if (const std::string why = why_abandoned(); !why.empty()) return fail(why);
     const StateIndex index(round_.cluster());
+    if (const std::string why = why_abandoned(); !why.empty()) return abandon(index, why);
     const InstanceStatus& vm = *round_.status_of(name_);
     note_progress(index, vm);
     if (job_.kind() == jobs::STOP) return await_stop(vm);
@@ -60,12 +60,25 @@ class RequestJob {
     round_.finish(job_, jobs::SUCCEEDED, name_.value + " " + result);
   }
 
+  // The planner cancels the migration of a canceled job, and the job reports where that has left
+  // the VM. A drain keeps the migration going.
+  void abandon(const StateIndex& index, const std::string& why) {
+    const InstanceStatus* vm = round_.status_of(name_);
+    if (job_.kind() != jobs::MIGRATE || job_.canceled().empty() || vm == nullptr) return fail(why);
+    const Action* migration = index.in_flight<MigrateVm>(name_);
+    const bool is_undecided = migration ? index.host(migration->on)->drain == HostDrain::no
+                                        : vm->state == InstanceState::paused;
+    if (is_undecided && !has_lasted(true)) {
+      round_.coordinator.live(job_).note = name_.value + ": canceling its live migration";
+      return;
+    }
+    fail(why + "; it is " + describe_state(index, *vm) +
+         (migration ? ", and is still being migrated" : ""));
+  }
+
   // Returns why the job has no purpose any more; empty while it has one.
   std::string why_abandoned() {
-    const char* remark = job_.kind() == jobs::STOP ? "; the instance stays stopped"
-                         : job_.kind() == jobs::MIGRATE
-                             ? "; a migration that has begun runs to its end"
-                             : "";
+    const char* remark = job_.kind() == jobs::STOP ? "; the instance stays stopped" : "";
     if (const std::string why = round_.coordinator.cancel_reason(job_); !why.empty())
       return why + remark;
     // The committed records decide, as they do for the planner.

@@ -81,8 +81,15 @@ void begin_move(JobRound& round, jobs::Job& job, const Move& move) {
 
 void advance_rebalance(JobRound& round, jobs::Job job) {
   const jobs::Rebalance& state = *job.mutable_rebalance();
-  if (const std::string reason = round.coordinator.cancel_reason(job); !reason.empty())
+  if (const std::string reason = round.coordinator.cancel_reason(job); !reason.empty()) {
+    // The planner then cancels the live migration. A move by a restart must be completed.
+    const std::optional<Move>& move = round.cluster().move;
+    if (!job.canceled().empty() && move && move->instance.value == state.moving() &&
+        StateIndex(round.cluster()).in_flight<MigrateVm>(move->instance)) {
+      round.changes[move_key] = std::nullopt;
+    }
     return stop_rebalance(round, job, reason);
+  }
   if (const std::int64_t limit = state.timeout_seconds();
       limit > 0 && round.deps.wall_seconds() - job.created_at() > limit)
     return stop_rebalance(round, job, "not balanced within " + std::to_string(limit) + " s");

@@ -4,6 +4,7 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/reconciler/steps/host_shutdown.hpp"
+#include "resources/reconciler/steps/migration/live_migration.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
@@ -93,7 +94,11 @@ void collect_garbage(Context& ctx) {
           "on " + ctx.index.host_name(seen->host) + " " + why_kept(ctx.plan.kept.back()));
       continue;
     }
-    const Decision decision = command ? ctx.await(command->action) : remove_garbage(ctx, *seen);
+    const Decision decision =
+        !command ? remove_garbage(ctx, *seen)
+        : std::holds_alternative<MigrateVm>(command->action.work)
+            ? cancel_migration(ctx, command->action, "the VM is to be removed")
+            : ctx.await(command->action);
     if (decision) decided = &name;
   }
 }

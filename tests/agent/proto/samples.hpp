@@ -77,11 +77,12 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(ForgetFailures{});
   add_work(CopyImage{});
   add_work(MigrateVm{});
+  add_work(CancelMigration{});
   add_work(RestoreDisk{});
   add_work(Replicate{});
   add_work(DeleteSnapshot{});
   add_work(RollBackDisk{});
-  static_assert(std::variant_size_v<ActionSpec> == 18, "a new kind of action: add it above");
+  static_assert(std::variant_size_v<ActionSpec> == 19, "a new kind of action: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});

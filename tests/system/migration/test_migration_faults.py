@@ -5,6 +5,7 @@ one with a local disk takes the disk along. A client outside the cluster writes 
 the time.
 """
 
+import json
 import os
 import signal
 import time
@@ -139,6 +140,24 @@ def kill_source_libvirtd(cluster, db, source, target):
 def kill_agent(cluster, db, source, target):
     """The new agent knows nothing of the tunnel."""
     cluster.restart_agent(target, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("disk", ADDRESSES, scope="module")
+def test_a_migration_that_does_not_end_is_canceled(cluster, db):
+    source, process, leader = db.primary(), db.pid(), cluster.leader()
+    source.virsh("migrate-setspeed", db.name, "1")  # In MiB/s.
+    try:
+        cluster.agentctl(leader, "migrate", db.name, "--no-wait")
+        cluster.wait_until(lambda: "Data processed" in source.virsh("domjobinfo", db.name), 60,
+                           "the migration is sending")
+        jobs = json.loads(cluster.agentctl(leader, "--output", "json", "jobs"))["jobs"]
+        job, = (row["id"] for row in jobs if (row["kind"], row["state"]) == ("migrate", "running"))
+        cluster.agentctl(leader, "job", "cancel", job, seconds=20)
+        assert f"it is running on {source.name}" in cluster.agentctl(leader, "job", "show", job)
+        cluster.wait_until(lambda: db.hosts() == [source], 20, "the destination has no VM")
+        assert db.pid() == process
+    finally:
+        source.virsh("migrate-setspeed", db.name, "100000")
 
 
 @pytest.mark.parametrize(

@@ -136,6 +136,22 @@ std::string describe_leftover(const Context& ctx, const Observed& vm, const Obse
          " live migration; the VM " + state + " on " + ctx.index.host_name(vm.host);
 }
 
+// Returns why the migration in flight is to be canceled; empty while it is wanted.
+std::string why_migration_is_unwanted(const Context& ctx, const Subject& s, const MigrateVm& work) {
+  using Kind = InstanceRequest::Kind;
+  if (s.ensure != Ensure::running) return "the VM is to be stopped";
+  if (const InstanceRequest* asked = find_value(ctx.cluster.requests, s.name)) {
+    if (asked->kind == Kind::restart) return asked->user + " has asked for a restart";
+    if (asked->kind == Kind::reset && s.vm->last_reset != asked->id)
+      return asked->user + " has asked for a reset";
+    if (asked->kind == Kind::migrate && asked->to != HostId{} && asked->to != work.to)
+      return asked->user + " has asked for another host";
+  }
+  const bool must_leave =
+      !evacuation_reason(ctx, s, *s.vm).empty() || ctx.index.host(s.vm->host)->shutdown_at;
+  return work.evacuates && !must_leave ? "it is no longer requested" : "";
+}
+
 }  // namespace
 
 bool can_migrate(const HostView& home, const Instance& instance, const Observed& vm) {
@@ -150,6 +166,29 @@ std::string describe_migration(const Context& ctx, const Subject& s, const Migra
     return text;
   const std::uint64_t done = s.vm->leave.done * 100 / s.vm->leave.bytes;
   return text + ", " + std::to_string(std::min<std::uint64_t>(done, 99)) + " %";
+}
+
+// A cancellation makes no VM run, so it needs no exclusion from other commands, and no maintenance
+// holds it back.
+Decision cancel_migration(Context& ctx, const Action& sent, std::string why) {
+  for (const InFlight& command : ctx.cluster.in_flight) {
+    if (command.action.instance == sent.instance && command.action.on == sent.on &&
+        std::holds_alternative<CancelMigration>(command.action.work)) {
+      return ctx.wait(sent.instance, ReasonCode::live_migration,
+                      ctx.describe_progress(command.action));
+    }
+  }
+  const CancelMigration work{std::get<MigrateVm>(sent.work).incarnation};
+  return ctx.emit(sent.instance, sent.on, work, std::move(why), true);
+}
+
+Decision follow_sent_migration(Context& ctx, const Subject& s, const Action& sent) {
+  const MigrateVm& work = std::get<MigrateVm>(sent.work);
+  if (s.vm && s.vm->host == sent.on) {
+    if (std::string why = why_migration_is_unwanted(ctx, s, work); !why.empty())
+      return cancel_migration(ctx, sent, std::move(why));
+  }
+  return ctx.wait(s.name, ReasonCode::live_migration, describe_migration(ctx, s, work));
 }
 
 Decision finish_migration(Context& ctx, const Subject& s) {
@@ -276,6 +315,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     MigrateVm work{with_sizes_of(s.instance, vm.spec), vm.incarnation, to.id, to.name};
     if (const RecordedReplica* replica = replica_on(ctx_.record(s).replication, to.id))
       work.replica = replica->generation;
+    work.evacuates = !evacuation_reason(ctx_, s, vm).empty();
     decision = ctx_.emit(s.name, vm.host, std::move(work), reason);
   }
   ctx_.plan.leaving.push_back(std::move(leaving));

@@ -27,6 +27,13 @@ namespace cierzo::reconciler {
 [[nodiscard]] std::string describe_migration(const Context& ctx, const Subject& s,
                                              const MigrateVm& migrate);
 
+// Cancels the migration in flight `sent`, unless that has been done, and then waits for its end.
+Decision cancel_migration(Context& ctx, const Action& sent, std::string why);
+
+// Waits for the migration in flight `sent`. It is canceled once its cause is gone, or when the VM
+// is to be stopped, restarted or reset, because the migration of a busy guest may never end.
+Decision follow_sent_migration(Context& ctx, const Subject& s, const Action& sent);
+
 // Resumes or removes the destination's VM after the migration command has ended.
 Decision finish_migration(Context& ctx, const Subject& s);
 
