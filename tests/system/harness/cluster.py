@@ -17,7 +17,7 @@ import subprocess
 from . import enclosure, virtualization
 from .host import Host
 from .network import Network, Switch, run
-from .waiting import wait_until
+from .waiting import SLOWDOWN, wait_until
 
 REPOSITORY = enclosure.REPOSITORY
 BUILD = REPOSITORY / "build"
@@ -67,12 +67,13 @@ class Cluster:
     witnesses   the numbers of the witnesses
     disk_space  gives each host's VM disks a tmpfs of this size, such as "512M"
     links       the number of cluster links, 1 or 2. The configuration lists `listed_links` of them
+    accelerator the setting `virtualization` (default: KVM if it boots a guest, or else emulation)
     """
 
     def __init__(self, hosts=3, programs=BUILD / "bin", images=IMAGES, types=(),
                  network=Network(), memory="2 GiB", own=None, timing="profile: default",
                  voters=None, settings="", fences=None, outside=(), witnesses=(),
-                 disk_space=None, links=1, cpus=8):
+                 disk_space=None, links=1, cpus=8, accelerator=None):
         self.programs = programs
         self.types = [REPOSITORY / "resources" / "types", *types]
         self.network = network
@@ -85,7 +86,8 @@ class Cluster:
         self.images = images
         if not (images / "mini.qcow2").exists():  # An enclosure has no network to build them with.
             raise RuntimeError(f"no images: run resources/images/build {images} first")
-        self.virtualization = virtualization.probe(images, CACHE / "virtualization.json")
+        self.virtualization = accelerator or virtualization.probe(images,
+                                                                  CACHE / "virtualization.json")
         self.directory = enclosure.scratch() / "hosts"
         self.directory.mkdir()
         self.switch = Switch(network, links)
@@ -244,7 +246,8 @@ types: [{", ".join(str(directory) for directory in types)}]
     def agentctl(self, host, *arguments, seconds=60):
         """Runs agentctl on a host and returns its stdout. Raises CommandFailed on failure."""
         command = self.agentctl_command(host, *arguments)
-        done = subprocess.run(command, capture_output=True, text=True, timeout=seconds, check=False)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=seconds * SLOWDOWN,
+                              check=False)
         if done.returncode != 0:
             raise CommandFailed(arguments, done)
         return done.stdout

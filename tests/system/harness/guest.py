@@ -7,7 +7,7 @@ import tempfile
 from xml.sax.saxutils import quoteattr, escape
 
 from . import virtualization
-from .waiting import wait_until
+from .waiting import SLOWDOWN, wait_until
 
 DOMAIN = """\
 <domain type={type}>
@@ -38,8 +38,8 @@ class Vm:
     def agent(self, command, **arguments):
         """Sends a command to the guest agent. Raises RuntimeError if it does not answer."""
         text = json.dumps({"execute": command, "arguments": arguments})
-        return json.loads(self.host.virsh("qemu-agent-command", "--timeout", "5", self.name,
-                                          text))["return"]
+        return json.loads(self.host.virsh("qemu-agent-command", "--timeout", 5 * SLOWDOWN,
+                                          self.name, text))["return"]
 
     def answers(self):
         """True when the guest agent answers."""

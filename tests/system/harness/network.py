@@ -12,6 +12,8 @@ import dataclasses
 import ipaddress
 import subprocess
 
+from .waiting import SLOWDOWN
+
 SWITCH = "switch"
 SECOND_SWITCH = "switch1"
 
@@ -36,7 +38,8 @@ class Network:
 
 def run(*command):
     """Runs a command and returns its stdout. Raises RuntimeError with its output on failure."""
-    done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=30 * SLOWDOWN,
+                          check=False)
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(command)}: {done.stderr.strip() or done.stdout.strip()}")
     return done.stdout

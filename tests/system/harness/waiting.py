@@ -1,8 +1,11 @@
 """Polls a condition with a timeout. Times are seconds of the monotonic clock."""
 
+import os
 import time
 
 MAX_PAUSE = 0.5  # Seconds. Limits the pause after a slow poll.
+# Multiplies the timeouts and pauses of the harness where the hosts themselves are emulated.
+SLOWDOWN = int(os.environ.get("CIERZO_SLOWDOWN", "1"))
 
 
 class Timeout(AssertionError):
@@ -16,6 +19,7 @@ def wait_until(condition, seconds, what, logs=None, poll=0.1):
     reports the description `what`, the last exception and `logs()`. A slow condition is polled less
     often, to leave CPU time to the guests.
     """
+    seconds *= SLOWDOWN
     deadline = time.monotonic() + seconds
     error = None
     while True:
@@ -34,4 +38,4 @@ def wait_until(condition, seconds, what, logs=None, poll=0.1):
             if logs is not None:
                 text += "\n" + logs()
             raise Timeout(text)
-        time.sleep(max(poll, min(time.monotonic() - started, MAX_PAUSE)))
+        time.sleep(max(poll * SLOWDOWN, min(time.monotonic() - started, MAX_PAUSE * SLOWDOWN)))

@@ -15,11 +15,12 @@ import time
 from . import enclosure, image
 from .cluster import IMAGES
 from .network import run
+from .waiting import SLOWDOWN
 
 RECORDER_IMAGE, RECORDER_PORT = "recorder.qcow2", 7000
 RECORDS, RAW_DISK = "/data/records", "/dev/vda"
-CONNECT_SECONDS = 0.25  # Short, so that a restarted VM is found without TCP's backoff.
-REPLY_SECONDS = 2  # A host without power never closes the connection.
+CONNECT_SECONDS = 0.25 * SLOWDOWN  # Short, so that a restarted VM is found without TCP's backoff.
+REPLY_SECONDS = 2 * SLOWDOWN  # A host without power never closes the connection.
 
 
 class Writer(threading.Thread):
@@ -31,7 +32,7 @@ class Writer(threading.Thread):
     """
 
     ERRORS = (OSError,)
-    pause = 0.03  # Seconds between two writes.
+    pause = 0.03 * SLOWDOWN  # Seconds between two writes.
 
     def __init__(self, cluster):
         super().__init__(daemon=True)

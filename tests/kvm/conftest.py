@@ -1,0 +1,8 @@
+"""`tests/run kvm` runs these tests inside an enclosure, on a kernel whose KVM works."""
+
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "system"))
+
+from harness.fixtures import *  # noqa: E402, F401, F403  (needs the path above)
