@@ -1,36 +1,25 @@
 """A complete Debian host under QEMU, with its own kernel, systemd, AppArmor and libvirt's defaults.
 
-The guest agent runs the tests' commands as root.
+The host has KVM; see harness/nesting.py. The guest agent runs the tests' commands as root.
 """
 
 import base64
 import json
 import pathlib
-import re
 import socket
 import subprocess
 import time
 
 from harness import enclosure
+from harness.nesting import outer_vm_options
 from harness.waiting import wait_until
 
 # `agentctl cluster init` finds the host's address from the default route. The host reaches the
 # addresses of the enclosure, which is isolated.
 NETWORK = "user,id=lan,net=10.0.2.0/24,host=10.0.2.2"
 
-# These kernel options disable features that are slow under emulation. The TSC rate is passed
-# explicitly: calibration fails on a busy test machine, and other clock sources are slow.
-COMMAND_LINE = (
-    "root=/dev/vda rw console=ttyS0 quiet panic=-1 apparmor=1 security=apparmor mitigations=off "
-    "nokaslr clearcpuid=erms,rep_good cryptomgr.notests no_timer_check tsc=reliable "
-    "tsc_early_khz={khz}")
+KERNEL_OPTIONS = "root=/dev/vda rw apparmor=1 security=apparmor"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-
-
-def clock_khz():
-    """Returns the TSC rate of the test machine, which QEMU passes through."""
-    text = pathlib.Path("/proc/cpuinfo").read_text(encoding="utf-8")
-    return round(float(re.search(r"cpu MHz\s*: ([0-9.]+)", text)[1]) * 1000)
 
 
 class EmulatedHost:
@@ -44,16 +33,12 @@ class EmulatedHost:
         subprocess.run(["qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2",
                         "-b", image / "disk.qcow2", disk], check=True)
         self.process = subprocess.Popen(
-            ["nice", "qemu-system-x86_64", "-name", "host", "-nodefaults", "-display", "none",
-             # QEMU emulates a basic CPU several times faster than one with all features.
-             "-machine", "q35", "-accel", "tcg", "-cpu", "qemu64", "-smp", "1", "-m", "3072",
-             "-kernel", image / "vmlinuz", "-initrd", image / "initrd.img", "-append",
-             COMMAND_LINE.format(khz=clock_khz()),
+            ["nice", "qemu-system-x86_64", "-name", "host", *outer_vm_options(KERNEL_OPTIONS),
+             "-kernel", image / "vmlinuz", "-initrd", image / "initrd.img",
              "-drive", f"file={disk},if=virtio,cache=unsafe",
              "-drive", f"file={payload},if=virtio,format=raw,readonly=on",
              "-netdev", NETWORK, "-device", "virtio-net-pci,netdev=lan",
-             "-serial", f"file:{self.console}", "-device", "virtio-rng-pci",
-             "-device", "virtio-serial",
+             "-serial", f"file:{self.console}", "-device", "virtio-serial",
              "-chardev", f"socket,id=agent,path={self.agent},server=on,wait=off",
              "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0"],
             stdin=subprocess.DEVNULL, preexec_fn=enclosure.die_with_parent)

@@ -29,12 +29,12 @@ agentctl cluster init
 
 
 def payload(directory):
-    """Creates a tar file with the package and an image, which the host reads as a disk."""
+    """Creates a tar file with the package and the images, which the host reads as a disk."""
     package = max(BUILD.glob("cierzo_*_amd64.deb"), key=lambda path: path.stat().st_mtime)
     archive = directory / "cargo.tar"
     subprocess.run(["tar", "-cf", archive, "-C", BUILD, package.name, "images/mini.qcow2",
-                    "images/mini.qcow2.yaml", "images/boot/vmlinux", "images/boot/mini.cpio"],
-                   check=True)
+                    "images/mini.qcow2.yaml", "images/boot/vmlinux", "images/boot/mini.cpio",
+                    "images/disks/appliance.qcow2"], check=True)
     return archive
 
 
@@ -80,7 +80,7 @@ def booted_host():
 def test_the_units_stay_inactive_until_a_cluster_is_created(host):
     host.type("tar -xf /dev/vdb -C /srv")
     host.type("DEBIAN_FRONTEND=noninteractive apt-get install -y /srv/cierzo_*.deb")
-    host.type("cp -r /srv/images/. /var/lib/cierzo/images/")
+    host.type("cp -r /srv/images/mini* /srv/images/boot /var/lib/cierzo/images/")
     assert host.shell("systemctl is-active agentd cierzo-guard")[1].split() == ["inactive"] * 2
     assert host.type("systemctl is-enabled agentd cierzo-guard").split() == ["enabled"] * 2
     assert host.type("systemctl --failed --no-legend") == ""
@@ -127,7 +127,7 @@ agentctl host add node2 --id 2 --address 10.0.2.15:7402 --key="$key"
 systemctl start agentd2
 """
 
-# A guest inside an emulated host would boot for minutes, so the disk is blank. The tests write
+# A guest inside an emulated host boots slowly, so the disk is blank. The tests write
 # through the VM's disk device with QEMU's monitor.
 VM = "safe-vm-1"
 APPLY = """
@@ -174,7 +174,8 @@ def assert_written(host, file, pattern):
 
 
 def assert_confined(host):
-    """Checks that the VM's QEMU runs unprivileged and under its AppArmor profile."""
+    """Checks that the VM's QEMU uses KVM, and runs unprivileged under its AppArmor profile."""
+    assert "anon_inode:kvm-vcpu:0" in host.type(f"ls -l /proc/$({QEMU_PID})/fd")
     profile = host.type(f"cat /proc/$({QEMU_PID})/attr/current")
     assert re.fullmatch(r"libvirt-\S+ \(enforce\)", profile)
     assert host.type(f"ps -o user:20= -p $({QEMU_PID})") == "libvirt-qemu"

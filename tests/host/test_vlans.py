@@ -1,7 +1,7 @@
 """VLAN tags, which need a kernel whose bridges filter VLANs. The tests run in order.
 
-A guest inside an emulated host would boot for minutes, so its disk is blank. `client` is a port of
-VLAN 20, and `plain` one of the bridge's default VLAN.
+A guest inside an emulated host boots slowly, so its disk is blank. `client` is a port of
+VLAN 20, and `plain` one of the bridge's default VLAN. tests/kvm has a live migration.
 """
 
 import json
@@ -81,7 +81,7 @@ def test_a_host_is_eligible_only_if_its_bridge_filters_vlans_and_carries_the_tag
     prepared.type("ip link set br7 type bridge vlan_filtering 1")
     wait_for_text(prepared, plan, "no uplink of the bridge br7 is in VLAN 20")
     prepared.type("ip link delete br7; filtering=1" + CREATE_BRIDGE)
-    wait_for_text(prepared, plan, "VMs")
+    wait_for_text(prepared, plan, f"start {VM} on node1")
 
 
 def test_the_port_is_never_up_in_the_default_vlan(prepared):
