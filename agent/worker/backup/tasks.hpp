@@ -16,7 +16,7 @@ namespace cierzo {
 // and for the records of incremental backups.
 void perform_backup_task(RunningTask& running, BackupDriver& driver, const std::string& directory);
 
-inline constexpr std::uint32_t backup_format = 3;  // backup::Manifest::format
+inline constexpr std::uint32_t backup_format = 4;  // backup::Manifest::format
 inline constexpr const char* backup_manifest_name = "manifest.json";
 
 struct TaskContext {

@@ -76,7 +76,7 @@ TEST(CodecApi, HasTheSameFieldsInYaml) {
   view.set_summary("1 action");
   const manifests::YamlTree tree = manifests::parse_yaml_tree(to_yaml(view), "yaml");
   ASSERT_TRUE(tree.ok());
-  ASSERT_EQ(tree.root.entries.size(), 6u);
+  ASSERT_EQ(tree.root.entries.size(), 7u);
   EXPECT_EQ(tree.root.entries[0].key, "actions");
   EXPECT_EQ(tree.root.entries[2].value.text, "1 action");
   const manifests::YamlNode& action = tree.root.entries[0].value.children.at(0);
