@@ -76,8 +76,8 @@ void perform_build(RunningTask& running, const std::string& socket) {
     vm.run(step, number);
   }
   vm.seal();
-  const HashedFile disk =
-      directory.importer().flatten(overlay_path_in(host.state(), {vm.instance()}), "qcow2");
+  const HashedFile disk = directory.importer().with_checksum(
+      directory.importer().flatten(overlay_path_in(host.state(), {vm.instance()}), "qcow2"));
   const auto kernel = read_sidecar(host.images() + "/" + input.base() + ".yaml");
   set_image_result(running, directory.add(image, origin, disk, kernel), "built");
 }

@@ -254,8 +254,8 @@ class StorageWorld {
       TaskControl control;
       cluster_.provider(cluster_.host_of_vm(instance.name).value())
           .driver_of(schedule_.disk)
-          .adopt(instance, request.id(), {{{VolumeChecker::volume, file}}, {}, {}, {}}, "a backup",
-                 {}, control);
+          .adopt(instance, request.id(), {{{VolumeChecker::volume, file}}, {}, {}}, "a backup", {},
+                 control);
     });
     std::filesystem::remove(file);
     if (!adopted.ok()) return fail("the backup is not adopted: " + adopted.text);
