@@ -20,8 +20,8 @@ inline constexpr Backoff action_backoff{std::chrono::milliseconds(500), std::chr
 // Forgets the failures of actions that have not failed for twice the longest delay. That of a
 // resize lasts for two days, because a replicated disk waits for up to one before its next attempt.
 inline void expire_failures(std::map<ActionKey, Failure>& failures, Time now) {
-  static const std::size_t resize = ActionSpec(ResizeVm{}).index();
-  std::erase_if(failures, [now](const auto& entry) {
+  std::erase_if(failures, [now](const std::pair<const ActionKey, Failure>& entry) {
+    static const std::size_t resize = ActionSpec(ResizeVm{}).index();
     const Duration kept =
         entry.first.kind == resize ? Duration(std::chrono::hours(48)) : 2 * action_backoff.longest;
     return entry.second.last + kept < now;
