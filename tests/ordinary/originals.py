@@ -39,13 +39,13 @@ def interface(bridge, mac):
 
 
 class Original:
-    """What the three VMs have in common. `site.cluster` is the current cluster."""
+    """What the three VMs have in common. `shop.cluster` is the current cluster."""
 
     name, files, devices, health_check, import_options = "", (), "", {}, ()
     os = f"<os>{MACHINE}</os>"
 
-    def __init__(self, site):
-        self.site = site
+    def __init__(self, shop):
+        self.shop = shop
         self.instance = f"{self.name}-server-1"
 
     def define(self, host):
@@ -57,7 +57,7 @@ class Original:
             devices += ("<disk type='file' device='disk'><driver name='qemu' type='qcow2'/>"
                         f"<source file='/var/lib/libvirt/images/{file}'/>"
                         f"<target dev='vd{letter}' bus='virtio'/></disk>")
-        cluster = self.site.cluster
+        cluster = self.shop.cluster
         host.virsh("define", samples.write(cluster, f"{self.name}.xml", DOMAIN.format(
             type=cluster.virtualization, name=self.name, os=self.os, devices=devices)))
         host.virsh("autostart", self.name)
@@ -65,7 +65,7 @@ class Original:
 
     def row(self):
         """The row of the imported VM in `agentctl status`."""
-        return samples.instances(self.site.cluster, self.name)[self.instance]
+        return samples.instances(self.shop.cluster, self.name)[self.instance]
 
     def finish(self):
         """Stops changing the data."""
@@ -106,9 +106,9 @@ class Debian(Original):
     devices = interface("br0", "52:54:00:ab:cd:01") + AGENT + "<graphics type='vnc'/>"
     health_check = {"tcp": 5432}
 
-    def __init__(self, site):
-        super().__init__(site)
-        self._writer = RowWriter(site.cluster)
+    def __init__(self, shop):
+        super().__init__(shop)
+        self._writer = RowWriter(shop.cluster)
 
     def wait_until_up(self):
         def answers():
@@ -116,7 +116,7 @@ class Debian(Original):
                 return self._writer.query("SELECT 1")
             except psycopg2.OperationalError as error:
                 raise OSError(error) from error
-        self.site.cluster.wait_until(answers, SECONDS, "PostgreSQL answers", poll=1)
+        self.shop.cluster.wait_until(answers, SECONDS, "PostgreSQL answers", poll=1)
 
     def change(self):
         if not self._writer.is_alive():
@@ -142,12 +142,12 @@ class SmallGuest(Original):
     address, places = "", ()
     health_check = {**appliances.HTTP, "interval": "2s"}
 
-    def __init__(self, site):
-        super().__init__(site)
+    def __init__(self, shop):
+        super().__init__(shop)
         self.texts = {}
 
     def wait_until_up(self):
-        disks.wait_until_up(self.site.cluster, self.address, SECONDS)
+        disks.wait_until_up(self.shop.cluster, self.address, SECONDS)
 
     def change(self):
         self.texts = {place: secrets.token_hex(16) for place in self.places}

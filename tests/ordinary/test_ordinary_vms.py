@@ -37,7 +37,7 @@ class Office(DhcpCluster, samples.OwnImagesCluster):
         self.start_agent(host)
 
 
-class Site:
+class Shop:
     """The current cluster and the guests. The original VMs are on `server`."""
 
     def __init__(self, kinds):
@@ -82,23 +82,23 @@ class Site:
         self.each(check)
 
 
-@pytest.fixture(scope="module", name="site")
+@pytest.fixture(scope="module", name="shop")
 def site_fixture(request):
     """The first cluster. No VM is defined yet."""
-    site = Site(request.config.getoption("guests").split(","))
-    yield site
-    site.each(lambda guest: guest.finish())
-    site.cluster.close()
+    shop = Shop(request.config.getoption("guests").split(","))
+    yield shop
+    shop.each(lambda guest: guest.finish())
+    shop.cluster.close()
 
 
 @pytest.fixture(name="cluster")
-def current_cluster(site):
+def current_cluster(shop):
     """The cluster whose logs are saved after a failure."""
-    return site.cluster
+    return shop.cluster
 
 
-def test_the_imported_vms_have_the_data_of_their_originals(site, cluster):
-    server = site.server
+def test_the_imported_vms_have_the_data_of_their_originals(shop, cluster):
+    server = shop.server
 
     def move_in(guest):
         guest.define(server)
@@ -116,79 +116,79 @@ def test_the_imported_vms_have_the_data_of_their_originals(site, cluster):
         cluster.wait_until(lambda: "shut off" in server.virsh("domstate", guest.name), SECONDS,
                            f"the original {guest.name} is off", poll=1)
         cluster.agentctl(server, "apply", manifest, seconds=2 * SECONDS)
-    site.each(move_in)
-    site.check()
+    shop.each(move_in)
+    shop.check()
 
 
-def test_a_drain_moves_the_vms_while_they_run(site, cluster):
-    site.change()
-    boots = site.boot_ids()
-    assert all(site.hosts_of(guest) == [site.server] for guest in site.guests)
-    site.agentctl("drain", site.server.name)
-    assert not qemu_pids_on(site.server)
-    site.check()
-    assert site.boot_ids() == boots
+def test_a_drain_moves_the_vms_while_they_run(shop, cluster):
+    shop.change()
+    boots = shop.boot_ids()
+    assert all(shop.hosts_of(guest) == [shop.server] for guest in shop.guests)
+    shop.agentctl("drain", shop.server.name)
+    assert not qemu_pids_on(shop.server)
+    shop.check()
+    assert shop.boot_ids() == boots
 
     # With all VMs back, one power cut hits each of them, the originals and the leader.
-    site.agentctl("undrain", site.server.name)
-    site.change()
-    for guest in site.guests:
-        site.agentctl("migrate", guest.instance, "--to", site.server.name)
-        assert site.hosts_of(guest) == [site.server]
-    site.check()
-    assert site.boot_ids() == boots
-    cluster.make_leader(site.server)
+    shop.agentctl("undrain", shop.server.name)
+    shop.change()
+    for guest in shop.guests:
+        shop.agentctl("migrate", guest.instance, "--to", shop.server.name)
+        assert shop.hosts_of(guest) == [shop.server]
+    shop.check()
+    assert shop.boot_ids() == boots
+    cluster.make_leader(shop.server)
 
 
-def test_the_vms_fail_over_after_a_power_cut(site, cluster):
-    hosts = {host for guest in site.guests for host in site.hosts_of(guest)}
-    assert hosts == {site.server}
-    site.change()
-    site.server.power_cut()
-    site.check()
+def test_the_vms_fail_over_after_a_power_cut(shop, cluster):
+    hosts = {host for guest in shop.guests for host in shop.hosts_of(guest)}
+    assert hosts == {shop.server}
+    shop.change()
+    shop.server.power_cut()
+    shop.check()
 
-    cluster.boot(site.server)
+    cluster.boot(shop.server)
     cluster.wait_until_online()
-    site.change()
-    site.check()
-    assert not {guest.name for guest in site.guests} & set(qemu_pids_on(site.server))
+    shop.change()
+    shop.check()
+    assert not {guest.name for guest in shop.guests} & set(qemu_pids_on(shop.server))
 
 
-def test_the_hung_appliance_is_reset(site, cluster):
-    appliance = next((guest for guest in site.guests if isinstance(guest, Appliance)), None)
+def test_the_hung_appliance_is_reset(shop, cluster):
+    appliance = next((guest for guest in shop.guests if isinstance(guest, Appliance)), None)
     if appliance is None:
         pytest.skip("--guests leaves the appliance out")
-    site.change()
-    boots, earlier = site.boot_ids(), appliances.resets(cluster)
+    shop.change()
+    boots, earlier = shop.boot_ids(), appliances.resets(cluster)
     appliances.hang(appliance.address)
     cluster.wait_until(lambda: appliance.row()["health"] != "passing", SECONDS,
                        "the status reports the appliance", poll=0.5)
-    site.check()
+    shop.check()
     reset, = appliances.resets(cluster)[len(earlier):]
     assert appliance.instance in reset
-    assert [name for name, boot in site.boot_ids().items() if boot != boots[name]] == ["gate"]
+    assert [name for name, boot in shop.boot_ids().items() if boot != boots[name]] == ["gate"]
 
 
-def test_a_new_cluster_restores_the_vms_from_their_backups(site, cluster):
+def test_a_new_cluster_restores_the_vms_from_their_backups(shop, cluster):
     nas = enclosure.scratch() / "nas"
     backups.add_repository(cluster, "nas", nas)
-    site.change()
-    site.each(lambda guest: guest.finish())
-    site.each(lambda guest: site.agentctl("backup", "create", guest.name))
+    shop.change()
+    shop.each(lambda guest: guest.finish())
+    shop.each(lambda guest: shop.agentctl("backup", "create", guest.name))
 
     cluster.close()  # The hosts are gone, with their disks, their images and the originals.
-    site.cluster = Office()
-    backups.add_repository(site.cluster, "nas", nas)
-    assert {row["resource"] for row in backups.listed(site.cluster)} == {
-        guest.name for guest in site.guests}
+    shop.cluster = Office()
+    backups.add_repository(shop.cluster, "nas", nas)
+    assert {row["resource"] for row in backups.listed(shop.cluster)} == {
+        guest.name for guest in shop.guests}
 
     def restore(guest):
         # An admin must accept the imported image, and the original that the declaration names.
-        errors = samples.expect_failure(site.cluster, site.cluster.leader(), "backup", "restore",
+        errors = samples.expect_failure(shop.cluster, shop.cluster.leader(), "backup", "restore",
                                         guest.name, seconds=SECONDS).errors
         print(errors)
         assert "the backup uses the libvirt VM " in errors
         token = re.search(r"--accept (\w+)", errors)[1]
-        site.agentctl("backup", "restore", guest.name, "--accept", token, "--yes")
-    site.each(restore)
-    site.check()
+        shop.agentctl("backup", "restore", guest.name, "--accept", token, "--yes")
+    shop.each(restore)
+    shop.check()

@@ -264,7 +264,7 @@ std::optional<firmware::Stored> LibvirtCompute::create_domain(const Connection& 
   const auto& name = start.instance.name;
   for (;;) {
     wait_for_name(connection, name, until);
-    // libvirt deletes the TPM state with an earlier domain, so each attempt provides it anew.
+    // libvirt deletes the TPM state with an earlier domain, so each attempt provides it again.
     std::optional<firmware::Stored> stored;
     if (keeps_firmware(start.instance.volumes)) stored = keepers_.provide(start.instance, xml);
     // Domains are transient, so that neither libvirt nor a host reboot starts them (rule 13). The
