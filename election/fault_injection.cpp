@@ -27,6 +27,7 @@ constexpr std::array<const char*, static_cast<std::size_t>(Mutation::count)> nam
     "17-epoch",
     "20",
     "20-follows",
+    "20-unsynced",
     "22",
     "22-unjoined",
     "22-alone",

@@ -31,6 +31,7 @@ enum class Mutation {
   rule_17_epoch,            // commands of an earlier lease epoch are executed
   rule_20,                  // a voter applies a Store below its promise
   rule_20_follows,          // a Store applies to any catalog
+  rule_20_unsynced,         // an acknowledgment names a catalog that is not on disk yet
   rule_22,                  // a voter that lost its state votes
   rule_22_unjoined,         // a host that has not joined the recovered cluster is lost by timeout
   rule_22_alone,            // a host joins the recovered cluster although it has a leader

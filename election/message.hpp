@@ -79,7 +79,7 @@ struct HeartbeatAck {
   // (rules 12, 13)
   BootTime stamp;
   Term promised;                  // Lets the leader outbid a higher promise. (rule 12)
-  Stamp catalog;                  // Lets the leader bring a voter up to date.
+  Stamp catalog;                  // The stamp of the sender's durable catalog, as in Stored.
   Term host_lease_term;           // The term of the sender's valid host lease, or zero.
   std::uint64_t lease_epoch = 0;  // 0 without a valid host lease. (rule 17)
   bool has_state = false;        // If false, the sender must be admitted before it votes. (rule 22)

@@ -19,9 +19,10 @@
 //     4. Send `messages`.
 //     5. Act on `facts`.
 //
-// Later Outputs wait in the queue during a sync, but step() and tick() may be called meanwhile.
-// That is safe, because a promise takes effect in memory and no message that depends on it is sent
-// before it is on disk. Messages may be dropped, but `persist` must never be.
+// Later Outputs wait during a sync, but step() and tick() may be called meanwhile. That is safe,
+// because a promise takes effect in memory and no message that depends on it is sent before it is
+// on disk. Outbox (outbox.hpp) keeps this order, and knows which messages need not wait. Messages
+// may be dropped, but `persist` must never be.
 #pragma once
 #include <memory>
 #include <optional>

@@ -43,6 +43,7 @@ struct Candidacy {
 struct Batch {
   CatalogDelta delta;
   std::vector<WriteId> writes;
+  Time began{};
 };
 
 struct PendingWrite {
@@ -84,9 +85,10 @@ struct Leadership {
   std::vector<HostId> holders;  // The voters that have it, asked in turn.
   std::size_t asked = 0;
   Time recover_by{};
-  std::map<HostId, Stamp> stamps;     // The stamp of each voter's catalog.
-  std::map<HostId, Time> whole_sent;  // When each voter last got the whole catalog.
-  std::uint64_t sequence = 0;         // The sequence number of the last Store.
+  std::map<HostId, Stamp> stamps;  // The stamp of each voter's catalog.
+  std::map<HostId, Time>
+      resent;                  // When each voter last got the whole catalog, or an old Store again.
+  std::uint64_t sequence = 0;  // The sequence number of the last Store.
   std::optional<Batch> in_flight;
   std::deque<PendingWrite> pending;
   Catalog committed;

@@ -6,13 +6,14 @@
 namespace cierzo {
 
 ElectionDriver::ElectionDriver(Executor& executor, Store& store, Guard& guard, PeerSender& peers,
-                               ElectionListener& listener, election::Config config)
+                               ElectionListener& listener, const election::Config& config)
     : executor_(executor),
       store_(store),
       guard_(guard),
       peers_(peers),
       listener_(listener),
-      node_(std::move(config), store.loaded().durable, executor.now()) {}
+      node_(config, store.loaded().durable, executor.now()),
+      outbox_(node_, config.mutations) {}
 
 void ElectionDriver::tick() { perform(node_.tick(now())); }
 
@@ -50,39 +51,31 @@ void ElectionDriver::release(bool keep_vms_running) {
 
 void ElectionDriver::perform(election::Output output) {
   write_deadline(true);
-  enqueue(std::move(output));
+  Batch batch;
+  batch.persist = outbox_.push(std::move(output), now());
+  if (!batch.persist.empty()) {
+    store_.commit(std::move(batch), [this] {
+      outbox_.synced();
+      drain();
+    });
+  }
   drain();
   arm_timer();
   listener_.after_election_step();
-}
-
-void ElectionDriver::enqueue(election::Output output) {
-  if (output.persist.empty() && output.messages.empty() && output.facts.empty()) return;
-  auto entry = std::make_shared<QueuedOutput>();
-  entry->durable = output.persist.empty();
-  Batch batch;
-  batch.persist = std::exchange(output.persist, {});
-  entry->output = std::move(output);
-  outbox_.push_back(entry);
-  if (entry->durable) return;
-  store_.commit(std::move(batch), [this, entry] {
-    entry->durable = true;
-    drain();
-  });
 }
 
 // Outputs that the listener causes are queued behind the one that is being delivered.
 void ElectionDriver::drain() {
   if (draining_) return;
   draining_ = true;
-  while (!outbox_.empty() && outbox_.front()->durable) {
-    const auto entry = std::move(outbox_.front());
-    outbox_.pop_front();
-    write_deadline(false);
-    for (const election::Send& send : entry->output.messages) peers_.send(send.to, send.message);
-    for (const election::Fact& fact : entry->output.facts) listener_.on_fact(fact);
+  for (;;) {
+    const std::optional<election::Output> output = outbox_.pop();
+    // An acknowledgment tells the leader that the guard is armed, so the deadline comes first.
+    if (output || outbox_.may_renew(now())) write_deadline(false);
+    if (!output) break;
+    for (const election::Send& send : output->messages) peers_.send(send.to, send.message);
+    for (const election::Fact& fact : output->facts) listener_.on_fact(fact);
   }
-  if (outbox_.empty()) write_deadline(false);
   draining_ = false;
 }
 

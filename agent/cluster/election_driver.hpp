@@ -5,8 +5,6 @@
 //
 // Only this class changes the node or the guard's deadline. Main loop only.
 #pragma once
-#include <deque>
-#include <memory>
 #include <string>
 #include <vector>
 
@@ -14,6 +12,7 @@
 #include "agent/proto/peer_sender.hpp"
 #include "agent/store/store.hpp"
 #include "election/node.hpp"
+#include "election/outbox.hpp"
 #include "resources/common/executor.hpp"
 
 namespace cierzo {
@@ -35,7 +34,7 @@ class ElectionDriver {
  public:
   // Loads the node's state from `store`. Nothing is sent before the first tick().
   ElectionDriver(Executor& executor, Store& store, Guard& guard, PeerSender& peers,
-                 ElectionListener& listener, election::Config config);
+                 ElectionListener& listener, const election::Config& config);
 
   [[nodiscard]] const election::Node& node() const { return node_; }
 
@@ -56,13 +55,7 @@ class ElectionDriver {
   void release(bool keep_vms_running);
 
  private:
-  struct QueuedOutput {
-    election::Output output;
-    bool durable = false;
-  };
-
   void perform(election::Output output);
-  void enqueue(election::Output output);
   void drain();
   void write_deadline(bool lower_only);
   void arm_timer();
@@ -75,7 +68,7 @@ class ElectionDriver {
   PeerSender& peers_;
   ElectionListener& listener_;
   election::Node node_;
-  std::deque<std::shared_ptr<QueuedOutput>> outbox_;
+  election::Outbox outbox_;
   bool draining_ = false;
   Time armed_ = Time::max();  // When the current timer fires.
   bool guard_disarmed_ = false;

@@ -144,9 +144,8 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
       lead->stamps.erase(from);
       // Admit a voter without state only if the leader lease holds without it. Then no promise that
       // the voter has forgotten can still matter. (rule 22)
-      const auto sent = lead->whole_sent.find(from);
-      const bool again =
-          sent == lead->whole_sent.end() || now >= sent->second + timing.leader_lease;
+      const auto sent = lead->resent.find(from);
+      const bool again = sent == lead->resent.end() || now >= sent->second + timing.leader_lease;
       if (again && lead->phase == Phase::ready && lead->leader_lease.until_without(from) > now)
         send_whole(now, from, message.state_id);
     }

@@ -53,7 +53,7 @@ void Node::State::restamp(Time now) {
 void Node::State::begin_batch(Time now, CatalogDelta delta, std::vector<WriteId> writes) {
   change_catalog(delta);
   lead->stamps[config.self] = delta.stamp;
-  lead->in_flight = Batch{std::move(delta), std::move(writes)};
+  lead->in_flight = Batch{std::move(delta), std::move(writes), now};
   send_to_voters(Store{lead->term, lead->in_flight->delta, ""});
   try_commit(now);
 }
@@ -135,15 +135,18 @@ void Node::State::store_again(Time now, HostId voter_id) {
   if (stamp == lead->stamps.end() || stamp->second >= catalog.stamp) return;
   const auto seen = last_seen.find(voter_id);
   if (seen == last_seen.end() || now >= seen->second + timing.leader_lease) return;
-  if (lead->in_flight && lead->in_flight->delta.follows == stamp->second)
-    return send(voter_id, Store{lead->term, lead->in_flight->delta, ""});
-  const auto sent = lead->whole_sent.find(voter_id);
-  if (sent != lead->whole_sent.end() && now < sent->second + timing.leader_lease) return;
-  send_whole(now, voter_id, "");
+  const bool follows = lead->in_flight && lead->in_flight->delta.follows == stamp->second;
+  // A write that takes long is probably waiting for a disk, where its copies would only pile up.
+  if (!follows || now >= lead->in_flight->began + timing.leader_lease) {
+    const auto sent = lead->resent.find(voter_id);
+    if (sent != lead->resent.end() && now < sent->second + timing.leader_lease) return;
+    lead->resent[voter_id] = now;
+  }
+  send(voter_id, Store{lead->term, follows ? lead->in_flight->delta : whole_of(catalog), ""});
 }
 
 void Node::State::send_whole(Time now, HostId voter_id, const std::string& admits) {
-  lead->whole_sent[voter_id] = now;
+  lead->resent[voter_id] = now;
   send(voter_id, Store{lead->term, whole_of(catalog), admits});
 }
 

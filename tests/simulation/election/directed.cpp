@@ -193,6 +193,22 @@ Failures store_does_not_follow(const Mutations& mutations) {
   return cluster.done();
 }
 
+// Host 2 acknowledges heartbeats while a write waits for its disk, and then loses that write in a
+// crash. Host 3 never had it.
+Failures acknowledged_before_the_sync(const Mutations& mutations) {
+  DirectedCluster cluster(mutations, 3);
+  cluster.sim.isolate(n3);
+  cluster.sim.stall_disk(n2, 1s);
+  cluster.sim.write(n1, "k");
+  cluster.sim.run_for(300ms);
+  cluster.sim.power_off(n1);
+  cluster.sim.kill_agent(n2);
+  cluster.sim.heal_all();
+  cluster.sim.start_agent(n2);
+  cluster.await([&] { return cluster.leads(n2); }, 3s, "host 2 leads");
+  return cluster.done();
+}
+
 // Hosts 1 and 3 have a write; host 3 loses its disk, host 1 its power; host 2 never had it.
 Failures voter_loses_its_disk(const Mutations& mutations) {
   DirectedCluster cluster(mutations, 3);
@@ -235,6 +251,7 @@ const std::vector<Directed>& directed_schedules() {
       {M::rule_17_epoch, "a command from before the loss", command_from_before_the_loss},
       {M::rule_20, "a Store below the promise", store_below_the_promise},
       {M::rule_20_follows, "a Store that does not follow", store_does_not_follow},
+      {M::rule_20_unsynced, "a voter crashes during a slow sync", acknowledged_before_the_sync},
       {M::rule_22, "a voter loses its disk", voter_loses_its_disk},
       {M::rule_23_both_quorums, "a new voter on the leader's side", new_voter_on_the_leaders_side},
       {M::rule_23_one_at_a_time, "the next change before the first is committed",

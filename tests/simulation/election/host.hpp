@@ -1,5 +1,6 @@
 // A simulated host: power, clock, disk, agent, guard and VM. For network.cpp and shell.cpp only.
 #pragma once
+#include "election/outbox.hpp"
 #include "tests/simulation/election/network.hpp"
 
 namespace cierzo::simulation {
@@ -22,11 +23,13 @@ struct SimulatedNetwork::Host {
   std::map<HostId, std::uint64_t> released;  // The released terms that it knows, by owner.
   bool paused = false;
   std::vector<Parcel> waiting;  // Messages queued while the agent is paused.
-  struct Unflushed {
-    Output output;
+  std::unique_ptr<Outbox> outbox;
+  struct Unsynced {
+    Persist persist;
     Time synced;  // True time.
   };
-  std::deque<Unflushed> unflushed;
+  std::deque<Unsynced> unsynced;
+  Time stalled_until{};                     // True time. No sync ends before it.
   std::unique_ptr<CommandLedger> commands;  // Set while the host leads.
 
   // The guard's state, which outlives the agent. (rule 13)

@@ -56,8 +56,8 @@ bool SimulatedNetwork::step_once(Time until) {
   bool flushing = false;
   for (const auto& candidate : hosts_) {
     if (!candidate->node || candidate->paused) continue;
-    if (!candidate->unflushed.empty() && candidate->unflushed.front().synced < at) {
-      at = candidate->unflushed.front().synced;
+    if (!candidate->unsynced.empty() && candidate->unsynced.front().synced < at) {
+      at = candidate->unsynced.front().synced;
       due = candidate.get();
       flushing = true;
     }
@@ -163,6 +163,7 @@ void SimulatedNetwork::start_agent(HostId id) {
   config.guard_deadline = h.disarmed ? Time{} : h.guard_deadline;
   config.mutations = options_.mutations;
   h.node = std::make_unique<Node>(std::move(config), h.disk, h.clock(now_));
+  h.outbox = std::make_unique<Outbox>(*h.node, options_.mutations);
   h.releasing = false;
   if (options_.trace) trace(h, "agent starts");
   after_step(h);
@@ -189,10 +190,11 @@ void SimulatedNetwork::kill_agent(HostId id) {
   Host& h = host(id);
   if (options_.trace && h.node) trace(h, "agent is killed");
   checker.seen_term(h.id, h.disk.record.last_led);
+  h.outbox.reset();
   h.node.reset();
   h.seen_term = Term{};
   h.released.clear();
-  h.unflushed.clear();
+  h.unsynced.clear();
   h.waiting.clear();
   h.commands.reset();
   h.paused = false;
@@ -213,6 +215,11 @@ void SimulatedNetwork::resume_agent(HostId id) {
   waiting.swap(h.waiting);
   for (Parcel& parcel : waiting)
     post(parcel.from, parcel.to, std::move(parcel.payload), Duration{0});
+}
+
+void SimulatedNetwork::stall_disk(HostId id, Duration length) {
+  if (options_.trace) trace(host(id), "has a stalled disk for " + text(length));
+  host(id).stalled_until = now_ + length;
 }
 
 void SimulatedNetwork::power_off(HostId id) {

@@ -76,6 +76,7 @@ class SimulatedNetwork {
   void hand_over(HostId host, HostId successor);  // Does nothing unless `host` leads.
   void stop_cleanly(HostId host);                 // Disarms once the stopped record is committed.
   void cancel_stops() { stopping_.clear(); }      // Cancels the uncommitted ones.
+  void stall_disk(HostId host, Duration length);  // Delays the writes that begin meanwhile.
   void set_rate(HostId host, std::int64_t ppm);   // Before the first start.
 
   // ---- Network

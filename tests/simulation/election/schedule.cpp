@@ -57,7 +57,8 @@ class Schedule {
       : options_(random_options(seed, mutations)),
         sim_(with_trace(options_, trace)),
         random_(seed * 31 + 7),
-        timings_(seed * 37 + 5) {}
+        timings_(seed * 37 + 5),
+        disks_(seed * 41 + 3) {}
 
   Outcome run() {
     observe();
@@ -65,6 +66,7 @@ class Schedule {
     while (sim_.now() < faults_end && sim_.checker.failures().empty()) {
       sim_.run_for(random_.between(5ms, 600ms));
       fault();
+      if (disks_.chance(0.2)) stall_disk();
       write();
       if (timings_.chance(0.1)) change_timing();
       if (!options_.spares.empty() && random_.chance(0.4)) change_members();
@@ -147,6 +149,13 @@ class Schedule {
         if (random_.chance(0.5)) return sim_.set_straggling(random_.chance(0.5) ? 0.01 : 0.3);
         return sim_.stop_cleanly(host);
     }
+  }
+
+  // Some stalls are longer than Outbox tolerates. None outlasts the faults.
+  void stall_disk() {
+    const HostId host = sim_.members()[disks_.below(sim_.members().size())].id;
+    const Duration length = disks_.between(100ms, disks_.chance(0.2) ? 6000ms : 1500ms);
+    if (sim_.now() + length < faults_end) sim_.stall_disk(host, length);
   }
 
   void stop_and_start(HostId host) {
@@ -427,6 +436,7 @@ class Schedule {
   SimulatedNetwork sim_;
   Random random_;
   Random timings_;  // Separate, so that timing changes do not affect the other choices.
+  Random disks_;
   Outcome outcome_;
 };
 

@@ -8,9 +8,6 @@ namespace cierzo::simulation {
 // Handles an Output in the order that node.hpp prescribes.
 void SimulatedNetwork::handle(Host& h, Output output) {
   write_guard_deadline(h, true);
-  Time synced = now_;
-  if (!output.persist.empty()) synced += random.between(options_.sync_min, options_.sync_max);
-  if (!h.unflushed.empty()) synced = std::max(synced, h.unflushed.back().synced);
   for (const Fact& fact : output.facts) {  // Check S2 when a host is declared lost.
     const auto* lost = std::get_if<HostLost>(&fact);
     if (lost != nullptr) host(lost->host).lost_at = now_;
@@ -19,26 +16,32 @@ void SimulatedNetwork::handle(Host& h, Output output) {
                              std::to_string(lost->host.value) + " lost while its VM runs");
   }
   check_leader_lease(h);
-  const bool empty = output.persist.empty() && output.messages.empty() && output.facts.empty();
-  if (!empty) h.unflushed.push_back({std::move(output), synced});
+  if (Persist persist = h.outbox->push(std::move(output), h.clock(now_)); !persist.empty()) {
+    Time synced = now_ + random.between(options_.sync_min, options_.sync_max);
+    if (!h.unsynced.empty()) synced = std::max(synced, h.unsynced.back().synced);
+    h.unsynced.push_back({std::move(persist), std::max(synced, h.stalled_until)});
+  }
   flush(h);
   if (h.node) after_step(h);
 }
 
 void SimulatedNetwork::flush(Host& h) {
-  while (h.node && !h.unflushed.empty() && h.unflushed.front().synced <= now_) {
-    const Output output = std::move(h.unflushed.front().output);
-    h.unflushed.pop_front();
-    apply(h.disk, output.persist);
-    write_guard_deadline(h, false);
-    for (const Send& message : output.messages) transmit(h.id, message.to, message.message);
-    for (const Fact& fact : output.facts) {
+  for (; !h.unsynced.empty() && h.unsynced.front().synced <= now_; h.unsynced.pop_front()) {
+    apply(h.disk, h.unsynced.front().persist);
+    h.outbox->synced();
+  }
+  for (;;) {
+    const std::optional<Output> output = h.outbox->pop();
+    if (output || h.outbox->may_renew(h.clock(now_))) write_guard_deadline(h, false);
+    if (!output) break;
+    for (const Send& message : output->messages) transmit(h.id, message.to, message.message);
+    for (const Fact& fact : output->facts) {
       perform(h, fact);
       if (!h.node) return;
       if (on_fact) on_fact(h.id, fact);
     }
   }
-  if (h.releasing && h.unflushed.empty()) {
+  if (h.releasing && h.unsynced.empty()) {
     h.releasing = false;
     kill_agent(h.id);
   }
@@ -49,7 +52,7 @@ void SimulatedNetwork::write_guard_deadline(Host& h, bool lowering_only) {
   if (lowering_only && deadline >= h.guard_deadline) return;
   const Time clock = h.clock(now_);
   if (h.disarmed) {  // Arming a disarmed guard is not a late extension. (rule 14)
-    if (deadline <= clock) return;
+    if (deadline <= clock || h.releasing) return;
     h.disarmed = false;
   } else if (clock >= h.guard_deadline) {
     h.vm_paused = true;  // A late extension forces a pause first. (rule 13)

@@ -5,6 +5,7 @@
 #include <cctype>
 
 #include "tests/simulation/election/directed.hpp"
+#include "tests/simulation/election/directed_cluster.hpp"
 #include "tests/simulation/election/schedule.hpp"
 
 namespace cierzo::simulation {
@@ -49,6 +50,52 @@ TEST(DirectedSchedules, CoverEveryMutation) {
     return rule.starts_with("22-") || rule.starts_with("25-") || rule == "10-late";
   });
   EXPECT_EQ(directed_schedules().size() + static_cast<std::size_t>(on_clusters), all.size());
+}
+
+// With two voters, a write waits first for the leader's disk and then for the other's.
+TEST(SlowDisks, EndNoLeaseAndLoseNoWrite) {
+  DirectedCluster cluster({}, 2, 1);
+  SimulatedNetwork& sim = cluster.sim;
+  const Term term = sim.node(n1).term();
+  sim.stall_disk(n1, 3s);
+  sim.stall_disk(n2, 6s);
+  const std::uint64_t write = sim.write(n1, "k");
+  const auto disturbed = [&] {
+    return !sim.ready(n1) || !sim.vm_runs(n1) || !sim.vm_runs(n2) || !sim.vm_runs(n3);
+  };
+  EXPECT_FALSE(sim.run_until(disturbed, 5900ms));
+  EXPECT_FALSE(sim.is_acknowledged(write));
+  EXPECT_FALSE(sim.run_until(disturbed, 1s));
+  EXPECT_TRUE(sim.is_acknowledged(write));
+  EXPECT_EQ(sim.node(n1).term(), term);
+  EXPECT_EQ(joined(cluster.done()), "");
+}
+
+TEST(SlowDisks, AHostGetsNoLeaseBeforeTheLeaderHasHandledItsLoss) {
+  DirectedCluster cluster({}, 3);
+  SimulatedNetwork& sim = cluster.sim;
+  const auto has_lease = [&] { return sim.node(n3).host_lease_valid(sim.clock(n3)); };
+  bool handled = false;
+  sim.on_fact = [&](HostId, const Fact& fact) {
+    handled = handled || std::holds_alternative<HostLost>(fact);
+  };
+  sim.isolate(n3);
+  sim.run_for(1s);
+  sim.stall_disk(n1, 3s);
+  sim.write(n1, "k");
+  sim.run_for(1500ms);
+  sim.heal_all();
+  EXPECT_TRUE(sim.run_until(has_lease, 3s));
+  EXPECT_TRUE(handled);
+}
+
+TEST(SlowDisks, ALeaderWhoseDiskHangsIsReplaced) {
+  DirectedCluster cluster({}, 3);
+  cluster.sim.stall_disk(n1, 1h);
+  cluster.sim.write(n1, "k");
+  cluster.await([&] { return cluster.leads(n2); }, 5s, "host 2 leads");
+  cluster.sim.run_for(5s);
+  EXPECT_EQ(joined(cluster.done()), "");
 }
 
 TEST(RandomSchedules, Hold) {
