@@ -112,7 +112,7 @@ Migrations::~Migrations() {
   const auto until = steady_clock::now() + end_limit;
   for (const auto& [name, run] : runs_) {
     std::unique_lock lock(run->mutex);
-    run->changed.wait_until(lock, until, [&] { return run->over; });
+    run->changed.wait_until(lock, until, [&over = run->over] { return over; });
   }
 }
 
