@@ -18,8 +18,7 @@ function(cierzo_test NAME)
   list(REMOVE_ITEM sources ${ARG_EXCEPT})
   list(TRANSFORM ARG_DEPENDS PREPEND cierzo_)
   add_executable(${NAME} ${sources})
-  target_link_libraries(${NAME} PRIVATE ${ARG_DEPENDS} ${ARG_LINKS} cierzo_options GTest::gtest GTest::gtest_main)
-  target_compile_definitions(${NAME} PRIVATE CIERZO_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+  target_link_libraries(${NAME} PRIVATE ${ARG_DEPENDS} ${ARG_LINKS} cierzo_source_path GTest::gtest GTest::gtest_main)
   target_compile_options(${NAME} PRIVATE -O0)  # Halves the compile time. The libraries are still optimized.
   gtest_discover_tests(${NAME} TEST_PREFIX ${NAME}. DISCOVERY_TIMEOUT ${test_timeout}
     PROPERTIES TIMEOUT ${test_timeout})

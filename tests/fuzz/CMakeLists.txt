@@ -2,7 +2,7 @@
 foreach(name manifests resources templates types wire api config domains guests)
   add_executable(${name}_fuzz ${name}_fuzz.cpp)
   target_link_libraries(${name}_fuzz PRIVATE cierzo_proto cierzo_wire cierzo_schema cierzo_guest cierzo_reconciler)
-  target_compile_definitions(${name}_fuzz PRIVATE CIERZO_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+  target_link_libraries(${name}_fuzz PRIVATE cierzo_source_path)
   target_compile_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
   target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
   list(APPEND fuzz_targets ${name}_fuzz)

@@ -18,6 +18,7 @@
 #include "resources/schema/conflicts.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace {
 
@@ -32,8 +33,8 @@ void check(bool holds, const char* what, const std::string& text) {
 }
 
 const std::map<std::string, Type>& types() {
-  static const TypesRead read = load_types({CIERZO_SOURCE_DIR "/resources/types"});
-  check(read.types.size() >= 3, "built-in types", CIERZO_SOURCE_DIR);
+  static const TypesRead read = load_types({source_path("resources/types")});
+  check(read.types.size() >= 3, "built-in types", source_path());
   return read.types;
 }
 

@@ -8,13 +8,14 @@
 #include <sstream>
 
 #include "tests/lint/rules.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::lint {
 namespace {
 
 namespace fs = std::filesystem;
 
-const std::string root = CIERZO_SOURCE_DIR;
+const std::string root = source_path();
 
 // All files of the source directories, sorted by path.
 const std::vector<File>& files() {

@@ -11,6 +11,7 @@
 
 #include "manifests/parse.hpp"
 #include "manifests/print.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::manifests {
 namespace {
@@ -25,7 +26,7 @@ std::string read(const fs::path& path) {
 }
 
 fs::path corpus(const std::string& directory) {
-  return fs::path(CIERZO_SOURCE_DIR) / "tests/manifests/corpus" / directory;
+  return fs::path(source_path()) / "tests/manifests/corpus" / directory;
 }
 
 std::vector<std::string> manifests_in(const std::string& directory) {

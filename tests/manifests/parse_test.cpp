@@ -8,12 +8,13 @@
 
 #include "manifests/print.hpp"
 #include "manifests/yaml_tree.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::manifests {
 namespace {
 
 std::string example(const std::string& name) {
-  std::ifstream file(std::string(CIERZO_SOURCE_DIR) + "/manifests/examples/" + name);
+  std::ifstream file(source_path("manifests/examples/") + name);
   std::ostringstream text;
   text << file.rdbuf();
   return text.str();

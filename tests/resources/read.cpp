@@ -5,12 +5,13 @@
 #include "manifests/parse.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::test {
 
 const Type& built_in(const std::string& name) {
   static const TypesRead read = [] {
-    TypesRead all = load_types({CIERZO_SOURCE_DIR "/resources/types"});
+    TypesRead all = load_types({source_path("resources/types")});
     for (const auto& diagnostic : all.diagnostics) ADD_FAILURE() << to_string(diagnostic);
     return all;
   }();

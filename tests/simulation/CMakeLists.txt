@@ -10,7 +10,7 @@ endif()
 
 # The production agents on simulated hosts.
 cierzo_library(cluster_simulation cluster cluster/cloud cluster/storage DEPENDS agent fake_ceph EXCEPT cluster/main.cpp)
-target_compile_definitions(cierzo_cluster_simulation PRIVATE CIERZO_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+target_link_libraries(cierzo_cluster_simulation PRIVATE cierzo_source_path)
 add_executable(cluster_simulation cluster/main.cpp)
 target_compile_options(cluster_simulation PRIVATE ${cierzo_light_optimization})
 target_link_libraries(cluster_simulation PRIVATE cierzo_cluster_simulation cierzo_election_simulation)

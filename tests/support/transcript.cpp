@@ -8,6 +8,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "tests/support/source_path.hpp"
+
 namespace cierzo::test {
 namespace {
 
@@ -103,7 +105,7 @@ void run_transcript(const std::filesystem::path& file, const CommandHandler& han
 
 std::vector<std::filesystem::path> transcripts_in(const std::string& directory) {
   std::vector<std::filesystem::path> files;
-  const auto root = std::filesystem::path(CIERZO_SOURCE_DIR) / directory;
+  const auto root = std::filesystem::path(source_path()) / directory;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(root))
     if (entry.path().extension() == ".txt" && entry.path().filename() != "CMakeLists.txt")
       files.push_back(entry.path());

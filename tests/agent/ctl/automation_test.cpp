@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "tests/agent/ctl/fixture.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -193,7 +194,7 @@ TEST_F(Automation, PuppetModuleHasEveryTypeAndAvoidsPuppetsNames) {
             "warning: service: Puppet cannot use this name; write cierzo_service\n"
             "warning: service.schedule: Puppet cannot use this name; write attributes => { "
             "'schedule' => ... }\n");
-  for (const auto& built_in : fs::directory_iterator(CIERZO_SOURCE_DIR "/resources/types")) {
+  for (const auto& built_in : fs::directory_iterator(source_path("resources/types"))) {
     EXPECT_TRUE(fs::exists(root / "lib/puppet/provider" / built_in.path().filename()));
   }
   const std::string type = text_of(root / "lib/puppet/type/cierzo_service.rb");

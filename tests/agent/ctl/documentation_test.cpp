@@ -17,13 +17,14 @@
 #include "manifests/join.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "tests/agent/api/api_server.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
 namespace fs = std::filesystem;
 
-const fs::path root = CIERZO_SOURCE_DIR;
+const fs::path root = source_path();
 
 struct Document {
   std::string path;  // Relative to the root of the repository.

@@ -9,6 +9,7 @@
 #include "resources/os/subprocess.hpp"
 #include "resources/recipe/guest_calls.hpp"
 #include "tests/agent/ctl/fixture.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -216,7 +217,7 @@ TEST_F(ImageCommands, OnlyWhatReachesTheImageChangesARecipe) {
 }
 
 TEST_F(ImageCommands, TheExampleRecipeIsValid) {
-  EXPECT_NE(origin_of(CIERZO_SOURCE_DIR "/manifests/examples/recipes/classroom.yaml"), "");
+  EXPECT_NE(origin_of(source_path("manifests/examples/recipes/classroom.yaml")), "");
 }
 
 class BuildCalls : public ImageCommands {

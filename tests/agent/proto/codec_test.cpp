@@ -13,6 +13,7 @@
 #include "agent/proto/peer.pb.h"
 #include "tests/agent/proto/fields.hpp"
 #include "tests/agent/proto/samples.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo {
 namespace {
@@ -278,7 +279,7 @@ TEST(Codec, corrupted_messages_are_rejected_or_valid) {
 // tests/fuzz/wire_fuzz.cpp starts from these seeds, and would have to guess a missing kind.
 // CIERZO_REWRITE=1 regenerates them.
 TEST(Codec, the_fuzzers_seeds_hold_every_kind) {
-  const std::filesystem::path directory = CIERZO_SOURCE_DIR "/tests/agent/corpus/wire";
+  const std::filesystem::path directory = source_path("tests/agent/corpus/wire");
   if (std::getenv("CIERZO_REWRITE") != nullptr) {
     std::filesystem::create_directories(directory);
     for (const PeerMessage& message : one_of_each()) {
@@ -310,7 +311,7 @@ Value filled() {
 // The same for stored records. Text entries have handwritten seeds.
 TEST(Codec, the_fuzzers_seeds_of_records_are_accepted) {
   const auto seed = [](const char* name, const std::string& fresh, auto read) {
-    const auto file = std::filesystem::path(CIERZO_SOURCE_DIR "/tests/agent/corpus/records") / name;
+    const auto file = std::filesystem::path(source_path("tests/agent/corpus/records")) / name;
     if (std::getenv("CIERZO_REWRITE") != nullptr) std::ofstream(file, std::ios::binary) << fresh;
     std::ostringstream bytes;
     bytes << std::ifstream(file, std::ios::binary).rdbuf();

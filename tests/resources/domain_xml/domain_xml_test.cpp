@@ -13,11 +13,12 @@
 #include "resources/domain_xml/inspect.hpp"
 #include "resources/domain_xml/migration.hpp"
 #include "resources/domain_xml/template.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::test {
 namespace {
 
-const std::string golden_directory = CIERZO_SOURCE_DIR "/tests/resources/domains/";
+const std::string golden_directory = source_path("tests/resources/domains/");
 
 std::string file(const std::string& name) {
   std::ifstream in(golden_directory + name);

@@ -12,6 +12,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/diff.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::test {
 namespace {
@@ -143,7 +144,7 @@ std::string markdown_table() {
 }
 
 TEST(AttributeTable, MatchesTheManual) {
-  const std::string path = CIERZO_SOURCE_DIR "/docs/reference/manifests.md";
+  const std::string path = source_path("docs/reference/manifests.md");
   std::ifstream file(path);
   std::string page(std::istreambuf_iterator<char>(file), {});
   const std::size_t begin = page.find("\n| Attribute |");

@@ -16,6 +16,7 @@
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/resources/read.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::test {
 namespace {
@@ -28,7 +29,7 @@ std::string text_of(const fs::path& path) {
 }
 
 fs::path corpus(const std::string& directory) {
-  return fs::path(CIERZO_SOURCE_DIR) / "tests/resources/corpus" / directory;
+  return fs::path(source_path()) / "tests/resources/corpus" / directory;
 }
 
 std::vector<std::string> inputs_in(const std::string& directory) {

@@ -11,6 +11,7 @@
 #include "resources/desired/stateful_changes.hpp"
 #include "resources/schema/export/declaration.hpp"
 #include "tests/resources/read.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::test {
 namespace {
@@ -116,7 +117,7 @@ TEST(Export, ShowsOnlyWhatDiffersFromTheDefaults) {
 
 TEST(Export, TheExamplesSurviveARoundTrip) {
   for (const char* name : {"cloud", "generic", "sge", "slurm", "web"}) {
-    std::ifstream file(std::string(CIERZO_SOURCE_DIR "/manifests/examples/") + name + ".yaml");
+    std::ifstream file(source_path("manifests/examples/") + name + ".yaml");
     expect_round_trip({std::istreambuf_iterator<char>(file), {}});
   }
 }

@@ -10,6 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "tests/support/source_path.hpp"
+
 namespace cierzo::test {
 namespace {
 
@@ -93,11 +95,11 @@ std::string all_golden() {
   std::string text;
   for (const char* directory : {"tests/manifests/corpus", "tests/resources/corpus"}) {
     for (const auto& entry :
-         fs::recursive_directory_iterator(fs::path(CIERZO_SOURCE_DIR) / directory)) {
+         fs::recursive_directory_iterator(fs::path(source_path()) / directory)) {
       if (entry.path().extension() == ".expected") text += text_of(entry.path());
     }
   }
-  text += text_of(fs::path(CIERZO_SOURCE_DIR) /
+  text += text_of(fs::path(source_path()) /
                   "docs/reference/manifests.md");  // The attributes' summaries.
   // These test the messages that need a cluster, a directory or a huge input.
   for (const char* test :
@@ -105,7 +107,7 @@ std::string all_golden() {
         "tests/resources/schema/cloud_init_test.cpp", "tests/resources/schema/host_checks_test.cpp",
         "tests/resources/schema/interfaces_test.cpp", "tests/manifests/parse_test.cpp",
         "tests/manifests/diagnostic_test.cpp"}) {
-    for (const std::string& literal : literals_of(text_of(fs::path(CIERZO_SOURCE_DIR) / test))) {
+    for (const std::string& literal : literals_of(text_of(fs::path(source_path()) / test))) {
       text += literal + "\n";
     }
   }
@@ -141,7 +143,7 @@ TEST(Messages, OfTheParsersAreAllTested) {
                            "resources/schema/type_parser.cpp",
                            "resources/schema/type_fields.cpp",
                            "resources/schema/type_loader.cpp"}) {
-    const std::string code = text_of(fs::path(CIERZO_SOURCE_DIR) / file);
+    const std::string code = text_of(fs::path(source_path()) / file);
     ASSERT_FALSE(code.empty()) << file;
     for (const std::string& literal : literals_of(code)) {
       // Tests run as root, who can read every file. A key's first line is not a message.

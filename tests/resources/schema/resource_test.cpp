@@ -14,6 +14,7 @@
 #include "resources/schema/conflicts.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/resources/read.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::test {
 namespace {
@@ -21,7 +22,7 @@ namespace {
 using Lines = std::vector<std::string>;
 
 std::string example(const std::string& name) {
-  std::ifstream file(CIERZO_SOURCE_DIR "/manifests/examples/" + name);
+  std::ifstream file(source_path("manifests/examples/") + name);
   return {std::istreambuf_iterator<char>(file), {}};
 }
 

@@ -11,6 +11,7 @@
 #include "resources/storage/pool_admission.hpp"
 #include "resources/storage/retention.hpp"
 #include "resources/storage/same_storage.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo {
 namespace {
@@ -27,7 +28,7 @@ struct Manifest {
 // `devices` go into the template vm.xml, after its boot disk.
 Manifest read(const std::string& yaml, const std::string& devices = {},
               const std::string& after_devices = {}) {
-  static const TypesRead types = load_types({CIERZO_SOURCE_DIR "/resources/types"});
+  static const TypesRead types = load_types({source_path("resources/types")});
   const auto files = [&](const std::string&, std::string&) -> std::optional<std::string> {
     return "<domain><devices><disk type='file'><source file='/old.qcow2'/></disk>" + devices +
            "</devices>" + after_devices + "</domain>";

@@ -17,6 +17,7 @@
 #include "resources/schema/type_loader.hpp"
 #include "resources/storage/records.hpp"
 #include "tests/support/api_messages.hpp"
+#include "tests/support/source_path.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -24,7 +25,7 @@ namespace {
 // Returns the built-in types and those of the system tests.
 const std::map<std::string, Type>& known_types() {
   static const TypesRead read =
-      load_types({CIERZO_SOURCE_DIR "/resources/types", CIERZO_SOURCE_DIR "/tests/system/types"});
+      load_types({source_path("resources/types"), source_path("tests/system/types")});
   return read.types;
 }
 
@@ -50,7 +51,7 @@ Applied read(const std::string& manifest) {
     const Type& type = known_types().at(declaration.type);
     ResourceRead read =
         read_resource(declaration, type, [](const std::string& path, std::string& error) {
-          std::ifstream in(CIERZO_SOURCE_DIR "/tests/scenarios/manifests/" + path);
+          std::ifstream in(source_path("tests/scenarios/manifests/") + path);
           error = "there is no such file among the scenarios";
           if (!in) return std::optional<std::string>();
           return std::optional(std::string(std::istreambuf_iterator<char>(in), {}));
