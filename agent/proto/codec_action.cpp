@@ -102,6 +102,7 @@ void describe(Table<DiskLayout>& table) {
   table.add("image_sample", &DiskLayout::image_sample);
   table.add("sizes", &DiskLayout::sizes);
   table.add("used_bytes", &DiskLayout::used_bytes);
+  table.add("allocated", &DiskLayout::allocated);
 }
 
 void describe(Table<StartVm>& table) {
@@ -110,6 +111,7 @@ void describe(Table<StartVm>& table) {
   table.add("new_disk", &StartVm::new_disk);
   table.add("existing_disk", &StartVm::existing_disk);
   table.add("replica", &StartVm::replica);
+  table.add("unsaved_variables", &StartVm::unsaved_variables);
 }
 
 void describe(Table<StopVm>& table) {

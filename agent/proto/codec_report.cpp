@@ -218,6 +218,7 @@ void describe(Table<PoolContents>& table) {
   table.add("disks", &PoolContents::disks, short_text);
   table.add("free_bytes", &PoolContents::free_bytes);
   table.add("access", &PoolContents::access);
+  table.add("importing", &PoolContents::importing, short_text);
 }
 
 void describe(Table<GatewayReport>& table) {
@@ -282,6 +283,8 @@ void describe(Table<HostInventory>& table) {
   table.add("originals", &HostInventory::originals);
   table.add("filter", &HostInventory::filter);
   table.add("snapshot_holders", &HostInventory::snapshot_holders);
+  table.add("foreign_vms", &HostInventory::foreign_vms);
+  table.add("unsaved_variables", &HostInventory::unsaved_variables);
 }
 
 void describe(Table<Unfinished>& table) {

@@ -16,6 +16,7 @@
 #include <thread>
 
 #include "resources/common/lookup.hpp"
+#include "resources/firmware/unsaved_variables.hpp"
 #include "resources/firmware/volume_writer.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
@@ -34,20 +35,31 @@ constexpr auto burst_limit = 50ms, stop_limit = 1000ms;
 // Longer than the loss of a replica stalls a disk.
 constexpr auto failure_limit = 30s;
 
+// The files beside an order with the record that was committed last, and with the one that may have
+// been committed since. The first exists only once the working files are known to be valid.
+constexpr const char *saved_suffix = ".saved", *saving_suffix = ".saving";
+
 // The keeper overwrites this start of its order.
 std::string order_head(int slot, bool has_changed) {
   return std::to_string(slot) + (has_changed ? " 1" : " 0");
 }
 
-KeeperOrder read_order(const std::string& path) {
-  std::istringstream in(file_text(path));
+// Reads everything but the state.
+KeeperOrder read_order_line(std::istream& in) {
   KeeperOrder order;
-  in >> order.slot >> order.has_changed >> order.qemu >> order.swtpm >> order.qemu_started;
-  for (std::string* text : {&order.instance, &order.monitor, &order.record_file,
+  in >> order.slot >> order.has_changed >> order.is_booting >> order.qemu >> order.swtpm >>
+      order.qemu_started;
+  for (std::string* text : {&order.instance, &order.uuid, &order.monitor, &order.record_file,
                             &order.files.variables, &order.files.tpm_home, &order.files.tpm_part}) {
     in >> std::quoted(*text);
   }
   in.ignore();
+  return order;
+}
+
+KeeperOrder read_order(const std::string& path) {
+  std::istringstream in(file_text(path));
+  KeeperOrder order = read_order_line(in);
   auto state = decode_record(std::string(std::istreambuf_iterator<char>(in), {}));
   if (!state) refuse("cannot read " + path);
   order.state = std::move(*state);
@@ -62,6 +74,11 @@ struct flock order_lock() {
 
 std::string process_directory(std::int64_t pid) { return "/proc/" + std::to_string(pid); }
 
+bool has_vm_ended(const KeeperOrder& order) {
+  return process_start_ticks(order.qemu) != order.qemu_started ||
+         process_state(process_directory(order.qemu)) == 'Z';
+}
+
 // Process IDs are reused.
 bool is_its_swtpm(const KeeperOrder& order) {
   const std::string command = file_text(process_directory(order.swtpm) + "/cmdline");
@@ -74,13 +91,18 @@ void continue_swtpm(const KeeperOrder& order) {
 
 class Keeper {
  public:
-  // `file` is the order's.
-  Keeper(KeeperOrder order, int file)
-      : order_(std::move(order)),
+  // `path` and `file` are the order's.
+  Keeper(const std::string& path, int file)
+      : order_(read_order(path)),
+        path_(path),
         file_(file),
-        volume_(order_.monitor, order_.qemu, order_.record_file, [this] { break_deadlock(); }),
+        volume_(order_.monitor, order_.qemu, order_.record_file,
+                {.on_wait = [this] { pass_tpm_startup(); },
+                 .on_silence = [this] { break_deadlock(); },
+                 .on_reset = [this] { awaits_tpm_startup_ = true; }}),
         must_save_(order_.has_changed),
-        is_mark_in_doubt_(order_.has_changed) {
+        is_mark_in_doubt_(order_.has_changed),
+        awaits_tpm_startup_(order_.is_booting && !order_.has_changed) {
     if (!changes_) refuse_errno("inotify (see fs.inotify.max_user_instances)");
     if (!order_.files.variables.empty()) watch(order_.files.variables, IN_MODIFY);
     if (order_.files.tpm_home.empty()) return;
@@ -96,7 +118,9 @@ class Keeper {
   }
 
   // Throws MonitorClosed when the VM has ended.
-  [[noreturn]] void run(const std::string& failure_file) {
+  [[noreturn]] void run() {
+    const std::string failure_file = path_ + failure_suffix;
+    (void)volume_.status();  // QEMU sends no event before the first command.
     auto healthy_at = steady_clock::now();
     for (bool is_saved = false;;) {
       const bool has_changed = await_change(is_saved ? idle_ms : retry_ms);
@@ -140,13 +164,26 @@ class Keeper {
     if (std::exchange(holds_swtpm_, false)) continue_swtpm(order_);
   }
 
+  void continue_swtpm_unsaved() {
+    read_changes();
+    has_missed_events_ = true;
+    holds_swtpm_ = false;
+    continue_swtpm(order_);
+  }
+
+  // The first change after a power-on or a reset is that of the startup command, which only counts
+  // the boot. SeaBIOS disables the TPM if its answer takes 750 ms, as a commit on a busy disk can.
+  void pass_tpm_startup() {
+    if (!awaits_tpm_startup_ || !is_swtpm_stopped()) return;
+    awaits_tpm_startup_ = false;
+    continue_swtpm_unsaved();
+  }
+
   // QEMU waits for swtpm at a reset, a migration and its own end, and cannot write meanwhile. The
   // guest does not run then either. The guard stops QEMU without such a wait.
   void break_deadlock() {
     if (!is_swtpm_stopped() || process_state(process_directory(order_.qemu)) == 'T') return;
-    has_missed_events_ = read_changes() != 0 || has_missed_events_;
-    holds_swtpm_ = false;
-    continue_swtpm(order_);
+    continue_swtpm_unsaved();
   }
 
   // Returns the kinds of the pending events.
@@ -181,7 +218,10 @@ class Keeper {
     }
     holds_swtpm_ = is_swtpm_stopped();
     if (holds_swtpm_) read_changes();  // The event of this stop must not announce another one.
-    return kinds != 0 || holds_swtpm_ || has_missed;
+    const bool has_changed = kinds != 0 || holds_swtpm_ || has_missed;
+    volume_.read_events();  // A reset precedes the stop that belongs to it.
+    pass_tpm_startup();
+    return has_changed || has_missed_events_;
   }
 
   // Returns true once the volume has the content of the files, and false if that has to wait.
@@ -190,13 +230,17 @@ class Keeper {
     std::optional<State> state = read_working_files(order_.files, order_.state);
     if (!state) return false;
     if (!must_save_ && value_or(*state, tpm) == value_or(order_.state, tpm)) release_swtpm();
-    if (!must_save_ && state == order_.state) return true;
+    if (!must_save_ && state == order_.state) {
+      note_valid_files();
+      return true;
+    }
     const VolumeWriter::Status status = volume_.status();
     if (status == VolumeWriter::Status::leaving) release_swtpm();  // The destination saves it.
     if (status != VolumeWriter::Status::writable) return false;
     // After a live migration, the file has the defaults until the VM is resumed.
     state = read_working_files(order_.files, order_.state);
     if (!state) return false;
+    note_valid_files();
     if (!commit(*state)) refuse("a write to its firmware volume failed; check its storage");
     order_.state = std::move(*state);
     must_save_ = false;
@@ -214,13 +258,22 @@ class Keeper {
       is_mark_in_doubt_ = false;
     }
     const int next = order_.slot == 1 ? 2 : 1;
-    if (!volume_.write_slot(next, encode_record(state))) return false;
+    const std::string record = encode_record(state);
+    if (!volume_.write_slot(next, record)) return false;
+    write_whole_file(path_ + saving_suffix, record);
     is_mark_in_doubt_ = true;
     if (!volume_.write_mark(next)) return false;
     is_mark_in_doubt_ = false;
     order_.slot = next;
     note_slot();
+    rename_file(path_ + saving_suffix, path_ + saved_suffix);
     return true;
+  }
+
+  // Without that file, there has been no commit, so the volume has the state of the order.
+  void note_valid_files() const {
+    if (!path_exists(path_ + saved_suffix))
+      write_whole_file(path_ + saved_suffix, encode_record(order_.state));
   }
 
   void note_slot() const {
@@ -229,10 +282,11 @@ class Keeper {
   }
 
   KeeperOrder order_;
+  const std::string path_;
   const int file_;
   VolumeWriter volume_;
   UniqueFd changes_{::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)}, tpm_directory_{};
-  bool must_save_, is_mark_in_doubt_;
+  bool must_save_, is_mark_in_doubt_, awaits_tpm_startup_;
   bool holds_swtpm_ = false, has_missed_events_ = false;
 };
 
@@ -253,9 +307,9 @@ void keep_in_background(const std::string& path, int ready) {
   if (struct flock lock = order_lock(); ::fcntl(file.get(), F_OFD_SETLK, &lock) != 0)
     return report_ready();
   try {
-    Keeper keeper(read_order(path), file.get());
+    Keeper keeper(path, file.get());
     report_ready();
-    keeper.run(path + failure_suffix);
+    keeper.run();
   } catch (const MonitorClosed&) {
     // The agent removes the order when QEMU has ended.
   }
@@ -265,14 +319,16 @@ void keep_in_background(const std::string& path, int ready) {
 
 void write_order(const std::string& path, const KeeperOrder& order) {
   std::ostringstream out;
-  out << order_head(order.slot, order.has_changed) << ' ' << order.qemu << ' ' << order.swtpm << ' '
-      << order.qemu_started;
+  out << order_head(order.slot, order.has_changed) << ' ' << order.is_booting << ' ' << order.qemu
+      << ' ' << order.swtpm << ' ' << order.qemu_started;
   for (const std::string* text :
-       {&order.instance, &order.monitor, &order.record_file, &order.files.variables,
+       {&order.instance, &order.uuid, &order.monitor, &order.record_file, &order.files.variables,
         &order.files.tpm_home, &order.files.tpm_part}) {
     out << ' ' << std::quoted(*text);
   }
-  write_whole_file(path, out.str() + "\n" + encode_record(order.state));
+  const std::string record = encode_record(order.state);
+  write_whole_file(path, out.str() + "\n" + record);
+  if (order.is_booting) write_whole_file(path + saved_suffix, record);
 }
 
 std::string find_unkept_vm(const std::string& order_path) {
@@ -281,14 +337,32 @@ std::string find_unkept_vm(const std::string& order_path) {
   if (!file || ::fcntl(file.get(), F_OFD_GETLK, &lock) != 0) refuse_errno(order_path);
   if (lock.l_type != F_UNLCK) return {};
   const KeeperOrder order = read_order(order_path);
-  if (process_start_ticks(order.qemu) == order.qemu_started &&
-      process_state(process_directory(order.qemu)) != 'Z') {
-    return order.instance;
-  }
+  return has_vm_ended(order) ? "" : order.instance;
+}
+
+std::optional<EndedVm> find_ended_vm(const std::string& order_path) {
+  std::ifstream in(order_path);
+  const KeeperOrder order = read_order_line(in);
+  if (!in) refuse("cannot read " + order_path);
+  if (!has_vm_ended(order)) return std::nullopt;
   continue_swtpm(order);
-  remove_file(order_path + failure_suffix);
-  remove_file(order_path);
-  return {};
+  EndedVm ended{order.instance};
+  std::vector<std::string> saved;
+  // The keeper may still rename the first file to the second.
+  for (const char* suffix : {saving_suffix, saved_suffix}) {
+    if (const auto state = decode_record(file_text(order_path + suffix)))
+      saved.push_back(value_or(*state, std::string(variables_part)));
+  }
+  std::optional<State> last;
+  (void)guarded([&] { last = read_working_files({order.files.variables}, {}); });
+  if (!saved.empty() && last && last->contains(variables_part))
+    ended.unsaved_variables = make_patch(order.uuid, std::move(saved), last->at(variables_part));
+  return ended;
+}
+
+void remove_order(const std::string& order_path) {
+  for (const char* suffix : {failure_suffix, saving_suffix, saved_suffix, ""})
+    remove_file(order_path + suffix);
 }
 
 int run_keeper(const std::string& order_path) {

@@ -3,6 +3,7 @@
 // (docs/design/FIRMWARE.md)
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "resources/firmware/libvirt_files.hpp"
@@ -16,7 +17,8 @@ inline constexpr const char* keeper_option = "--keep-firmware";
 struct KeeperOrder {
   int slot = 0;              // Stored::slot
   bool has_changed = false;  // The volume may no longer have `state`.
-  std::string instance{};
+  bool is_booting = false;   // The VM was started on this host, and did not arrive by migration.
+  std::string instance{}, uuid{};
   std::int64_t qemu = 0, swtpm = 0;      // Their process IDs. The second is 0 without a TPM.
   std::uint64_t qemu_started = 0;        // process_start_ticks()
   std::string monitor{}, record_file{};  // See VolumeWriter.
@@ -27,9 +29,21 @@ struct KeeperOrder {
 // Throws Refused.
 void write_order(const std::string& path, const KeeperOrder& order);
 
-// Returns the instance of that order if its VM runs without a keeper, and otherwise "". Removes the
-// order of a VM that has ended. Throws Refused.
+// Returns the instance of that order if its VM runs without a keeper, and otherwise "". Throws
+// Refused.
 [[nodiscard]] std::string find_unkept_vm(const std::string& order_path);
+
+struct EndedVm {
+  std::string instance{};
+  // The result of make_patch(), or none if that VM never had valid variables of its own.
+  std::optional<std::string> unsaved_variables{};
+};
+// Returns none while the VM of that order exists. Precondition: no later VM has replaced its
+// working files. Throws Refused if the order cannot be read.
+[[nodiscard]] std::optional<EndedVm> find_ended_vm(const std::string& order_path);
+
+// Removes the order of a VM that has ended, with the files beside it. Throws Refused.
+void remove_order(const std::string& order_path);
 
 // A keeper that has failed to save for 30 s creates a file with this suffix beside its order. It
 // has the instance, a newline and the reason. The keeper removes it when it succeeds.

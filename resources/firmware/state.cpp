@@ -97,8 +97,11 @@ Stored decode_volume(std::string_view volume) {
 
 std::string encode_volume(const State& state) {
   std::string volume(mark_bytes, '\1');
-  volume.resize(slot_bytes);
-  volume += encode_record(state);
+  // With an empty second slot, the volume would pass for a new one if it lost its mark.
+  for (const std::size_t slot : {1U, 2U}) {
+    volume.resize(slot * slot_bytes);
+    volume += encode_record(state);
+  }
   volume.resize(firmware_volume_bytes);
   return volume;
 }

@@ -24,7 +24,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-constexpr int silence_ms = 1000;
+constexpr int silence_ms = 1000, wait_ms = 20;
 constexpr std::size_t monitor_line_max = 1 << 20;
 
 bool is_readable(int descriptor, int limit_ms) {
@@ -49,6 +49,7 @@ struct VolumeWriter::Impl {
       Json message = Json::parse(received.substr(0, end));
       received.erase(0, end + 1);
       if (message.value("event", "") == "STOP") was_stopped = true;
+      if (message.value("event", "") == "RESET") listener.on_reset();
       if (message.contains("return") || message.contains("error")) reply = std::move(message);
     }
     if (received.size() > monitor_line_max) refuse("QEMU's monitor has sent too much");
@@ -63,11 +64,13 @@ struct VolumeWriter::Impl {
     const std::string line = Json{{"execute", command}, {"arguments", std::move(arguments)}}.dump();
     reply.reset();
     if (::send(socket.get(), line.data(), line.size(), MSG_NOSIGNAL) < 0) throw MonitorClosed{};
-    while (!reply) {
-      if (is_readable(socket.get(), silence_ms)) {
+    for (int silent_ms = 0; !reply; listener.on_wait()) {
+      if (is_readable(socket.get(), wait_ms)) {
         receive();
-      } else if (!has_read_record()) {
-        on_silence();
+        silent_ms = 0;
+      } else if ((silent_ms += wait_ms) >= silence_ms) {
+        if (!has_read_record()) listener.on_silence();
+        silent_ms = 0;
       }
     }
     if (reply->contains("error")) refuse(command + " failed: " + reply->at("error").dump());
@@ -129,10 +132,10 @@ struct VolumeWriter::Impl {
 
   [[nodiscard]] bool has_read_record() const { return is_readable(accesses.get(), 0); }
 
-  static constexpr std::chrono::microseconds longest_pause{20'000};
+  static constexpr std::chrono::microseconds longest_pause{wait_ms * 1000};
   UniqueFd socket;
   std::string record_file;
-  std::function<void()> on_silence;
+  Listener listener;
   UniqueFd accesses{::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)};  // To the record file.
   int watch = -1;
   ucred peer{};
@@ -142,8 +145,8 @@ struct VolumeWriter::Impl {
 };
 
 VolumeWriter::VolumeWriter(const std::string& monitor, std::int64_t qemu, std::string record_file,
-                           std::function<void()> on_silence)
-    : impl_(new Impl{connect_unix(monitor), std::move(record_file), std::move(on_silence)}) {
+                           Listener listener)
+    : impl_(new Impl{connect_unix(monitor), std::move(record_file), std::move(listener)}) {
   if (!impl_->accesses) refuse_errno("inotify (see fs.inotify.max_user_instances)");
   socklen_t size = sizeof impl_->peer;
   if (::getsockopt(impl_->socket.get(), SOL_SOCKET, SO_PEERCRED, &impl_->peer, &size) != 0 ||

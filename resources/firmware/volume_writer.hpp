@@ -19,10 +19,17 @@ class VolumeWriter {
     leaving,  // A live migration is reading the state of the devices, or has done so.
   };
 
-  // QEMU reads each record from `record_file`. `on_silence` is called once a second while QEMU does
-  // not begin a command. Throws Refused unless the process `qemu` listens on `monitor`.
+  // The functions below call these, which must not use this object.
+  struct Listener {
+    std::function<void()> on_wait;     // At least every 20 ms while they wait for QEMU.
+    std::function<void()> on_silence;  // Once a second while QEMU does not begin a command.
+    std::function<void()> on_reset;    // The VM has been reset.
+  };
+
+  // QEMU reads each record from `record_file`. Throws Refused unless the process `qemu` listens on
+  // `monitor`.
   VolumeWriter(const std::string& monitor, std::int64_t qemu, std::string record_file,
-               std::function<void()> on_silence);
+               Listener listener);
   ~VolumeWriter();
 
   // Call read_events() when this descriptor is readable.

@@ -28,6 +28,8 @@ struct StartVm {
   bool replaces = false;
   bool existing_disk = false;  // The start fails rather than create the instance's first disk here.
   DiskSamples replica{};       // The start fails if the disk is behind this replica. (rule 25.10)
+  // The patches that other hosts have in HostInventory::unsaved_variables.
+  std::vector<std::string> unsaved_variables{};
 };
 
 // Shuts down the VM with this incarnation by ACPI, destroys it after `grace` (0: at once), and
@@ -61,6 +63,7 @@ struct RestoreDisk {
   bool into_pool = false;   // The retained disk is local, and is copied into the Ceph pool.
 };
 
+// As a step for a failing role, it first asks a live guest without an agent to reboot.
 struct ResetVm {
   static constexpr bool loads_host = true;
   Incarnation incarnation;

@@ -75,6 +75,12 @@ struct HostInventory {
   std::vector<OriginalVm> originals{};  // Those that the leader has asked about, by UUID.
   FilterReport filter{};
   std::vector<SnapshotHolder> snapshot_holders{};
+  // The sorted names of the hypervisor's VMs that are not Cierzo's, running or not. No instance of
+  // such a name can start there. Names that no instance can have are left out.
+  std::vector<std::string> foreign_vms{};
+  // By instance: a patch with the UEFI variables that an ended VM has left unsaved. It is empty
+  // until a poll has seen the end of the VM. (docs/design/FIRMWARE.md)
+  std::map<std::string, std::string> unsaved_variables{};
 
   [[nodiscard]] bool supports(Capability capability) const {
     const auto found = capabilities.find(capability);

@@ -38,8 +38,8 @@ def wait_for_guest(host):
 def reset_count(host):
     """Returns the number of boots that the TPM has stored, from the command TPM2_ReadClock.
 
-    A secret would need the owner hierarchy. SeaBIOS disables that if the TPM answers late, which
-    happens on an emulated host.
+    A secret would need the owner hierarchy. SeaBIOS disables that if a command takes 750 ms or its
+    self-test 2 s, which swtpm alone may need on an emulated host.
     """
     reply = host.type(f"{CURL}/run --data 'exec 3<>/dev/tpmrm0; "
                       "echo 80010000000a00000181 | xxd -r -p >&3; "

@@ -94,6 +94,7 @@ HostPoll LibvirtCompute::poll() {
     const auto connection = hypervisor_.link.get();
     hypervisor_.domains.undefine_ours(connection);
     auto rows = hypervisor_.domains.list(hypervisor_.link, connection);
+    poll.host.foreign_vms = hypervisor_.domains.foreign_names(rows);
     std::set<ProcessName> shown;
     std::erase_if(rows, [&](DomainRow& row) {
       if (!row.metadata) return false;
@@ -149,6 +150,7 @@ HostPoll LibvirtCompute::poll() {
             .note_use(domain.metadata.instance, domain.metadata.incarnation);
       });
     }
+    if (!test_driver_) poll.host.unsaved_variables = keepers_.list_unsaved_variables(poll.vms);
     ask_storage([&] { poll.disks = storage_.list(); });
     ask_storage([&] { replication_.fill(poll, began); });
     poll.disks_known = true;
@@ -219,11 +221,15 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.virtualization = virtualization_;
   input.console_log = console_.log_path(start.instance.name);
   input.kernel = image.kernel;
-  for (const std::string& iso : start.instance.cdroms)
-    input.cdroms.push_back(storage.find_image(iso).path);
+  for (const std::string& iso : start.instance.cdroms) {
+    // The leader has decided whether the VM can do without it.
+    std::string& path = input.cdroms.emplace_back();
+    (void)guarded([&] { path = storage.find_image(iso).path; });
+  }
   input.firmware_monitor = keepers_.monitor_path(start.instance.name);
   if (keeps_firmware(start.instance.volumes)) {
     provide_socket_directory(config_.migration_directory, hypervisor_.link.get());
+    keepers_.close_ended_orders(start.instance.name);
     keepers_.remove_leftovers(start.instance.name);
     remove_file(input.nvram_path);  // An arriving VM would find that of an earlier one.
   }
@@ -266,7 +272,7 @@ std::optional<firmware::Stored> LibvirtCompute::create_domain(const Connection& 
     wait_for_name(connection, name, until);
     // libvirt deletes the TPM state with an earlier domain, so each attempt provides it again.
     std::optional<firmware::Stored> stored;
-    if (keeps_firmware(start.instance.volumes)) stored = keepers_.provide(start.instance, xml);
+    if (keeps_firmware(start.instance.volumes)) stored = keepers_.provide(start, xml);
     // Domains are transient, so that neither libvirt nor a host reboot starts them (rule 13). The
     // test driver cannot create them paused, but runs nothing, so a later pause suffices.
     const unsigned flags = test_driver_ ? 0 : VIR_DOMAIN_START_PAUSED;
@@ -489,6 +495,15 @@ Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incar
   });
 }
 
+Outcome LibvirtCompute::reboot(const InstanceName& name, const Incarnation& incarnation) {
+  return guarded([&] {
+    const auto found = hypervisor_.must_find(name, incarnation);
+    if (monitor_hangs(found.handle)) return require_ok(reset(name, incarnation));
+    if (virDomainReboot(found.handle.get(), VIR_DOMAIN_REBOOT_ACPI_POWER_BTN) != 0)
+      hypervisor_.refuse_last(found.connection, "rebooting " + name.value);
+  });
+}
+
 Outcome LibvirtCompute::note_reset(const InstanceName& name, const ResetVm& reset) {
   const Outcome outcome = guarded([&] {
     const auto found = hypervisor_.must_find(name, reset.incarnation);
@@ -554,6 +569,7 @@ Outcome LibvirtCompute::remove_disk(const InstanceName& name, Disposal disposal,
     require_no_domain(name);
     for (StorageDriver* driver : storage_.all()) driver->remove(name, disposal, reason);
     if (!test_driver_) keepers_.remove_leftovers(name);
+    if (!test_driver_ && disposal == Disposal::erase) keepers_.forget_unsaved_variables(name);
     ssh_.forget(name);
     hypervisor_.pending.forget(name.value);
   });

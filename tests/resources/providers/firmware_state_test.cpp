@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "resources/firmware/libvirt_files.hpp"
+#include "resources/firmware/unsaved_variables.hpp"
 #include "resources/model/resource.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
@@ -30,6 +31,7 @@ TEST(FirmwareState, only_a_volume_without_a_commit_is_blank) {
   volume[2 * slot_bytes] = 'c';
   EXPECT_FALSE(decode_volume(volume).state);
   EXPECT_FALSE(decode_volume("").state);
+  EXPECT_FALSE(decode_volume(encode_volume(sample_state()).replace(0, 4096, 4096, '\0')).state);
 }
 
 TEST(FirmwareState, a_damaged_record_is_not_replaced_by_the_earlier_one) {
@@ -47,6 +49,24 @@ TEST(FirmwareState, a_damaged_record_is_not_replaced_by_the_earlier_one) {
 
 TEST(FirmwareState, a_record_from_a_backup_names_no_file) {
   EXPECT_FALSE(decode_record(encode_record({{"../../etc/passwd", "root"}})));
+}
+
+TEST(FirmwareState, a_patch_fits_only_the_variables_that_the_volume_may_have) {
+  const std::string saved(540'001, '\xff');
+  std::string saving = saved, last = saved;
+  saving[9] = 'a';
+  last[70'000] = last.back() = '\n';
+  const std::string patch = make_patch("uuid", {saving, saved, ""}, last);
+  EXPECT_LE(patch.size(), 2048U);
+  EXPECT_TRUE(apply_patch(patch, "uuid", saved) == last);
+  EXPECT_TRUE(apply_patch(patch, "uuid", saving) == last);
+  EXPECT_FALSE(apply_patch(patch, "another", saved));
+  saving[10] = 'b';  // A later VM has written to a sector of the patch.
+  EXPECT_FALSE(apply_patch(patch, "uuid", saving));
+  EXPECT_FALSE(apply_patch(patch.substr(0, patch.size() - 1), "uuid", saved));
+  EXPECT_FALSE(apply_patch(patch + "540001\nx", "uuid", saved));
+  EXPECT_FALSE(apply_patch("", "uuid", saved));
+  EXPECT_EQ(make_patch("uuid", {last, ""}, last), "");
 }
 
 TEST(FirmwareState, working_files_are_replaced_and_unused_parts_stay) {

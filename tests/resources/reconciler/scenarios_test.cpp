@@ -462,6 +462,8 @@ class Scenario {
         host.requirements[{Requirement::Kind::file, "/srv/a.iso"}] = {
             value == "no" ? RequirementAnswer::Verdict::unmet : RequirementAnswer::Verdict::met,
             "lacks the file /srv/a.iso"};
+      else if (name == "unsaved")
+        host.unsaved_variables = {{"a-vm-1", value == "unknown" ? "" : value}};
       else if (name == "inventory")
         host.inventory_known = value == "yes";
       else if (name == "asked")
@@ -559,6 +561,7 @@ class Scenario {
         copy.reachability = {value, "", true};
       } else if (name == "used") {
         copy.primary.layout.used_bytes = std::stoull(value) << 30;
+        copy.primary.layout.allocated[""] = copy.primary.layout.used_bytes;
       } else if (name == "guard") {
         copy.paused_under = std::stoull(value);
       } else if (name == "gone") {

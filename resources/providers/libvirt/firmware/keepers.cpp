@@ -6,6 +6,7 @@
 #include "resources/common/text.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/firmware/keeper.hpp"
+#include "resources/firmware/unsaved_variables.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
@@ -19,6 +20,10 @@ constexpr auto keeper_restart_pause = std::chrono::seconds(30);
 constexpr const char* keeper_failure = "cannot save the UEFI variables and the TPM state";
 // Marks a directory in swtpm_root as ours. It has the host's boot ID and the name of the instance.
 constexpr const char* tpm_owner_file = "/cierzo";
+constexpr const char* patch_suffix = ".unsaved";
+// A guest chooses the size of its patch, which is usually below 2 KiB. One that is not reported is
+// applied only on this host.
+constexpr std::size_t reported_patch_bytes_max = 32 << 10, reported_patches_bytes_max = 256 << 10;
 
 std::string current_boot() { return file_text("/proc/sys/kernel/random/boot_id"); }
 
@@ -75,17 +80,31 @@ std::string FirmwareKeepers::monitor_path(const InstanceName& name) const {
   return path_for_qemu(config_, "qmp", name);
 }
 
-firmware::Stored FirmwareKeepers::provide(const Instance& instance, const std::string& xml) const {
+firmware::Stored FirmwareKeepers::provide(const StartVm& start, const std::string& xml) const {
+  const Instance& instance = start.instance;
   const FirmwareDevices devices = find_firmware_devices(xml);
   const firmware::Stored stored =
       firmware::decode_volume(storage_.of(instance.disk).read_volume(devices.volume));
   if (!stored.state) {
-    refuse("the UEFI variables and the TPM state in " + devices.volume.path +
-           " are damaged; restore a backup, or roll back to a snapshot");
+    // The path comes last, because the status shortens a long line.
+    refuse(
+        "its UEFI variables and TPM state are damaged; restore a backup, or roll back to a "
+        "snapshot. They are in " +
+        devices.volume.path);
   }
   const firmware::WorkingFiles files = working_files_of(devices, variables_path(instance.name));
   claim_tpm_home(files, instance.name.value);
-  firmware::write_working_files(files, *stored.state);
+  close_ended_orders(instance.name);
+  firmware::State state = *stored.state;
+  if (const auto variables = state.find(firmware::variables_part); variables != state.end()) {
+    std::vector<std::string> patches = start.unsaved_variables;
+    patches.push_back(file_text(patch_path(instance.name)));
+    for (const std::string& patch : patches) {
+      auto changed = firmware::apply_patch(patch, devices.uuid, stored.state->at(variables->first));
+      if (changed) variables->second = std::move(*changed);
+    }
+  }
+  firmware::write_working_files(files, state);
   return stored;
 }
 
@@ -105,12 +124,16 @@ void FirmwareKeepers::attach(const DomainFound& domain, const HypervisorProcess&
                   {"property", "attached"},
                   {"value", false}});
     // A VM that has migrated brings its state along, so it also repairs a damaged volume.
+    const bool is_booting = stored.has_value();
     if (!stored) stored = firmware::decode_volume(storage_.of(vm.disk).read_volume(devices.volume));
     const firmware::WorkingFiles files = working_files_of(devices, variables_path(vm.instance));
     claim_tpm_home(files, vm.instance.value);
     make_private_directory(orders_);
+    const std::lock_guard lock(closing_);  // The file that is being written has no order yet.
     firmware::write_order(path, {.slot = stored->slot,
+                                 .is_booting = is_booting,
                                  .instance = vm.instance.value,
+                                 .uuid = devices.uuid,
                                  .qemu = process.pid,
                                  .swtpm = find_swtpm(config_, domain.name),
                                  .qemu_started = process.started,
@@ -129,6 +152,10 @@ void FirmwareKeepers::attach(const DomainFound& domain, const HypervisorProcess&
 
 std::string FirmwareKeepers::variables_path(const InstanceName& name) const {
   return config_.state_directory + "/nvram/" + name.value + ".fd";
+}
+
+std::string FirmwareKeepers::patch_path(const InstanceName& name) const {
+  return config_.state_directory + "/nvram/" + name.value + patch_suffix;
 }
 
 void FirmwareKeepers::start_keeper(const std::string& order, Duration limit) const {
@@ -160,6 +187,50 @@ std::map<InstanceName, std::string> FirmwareKeepers::maintain() {
     problems[unkept] = failures_.at(file).second;
   }
   return problems;
+}
+
+void FirmwareKeepers::close_ended_orders(const InstanceName& name) const {
+  const std::lock_guard lock(closing_);
+  for (const std::filesystem::path& file : try_list_directory(orders_)) {
+    std::optional<firmware::EndedVm> ended;
+    const Outcome outcome = guarded([&] {
+      if (file.has_extension()) {  // A keeper may write a file after its order has been removed.
+        if (!path_exists(file.parent_path() / file.stem().stem())) remove_file(file);
+        return;
+      }
+      ended = firmware::find_ended_vm(file);
+      if (!ended) return;
+      if (const auto& patch = ended->unsaved_variables) {
+        const std::string path = patch_path({ended->instance});
+        patch->empty() ? remove_file(path) : write_whole_file(path, *patch);
+      }
+      firmware::remove_order(file);
+    });
+    if (ended && ended->instance == name.value) require_ok(outcome);
+  }
+}
+
+std::map<std::string, std::string> FirmwareKeepers::list_unsaved_variables(
+    const std::vector<PolledVm>& vms) const {
+  close_ended_orders();
+  std::map<std::string, std::string> patches;
+  for (const PolledVm& vm : vms) {
+    if (vm.metadata.volumes.contains(firmware_volume)) patches[vm.metadata.instance.value];
+  }
+  std::size_t bytes_left = reported_patches_bytes_max;
+  for (const auto& file : try_list_directory(config_.state_directory + "/nvram")) {
+    if (file.extension() != patch_suffix || patches.contains(file.stem())) continue;
+    std::string patch = file_text(file);
+    if (patch.empty() || patch.size() > std::min(bytes_left, reported_patch_bytes_max)) continue;
+    bytes_left -= patch.size();
+    patches[file.stem()] = std::move(patch);
+  }
+  return patches;
+}
+
+void FirmwareKeepers::forget_unsaved_variables(const InstanceName& name) const {
+  close_ended_orders();
+  remove_file(patch_path(name));
 }
 
 void FirmwareKeepers::remove_leftovers(const InstanceName& name) const {

@@ -4,8 +4,10 @@
 #pragma once
 #include <chrono>
 #include <map>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "resources/firmware/libvirt_files.hpp"
 #include "resources/providers/compute.hpp"
@@ -24,8 +26,9 @@ class FirmwareKeepers {
   [[nodiscard]] std::string monitor_path(const InstanceName& name) const;
 
   // Writes the working files of a domain that is about to be created with this XML, and returns
-  // what its volume has. Refuses if that is damaged. Precondition: no domain has its name.
-  [[nodiscard]] firmware::Stored provide(const Instance& instance, const std::string& xml) const;
+  // what its volume has. Refuses if that is damaged. The files also get the variables that the last
+  // VM has left unsaved. Precondition: no domain has its name.
+  [[nodiscard]] firmware::Stored provide(const StartVm& start, const std::string& xml) const;
 
   // Makes sure that the volume of a paused VM is hidden from its guest, and that it has a keeper.
   // The VM must not run unless this succeeds. `stored` is the result of provide(), if there is one.
@@ -37,6 +40,15 @@ class FirmwareKeepers {
   // not throw. One thread at a time calls it.
   [[nodiscard]] std::map<InstanceName, std::string> maintain();
 
+  // Keeps the variables that ended VMs have left unsaved, and removes their orders. It must precede
+  // any change of the working files of the instance `name`, and refuses only for that one.
+  void close_ended_orders(const InstanceName& name = {}) const;
+  // Returns HostInventory::unsaved_variables for these VMs of the host. It does not throw.
+  [[nodiscard]] std::map<std::string, std::string> list_unsaved_variables(
+      const std::vector<PolledVm>& vms) const;
+  // Deletes the unsaved variables of an instance whose disk is erased.
+  void forget_unsaved_variables(const InstanceName& name) const;
+
   // Deletes the TPM state that libvirt has left behind, because the host has lost its power. That
   // of an earlier boot goes in any case. Precondition: no domain has this name. It does not throw.
   void remove_leftovers(const InstanceName& name = {}) const;
@@ -44,10 +56,12 @@ class FirmwareKeepers {
  private:
   void start_keeper(const std::string& order, Duration limit) const;
   [[nodiscard]] std::string variables_path(const InstanceName& name) const;
+  [[nodiscard]] std::string patch_path(const InstanceName& name) const;
 
   const LibvirtConfig& config_;
   const StorageDrivers& storage_;
-  const std::string orders_;  // The directory of the keepers' orders, in memory.
+  const std::string orders_;    // The directory of the keepers' orders, in memory.
+  mutable std::mutex closing_;  // Held while an order is written or closed.
   // The last failed start of a keeper, by its order.
   std::map<std::string, std::pair<std::chrono::steady_clock::time_point, std::string>> failures_;
 };

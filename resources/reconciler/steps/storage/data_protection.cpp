@@ -37,6 +37,23 @@ Decision end_vm(Context& ctx, const Subject& s, const std::string& why) {
   return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false}, why);
 }
 
+// Gives a start the UEFI variables that the last VM has left unsaved on another host. A host
+// reports the end of a VM before the poll that finds them.
+Decision add_unsaved_variables(Context& ctx, const Subject& s, HostId on, StartVm& start) {
+  if (!s.instance.volumes.contains(firmware_volume)) return Decision::pass();
+  for (const HostView& host : ctx.cluster.hosts) {
+    const std::string* patch = find_value(host.unsaved_variables, s.name.value);
+    if (!patch || host.id == on) continue;
+    if (!patch->empty()) {
+      start.unsaved_variables.push_back(*patch);
+    } else if (StateIndex::answers(host) && !find_by(s.copies.live, &Observed::host, host.id)) {
+      return ctx.wait(s.name, ReasonCode::waiting_for_report,
+                      host.name + " has not yet reported the last changes of its UEFI variables");
+    }
+  }
+  return Decision::pass();
+}
+
 }  // namespace
 
 std::string storage_advice(const Instance& instance, const Reason& refusal) {
@@ -144,6 +161,8 @@ Decision run_vm(Context& ctx, const Subject& s, HostId on, ActionSpec work, std:
   if (is_start) {
     std::string conflict = records.find_other_writer(s.instance, host);
     if (!conflict.empty()) return ctx.block(s.name, ReasonCode::disk_conflict, std::move(conflict));
+    if (const Decision decision = add_unsaved_variables(ctx, s, on, std::get<StartVm>(work)))
+      return decision;
   }
   const Decision decision =
       ctx.emit(s.name, on, std::move(work), std::move(reason), despite_maintenance);
